@@ -4,7 +4,7 @@ A site sees a cable, but not whose car it belongs to. So the car itself must rep
 It could do that anywhere, so the agent then pauses the charge, and the car must report that, too.
 
 The caller passes each meter value to `detect_missing`, and pauses the charge while `needs_pause`
-is true. If the car's data is slow, or the outlet cannot pause, the first report is the whole proof.
+is true. Only if the outlet cannot pause, the first report is the whole proof.
 """
 
 from ledger_core.units import US_PER_S
@@ -39,8 +39,8 @@ class CarProof:
 
     Args:
         clock: Real time.
-        is_slow: Whether the car's reports may be ten minutes late. They would miss a short pause,
-            so their first one is the proof.
+        is_slow: Whether the car's reports may be ten minutes late. Then each report may take
+            longer, and the pause lasts until it has come.
     """
 
     def __init__(self, car: MqttCar, clock: Clock, *, is_slow: bool = False) -> None:
@@ -95,13 +95,15 @@ class CarProof:
         age_s = (now_us - self._plugged_us) / US_PER_S
         if not self.is_given and self._car.read(CarValue.CHARGING, within_s=age_s):
             # The car reports that it charges. The pause follows as soon as energy has flowed here.
-            self.is_given = self._is_slow
             self._paused_us = now_us if energy_wh else 0
             return False
 
+        return not self.is_given and self._flowed_us > self._report_within_us()
+
+    def _report_within_us(self) -> float:
+        """Return how long the car may take to report a change. [µs]"""
         may_be_late = self._is_slow and self._car.last(CarValue.PLUGGED) != 0
-        proof_s = PROOF_S * (SLOW_SOURCE_FACTOR if may_be_late else 1)
-        return not self.is_given and self._flowed_us > proof_s * US_PER_S
+        return PROOF_S * US_PER_S * (SLOW_SOURCE_FACTOR if may_be_late else 1)
 
     def _misses_pause(self, now_us: int) -> bool:
         """Return whether the car has had its time to report the pause, and has not.
@@ -111,4 +113,4 @@ class CarProof:
         cannot_pause = self._increased_at_us > self._paused_us + PAUSE_BEGINS_US
         self.is_given = cannot_pause or self._car.last(CarValue.CHARGING) == 0
         stopped_us = max(self._paused_us, self._increased_at_us)
-        return not self.is_given and now_us > stopped_us + PROOF_S * US_PER_S
+        return not self.is_given and now_us > stopped_us + self._report_within_us()

@@ -8,14 +8,15 @@ must continue from the journal that such a release has written. Two kinds of ent
 - A *promise*, a stay that the car pays after it has left, had an entry of its own (`OwedStay`).
   Now it is a `DebtEntry` in the book of debts. `adopt_promises` converts it.
 
-The two old structs are only read, and their fields must stay as they were saved. `promise_of` is
-also used for new promises. No converted order names a seller, as in all steps of an itinerary.
+The two old structs are only read, and their fields must stay as they were saved. No converted
+order names a seller, as in all steps of an itinerary.
 """
 
 import msgspec
 
 from tangleway.buying import CarParkStay, InterruptedPurchase, PurchaseOrder, VisitRecord
-from tangleway.runtime import DebtEntry, DebtKind, JournalNotes, Runtime
+from tangleway.runtime import DebtEntry, JournalNotes, Runtime
+from vehicle_agent.promises import promise_of
 
 OWED_STAY_NOTE = "owed_stay/"
 """Prefix of the journal key of an `OwedStay`. The id of the stay's first dialogue follows it."""
@@ -85,23 +86,6 @@ async def adopt_promises(runtime: Runtime) -> None:
     """Move each saved `OwedStay` into the book of debts."""
     await runtime.debts.adopt(
         JournalNotes(runtime.journal, OWED_STAY_NOTE, OwedStay), _debt_of_old_promise
-    )
-
-
-def promise_of(record: VisitRecord) -> DebtEntry:
-    """Return a promise as an entry for the book of debts.
-
-    Args:
-        record: The visit that pays the promise; its `order.at_most` is the promised amount.
-    """
-    assert record.stay is not None, "a promise names its stay"
-    return DebtEntry(
-        kind=DebtKind.PROMISE,
-        subject=record.stay.entry.hex(),
-        # The key is unknown if the car has found the car park only by its place.
-        creditor=record.stay.car_park.hex() or "a car park",
-        amount=record.order.at_most or 0,
-        details=msgspec.json.encode(record),
     )
 
 

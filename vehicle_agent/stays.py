@@ -43,7 +43,8 @@ from vehicle_agent.budget import Budget, Expenses
 from vehicle_agent.car import Car
 from vehicle_agent.errors import LockedInError
 from vehicle_agent.node_outage import is_node_offline
-from vehicle_agent.released_notes import adopt_promises, promise_of
+from vehicle_agent.promises import promise_of
+from vehicle_agent.released_notes import adopt_promises
 
 SEEK_S = 5.0
 """How long a car waits for the advert of its car park. [real s]"""

@@ -5,8 +5,8 @@ from datetime import datetime, time, timedelta
 
 import msgspec
 
-from ledger_core.units import US_PER_S
-from tangleway.buying import PricedOffer, TripAccounts
+from ledger_core.units import US_PER_DAY, US_PER_S, ceil_div
+from tangleway.buying import PricedOffer, TripAccounts, cost_of
 from tangleway.negotiation import Memory, Role, at_stake, needed_usage
 from tangleway.runtime import Deal, Entry, Runtime
 from vehicle_agent.budget import MONTH_S, Budget, Expenses
@@ -27,7 +27,7 @@ class SpentMoney(msgspec.Struct, frozen=True, kw_only=True):
 class WishBudget:
     """The money for the charges of one car.
 
-    A charge counts for the day in which it ends.
+    A charge that runs when a day begins counts for both days, by the energy of each.
 
     Args:
         settings: The car's settings, with a wish.
@@ -39,6 +39,7 @@ class WishBudget:
         self._clock = runtime.clock
         self._journal = runtime.journal
         self._dialogues: tuple[str, ...] = ()
+        self._charges: list[tuple[int, Memory]] = []  # Each with its start. [µs since 1970]
         self._expenses = Expenses(runtime.clock, daily_loss_max=settings.purse.daily_loss_max)
         self._limits = Budget(
             settings.purse,
@@ -71,17 +72,27 @@ class WishBudget:
         ended = {entry.dialogue for entry in recent if entry.ended}
         self._expenses.add(*(deal for deal in resumed if deal.memory.dialogue.hex() not in ended))
 
+        running = {deal.memory.dialogue.hex(): deal.memory for deal in resumed}
+        self._charges = [
+            (each.opened_at_us, running.get(each.dialogue) or Memory.decode(each.snapshot))
+            for each in recent
+            if each.role == Role.BUYER
+        ]
+
     def latest_charge(self) -> tuple[str, ...]:
         """Return the id of the latest charge, hexadecimal; none if there is no charge."""
         return self._dialogues[-1:]
 
     def left(self) -> int:
         """Return how much the car may spend now. [base units]"""
-        spent_today = self._expenses.spent_since(
-            latest_time_us(self._wish.by, self._clock.now_us())
+        now_us = self._clock.now_us()
+        day_us = latest_time_us(self._wish.by, now_us)
+        spent_today = sum(
+            cost_since(charge, day_us, began_us=began_us)
+            for began_us, charge in self._charges
+            if began_us <= now_us + US_PER_DAY  # Otherwise the clock was wrong.
         )
-        unsettled = sum(each.memory.bill.total for each in self._expenses.open_deals())
-        return self._limits.allowed(max(0, self._wish.at_most - spent_today - unsettled))
+        return self._limits.allowed(max(0, self._wish.at_most - spent_today))
 
     async def add(self, offer: PricedOffer) -> None:
         """Count a charge from now on; call this before its offer is accepted.
@@ -96,6 +107,23 @@ class WishBudget:
         note = SpentMoney(dialogues=self._dialogues)
         await self._journal.note(BUDGET_NOTE, msgspec.json.encode(note))
         self._expenses.add(offer.deal)
+
+        now_us = self._clock.now_us()
+        recent = [each for each in self._charges if each[0] > now_us - MONTH_S * US_PER_S]
+        self._charges = [*recent, (now_us, offer.deal.memory)]
+
+
+def cost_since(charge: Memory, since_us: int, *, began_us: int) -> int:
+    """Return the part of a charge's cost that has arisen since a time, rounded up. [base units]"""
+    cost = cost_of(charge) if charge.ended else charge.bill.total
+    if began_us >= since_us:
+        return cost
+    if charge.latest is None or charge.latest.at_us <= since_us:
+        return 0
+
+    later = [chunk for chunk in charge.bill.chunks if chunk.end.at_us > since_us]
+    later_wh = sum(chunk.end.since(chunk.start).energy_wh for chunk in later)
+    return ceil_div(cost * later_wh, charge.bill.usage.energy_wh) if later_wh else 0
 
 
 def ended_us(charge: Entry) -> int:

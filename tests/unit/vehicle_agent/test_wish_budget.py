@@ -76,8 +76,8 @@ async def left_at(
     return budget.left()
 
 
-async def test_a_charge_counts_for_the_day_in_which_it_ends() -> None:
-    """One has begun before seven o'clock and ended at ten."""
+async def test_a_charge_counts_for_its_day() -> None:
+    """A day begins at seven o'clock."""
     evening, morning = us(2026, 6, 1, 23), us(2026, 6, 2, 10)
     assert await left_at(us(2026, 6, 2, 6), evening) == AT_MOST * 2 // 3
     assert await left_at(us(2026, 6, 2, 12), evening, morning) == AT_MOST * 2 // 3
