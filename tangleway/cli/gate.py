@@ -4,7 +4,6 @@ They use the site's operator socket (`tangleway.runtime.serve_operator_socket`),
 node and broker are offline. Verbs are few and short, because they are typed in emergencies.
 """
 
-import getpass
 import os
 import sys
 from collections.abc import Mapping
@@ -21,7 +20,7 @@ from ledger_core.units import US_PER_S
 from parking_agent import ALL_BARRIERS, OperatorCommand, Reply, door_of
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, settings_currency
-from tangleway.cli.options import Json
+from tangleway.cli.options import Json, user_name
 from tangleway.cli.processes import settings_class
 from tangleway.runtime import ask_agent
 from tangleway.settings import load, read_table
@@ -171,23 +170,13 @@ def _send(config: Path, fields: dict[str, Any]) -> Reply:
         UnavailableError: The site does not answer.
     """
     try:
-        order = msgspec.convert({"by": _user_name(os.environ), **fields}, OperatorCommand)
+        order = msgspec.convert({"by": user_name(os.environ), **fields}, OperatorCommand)
     except msgspec.ValidationError as error:
         raise InputError(str(error)) from error
     process = "parking" if "bays" in read_table(config) else "toll"
     door = door_of(load(config, settings_class(process)))
     answer = ask_agent(door, msgspec.json.encode(order), within_s=ANSWER_S)
     return msgspec.json.decode(answer, type=Reply)
-
-
-def _user_name(environment: Mapping[str, str]) -> str:
-    """Return the name of the user who runs this; with `sudo`, the original user."""
-    if name := environment.get("SUDO_USER"):
-        return name
-    try:
-        return getpass.getuser()
-    except (KeyError, OSError):  # an account without a name, as in containers
-        return ""
 
 
 def _reason_or_ask(reason: str) -> str:

@@ -1,26 +1,33 @@
-"""The verb `kiosk`: runs a web page for buyers without an agent, and makes its cards and codes."""
+"""The verb `kiosk`: runs a web page for buyers without an agent, and makes its codes."""
 
 import asyncio
-import datetime as dt
 import signal
-from pathlib import Path
 from typing import Annotated
 from urllib.parse import quote
 
-import msgspec
 import structlog
 import typer
-from typer import Argument, Option
+from typer import Argument
 
-from ledger_core import Currency, InputError, TanglewayError, currency_called, format_price
+from ledger_core import InputError, TanglewayError
+from tangleway import kiosk
 from tangleway.buying import read_card
+from tangleway.cli import kiosk_cards
+from tangleway.cli.kiosk_desk import (
+    CodeFile,
+    Config,
+    FirstDay,
+    LastDay,
+    PrintFile,
+    ask_kiosk,
+    check_printable,
+    write_printed,
+)
 from tangleway.cli.ledger_card import write_qr_code
-from tangleway.cli.lines import say, say_json
-from tangleway.cli.options import Json
-from tangleway.kiosk import DeskAnswer, FreeId, KioskSettings, NewCard, desk_socket
+from tangleway.cli.lines import say
+from tangleway.kiosk import FreeId, KioskSettings
 from tangleway.runtime import (
     announce,
-    ask_agent,
     report_failure,
     run_until_first_done,
     set_up_logging,
@@ -28,19 +35,9 @@ from tangleway.runtime import (
 from tangleway.settings import load
 from tangleway.wallet import encode_address
 
-ANSWER_S = 10.0
-"""How long to wait for the answer of a running kiosk, which first saves a journal entry. [s]"""
-
 WARNING_LEVEL = 30
 """Lowest level of messages that a kiosk logs. At a lower level, each visitor who looks at a price
 would cause five lines in the log."""
-
-DAY = "%Y-%m-%d"
-
-Config = Annotated[Path, Argument(metavar="FILE", help="The kiosk's settings file.")]
-CodeFile = Annotated[
-    Path | None, Option(metavar="FILE", help="Write a QR code to print, .png or .svg.")
-]
 
 verbs = typer.Typer(
     name="kiosk", rich_markup_mode=None, epilog="Example: tangleway kiosk run kiosk.toml"
@@ -86,45 +83,10 @@ def run(config: Config) -> None:
         raise typer.Exit(report_failure(bug, "kiosk")) from error
 
 
-@verbs.command(epilog="Example: tangleway kiosk card kiosk.toml 10 --qr card.svg")
-def card(
-    config: Config,
-    amount: Annotated[
-        str, Argument(metavar="AMOUNT", help="Money on the new card, for example 10.")
-    ],
-    *,
-    group: Annotated[
-        str, Option(metavar="NAME", help="The price group of its owner, for example club.")
-    ] = "",
-    qr: CodeFile = None,
-    json: Json = False,
-) -> None:
-    """Make a prepaid card for visitors: a code that they type or scan."""
-    settings = load(config, KioskSettings)
-    # A card from before the network had a currency names none, so the running kiosk checks it.
-    named = currency_called(amount.strip("0123456789., "))
-    known = KioskSettings.currency_beside({"card": settings.card}, config.parent)
-    balance = (known or named).parse(amount)
-    answer = ask_kiosk(settings, NewCard(amount=balance, currency=named.code or "", group=group))
-
-    address = f"{settings.origin}/card/{answer.code}"
-    if qr is not None:
-        write_qr_code(qr, address)
-    if json:
-        facts = {"code": answer.code, "address": address, "amount": balance}
-        facts |= {"currency": answer.currency} if answer.currency else {}
-        facts |= {"group": group} if group else {}
-        say_json({"schema": "tangleway.kiosk.card/1", **facts}, indent=2)
-        return
-    currency = Currency.announced(answer.currency)
-    held, them = f"{format_price(balance)} {currency.unit}", "it" if currency else "them"
-    say(f"{answer.code} holds {held}: whoever has this code can spend {them}")
-    if group:
-        say(f"it pays the prices of the group {group}")
-    say(f"to scan: {address}")
+verbs.add_typer(kiosk_cards.verbs)
 
 
-@verbs.command(epilog="Example: tangleway kiosk code kiosk.toml mill 2 --qr outlet-2.svg")
+@verbs.command(epilog="Example: tangleway kiosk code kiosk.toml mill 2 --print outlet-2.svg")
 def code(
     config: Config,
     seller: Annotated[str, Argument(metavar="SELLER", help="The site's name.")],
@@ -133,14 +95,18 @@ def code(
     ] = "",
     *,
     qr: CodeFile = None,
+    sheet: PrintFile = None,
 ) -> None:
-    """Print the address of the page of an outlet or car park, and write its QR code."""
+    """Print the address of the page of an outlet or car park, and write its sticker."""
     settings = load(config, KioskSettings)
     check_seller(settings, seller)
     path = [seller, outlet] if outlet else [seller]
     address = "/".join([settings.origin, "at", *(quote(each, safe="") for each in path)])
     if qr is not None:
         write_qr_code(qr, address)
+    if sheet is not None:
+        check_printable(sheet)
+        write_printed(sheet, kiosk.sticker_svg(settings, place=" ".join(path), address=address))
     say(address)
 
 
@@ -163,12 +129,8 @@ def unlink(
 def export(
     config: Config,
     *,
-    since: Annotated[
-        dt.datetime | None, Option(metavar="DAY", formats=[DAY], help="The first day.")
-    ] = None,
-    until: Annotated[
-        dt.datetime | None, Option(metavar="DAY", formats=[DAY], help="The last day.")
-    ] = None,
+    since: FirstDay = None,
+    until: LastDay = None,
 ) -> None:
     """Print the payments by bank card as CSV, each with its id at the provider."""
     from tangleway.cli.bank_accounts import bank_payments_table
@@ -181,25 +143,6 @@ def export(
     )
     for line in csv_text(table).splitlines():
         say(line)
-
-
-def ask_kiosk(settings: KioskSettings, request: NewCard | FreeId) -> DeskAnswer:
-    """Send a request to the running kiosk, and return its answer.
-
-    Raises:
-        InputError: The kiosk refuses the request.
-        PeerUnreachableError: The kiosk does not run, or this user may not control it.
-    """
-    text = ask_agent(
-        desk_socket(settings),
-        msgspec.json.encode(request),
-        within_s=ANSWER_S,
-        otherwise="check the kiosk's log",
-    )
-    answer = msgspec.json.decode(text, type=DeskAnswer)
-    if answer.error:
-        raise InputError(answer.error)
-    return answer
 
 
 def check_seller(settings: KioskSettings, seller: str) -> None:

@@ -1,5 +1,7 @@
-"""Options that several verbs have."""
+"""Options that several verbs have, and the name of the user who gives them."""
 
+import getpass
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Annotated
 
@@ -45,3 +47,13 @@ Seed = Annotated[
     int | None,
     Option(metavar="N", min=0, help="Random seed, to repeat a run; default: the story's."),
 ]
+
+
+def user_name(environment: Mapping[str, str]) -> str:
+    """Return the name of the user who runs this; with `sudo`, the original user."""
+    if name := environment.get("SUDO_USER"):
+        return name
+    try:
+        return getpass.getuser()
+    except (KeyError, OSError):  # an account without a name, as in containers
+        return ""

@@ -149,8 +149,15 @@ def csv_text(table: SalesTable) -> str:
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     for row in (table.head, *table.rows):
-        writer.writerow(f"{cell:f}" if isinstance(cell, Decimal) else cell for cell in row)
+        writer.writerow(map(_csv_cell, row))
     return text.getvalue()
+
+
+def _csv_cell(cell: Cell) -> Cell:
+    """Return a number without an exponent, and a text that no spreadsheet takes for a formula."""
+    if isinstance(cell, str) and cell.startswith(("=", "+", "-", "@", "\t", "\r")):
+        return f"'{cell}"
+    return f"{cell:f}" if isinstance(cell, Decimal) else cell
 
 
 def _totals(sales: list[AccountedSale]) -> Iterator[Cell]:

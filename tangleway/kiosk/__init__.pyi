@@ -1,10 +1,25 @@
 from .bank.records import (
     stored_bank_payments as stored_bank_payments,
 )
+from .card_book import (
+    CardBook as CardBook,
+    ListedCard as ListedCard,
+    stored_card_book as stored_card_book,
+)
+from .card_cover import (
+    CardCover as CardCover,
+)
 from .desk import (
+    BlockCard as BlockCard,
+    CheckBook as CheckBook,
+    CloseCard as CloseCard,
+    CorrectBook as CorrectBook,
     DeskAnswer as DeskAnswer,
+    FindCard as FindCard,
     FreeId as FreeId,
+    JoinCards as JoinCards,
     NewCard as NewCard,
+    PayOutCard as PayOutCard,
     desk_socket as desk_socket,
 )
 from .errors import (
@@ -24,6 +39,10 @@ from .payments import (
 )
 from .prepaid import (
     PrepaidCards as PrepaidCards,
+)
+from .printed import (
+    card_svg as card_svg,
+    sticker_svg as sticker_svg,
 )
 from .process import (
     run_kiosk as run_kiosk,

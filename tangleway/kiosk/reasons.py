@@ -37,6 +37,7 @@ class Reason(StrEnum):
     UNKNOWN_CODE = translatable("this code is not known here: check it")
     UNKNOWN_CARD = translatable("this card is not known here")
     EMPTY_CARD = translatable("this card holds nothing")
+    BLOCKED_CARD = translatable("this card is blocked: ask the staff of this site")
     LOW_CARD = translatable("your card holds too little for this: use another card")
     KEPT_FOR_EXIT = translatable(
         "your card needs its money for the exit of the car park: use another card"

@@ -4,7 +4,7 @@ import pytest
 
 from tangleway.buying import OfferRefusedError
 from tangleway.kiosk import past_sales
-from tangleway.kiosk.prepaid import RESERVATION_NOTE
+from tangleway.kiosk.card_book import RESERVATION_NOTE
 from tangleway.kiosk.sales import SALE_NOTE
 from tests.market.shops import car_park, open_shop
 from tests.market.town import Town

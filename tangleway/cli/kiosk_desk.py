@@ -1,0 +1,78 @@
+"""What the verbs below `kiosk` share: options, the running kiosk's desk, and files to print."""
+
+import datetime as dt
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Annotated
+
+import msgspec
+from typer import Argument, Option
+
+from ledger_core import Currency, InputError
+from tangleway.cli.network_currency import adopt_currency
+from tangleway.kiosk import DeskAnswer, KioskSettings, desk_socket
+from tangleway.private_files import write_new_private
+from tangleway.runtime import ask_agent
+
+ANSWER_S = 10.0
+"""How long to wait for the answer of a running kiosk, which first saves a journal entry. [s]"""
+
+DAY = "%Y-%m-%d"
+
+Config = Annotated[Path, Argument(metavar="FILE", help="The kiosk's settings file.")]
+CodeFile = Annotated[
+    Path | None, Option(metavar="FILE", help="Write the QR code alone, .png or .svg.")
+]
+PrintFile = Annotated[
+    Path | None,
+    Option("--print", metavar="FILE", help="Write the QR code with its text to print, .svg."),
+]
+FirstDay = Annotated[
+    dt.datetime | None, Option(metavar="DAY", formats=[DAY], help="The first day.")
+]
+LastDay = Annotated[dt.datetime | None, Option(metavar="DAY", formats=[DAY], help="The last day.")]
+
+
+def ask_kiosk(settings: KioskSettings, request: msgspec.Struct) -> DeskAnswer:
+    """Send a request to the running kiosk, and return its answer; from then on, use its currency.
+
+    Raises:
+        InputError: The kiosk refuses the request.
+        PeerUnreachableError: The kiosk does not run, or this user may not control it.
+    """
+    text = ask_agent(
+        desk_socket(settings),
+        msgspec.json.encode(request),
+        within_s=ANSWER_S,
+        otherwise="check the kiosk's log",
+    )
+    answer = msgspec.json.decode(text, type=DeskAnswer)
+    if answer.error:
+        raise InputError(answer.error)
+    adopt_currency(Currency.announced(answer.currency))
+    return answer
+
+
+def check_new_file(path: Path, *suffixes: str) -> None:
+    """Refuse a file that has the wrong ending, exists already, or has no folder."""
+    if path.suffix.lower() not in suffixes:
+        raise InputError(f"{path} must end with {' or '.join(suffixes)}")
+    if path.exists():
+        raise InputError(f"{path} exists: delete it, or name another file")
+    if not path.absolute().parent.is_dir():
+        raise InputError(f"the folder of {path} does not exist: name another one")
+
+
+def check_printable(path: Path) -> None:
+    """Refuse a card or sticker that cannot be written."""
+    check_new_file(path, ".svg")
+    if find_spec("babel") is None:
+        raise InputError("--print needs the kiosk's packages: pip install 'tangleway[kiosk]'")
+
+
+def write_printed(path: Path, svg: str) -> None:
+    """Write a card or sticker, readable by its owner alone: a card's code is money."""
+    try:
+        write_new_private(path, svg.encode())
+    except OSError as error:
+        raise InputError(f"cannot write {path}: {error.strerror}") from error
