@@ -2,12 +2,14 @@
 
 Besides the agent, it runs a broker, and a ledger node as a process that is restarted if it fails.
 Both use the addresses in the agent's settings. Keys, ledger, journal and logs are kept in one
-folder and used again at the next start.
+folder (`site_folder`) and used again at the next start. Only the first start creates them: if one
+is missing later, the seller stops.
 """
 
 import asyncio
 import contextlib
 import os
+import shlex
 from collections.abc import AsyncIterator, Sequence
 from importlib import import_module
 from pathlib import Path
@@ -22,25 +24,52 @@ from scenarios import FOLDER_MODE, Grant, Keeper, Part, RunEvent, fund
 from tangleway.agent_programs import AGENT_PROGRAMS
 from tangleway.cli.ledger_new import first_record
 from tangleway.cli.network_currency import AGENTS, adopt_currency, settings_currency
-from tangleway.cli.network_folder import CUSTOMERS, POLICY, write_agents, write_broker
+from tangleway.cli.network_folder import CUSTOMERS, POLICY, TREASURY, write_agents, write_broker
 from tangleway.cli.run_lines import RunLines
-from tangleway.dashboard import state_folder
+from tangleway.cli.site_folder import (
+    GENESIS,
+    JOURNAL,
+    LEDGER,
+    NODE_KEY,
+    NODE_SETTINGS,
+    RECEIPTS,
+    SiteStart,
+    default_folder,
+    last_start,
+    noted_folder,
+    save_start,
+)
 from tangleway.negotiation import SELLERS
 from tangleway.node import FollowedNode, LedgerClient, NodeSettings, write_genesis, write_policy
+from tangleway.node.store import has_ledger
 from tangleway.pricing import CustomerPricing
 from tangleway.runtime import (
     AgentKind,
     AgentSettings,
-    LedgerSettings,
+    MissingFileError,
+    ReceiptFolder,
     SystemClock,
     announce,
     broker_limit,
+    is_journal_missing,
     local_broker,
+    refuse_unless_gone,
+    remove_marker,
     report_failure,
+    require_journal,
     run_all,
     set_up_logging,
 )
-from tangleway.settings import SettingsError, dump, load, read_key, read_table, write_key
+from tangleway.settings import (
+    KeyFileError,
+    SettingsError,
+    dump,
+    load,
+    read_key,
+    read_table,
+    write_key,
+)
+from tangleway.whole_files import write_whole
 
 NETWORK_NUMBER = 1
 """The network's number, in all its records. Networks with a local ledger all have this number;
@@ -48,6 +77,9 @@ their genesis records differ."""
 
 EVENTS = "tcp://127.0.0.1:*"
 """Address on which the node publishes events, if the settings have none."""
+
+RECORDS_BEFORE_SALES = 2
+"""Largest size of a ledger whose seller has never opened its journal: see `begin`. [records]"""
 
 
 def run_site(verb: str, configurations: Sequence[Path], *, data: Path | None) -> int:
@@ -63,15 +95,30 @@ def run_site(verb: str, configurations: Sequence[Path], *, data: Path | None) ->
     """
     kind = import_module(AGENT_PROGRAMS[verb].module).KIND
     file = _single_file(configurations)
-    folder = data or state_folder(os.environ) / f"{verb}s" / str(read_table(file).get("name"))
+    folder = (data or _usual_folder(verb, file)).absolute()
     adopt_currency(settings_currency(folder / AGENTS))
     settings = _with_ledgers_currency(load(file, kind.settings_type), folder)
+    key_file = folder / f"{kind.role}.key"
+
     set_up_logging()
     try:
-        folder = data or state_folder(os.environ) / f"{verb}s" / settings.name
-        return asyncio.run(_run(settings, kind, folder.absolute()))
+        _require_files(folder, key_file)
+        unused_key = _check_unused_key(settings, file, key_file)
+        _create_files(folder, key_file)
+        save_start(folder, SiteStart(verb=verb, settings_file=str(file), unused_key=unused_key))
+        return asyncio.run(_run(settings, kind, key_file))
     except Exception as error:  # noqa: BLE001  (as in every agent's process; nothing is hidden)
         return report_failure(error, kind.role)
+
+
+def _usual_folder(verb: str, file: Path) -> Path:
+    """Return the folder of a seller that is started without `--data`.
+
+    Before a new ledger is created in the default folder, the folder of the last start is used.
+    """
+    name = os.environ.get("TANGLEWAY_NAME") or str(read_table(file).get("name"))
+    default = default_folder(verb, name)
+    return default if default.exists() else noted_folder(file) or default
 
 
 def _with_ledgers_currency(settings: AgentSettings, folder: Path) -> AgentSettings:
@@ -96,8 +143,90 @@ def _single_file(configurations: Sequence[Path]) -> Path:
     return configurations[0]
 
 
-async def _run(settings: AgentSettings, kind: AgentKind[Any], folder: Path) -> int:
-    _create_folder(folder)
+def _require_files(folder: Path, key_file: Path) -> None:
+    """Check that nothing is missing in a folder that was used before.
+
+    Raises:
+        MissingFileError: The ledger, its genesis or a key is missing.
+    """
+    ledger, restore = folder / LEDGER, "bring it back from your backup (tangleway restore)"
+    has_sales = not is_journal_missing(folder / JOURNAL) or (folder / RECEIPTS).exists()
+    if not has_ledger(ledger):
+        if has_sales:
+            raise MissingFileError(
+                f"{ledger} is missing, although this site has run before: {restore}, or begin with"
+                " an empty ledger in another folder (--data)"
+            )
+        return
+
+    although = f"is missing, although {ledger} has a ledger"
+    if not (folder / GENESIS).exists():
+        raise MissingFileError(f"{folder / GENESIS} {although}: {restore}")
+    if not (folder / NODE_KEY).exists():
+        raise MissingFileError(
+            f"{folder / NODE_KEY} {although}: {restore}; if it is lost, run tangleway ledger change"
+            f" {shlex.quote(str(folder))} --new-key"
+        )
+    if not (folder / TREASURY).exists():
+        problem = f"{folder / TREASURY} {although}"
+        refuse_unless_gone(folder / TREASURY, problem, otherwise="if you keep it elsewhere")
+    if has_sales and not key_file.exists():
+        problem = f"{key_file} is missing, although this site has run before"
+        refuse_unless_gone(key_file, problem, otherwise="to give up its money and use a new key")
+
+
+def _check_unused_key(settings: AgentSettings, file: Path, key_file: Path) -> str:
+    """Report a key in the settings, which a seller with its own ledger does not use.
+
+    Returns:
+        That public key, hexadecimal; empty if the settings name no other key.
+
+    Raises:
+        SettingsError: The key was entered since the last start, so the owner expects a change.
+    """
+    try:
+        named = read_key(settings.key_file).public_key
+    except KeyFileError:
+        return ""
+    if key_file.exists() and read_key(key_file).public_key == named:
+        return ""
+
+    problem = f"with --with-ledger, the site uses {key_file}, not key_file {settings.key_file}"
+    command = shlex.join(["tangleway", "key", "site", str(file), "--new-key", settings.key_file])
+    start = last_start(key_file.parent)
+    if start is not None and start.unused_key != named.hex():
+        raise SettingsError(
+            f'{problem}: to keep its key, set key_file = "{key_file}"; to change it, run {command}'
+        )
+    structlog.get_logger().warning(f"{problem}, and its own journal: to change it, run {command}")
+    return named.hex()
+
+
+def _create_files(folder: Path, key_file: Path) -> None:
+    """Create the folder, the keys and the genesis record, as far as this is the first start."""
+    try:
+        folder.mkdir(mode=FOLDER_MODE, parents=True, exist_ok=True)
+    except OSError as error:
+        raise SettingsError(
+            f"cannot create {folder} ({error.strerror}): name another folder with --data"
+        ) from error
+
+    _create_key_if_missing(key_file)
+    _create_key_if_missing(folder / NODE_KEY)
+    if not (folder / GENESIS).exists():
+        _create_key_if_missing(folder / TREASURY)
+        treasury = read_key(folder / TREASURY)
+        write_genesis(folder / GENESIS, first_record(treasury, network=NETWORK_NUMBER))
+
+
+def _create_key_if_missing(file: Path) -> None:
+    if not file.exists():
+        write_key(file, KeyPair.generate())
+    remove_marker(file)
+
+
+async def _run(settings: AgentSettings, kind: AgentKind[Any], key_file: Path) -> int:
+    folder = key_file.parent
     if settings.ledger.publish == settings.ledger.endpoint:
         raise SettingsError(
             f"ledger.endpoint and ledger.publish are both {settings.ledger.endpoint}: give each"
@@ -105,7 +234,11 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], folder: Path) -> i
         )
 
     write_broker(folder, settings.broker)  # before anybody can ask the node for a card
-    async with _run_node(settings.ledger, settings.network, folder) as node_key:
+    node_key = read_key(folder / NODE_KEY).public_key
+    _write_node_files(settings, folder, node_key)
+    own = _prepare_site_settings(settings, key_file, node_key)
+    async with running_node(folder):
+        await _check_ledger_against_sales(own)
         if warning := broker_limit():
             structlog.get_logger().info("broker", message=warning)
         async with local_broker(settings.broker.port) as broker:
@@ -114,13 +247,34 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], folder: Path) -> i
                 node=settings.ledger.endpoint,
                 node_key=node_key.hex(),
                 broker=broker,
-                treasury=str(folder / "treasury.key"),
+                treasury=str(folder / TREASURY),
                 data=str(folder),
             )
-            own = _prepare_site_settings(settings, folder, node_key, key=f"{kind.role}.key")
             if SELLERS[kind.role].paid_at_once:
                 await begin(own, folder)
             return await run_all([own], kind)
+
+
+async def _check_ledger_against_sales(site: AgentSettings) -> None:
+    """Check that a running site's ledger and its journal both have its sales.
+
+    Raises:
+        MissingFileError: The journal is missing, or the ledger lacks the latest receipt's record.
+    """
+    journal, node_key = Path(site.journal), bytes.fromhex(site.ledger.node_key)
+    ledger = journal.parent / LEDGER
+    async with LedgerClient(site.ledger.endpoint, node_key=node_key) as client:
+        size = (await client.info()).size
+    if size > RECORDS_BEFORE_SALES:
+        require_journal(journal, although=f"{ledger} has payments")
+
+    latest = ReceiptFolder(Path(site.receipts)).latest()
+    is_of_this_ledger = latest and latest.note.signatures_of(log_key(site.network, node_key))
+    if latest and is_of_this_ledger and latest.position >= size:
+        raise MissingFileError(
+            f"{ledger} is an old copy that lacks payments in {site.receipts}: bring back the latest"
+            " ledger, or restore your whole backup into a new folder (tangleway restore)"
+        )
 
 
 async def begin(site: AgentSettings, folder: Path) -> None:
@@ -133,32 +287,23 @@ async def begin(site: AgentSettings, folder: Path) -> None:
         site: The seller.
         folder: The folder with the treasury's key.
     """
-    treasury, owner = read_key(folder / "treasury.key"), read_key(site.key_file)
     node_key = bytes.fromhex(site.ledger.node_key)
     async with LedgerClient(site.ledger.endpoint, node_key=node_key) as client:
         if (await client.info()).size == 1:
+            treasury, owner = read_key(folder / TREASURY), read_key(site.key_file)
             grants = [Grant(owner.public_key, TOKEN)]
             await fund(client, treasury, grants, now_us=SystemClock().now_us())
 
 
-def _create_folder(folder: Path) -> None:
-    try:
-        folder.mkdir(mode=FOLDER_MODE, parents=True, exist_ok=True)
-        (folder / "logs").mkdir(exist_ok=True)
-    except OSError as error:
-        raise SettingsError(
-            f"cannot create {folder} ({error.strerror}): name another folder with --data"
-        ) from error
-
-
 def _prepare_site_settings(
-    settings: AgentSettings, folder: Path, node_key: bytes, *, key: str
+    settings: AgentSettings, key_file: Path, node_key: bytes
 ) -> AgentSettings:
     """Return a site's settings, changed to use its own node, and to keep all files in its folder.
 
     The operator socket stays where the settings file has it, so that `tangleway gate` finds it
-    without further options. The site's key file is created if it is missing.
+    without further options.
     """
+    folder = key_file.parent
     if isinstance(settings, ParkingSettings | TollSettings) and settings.operator_folder is None:
         beside_journal = str(Path(settings.journal).parent)
         settings = msgspec.structs.replace(settings, operator_folder=beside_journal)
@@ -168,71 +313,66 @@ def _prepare_site_settings(
         settings = msgspec.structs.replace(settings, pricing=pricing)
     return msgspec.structs.replace(
         settings,
-        key_file=str(_create_key_if_missing(folder / key)),
-        journal=str(folder / "journal.db"),
-        receipts=str(folder / "receipts"),
+        key_file=str(key_file),
+        journal=str(folder / JOURNAL),
+        receipts=str(folder / RECEIPTS),
         ledger=msgspec.structs.replace(settings.ledger, node_key=node_key.hex()),
     )
 
 
 @contextlib.asynccontextmanager
-async def _run_node(ledger: LedgerSettings, network: str, folder: Path) -> AsyncIterator[bytes]:
-    """Run a node during a `with` block, and yield its key.
+async def running_node(folder: Path) -> AsyncIterator[None]:
+    """Run the node whose `node.toml` is in a folder, during a `with` block.
 
     Raises:
         ProcessFailedError: The node does not start.
     """
-    node_key = read_key(_create_key_if_missing(folder / "node.key")).public_key
+    (folder / "logs").mkdir(exist_ok=True)
     part = Part(
         name="node",
         role="node",
         agents=("node",),
         module="tangleway.node",
-        configurations=(_write_node_files(ledger, network, folder),),
+        configurations=(folder / NODE_SETTINGS,),
     )
     keeper = Keeper(part, folder=folder, tell=_log_event)
     try:
         await keeper.start()
-        yield node_key
+        yield
     finally:
         await keeper.stop()
 
 
-def _write_node_files(ledger: LedgerSettings, network: str, folder: Path) -> Path:
-    """Create the node's files if they are missing; return its settings file."""
-    genesis_file = folder / "genesis.bin"
-    treasury = read_key(_create_key_if_missing(folder / "treasury.key"))
-    if not genesis_file.exists():
-        write_genesis(genesis_file, first_record(treasury, network=NETWORK_NUMBER))
-    node_key = read_key(folder / "node.key").public_key
-    if not (folder / POLICY).exists():  # it may have been changed, for example to add validators
-        write_policy(folder / POLICY, Policy(log=log_key(network, node_key)))
-
+def _write_node_files(site: AgentSettings, folder: Path, node_key: bytes) -> None:
+    """Write the files of a site's node. What the owner has added to them is kept."""
+    ledger, file = site.ledger, folder / NODE_SETTINGS
+    if not (folder / POLICY).exists():
+        write_policy(folder / POLICY, Policy(log=log_key(site.network, node_key)))
     node = FollowedNode(endpoint=ledger.endpoint, node_key=node_key.hex())
     write_agents(folder, node, publish=ledger.publish, currency=Currency(ledger.currency))
-    settings = NodeSettings(
-        network=network,
-        currency=ledger.currency,
-        key_file="node.key",
-        genesis_file="genesis.bin",
-        data="ledger",
-        policy_file=POLICY,
-        engine="sodium",  # a site has few payments a second, and the vector engine takes 90 MB
-        bind=ledger.endpoint,
-        publish=ledger.publish or EVENTS,
-        settle_by_payee=True,  # no car closes its own hold for a tiny amount
-    )
 
-    file = folder / "node.toml"
-    file.write_text(dump(settings), "utf-8")
-    return file
+    defaults: dict[str, Any] = {
+        "engine": "sodium",  # a site has few payments a second, and the vector engine takes 90 MB
+        "settle_by_payee": True,  # no car closes its own hold for a tiny amount
+    }
+    written = read_table(file) if file.exists() else {}
+    from_site = {
+        "network": site.network,
+        "currency": ledger.currency,
+        "key_file": NODE_KEY,
+        "genesis_file": GENESIS,
+        "data": LEDGER,
+        "policy_file": POLICY,
+        "bind": ledger.endpoint,
+        "publish": ledger.publish or EVENTS,
+    }
+    if all(written.get(key) == value for key, value in from_site.items()):
+        return
 
-
-def _create_key_if_missing(file: Path) -> Path:
-    """Return a key's file, creating it if necessary."""
-    if not file.exists():
-        write_key(file, KeyPair.generate())
-    return file
+    # Only `load` reads values with units, and it makes paths absolute: `from_site` has all paths.
+    owners = msgspec.structs.asdict(load(file, NodeSettings, environment={})) if written else {}
+    settings = NodeSettings(**(defaults | owners | from_site))
+    write_whole(file, dump(settings).encode())
 
 
 def _log_event(happening: RunEvent) -> None:

@@ -20,13 +20,24 @@ KEY_FILE_SIZE_MAX = 128
 [bytes]"""
 
 
-def read_key(path: str | Path) -> KeyPair:
+def read_key(path: str | Path, *, needed_by: Path | None = None) -> KeyPair:
     """Return the key pair in a key file.
+
+    Args:
+        path: The file.
+        needed_by: The journal or ledger that belongs to this key. If it exists and the key does
+            not, the error advises a restore instead of a new key.
 
     Raises:
         KeyFileError: The file is missing or unreadable, other users can read it, or it does not
             contain 64 hexadecimal digits.
     """
+    if needed_by is not None and needed_by.exists() and not Path(path).exists():
+        raise KeyFileError(
+            f"{path}: this key file does not exist: bring it back from your backup (tangleway"
+            f" restore), because {needed_by} has data; if the key is lost or was never made, see"
+            " docs/backups.md"
+        )
     return KeyPair.from_seed(_parse_seed(_read_private(Path(path)), path))
 
 

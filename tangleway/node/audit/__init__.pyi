@@ -1,4 +1,5 @@
 from .auditor import audit as audit
+from .balances import stored_balances as stored_balances
 from .checkpoints import (
     AuditFinding as AuditFinding,
     check_root as check_root,

@@ -35,6 +35,7 @@ from tangleway.node.audit.checkpoints import AuditFinding, check_root, check_sig
 from tangleway.node.audit.inspection import Inspector, engine_for
 from tangleway.node.audit.snapshots import InspectionStart, StoredSnapshots
 from tangleway.node.audit.stored_ledger import open_log, read_checkpoints
+from tangleway.node.client import with_successors
 from tangleway.node.cosigning import CheckpointRole, known_policy, read_changes
 from tangleway.node.errors import (
     CheckpointDamagedError,
@@ -228,8 +229,13 @@ class _Auditor:
         inspector = Inspector(log, sizes=sizes, states=snapshots.sizes, start=start)
         self.first = 0 if start.snapshot is None else start.snapshot.size
 
+        treasury_keys: list[bytes] = []  # The first one and its successors; none if it was pruned.
         for batch, records in inspector.check(self._entries_until_damage(log)):
             payloads.check(records, batch.first)
+            if batch.first == 0:
+                treasury_keys = [records["target"][0].tobytes()]
+            elif treasury_keys:
+                treasury_keys = with_successors(treasury_keys, records)
             self.size = inspector.size
             self._progress(self.size, log.size)
 
@@ -244,8 +250,7 @@ class _Auditor:
             log.check_file()
         inspector.check_supply()
 
-        genesis = log.stored(0)
-        treasury = None if genesis is None else parse_records(genesis.record)["target"][0].tobytes()
+        treasury = treasury_keys[-1] if treasury_keys else None
         yield from _record_findings(
             inspector, first=self.first, first_stored=log.first, treasury=treasury
         )
@@ -292,7 +297,7 @@ def _record_findings(
         inspector: The inspector that has checked the records.
         first: The first checked position.
         first_stored: The first stored position.
-        treasury: The account that got all tokens at the start, None if the genesis was pruned.
+        treasury: The treasury's current account, None if the genesis was pruned.
     """
     records = f"{inspector.size - first} records" + (f" from position {first} on" if first else "")
     yield AuditFinding(True, f"{records}: signatures, parents, rules, times and their chain")

@@ -142,6 +142,10 @@ class Inspector:
         """
         return self._state_digests.get(size) or None
 
+    def state(self) -> Snapshot:
+        """Return the ledger's state after the checked records."""
+        return self.ledger.snapshot(at_us=self._at_us, frontier=self._tree.copy())
+
     def tiles_at(self, size: int) -> bytes:
         """Return the hashes of all complete tiles of the tree with `size` records."""
         return bytes(self._tiles[: ((size >> TILE_HEIGHT) - self._tiles_first) * HASH_SIZE])
@@ -217,8 +221,7 @@ class Inspector:
 
     def _record_state_if_needed(self) -> None:
         if self._tree.size in self._state_digests:
-            state = self.ledger.snapshot(at_us=self._at_us, frontier=self._tree.copy())
-            self._state_digests[self._tree.size] = state.digest()
+            self._state_digests[self._tree.size] = self.state().digest()
 
     def _join_batches(self, entries: Iterator[LogEntry]) -> Iterator[JoinedEntries]:
         """Join the log's entries to larger batches, which can be checked faster.

@@ -12,9 +12,9 @@ from tangleway.node.log import LogView, Stored
 from tangleway.node.snapshots import PrunedPrefix, SnapshotFolder
 from tangleway.node.store import has_ledger
 
-PLACES = (".", "data", "ledger/data")
-"""Paths at which a ledger may be within a given directory: the directory itself, a node's folder,
-or the folder of a complete run."""
+PLACES = (".", "data", "ledger", "ledger/data", "node/data")
+"""Paths at which a ledger may be within a given directory: the directory itself, or the folder of a
+node, of a site with its own ledger, of a complete run, or of a new network."""
 
 
 def find_ledger(directory: Path) -> Path:

@@ -118,7 +118,8 @@ class Notary:
         if self.policy.log != self._key:
             raise PolicyFileError(
                 f"The policy trusts the log {self.policy.log.encode()}, but this node signs as"
-                f" {self._key.encode()}: put this node's key into the policy."
+                f" {self._key.encode()}: bring back the key file that belongs to this ledger; only"
+                " for a new ledger, put this node's key into the policy."
             )
 
         self._former = former

@@ -44,7 +44,8 @@ def read_genesis(path: str | Path) -> Records:
             content = file.read(RECORD_SIZE + 1)
     except FileNotFoundError as error:
         raise GenesisFileError(
-            f"{path}: this genesis file does not exist: get the one of the network."
+            f"{path}: this genesis file does not exist: bring it back from your backup, or get the"
+            " one of the network."
         ) from error
     except OSError as error:
         raise GenesisFileError(f"{path}: cannot be read: {error.strerror}.") from error

@@ -1,6 +1,6 @@
 """The location of a node's ledger, saved next to its key.
 
-So a node with a wrong data directory in its settings does not start a second ledger by mistake.
+So a node whose data directory is lost, or wrong in its settings, does not start a second ledger.
 """
 
 from contextlib import suppress
@@ -11,14 +11,14 @@ from tangleway.node.store.store_url import has_ledger
 
 
 def check_place(data: Path, key_file: Path) -> None:
-    """Refuse to create a ledger if this node already has a ledger in another directory.
+    """Refuse to create a ledger if this node has had one before.
 
     Args:
         data: The data directory in the settings.
         key_file: The file with the node's key.
 
     Raises:
-        NoLedgerError: The node's ledger is in another directory.
+        NoLedgerError: The node's ledger is missing, or in another directory.
     """
     note = _note_path(key_file)
     if has_ledger(data) or not note.is_file():
@@ -29,6 +29,10 @@ def check_place(data: Path, key_file: Path) -> None:
             f'{data} has no ledger, but {known} has this node\'s: set data = "{known}", or delete'
             f" {note} to start another ledger."
         )
+    raise NoLedgerError(
+        f"{data} has no ledger, although this node has had one: bring it back from your backup"
+        f" (tangleway restore), or delete {note} to start an empty ledger."
+    )
 
 
 def note_place(data: Path, key_file: Path) -> None:

@@ -58,7 +58,7 @@ def run_validator(settings_file: str | Path, *, make_judge: MakeJudge = LedgerJu
     log = structlog.get_logger()
     try:
         settings = load(settings_file, ValidatorSettings)
-        key_pair = read_key(settings.key_file)
+        key_pair = read_key(settings.key_file, needed_by=Path(settings.data))
         genesis = read_genesis(settings.genesis_file)
         asyncio.run(_Validator(settings, key_pair, genesis, make_judge).run())
     except TanglewayError as error:
