@@ -22,8 +22,8 @@ from ledger_core import (
     InputError,
     currency_called,
     currency_in_use,
+    format_money,
     format_price,
-    format_sum,
 )
 from ledger_core.units import US_PER_S
 from tangleway import kiosk
@@ -153,14 +153,14 @@ def cards(
 
     if difference := cover.totals.difference:
         raise CheckFailedError(
-            f"the cards have {format_sum(abs(difference))} {'less' if difference > 0 else 'more'}"
+            f"the cards have {format_money(abs(difference))} {'less' if difference > 0 else 'more'}"
             " than their bookings say: if an earlier release has run on this journal, book that"
             " with tangleway kiosk correct"
         )
     if cover.spare is not None and cover.spare < 0:
         raise CheckFailedError(
-            f"the kiosk's account lacks {format_sum(-cover.spare)} to cover its cards: fill it with"
-            " tangleway ledger credit"
+            f"the kiosk's account lacks {format_money(-cover.spare)} to cover its cards: fill it"
+            " with tangleway ledger credit"
         )
 
 
@@ -224,7 +224,7 @@ def pay_out(
     wanted = currency_in_use().parse(amount) if amount else None
     request = PayOutCard(card=name, amount=wanted, by=_staff_name(by), reason=reason)
     answer = ask_kiosk(settings, request)
-    say(f"pay {format_sum(answer.amount)} to the owner of card {answer.number}")
+    say(f"pay {format_money(answer.amount)} to the owner of card {answer.number}")
 
 
 @verbs.command(epilog="Example: tangleway kiosk close kiosk.toml 7KQM-X4PB-9TRW")
@@ -232,7 +232,7 @@ def close(config: Config, name: CardName, *, reason: Why = "", by: By = "") -> N
     """Pay out what is left on a card, and end the card."""
     request = CloseCard(card=name, by=_staff_name(by), reason=reason)
     answer = ask_kiosk(_settings(config), request)
-    due = f"pay {format_sum(answer.amount)} to its owner" if answer.amount else "it was empty"
+    due = f"pay {format_money(answer.amount)} to its owner" if answer.amount else "it was empty"
     say(f"card {answer.number} is closed: {due}")
 
 
@@ -248,7 +248,7 @@ def join(
     """Move all money of a card onto another one, later refunds included."""
     request = JoinCards(card=name, into=into, by=_staff_name(by), reason=reason)
     answer = ask_kiosk(_settings(config), request)
-    say(f"card {answer.number} holds {format_sum(answer.amount)} now")
+    say(f"card {answer.number} holds {format_money(answer.amount)} now")
 
 
 @verbs.command(epilog='Example: tangleway kiosk correct kiosk.toml --reason "old release in May"')
@@ -256,7 +256,7 @@ def correct(config: Config, *, reason: Why, by: By = "") -> None:
     """Book what cards have spent while a release without the book of cards ran."""
     answer = ask_kiosk(_settings(config), CorrectBook(by=_staff_name(by), reason=reason))
     kind = "spent" if answer.amount > 0 else "given back to cards"
-    say(f"{format_sum(abs(answer.amount))} booked as {kind}: the sum holds again")
+    say(f"{format_money(abs(answer.amount))} booked as {kind}: the sum holds again")
 
 
 def _settings(config: Path) -> KioskSettings:
@@ -313,7 +313,7 @@ def _card_lines(listed: Sequence[ListedCard], zone: dt.tzinfo | None) -> Iterato
 def _sum_lines(cover: CardCover) -> Iterator[str]:
     totals, digits = cover.totals, currency_in_use().sum_digits
     yield (
-        f"owed     {format_sum(totals.owed)} = {digits(totals.on_cards)} on cards"
+        f"owed     {format_money(totals.owed)} = {digits(totals.on_cards)} on cards"
         f" + {digits(totals.held)} held"
     )
     yield (
@@ -326,7 +326,7 @@ def _sum_lines(cover: CardCover) -> Iterator[str]:
         return
     running = f" + {digits(cover.in_purchases)} in running purchases" if cover.in_purchases else ""
     verdict = "covers the cards" if cover.spare >= 0 else "DOES NOT COVER the cards"
-    yield f"account  {format_sum(cover.account)}{running}: {verdict}"
+    yield f"account  {format_money(cover.account)}{running}: {verdict}"
 
 
 def _book_document(listed: Sequence[ListedCard], cover: CardCover) -> object:

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import msgspec
 
-from ledger_core import InputError, TanglewayError, format_sum
+from ledger_core import InputError, TanglewayError, format_money
 from tangleway.kiosk.card_book import number_of
 from tangleway.kiosk.card_cover import CardCover, cover_of
 from tangleway.kiosk.kiosk import Kiosk
@@ -191,8 +191,8 @@ class Desk:
             and not request.may_be_uncovered
         ):
             raise InputError(
-                f"the kiosk's account covers only {format_sum(max(0, cover.spare))} more on cards:"
-                " check the amount, fill the account with tangleway ledger credit, or add"
+                f"the kiosk's account covers only {format_money(max(0, cover.spare))} more on"
+                " cards: check the amount, fill the account with tangleway ledger credit, or add"
                 " --uncovered"
             )
 

@@ -14,7 +14,7 @@ from contextlib import asynccontextmanager
 import msgspec
 from msgspec.structs import replace
 
-from ledger_core import InputError, format_sum
+from ledger_core import InputError, format_money
 from tangleway.kiosk.card_book import (
     BALANCE_NOTE,
     BOOK_NOTES,
@@ -240,7 +240,7 @@ class PrepaidCards:
             amount = balance if amount is None else amount
             if not 0 < amount <= balance:
                 raise InputError(
-                    f"card {number_of(card)} holds {format_sum(balance)}: "
+                    f"card {number_of(card)} holds {format_money(balance)}: "
                     + ("name more than 0, and at most that" if balance else "pay nothing out")
                 )
             change.set(BALANCE_NOTE + card, balance - amount)

@@ -32,13 +32,13 @@ async def test_a_lost_card_is_replaced_and_paid_out(mill: Mill, tmp_path: Path) 
         new = json.loads(await kiosk("card", 1, "--json"))
 
         assert "is blocked" in await kiosk("block", lost["number"], "--reason", "lost")
-        assert "holds 3.00" in await kiosk("join", lost["number"], new["code"])
-        assert "pay 0.50" in await kiosk("pay-out", new["number"], "0.5")
+        assert "holds 3 tokens" in await kiosk("join", lost["number"], new["code"])
+        assert "pay 0.5 tokens" in await kiosk("pay-out", new["number"], "0.5")
         assert "the sum holds" in (listed := await kiosk("cards"))
         assert "covers the cards" in listed
         assert lost["number"] not in listed
 
-        assert "pay 2.50" in await kiosk("close", new["code"])
+        assert "pay 2.5 tokens" in await kiosk("close", new["code"])
         await kiosk("card", 1_000_000, "--uncovered")
         assert "DOES NOT COVER" in await kiosk("cards", code=6)
 
