@@ -43,7 +43,6 @@ from tangleway.negotiation import (
     Dialogue,
     Envelope,
     Instant,
-    Memory,
     Role,
     SellerDialogue,
     Start,
@@ -51,8 +50,6 @@ from tangleway.negotiation import (
     Submit,
     Terms,
     Voucher,
-    earned,
-    seller,
 )
 from tangleway.node.cosigning import OldCopyGuard
 from tangleway.node.log import PrunedIds
@@ -326,8 +323,8 @@ async def _set_limit_ignoring_silence(
         await set_limit(self, *limit, **life)
 
 
-def _earn_whole_bill(sale: Memory, _earned: object) -> int:
-    return sale.bill.total
+def _earn_whole_bill(self: SellerDialogue, _earned: object) -> int:
+    return self.memory.bill.total
 
 
 def _judge_by_latest_arrival(
@@ -389,7 +386,7 @@ MISTAKES: tuple[tuple[str, type | ModuleType, object, Callable[..., object]], ..
     ("trusts_switches", power_sharing, unconfirmed_w, _assume_no_power),
     ("trusts_silence", SimulatedCharger, SimulatedCharger.set_limit, _set_limit_ignoring_silence),
     ("trusts_expiry", power_sharing, fail_safe_of, _return_none),
-    ("keeps_fees", seller, earned, _earn_whole_bill),
+    ("keeps_fees", SellerDialogue, SellerDialogue.earned, _earn_whole_bill),
     ("judges_by_arrival", LateVouchers, LateVouchers.take, _judge_by_latest_arrival),
     ("believes_forgeries", late_vouchers, verify_batch, _accept_all_signatures),
     ("keeps_made_up_lines", SnapshotManager, SnapshotManager.receive, _store_signatures_unverified),

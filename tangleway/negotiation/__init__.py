@@ -12,8 +12,9 @@ Each purchase is one *dialogue* between a buyer and a seller. The modules:
   delivers before it is paid);
 - **the payment**: `vouchers` (checks whether a signed record matches the agreement, and proves a
   buyer's cheating), `session_receipts` (the proof of what was agreed, billed and paid);
-- **the states**: `transitions` (a table for each role, and its diagram);
-- **the two sides**: `buyer` and `seller`, each a `dialogue` whose state, a `Memory`, survives a
+- **the states**: the six `states`, their `transitions` (a table for each role), and the finer
+  `state_names` that journals and exports show;
+- **the two sides**: `buyer` and `seller`, each a `dialogue` whose state, its `memory`, survives a
   crash; their methods return `commands`, which the agent carries out.
 
 Naming: a method named by a participle (`quoted`, `metered`, `held`) tells the dialogue what has

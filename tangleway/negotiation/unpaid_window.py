@@ -17,7 +17,7 @@ import msgspec
 
 from ledger_core.units import S_PER_HOUR, US_PER_S, ceil_div
 from tangleway.negotiation.bill import CHUNKS_MAX, Reading
-from tangleway.negotiation.dialogue import Instant, Memory
+from tangleway.negotiation.memory import Instant, Memory
 from tangleway.negotiation.messages import StopReason
 from tangleway.negotiation.services import Service
 from tangleway.negotiation.terms import Booking, Terms, Usage

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from ledger_core import Verdict, parse_records
 from tangleway.negotiation import (
     PAY_LATER,
+    TABLES,
     WAY_IS_FREE,
     Accept,
     Bill,
@@ -20,6 +21,7 @@ from tangleway.negotiation import (
     Element,
     ElementKind,
     Envelope,
+    EventKind,
     Failure,
     Limits,
     Meter,
@@ -41,7 +43,6 @@ from tangleway.negotiation import (
     unseal,
 )
 from tangleway.negotiation.bill import deposit_for, next_chunk
-from tangleway.negotiation.transitions import ROWS, EventKind
 from tangleway.runtime import AgentSettings, MemoryJournal, Runtime
 from tangleway.runtime.ledger import LedgerChecks
 from tests.adversaries.script import AGREED, ANSWERED, Script, ScriptPart
@@ -218,7 +219,7 @@ class AnySeller:
         return talk.is_final and talk.vouched == len(talk.bill.chunks)
 
     def _next_word(self, talk: Talk) -> P | None:
-        moves = ROWS[Role.BUYER][talk.state].moves
+        moves = TABLES[Role.BUYER][talk.state]
         heard = {str(what): what for kind, what in moves if kind is EventKind.HEARS}
         honest = SAYS[talk.state]
         is_inside = talk.call.stay is not None and talk.state is State.CALLED

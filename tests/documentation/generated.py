@@ -155,10 +155,10 @@ def services() -> str:
 
 
 def states(*, ends: bool) -> str:
-    """Return the states of a dialogue: those in which it has ended, or the others."""
+    """Return the names for a dialogue's situation: those of ends, or the others."""
     texts = meanings(State)
     rows = ((f"`{each}`", texts[each.name]) for each in State if (each in ENDS) is ends)
-    return table(("end" if ends else "state", "meaning"), rows)
+    return table(("end" if ends else "name", "meaning"), rows)
 
 
 def limits(*guards: str) -> str:

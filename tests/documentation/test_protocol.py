@@ -20,15 +20,17 @@ from tangleway.negotiation import (
     Limits,
     Message,
     Performative,
+    Phase,
     Role,
     State,
     Terms,
     bill,
     buyer,
     next_state,
-    state_diagram,
     terms,
 )
+from tangleway.negotiation.state_names import label
+from tangleway.negotiation.transitions import MOVES
 from tests.documentation.generated import cells
 from tests.documentation.pages import ROOT
 
@@ -65,10 +67,20 @@ def diagram(role: Role) -> Path:
     return PAGE.parent / "pictures" / f"{role}.mermaid"
 
 
+def phase_diagram(role: Role) -> str:
+    """Return a side's table as a Mermaid diagram, with an arrow for each move."""
+    lines = ["stateDiagram-v2", f"    [*] --> {Phase.ASKED}"]
+    for phase, table_moves in MOVES[role].items():
+        for events, leads_to, only_if in table_moves:
+            condition = f" [{only_if.__name__.replace('_', ' ').strip()}]" if only_if else ""
+            lines.append(f"    {phase} --> {leads_to}: {label(events)}{condition}")
+    return "\n".join([*lines, f"    {Phase.ENDED} --> [*]"])
+
+
 @pytest.mark.parametrize("role", Role)
 def test_the_diagrams_are_those_of_the_tables(role: Role) -> None:
     """The committed pictures are exactly what the tables give."""
-    if diagram(role).read_text("utf-8") != f"{state_diagram(role)}\n":
+    if diagram(role).read_text("utf-8") != f"{phase_diagram(role)}\n":
         pytest.fail("draw them anew: python -m tests.documentation.test_protocol", pytrace=False)
 
 
@@ -92,13 +104,11 @@ def who_says(performative: Performative) -> str:
     return sides[0] if len(sides) == 1 else "either"
 
 
-def test_restarts_are_documented() -> None:
-    """Each state that the tables give a side says what that side does after a crash."""
+def test_states_are_documented() -> None:
+    """The table has the six states, and says for each what follows a restart."""
     told = rows("state")
-    assert told.pop(str(State.NEW))[1:] == ["", ""]
-    for name, (_, *after_a_crash) in told.items():
-        reached = [State(name) in negotiation.TABLES[role] for role in Role]
-        assert [bool(text) for text in after_a_crash] == reached, name
+    assert list(told) == list(Phase)
+    assert all(after_restart for _, after_restart in told.values())
 
 
 @pytest.mark.parametrize(
@@ -164,4 +174,4 @@ def test_the_example_is_a_legal_dialogue() -> None:
 
 if __name__ == "__main__":
     for role in Role:
-        diagram(role).write_text(f"{state_diagram(role)}\n", "utf-8")
+        diagram(role).write_text(f"{phase_diagram(role)}\n", "utf-8")

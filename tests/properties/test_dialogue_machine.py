@@ -317,7 +317,7 @@ TestDialogueMachine = DialogueMachine.TestCase
 
 PLANTED: list[tuple[object, str, object, str]] = [
     (UnpaidWindow, "must_wait", property(lambda _: False), "unpaid_max"),
-    (SellerDialogue, "_take_overdue_step", lambda *_: [], "State"),
+    (SellerDialogue, "_handle_deadline", lambda *_: [], "State"),
     (SellerDialogue, "_collect", lambda *_: [], "State"),
 ]
 """What is spoilt, and a word of the check that finds it."""

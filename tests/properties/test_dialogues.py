@@ -16,7 +16,6 @@ import pytest
 from hypothesis import given, strategies as st
 
 from tangleway.negotiation import (
-    TABLES,
     BuyerDialogue,
     Command,
     Dialogue,
@@ -26,16 +25,17 @@ from tangleway.negotiation import (
     ExternalEvent,
     Limits,
     Performative,
-    Role,
+    Phase,
     SellerDialogue,
     Send,
-    State,
     Submit,
     Tariff,
     Terms,
     dialogue,
     unpaid_window,
 )
+from tangleway.negotiation.states import sends
+from tangleway.negotiation.transitions import BUYER, Move
 from tests.properties.dialogue_invariants import World, check, check_exposure
 from tests.properties.dialogue_world import (
     RATED_W,
@@ -155,16 +155,13 @@ Plant = Callable[[pytest.MonkeyPatch], None]
 
 def forget_deadlines(patch: pytest.MonkeyPatch) -> None:
     """Let a seller wait for ever."""
-    patch.setattr(SellerDialogue, "_take_overdue_step", lambda self, now: [])
+    patch.setattr(SellerDialogue, "_handle_deadline", lambda self, now: [])
 
 
 def forget_the_hold(patch: pytest.MonkeyPatch) -> None:
     """Let a buyer cancel a signed HOLD without asking what became of it."""
-    for happening in (
-        (EventKind.SENDS, Performative.CANCEL),
-        (EventKind.SENDS, Performative.FAILURE),
-    ):
-        patch.setitem(TABLES[Role.BUYER][State.HOLDING], happening, State.CANCELLED)
+    gives_up = Move(sends(Performative.CANCEL, Performative.FAILURE), Phase.ENDED)
+    patch.setitem(BUYER, Phase.AGREED, [gives_up, *BUYER[Phase.AGREED]])
 
 
 def deliver_for_nothing(patch: pytest.MonkeyPatch) -> None:
@@ -187,7 +184,8 @@ def answer_answers(patch: pytest.MonkeyPatch) -> None:
 
 def lose_the_money(patch: pytest.MonkeyPatch) -> None:
     """Let a seller that restarts forget to fetch its money."""
-    patch.setattr(SellerDialogue, "_collect", lambda self: [])
+    collect = SellerDialogue._collect
+    patch.setattr(SellerDialogue, "_collect", lambda self: collect(self)[:0])
 
 
 def forget_the_deposit(patch: pytest.MonkeyPatch) -> None:

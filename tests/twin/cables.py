@@ -2,8 +2,7 @@
 
 from collections.abc import Mapping
 
-from tangleway.negotiation import Body, Role, Service, Start, State
-from tangleway.negotiation.dialogue import Dialogue, Memory
+from tangleway.negotiation import Body, Dialogue, Memory, Role, Service, Start, State
 from tests.twin.plan import Plan
 from tests.twin.street import UNLIMITED, CableOutlet, Street, Visit
 

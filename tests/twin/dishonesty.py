@@ -21,10 +21,18 @@ from ledger_core import Kind, UnavailableError
 from scenarios.simulation import client
 from scenarios.simulation.client import SimulatedClient
 from scenarios.simulation.network import SimulatedNetwork
-from tangleway.negotiation import Body, BuyerDialogue, Reading, SellerDialogue, Tariff, Terms
+from tangleway.negotiation import (
+    TABLES,
+    Body,
+    BuyerDialogue,
+    EventKind,
+    Reading,
+    SellerDialogue,
+    Tariff,
+    Terms,
+)
 from tangleway.negotiation.dialogue import Dialogue
 from tangleway.negotiation.messages import unseal_own
-from tangleway.negotiation.transitions import EventKind
 from tangleway.node import RequestRefusedError
 from tangleway.runtime import Wallet
 from tests.twin.fields import INVALID_MESSAGE, other_arguments, simplest, with_planned_fields
@@ -104,7 +112,7 @@ class Dishonesty:
 
     def unasked(self, dialogue: Dialogue, when: str) -> Any:
         """Return a further message that a dishonest agent sends, or None."""
-        moves = dialogue._current_row.moves
+        moves = TABLES[dialogue.role].get(dialogue.state, {})
         allowed = {str(what): what for way, what in moves if way is EventKind.SENDS}
         chosen = self.plan.pick(f"{self.name_of(dialogue)} decides.{when}", None, allowed)
         with contextlib.suppress(*INVALID_MESSAGE):

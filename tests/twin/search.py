@@ -5,8 +5,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from tangleway.negotiation import Role
-from tangleway.negotiation.transitions import ROWS, EventKind
+from tangleway.negotiation import TABLES, EventKind, Role
 from tests.twin.causes import Causes, Find
 from tests.twin.growth import PlanGrowth
 from tests.twin.outcome import Harm
@@ -62,7 +61,7 @@ class Search:
         scene, missing = SCENES[self.scene][0], {}
         for name in scene.dishonest & {each.partition(" ")[0] for each in self.received}:
             role = Role.SELLER if scene.needs is None else Role.BUYER
-            moves = [move for row in ROWS[role].values() for move in row.moves]
+            moves = [move for row in TABLES[role].values() for move in row]
             for performative in {what for way, what in moves if way is EventKind.SENDS}:
                 if (message := f"{name}{SENDS}{performative}") not in self.received:
                     missing[message] = ["the whole message"]

@@ -17,9 +17,9 @@ from tangleway.negotiation import (
     Command,
     ImplausibleError,
     Instant,
+    Phase,
     SellerDialogue,
     Shortfall,
-    State,
     StopReason,
     check_hold,
 )
@@ -47,7 +47,7 @@ def stop_if_delivering(
         now: The current time.
         why: The reason as a code.
     """
-    if dialogue.memory.state is not State.DELIVERING:
+    if dialogue.memory.phase is not Phase.OPEN:
         return []
     return dialogue.stop(reason, now, why=why)
 
@@ -106,12 +106,10 @@ class PaymentCollector:
             # The meter message, and so the voucher, is repeated until the voucher is accepted.
             # After a delivery, at most a slice is unpaid, and nobody has to wait for a node that is
             # offline.
-            return self._memory.state is State.STOPPING
+            return self._memory.phase is Phase.CLOSING
         except TanglewayError:
             return True  # It is not a record at all: the dialogue reports that.
-        if self._memory.state is State.DELIVERING and await self._checks.is_closed(
-            self._memory.hold
-        ):
+        if self._memory.phase is Phase.OPEN and await self._checks.is_closed(self._memory.hold):
             self._stop(CLOSED_BY_BUYER)
         return True
 

@@ -1,202 +1,58 @@
-"""The tables: what can be reached, how one gets out, what an end still says, and their pictures."""
-
-import re
-from collections.abc import Iterator
+"""The tables of the six states, and that they allow what the tables of the releases allowed."""
 
 import pytest
 
 from tangleway.negotiation import (
-    ENDS,
     TABLES,
     EventKind,
     ExternalEvent,
     IllegalMoveError,
+    Memory,
     Performative,
+    Phase,
     Role,
-    State,
-    next_state,
-    state_diagram,
 )
-from tangleway.negotiation.dialogue import CLOSING_MESSAGES
-from tangleway.negotiation.transitions import ROWS, Happening, Step
+from tangleway.negotiation.states import Happening, hears, sees, sends
+from tangleway.negotiation.transitions import MOVES, next_phase
+from tests.transcripts.cast import buyer, seller
+from tests.transcripts.scenes import BUYERS, SELLERS, settled_seller
 
-ROLES = list(Role)
-OWN_STATES = {
-    Role.BUYER: set(State) - {State.NO_SHOW, State.UNPAID},
-    Role.SELLER: set(State) - {State.HOLDING, State.HELD, State.RECLAIMED},
-}
-"""A seller does not see the buyer's wallet, a buyer not whether the seller got its money."""
+EVENTS = sends(*Performative) + hears(*Performative) + sees(*ExternalEvent)
 
 
-SAYS = {
-    Step.EXPIRE: {(EventKind.SEES, ExternalEvent.DEADLINE)},
-    Step.FREE: {(EventKind.SEES, ExternalEvent.DEADLINE)},
-    Step.STOP: {(EventKind.SENDS, Performative.STOP)},
-    Step.WITHDRAW: {
-        (EventKind.SENDS, Performative.REFUSE),
-        (EventKind.SENDS, Performative.REJECT),
-        (EventKind.SENDS, Performative.CANCEL),
-    },
-}
-"""Moves of which one must be there for what a dialogue does by itself."""
+def is_allowed(memory: Memory, event: Happening) -> bool:
+    try:
+        next_phase(memory, event)
+    except IllegalMoveError:
+        return False
+    return True
 
 
-def moves(role: Role) -> Iterator[tuple[State, Happening, State]]:
-    """Yield all moves of a table."""
-    for state, row in TABLES[role].items():
-        for happening, after in row.items():
-            yield state, happening, after
+@pytest.mark.parametrize("role", Role)
+def test_both_sides_have_the_same_six_states(role: Role) -> None:
+    reached = {move.leads_to for moves in MOVES[role].values() for move in moves}
+    assert reached == set(MOVES[role]) | {Phase.ENDED} == set(Phase)
+    assert len(Phase) == 6
 
 
-def reached(role: Role, start: State) -> set[State]:
-    """Return all states that can follow `start`, itself included."""
-    found, new = {start}, [start]
-    while new:
-        state = new.pop()
-        for after in TABLES[role].get(state, {}).values():
-            if after not in found:
-                found.add(after)
-                new.append(after)
-    return found
+@pytest.mark.parametrize("role", Role)
+def test_every_state_has_a_way_forward_without_the_partner(role: Role) -> None:
+    order = list(Phase)
+    for phase, moves in MOVES[role].items():
+        forward = [move for move in moves if order.index(move.leads_to) > order.index(phase)]
+        assert any(kind is not EventKind.HEARS for move in forward for kind, _ in move.events)
 
 
-@pytest.mark.parametrize("role", ROLES)
-def test_every_state_can_be_reached(role: Role) -> None:
-    """From NEW a dialogue can come to each state of its role, and to no other."""
-    assert reached(role, State.NEW) == OWN_STATES[role]
+@pytest.mark.parametrize(
+    "make", [buyer, seller, *BUYERS.values(), *SELLERS.values()], ids=lambda make: make.__name__
+)
+def test_a_partner_may_send_exactly_what_the_releases_accepted(make) -> None:
+    memory = make().memory
+    released = TABLES[memory.role][memory.state]
+    for event in hears(*Performative):
+        assert is_allowed(memory, event) == (event in released), event
 
 
-@pytest.mark.parametrize("role", ROLES)
-def test_every_state_leads_to_an_end(role: Role) -> None:
-    """There is no state from which no end can be reached."""
-    for state in OWN_STATES[role]:
-        assert reached(role, state) & ENDS, f"{role} {state} leads nowhere"
-
-
-@pytest.mark.parametrize("role", ROLES)
-def test_every_state_has_a_way_out_without_the_partner(role: Role) -> None:
-    """A vanished partner strands nobody: one's own words, time and the ledger lead to an end."""
-    alone = {
-        state: [
-            after
-            for (way, _), after in row.items()
-            if way is not EventKind.HEARS and after is not state
-        ]
-        for state, row in TABLES[role].items()
-    }
-    done = set(ENDS)
-    while True:
-        more = {state for state, ways in alone.items() if set(ways) & done} - done
-        if not more:
-            break
-        done |= more
-    assert OWN_STATES[role] <= done
-
-
-@pytest.mark.parametrize("role", ROLES)
-def test_what_a_dialogue_does_by_itself_is_allowed(role: Role) -> None:
-    """At a deadline and after a restart nothing is tried that the same row forbids."""
-    for state, row in ROWS[role].items():
-        for step in (row.overdue[0], row.restarted):
-            assert SAYS.get(step, row.moves.keys()) & row.moves.keys(), f"{role} {state} {step}"
-
-
-def test_every_step_is_used() -> None:
-    """No step stands there for nothing."""
-    rows = [row for role in ROLES for row in ROWS[role].values()]
-    assert {step for row in rows for step in (row.overdue[0], row.restarted)} == set(Step)
-
-
-@pytest.mark.parametrize("role", ROLES)
-def test_an_end_has_only_closing_words(role: Role) -> None:
-    """After the end a dialogue stays there, hears nothing, and says at most its last word."""
-    for state, (way, what), after in moves(role):
-        if state in ENDS:
-            assert (way, after) == (EventKind.SENDS, state)
-            assert what in CLOSING_MESSAGES
-
-
-def test_both_sides_know_the_same_words() -> None:
-    """What one role sends the other one hears somewhere, and nothing else."""
-    for speaker, listener in (ROLES, ROLES[::-1]):
-        sent = {what for _, (way, what), _ in moves(speaker) if way is EventKind.SENDS}
-        heard = {what for _, (way, what), _ in moves(listener) if way is EventKind.HEARS}
-        assert sent == heard
-
-
-def test_every_word_and_fact_is_used() -> None:
-    """No performative and no fact stands there for nothing."""
-    used = {what for role in Role for _, (_, what), _ in moves(role)}
-    assert used == {*Performative, *ExternalEvent}
-
-
-@pytest.mark.parametrize("role", ROLES)
-def test_what_is_not_in_the_table_is_illegal(role: Role) -> None:
-    """Every other combination of state and happening is refused by name."""
-    every = [(EventKind.SEES, fact) for fact in ExternalEvent] + [
-        (way, word) for way in (EventKind.SENDS, EventKind.HEARS) for word in Performative
-    ]
-    for state in State:
-        row = TABLES[role].get(state, {})
-        for happening in every:
-            if happening in row:
-                assert next_state(role, state, happening) is row[happening]
-                continue
-            way, what = happening
-            words = f"a {role} in state {state} does not allow this: {way} {what}"
-            with pytest.raises(IllegalMoveError) as caught:
-                next_state(role, state, happening)
-            assert str(caught.value) == words
-
-
-def test_the_ends_come_last() -> None:
-    """The ends are the states from REFUSED on."""
-    names = [state.name for state in State if state in ENDS]
-    assert names == [
-        "REFUSED",
-        "REJECTED",
-        "EXPIRED",
-        "CANCELLED",
-        "NO_SHOW",
-        "FAILED",
-        "SETTLED",
-        "RELEASED",
-        "RECLAIMED",
-        "UNPAID",
-    ]
-
-
-@pytest.mark.parametrize("role", list(Role))
-def test_a_picture_shows_every_move(role: Role) -> None:
-    """Read back, the picture is the table."""
-    shown = set()
-    for line in state_diagram(role).splitlines():
-        arrow = re.fullmatch(r"    (\w+) --> (\w+): (.+)", line)
-        if arrow is None:
-            continue
-        for part in arrow[3].split(" / "):
-            way, _, words = part.partition(" ")
-            shown |= {(arrow[1], way, word, arrow[2]) for word in words.split(", ")}
-    assert shown == {
-        (str(state), str(way), str(what), str(after))
-        for state, row in TABLES[role].items()
-        for (way, what), after in row.items()
-    }
-
-
-@pytest.mark.parametrize("role", list(Role))
-def test_a_picture_has_a_beginning_and_ends(role: Role) -> None:
-    """It begins at NEW, and each end that can be reached leads out, once."""
-    lines = state_diagram(role).splitlines()
-    assert lines[:2] == ["stateDiagram-v2", f"    [*] --> {State.NEW}"]
-    reached = {after for row in TABLES[role].values() for after in row.values()}
-    outs = [line for line in lines if line.endswith("--> [*]")]
-    assert sorted(outs) == sorted(f"    {end} --> [*]" for end in reached & ENDS)
-
-
-@pytest.mark.parametrize("role", list(Role))
-def test_labels_hold_nothing_that_ends_them(role: Role) -> None:
-    """Mermaid ends a label at a colon or semicolon."""
-    for line in state_diagram(role).splitlines():
-        assert line.count(":") <= 1
-        assert ";" not in line
+def test_nothing_moves_an_ended_dialogue() -> None:
+    memory = settled_seller().memory
+    assert not [event for event in EVENTS if is_allowed(memory, event)]

@@ -1,0 +1,425 @@
+"""What one side knows of a dialogue: its phase, and the facts that it has collected so far."""
+
+import msgspec
+
+from ledger_core.units import US_PER_S
+from tangleway.negotiation.bill import Bill, Chunk, Reading
+from tangleway.negotiation.errors import DamagedMemoryError
+from tangleway.negotiation.messages import STAYS_ALL_THE_SAME, Cfp, Performative, StopReason
+from tangleway.negotiation.services import Service
+from tangleway.negotiation.state_names import END_NAMES, PHASES, State
+from tangleway.negotiation.states import Phase, Role
+from tangleway.negotiation.terms import Terms, Usage
+
+
+class Instant(msgspec.Struct, frozen=True):
+    """A point in time on two clocks: deadlines use real time, physics uses story time."""
+
+    at_us: int
+    """Real time. [µs since the Unix epoch]"""
+    story_s: float
+    """Story time. [s since the story's epoch]"""
+
+    def after(self, seconds: int) -> int:
+        """Return the real time `seconds` after this moment. [µs since the Unix epoch]"""
+        return self.at_us + seconds * US_PER_S
+
+
+class _NamedState(msgspec.Struct, kw_only=True):
+    """Lets `Memory(state=…)` and saved states pass a name, although `Memory.state` is computed."""
+
+    state: State = State.NEW
+
+
+class Memory(_NamedState, kw_only=True):
+    """The complete state of one side of a dialogue: one plain struct, saved in the journal.
+
+    A dialogue's decisions depend only on this state and on its arguments, so it can continue after
+    a restart. A purchase goes through these phases; `transitions` has all other paths:
+
+    1. ASKED and OFFERED set `call` and `terms`.
+    2. In AGREED, the buyer puts money on `hold`, perhaps first for a `deposit`.
+    3. In OPEN, the `bill` grows and `vouched` follows it.
+    4. In CLOSING, the bill becomes `final`, and the latest `voucher` goes to the ledger.
+    5. The ledger's answer sets `paid`, and the dialogue has ENDED.
+
+    A toll has no hold and no bill: its `transfer` leads straight from AGREED to CLOSING.
+
+    The fields are ordered by the phase that sets them, but stay in one struct. Phases need each
+    other's fields: a voucher is checked against the terms, the hold and the bill.
+    """
+
+    role: Role
+    """This side's role."""
+    dialogue: bytes
+    """The dialogue's id, 16 bytes."""
+    partner: bytes
+    """The partner's key, 32 bytes."""
+    partner_name: str = ""
+    """Only used by buyers: the name in the seller's advert. Other sellers may use the same name."""
+    partner_position_m: tuple[float, float] | None = None
+    """On the buyer's side: the position that the seller has reported; None if unknown. [m]"""
+    peer: bytes = b""
+    """Where the partner was last reached: the transport's name for the buyer's connection, or the
+    seller's address. Used by the agent only."""
+    service: Service
+    network: int
+    """Number of the ledger network."""
+    phase: Phase = Phase.ASKED
+    """Which of the six states the dialogue is in."""
+    reason: str = ""
+    """The reason for the end of the dialogue, in one sentence."""
+
+    # Messages.
+    sent: int = 0
+    """The number of messages sent, which is also the number of the next message."""
+    heard: int = -1
+    """Number of the latest message received."""
+    answered: bool = False
+    """Whether this side has sent a message since it received the latest one."""
+    said: Performative | None = None
+    """The type of the latest message sent."""
+    last_frame: bytes = b""
+    """The latest message sent, kept in case it must be sent again."""
+    resend_at_us: int = 0
+    """When to repeat the latest message sent; 0 to repeat it only on request. [µs]"""
+    repeats: int = 0
+    """How often the latest message was repeated."""
+    deadline_us: int = 0
+    """The deadline of the current state, 0 if there is none. [µs]"""
+
+    # Negotiation.
+    call: Cfp | None = None
+    """The buyer's request."""
+    counters: int = 0
+    """The number of counter-offers so far."""
+    terms: Terms | None = None
+    """The offered, and later agreed, terms."""
+    usual_minimum: int | None = None
+    """On the seller's side: the minimum of its own tariff, to which the terms may add a debt and a
+    first slice. None if the terms have no such additions. [base units]"""
+    plugged_in_s: int | None = None
+    """Only used by buyers: how long a cable had been in the outlet when the seller made its offer.
+    None if there was no cable, or the seller has not reported it. [real s]"""
+    confirmed: Instant | None = None
+    """On the buyer's side: when it accepted the offer. The seller may have reserved the place at
+    once, even if its confirmation arrived later."""
+    is_confirmed: bool = False
+    """Whether the seller has confirmed that it keeps the place."""
+    has_arrived: bool = False
+    """On the seller's side: whether the buyer has asked for the start."""
+    deposit: Chunk | None = None
+    """The deposit that is due if the buyer does not come; void after the start."""
+    deposit_alone: bool = False
+    """On the buyer's side: whether the seller accepts a hold over the deposit alone."""
+    deposit_hold: bytes = b""
+    """Id of the HOLD over the deposit alone. A buyer also has it in `hold` until it opens the large
+    one. A seller has it from the start on, to release it."""
+    deposit_hold_record: bytes = b""
+    """On the buyer's side: that HOLD, as it was signed."""
+    may_have_missed_car: bool = False
+    """On the seller's side: whether it was offline when the car may have come."""
+
+    # The money on hold.
+    hold: bytes = b""
+    """Id of the HOLD, or of a toll's TRANSFER, once there is one."""
+    hold_record: bytes = b""
+    """The buyer's signed HOLD. The buyer's agent uses it to look up the result."""
+    hold_until_us: int = 0
+    """When the hold ends; for a seller 0 until it has seen the hold on the ledger. [µs]"""
+    started: Instant | None = None
+    """On the buyer's side: when this side asked for the delivery to start."""
+
+    # Delivery.
+    first: Reading | None = None
+    """The registers at the start."""
+    latest: Reading | None = None
+    """The latest registers."""
+    bill: Bill = Bill()
+    """All chunks so far; the last ones may not be covered by a voucher yet."""
+    vouched: int = 0
+    """Number of the bill's chunks that the latest voucher pays for; after settlement, the number of
+    chunks that were paid."""
+    voucher: bytes = b""
+    """The latest voucher, a signed SETTLE of 256 bytes."""
+    delivered: int = 0
+    """On the seller's side: the price of everything delivered, even if it is higher than the agreed
+    maximum. [base units]"""
+    owed: int = 0
+    """The buyer's debt from earlier dialogues, which is paid in this one. On the buyer's side, this
+    is only what the seller says. [base units]"""
+    ahead: int = 0
+    """On the seller's side: the highest price that the complete delivery can have reached at the
+    next meter reading. [base units]"""
+    ahead_agreed: int = 0
+    """On the seller's side: the highest price that is possible at the next meter reading. It only
+    includes the agreed quantity of energy or messages. The delivery ends when this price exceeds
+    the agreed amount. [base units]"""
+    unforeseen: int = 0
+    """On the seller's side, for parking: the price of the time in which the car was parked but no
+    readings were taken, for example because the agent was off. It does not count as unpaid
+    delivery, and is 0 again once a voucher covers it. [base units]"""
+    metered_at_us: int = 0
+    """Only used by sellers: when the latest chunk of the bill was sent. [µs]"""
+    unpaid_max: int = 0
+    """The highest amount by which the cost of the delivery has exceeded the vouchers signed until
+    then. [base units]"""
+    paused: bool = False
+    """On the seller's side: whether the delivery waits for a voucher."""
+    final: bool = False
+    """Whether the last chunk of the bill is the final one."""
+    demand_w: int = 0
+    """The power that the car requests. [W]"""
+    demand_w_max: int = 0
+    """Only used by buyers: the highest power that the car has requested in this dialogue. [W]"""
+    waited_us: int = 0
+    """On the buyer's side: the time of the latest meter reading at which the site had no power for
+    the car. [µs]"""
+    rests_since: Instant | None = None
+    """On the buyer's side: when this side first told the seller that the car needs no power."""
+    stopped: StopReason | None = None
+    """Why the delivery ended, as a code for people and devices. A buyer only has it if the seller
+    has ended the delivery, and has sent the code."""
+    leaves: bool | None = None
+    """Parking: whether the buyer has said that the car wants to leave; None before the buyer has
+    ended the stay."""
+    leaves_since: Instant | None = None
+    """On the buyer's side: when this side first said that the car wants to leave a car park, or
+    when either side has ended a charge. It limits the time that the last bill may count."""
+
+    # Tolls.
+    transfer: bytes = b""
+    """A toll's signed TRANSFER record."""
+    on_trust: bool = False
+    """Whether the gate trusts the buyer: it opens, or has opened, before the toll's payment is
+    visible on the ledger."""
+    opened: bool = False
+    """Whether a toll gate has opened. On the buyer's side: whether the gate has reported this."""
+    jammed: str = ""
+    """On the seller's side: why a toll's gate did not open, although the toll was paid or
+    trusted."""
+    position: int = 0
+    """On the seller's side: the position of a toll's payment on the ledger."""
+    credit_note: bytes = b""
+    """On the seller's side: the signed TRANSFER that refunds a toll."""
+    credit: bytes = b""
+    """Id of the credit note. The seller stores it when the ledger has accepted the note. The buyer
+    stores it when the seller has sent it."""
+    credited: int = 0
+    """The amount that a credit note has returned. [base units]"""
+
+    # End.
+    awaits_ledger: bool = False
+    """Whether a closing dialogue no longer waits for its partner, but for the payment's result."""
+    ended_by: str = ""
+    """The code of the event that has ended the dialogue, such as `reject` or `settled`. It is for
+    people: what was paid is in `paid`."""
+    earned: int | None = None
+    """On the buyer's side: what the seller keeps of the bill, if it has announced to refund the
+    rest. [base units]"""
+    paid: int = 0
+    """The amount paid on the ledger, once the dialogue has ended. [base units]"""
+    transactions: list[bytes] = []
+    """Ids of the ledger transactions of this dialogue."""
+
+    def __post_init__(self) -> None:
+        if self._given_name is not State.NEW:
+            self.state = self._given_name
+
+    def enter(self, phase: Phase, *, by: str) -> None:
+        """Change the state because of an event, whose code is `by`."""
+        self.phase, self._given_name = phase, State.NEW
+        if phase is Phase.ENDED:
+            self.ended_by, self.awaits_ledger = str(by), False
+
+    @property
+    def ended(self) -> bool:
+        """Whether the dialogue has ended."""
+        return self.phase is Phase.ENDED
+
+    @property
+    def keeps_place(self) -> bool:
+        """Whether the seller has confirmed the agreement, and the dialogue has not ended yet."""
+        return self.is_confirmed and not self.ended
+
+    @property
+    def awaits_car(self) -> bool:
+        """Whether the place is kept for a buyer that has not asked for the start yet."""
+        return self.phase is Phase.AGREED and self.is_confirmed and not self.has_arrived
+
+    @property
+    def is_hold_accepted(self) -> bool:
+        """Whether the ledger has accepted the latest hold."""
+        return self.hold in self.transactions
+
+    @property
+    def wants_out(self) -> bool:
+        """Whether a parked car wants to leave.
+
+        A buyer can also end the dialogue while its car stays.
+        """
+        if self.leaves is not None:
+            return self.leaves
+        # The buyer has not ended the stay, or an older release saved this state without `leaves`.
+        is_ended_by_buyer = self.stopped is StopReason.BUYER
+        return is_ended_by_buyer and self.reason not in STAYS_ALL_THE_SAME
+
+    @property
+    def has_two_holds(self) -> bool:
+        """Whether the hold for the whole purchase has followed one for the deposit alone."""
+        return self.deposit_hold not in {b"", self.hold}
+
+    @property
+    def has_unused_hold(self) -> bool:
+        """Whether a buyer waits for its money on hold, although the seller has billed nothing."""
+        is_open = self.awaits_ledger and self.service.on_hold
+        return is_open and bool(self.hold) and not self.bill.chunks
+
+    @property
+    def is_vouched_for(self) -> bool:
+        """Whether the delivery is over and the buyer has signed a voucher for the complete bill."""
+        return self.final and self.vouched == len(self.bill.chunks)
+
+    @property
+    def has_left(self) -> bool:
+        """Whether the car has left a car park after it had signed for the whole price."""
+        return bool(self.leaves) and self.is_vouched_for
+
+    @property
+    def stands_inside(self) -> bool:
+        """Whether a car is still inside a car park after the dialogue: it went in, but not out."""
+        was_let_in = bool(self.bill.chunks) and not (self.final and self.bill.usage == Usage())
+        return self.service is Service.PARK and was_let_in and not self.has_left
+
+    @property
+    def agreed_bill(self) -> Bill:
+        """The part of the bill that both sides have signed, because a voucher covers it."""
+        return self.bill.until(self.vouched)
+
+    @property
+    def vouched_amount(self) -> int:
+        """The amount of the latest voucher. [base units]"""
+        open_chunks = self.bill.chunks[self.vouched :]  # at most one, however long the bill is
+        return self.bill.total - sum([chunk.cost for chunk in open_chunks])
+
+    def encode(self) -> bytes:
+        """Return the complete state as MessagePack."""
+        return self._encode_with(bill=self.bill)
+
+    def encode_without_bill(self) -> bytes:
+        """Return the state with the number of the bill's chunks in place of the chunks.
+
+        So its size does not depend on how long the delivery lasts. `with_bill` adds the chunks
+        again. Without them, `decode` reports damage, so nobody continues with an empty bill.
+        """
+        return self._encode_with(bill=len(self.bill.chunks) or self.bill)
+
+    def _encode_with(self, *, bill: Bill | int) -> bytes:
+        fields = msgspec.structs.asdict(self)
+        fields.update(bill=bill, state=self.state)  # Earlier releases read the name.
+        return msgspec.msgpack.encode(fields)
+
+    @classmethod
+    def decode(cls, snapshot: bytes) -> "Memory":
+        """Restore a dialogue's state from the bytes that `encode` has returned.
+
+        Raises:
+            DamagedMemoryError: When the data is invalid.
+        """
+        try:
+            return msgspec.msgpack.decode(snapshot, type=cls)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+            raise DamagedMemoryError(
+                f"the saved state of a dialogue is damaged: restore the journal ({error})"
+            ) from error
+
+    # The names of journals, exports and events (see `state_names`).
+
+    _given_name = _NamedState.state
+    """A name from outside that the other fields do not explain. It is shown until the dialogue
+    moves. NEW if there is none, as usual."""
+
+    @property
+    def state(self) -> State:
+        """The name of the dialogue's situation, for people and other programs."""
+        return self._computed_name() if self._given_name is State.NEW else self._given_name
+
+    @state.setter
+    def state(self, name: State) -> None:
+        """Take the phase and its facts from a name, as in the journal of an earlier release."""
+        if name != self._computed_name():
+            self._adopt(State(name))
+        self._given_name = State.NEW if name == self._computed_name() else State(name)
+
+    def _adopt(self, name: State) -> None:
+        self.phase = PHASES[name]
+        if name is State.STARTED and self.role is Role.BUYER:
+            self.phase = Phase.OPEN if self.service.on_hold else Phase.CLOSING
+
+        is_agreed = self.phase in {Phase.AGREED, Phase.OPEN, Phase.CLOSING}
+        if not self.ended:
+            self.is_confirmed = is_agreed and name is not State.ACCEPTED
+            self.has_arrived = self.role is Role.SELLER and name is State.STARTED
+        self.awaits_ledger = name is State.CLOSING
+
+    def _computed_name(self) -> State:
+        match self.phase:
+            case Phase.OPEN:
+                has_begun = self.role is Role.SELLER or self.bill.chunks
+                return State.DELIVERING if has_begun else State.STARTED
+            case Phase.ASKED if self.call is None:
+                return State.NEW
+            case Phase.ASKED:
+                return State.COUNTERED if self.counters else State.CALLED
+            case Phase.OFFERED:
+                return State.OFFERED
+            case Phase.AGREED:
+                return self._name_of_agreement()
+            case Phase.CLOSING if self.awaits_ledger:
+                return State.CLOSING
+            case Phase.CLOSING:
+                return State.STOPPING if self.service.on_hold else State.STARTED
+        return self._name_of_end()
+
+    def _name_of_agreement(self) -> State:
+        if not self.is_confirmed:
+            return State.ACCEPTED
+        if self.role is Role.BUYER and self.hold:
+            return State.HELD if self.is_hold_accepted else State.HOLDING
+        return State.STARTED if self.has_arrived else State.CONFIRMED
+
+    def _name_of_end(self) -> State:
+        name = END_NAMES.get(self.ended_by, State.FAILED)
+        if name is State.EXPIRED and self.is_confirmed:
+            return State.NO_SHOW
+        if name is State.UNPAID and self.role is Role.BUYER:
+            return State.FAILED
+        return name
+
+
+class _StateWithoutBill(msgspec.Struct):
+    """What `encode_without_bill` returns, as far as it matters here."""
+
+    bill: int
+
+
+def missing_chunks(snapshot: bytes) -> int:
+    """Return how many chunks `encode_without_bill` has left out of a saved state.
+
+    Args:
+        snapshot: The saved state. If it is damaged, nothing is missing, and `decode` reports it.
+    """
+    try:
+        return msgspec.msgpack.decode(snapshot, type=_StateWithoutBill).bill
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+        return 0
+
+
+def with_bill(snapshot: bytes, bill: Bill) -> bytes:
+    """Return a saved state with its bill, as `Memory.encode` does.
+
+    Args:
+        snapshot: The state without its bill.
+    """
+    fields = msgspec.msgpack.decode(snapshot, type=dict[str, msgspec.Raw])
+    return msgspec.msgpack.encode(fields | {"bill": msgspec.Raw(msgspec.msgpack.encode(bill))})
