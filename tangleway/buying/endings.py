@@ -8,7 +8,14 @@ without a code, such as the buyer's own: rewording one of them changes how journ
 
 from enum import StrEnum
 
-from tangleway.negotiation import OTHER_PLACE, PAY_LATER, WAY_IS_FREE, Memory, StopReason
+from tangleway.negotiation import (
+    ENTRY_OPENS,
+    OTHER_PLACE,
+    PAY_LATER,
+    WAY_IS_FREE,
+    Memory,
+    StopReason,
+)
 
 CAR_IS_FULL = "the car takes no more power: it is full, or has stopped by itself"
 
@@ -38,6 +45,8 @@ class Ending(StrEnum):
     """The car park opens its exit without an agreement, because nothing is due."""
     PAYS_LATER = "pays_later"
     """The car park opens its exit for a promise to pay, because the ledger is offline."""
+    ENTRY_OPENS = "entry_opens"
+    """The car park opens its entry again for a car that has a stay, but is still outside."""
     OTHER_PLACE = "other_place"
     """The offer was not for the place that the buyer has named."""
     OTHER = "other"
@@ -61,6 +70,7 @@ BY_CODE = {
 BY_SENTENCE = {
     WAY_IS_FREE: Ending.EXIT_IS_FREE,
     PAY_LATER: Ending.PAYS_LATER,
+    ENTRY_OPENS: Ending.ENTRY_OPENS,
     OTHER_PLACE: Ending.OTHER_PLACE,
     CAR_IS_FULL: Ending.FULL,
     NOT_OUR_CAR: Ending.WRONG_CAR,

@@ -101,6 +101,8 @@ class Memory(_NamedState, kw_only=True):
     plugged_in_s: int | None = None
     """Only used by buyers: how long a cable had been in the outlet when the seller made its offer.
     None if there was no cable, or the seller has not reported it. [real s]"""
+    may_have_left_s: int | None = None
+    """Only used by buyers: what the offer has said in `Propose.may_have_left_s`. [real s]"""
     confirmed: Instant | None = None
     """On the buyer's side: when it accepted the offer. The seller may have reserved the place at
     once, even if its confirmation arrived later."""
@@ -175,6 +177,8 @@ class Memory(_NamedState, kw_only=True):
     waited_us: int = 0
     """On the buyer's side: the time of the latest meter reading at which the site had no power for
     the car. [µs]"""
+    obstacle: str = ""
+    """Why the car gets no power, by the latest chunk of the bill; empty if nothing is wrong."""
     rests_since: Instant | None = None
     """On the buyer's side: when this side first told the seller that the car needs no power."""
     stopped: StopReason | None = None
@@ -339,7 +343,7 @@ class Memory(_NamedState, kw_only=True):
     """A name from outside that the other fields do not explain. It is shown until the dialogue
     moves. NEW if there is none, as usual."""
 
-    @property
+    @property  # type: ignore[misc] # msgspec allows a property in place of a field
     def state(self) -> State:
         """The name of the dialogue's situation, for people and other programs."""
         return self._computed_name() if self._given_name is State.NEW else self._given_name

@@ -143,8 +143,8 @@ class UnpaidWindow:
         """Whether the last chunk has no voucher yet, so that no further chunk may be sent."""
         return len(self._memory.bill.chunks) > self._memory.vouched
 
-    def is_chunk_due(self, now: Instant) -> bool:
-        """Return whether it is time to send a chunk."""
+    def is_chunk_due(self, now: Instant, *, has_news: bool = False) -> bool:
+        """Return whether it is time to send a chunk; one that `has_news` is sent early."""
         memory = self._memory
         if self._is_bill_full:
             return False
@@ -152,7 +152,7 @@ class UnpaidWindow:
             return True  # After a restart, it is unknown whether the chunk before arrived.
         if self.has_unpaid_chunk:
             return False
-        if not memory.bill.chunks or self.must_wait:
+        if not memory.bill.chunks or self.must_wait or has_news:
             return True
 
         is_interval_over = now.at_us >= memory.metered_at_us + METER_EVERY_S * US_PER_S
