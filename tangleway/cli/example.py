@@ -1,5 +1,6 @@
 """The verb `example`: example settings, and the commands that lead to a first sale."""
 
+import shlex
 import shutil
 from pathlib import Path
 from typing import Annotated, NamedTuple
@@ -11,6 +12,7 @@ import tangleway
 from ledger_core import InputError
 from tangleway.cli.lines import say
 from tangleway.cli.network_currency import CurrencyOption, add_currency, named_currency
+from tangleway.command_name import program_outside_path
 from tangleway.settings import read_table
 
 SITE = "tangleway charger charger.toml --with-ledger --data data"
@@ -110,6 +112,12 @@ EXAMPLES = {
         "When it asks for the cable, type `plug 11000` into the first terminal: this plugs the"
         " car in.",
     ),
+    "web_charger": Example(
+        "driver of your own, for a wallbox that answers web requests",
+        ("python fake_web_charger.py", SITE, _charge_command(outlet="left")),
+        "When it asks for the cable, type `plug 11000` into the first terminal: this plugs the"
+        " car in.",
+    ),
     "sensor": Example(
         "sensor for an ESP32, which publishes signed meter readings",
         (),
@@ -153,10 +161,14 @@ def example(
         say(f"{folder} has a {found.about}.", found.then)
         return
     say(
-        f"{folder} has a {found.about}. Run these commands there, each in a terminal of its own:",
+        f"{folder} has a {found.about}. Run these commands there, each in a terminal of its own,"
+        " and the last one when the site says `ready`:",
         "",
     )
-    say(*(f"  {command}" for command in found.commands), "", found.then)
+    say(*(f"  {command}" for command in found.commands), "")
+    if program := program_outside_path():
+        say(f'First, in each terminal: export PATH={shlex.quote(str(program.parent))}:"$PATH"')
+    say(found.then)
     say("Show earnings and problems: tangleway dashboard --config data")
 
 

@@ -328,7 +328,8 @@ class ChargerDriverSuite:
         await rig.break_down()
         assert await rig.energy_wh_in(60) == 0
         status = await rig.driver.status()
-        assert (status.connection, status.enabled) == (ConnectionState.FAULTED, False)
+        assert status.connection is ConnectionState.FAULTED
+        assert not status.enabled, "a fault switches the outlet off: report enabled=False"
         assert status.fault
         with pytest.raises(DriverError):
             await rig.driver.enable(True)
