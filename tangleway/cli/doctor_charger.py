@@ -2,6 +2,7 @@
 
 import asyncio
 import logging
+from contextlib import AsyncExitStack, suppress
 from typing import Any
 
 import msgspec
@@ -21,7 +22,8 @@ from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, settings_currency
 from tangleway.cli.options import Config, Json
 from tangleway.cli.processes import find_modules_here
-from tangleway.runtime import SystemClock, exposed_endpoints
+from tangleway.cli.site_folder import site_folder
+from tangleway.runtime import BrokerUnavailableError, SystemClock, exposed_endpoints, local_broker
 from tangleway.settings import doubts, load
 
 SCHEMA = "tangleway.doctor/1"
@@ -62,8 +64,7 @@ def charger(*, config: Config, json: Json = False) -> int:
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
     settings = load(config, ChargerSettings)
     adopt_currency(settings_currency(config))
-    clock = SystemClock(speed=settings.clock.speed)
-    found = asyncio.run(check_up(settings, clock, tell=remark))
+    found = asyncio.run(_check_site(settings, has_own_broker=site_folder(config) is not None))
     if json:
         say_json(_document(settings, found), indent=2)
     else:
@@ -73,6 +74,17 @@ def charger(*, config: Config, json: Json = False) -> int:
     if any(outlet.has_failed for outlet in found):
         return CheckFailedError.exit_code
     return UnavailableError.exit_code if any(outlet.is_away for outlet in found) else 0
+
+
+async def _check_site(
+    settings: ChargerSettings, *, has_own_broker: bool
+) -> tuple[OutletCheckup, ...]:
+    """Check all outlets. The broker of `--with-ledger` stops with its site, so start it here."""
+    async with AsyncExitStack() as running:
+        if has_own_broker:
+            with suppress(BrokerUnavailableError):  # It runs already.
+                await running.enter_async_context(local_broker(settings.broker.port))
+        return await check_up(settings, SystemClock(speed=settings.clock.speed), tell=remark)
 
 
 def _document(settings: ChargerSettings, found: tuple[OutletCheckup, ...]) -> dict[str, Any]:
@@ -157,8 +169,6 @@ def _show(outlet: OutletCheckup) -> None:
     say(f"  extra functions: {', '.join(outlet.capabilities) or 'none'}")
     if outlet.fail_safe is not None:
         say(f"  after a power cut the device {outlet.fail_safe.after_power_cut}")
-    stories = ", ".join(_possible_stories(outlet))
-    say(f"  stories with this device: {stories or 'none until the checks pass'}")
 
 
 def _possible_stories(outlet: OutletCheckup) -> list[str]:

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -104,6 +105,27 @@ async def test_one_command_serves_stations_while_the_node_is_killed(tmp_path: Pa
         assert (await beat(url))[0] == 3
     with pytest.raises(AssertionError, match="no node"):
         node_of(folder)
+
+
+@pytest.mark.heavy
+def test_the_readmes_commands_find_a_site_by_its_settings(tmp_path: Path) -> None:
+    """The site has its own ledger in any folder, and its settings name no key of a node."""
+    file = config(tmp_path)
+    file.write_text(re.sub(r"node_key = .*", "", file.read_text("utf-8")), "utf-8")
+
+    def run(*words: str) -> subprocess.CompletedProcess[str]:
+        command = [COMMAND, *words]
+        return subprocess.run(command, capture_output=True, text=True, check=False, timeout=END_S)
+
+    with site(str(file), "--with-ledger", "--data", str(tmp_path / "my data")) as process:
+        said(process, "ready")
+        status = run("status", "--config", str(file))
+        export = run("sessions", "export", "--data", str(file), "--format", "csv", "--by", "month")
+    alone = run("charger", str(file))
+
+    assert "site-ocpp16" in status.stdout, status.stderr
+    assert export.returncode == 0, export.stderr
+    assert (alone.returncode, "node_key is missing" in alone.stderr) == (2, True)
 
 
 def _other_node(folder: Path, first: int) -> int:

@@ -6,14 +6,17 @@ import pytest
 
 from ledger_core import InputError, KeyPair, Policy, log_key
 from tangleway.cli.network_folder import POLICY, write_agents, write_broker
+from tangleway.cli.site_folder import GENESIS, SiteStart, save_start
 from tangleway.cli.watch_targets import SourceOptions
 from tangleway.cli.watched_site import journal_or_folder
 from tangleway.node import FollowedNode, write_policy
 from tangleway.runtime import BrokerSettings
+from tangleway.settings import SettingsError
 
 FILE = """
 name = "mill"
 network = "street"
+key_file = "site.key"
 position_m = [0, 0]
 
 [ledger]
@@ -34,6 +37,7 @@ def where(**named: object) -> SourceOptions:
 def own_ledger(folder: Path) -> bytes:
     """Write what a site with a ledger of its own leaves in its folder; return the node's key."""
     folder.mkdir(parents=True)
+    (folder / GENESIS).touch()
     key = KeyPair.generate().public_key
     write_policy(folder / POLICY, Policy(log=log_key("street", key)))
     write_agents(folder, FollowedNode(endpoint="tcp://127.0.0.1:5600", node_key=key.hex()))
@@ -53,8 +57,23 @@ def test_one_file_says_where_all_is(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     assert where(config=file).node_key == own, "the site was started with a ledger of its own"
     assert journal_or_folder(file) == tmp_path / "tangleway" / "chargers" / "mill"
     (tmp_path / "journal.db").touch()
+    (tmp_path / "site.key").touch()
     assert where(config=file).node_key == key, "that was an earlier trial"
     assert journal_or_folder(file) == tmp_path / "journal.db"
+
+
+def test_the_settings_lead_to_any_data_folder(tmp_path: Path) -> None:
+    """They need no key of a node, once the site has started with a ledger of its own."""
+    file, folder = tmp_path / "site.toml", tmp_path / "some" / "where"
+    file.write_text(FILE.replace('node_key = "{key}"', ""), "utf-8")
+    with pytest.raises(SettingsError, match=r"node_key is missing.*--with-ledger"):
+        where(config=file)
+
+    key = own_ledger(folder)
+    save_start(folder, SiteStart(verb="charger", settings_file=str(file)))
+
+    assert where(config=file).node_key == key.hex()
+    assert journal_or_folder(file) == folder
 
 
 def test_the_folder_of_a_site_will_do(tmp_path: Path) -> None:
