@@ -28,7 +28,11 @@ help:  ## say what there is to make
 
 setup: $(SETUP)  ## set everything up in .venv
 
-demo: $(SETUP)  ## run the main story: cars charge, park and pay tolls
+# The demo needs a fifth of what the tests need. `--inexact` keeps all that is installed already.
+demo: | python $(filter .uv/bin/uv,$(UV))  ## run the main story: cars charge, park and pay tolls
+	@test -x $(BIN)/tangleway || echo "Installing what the demo needs into .venv ..."
+	@$(UV) sync --frozen --no-dev --inexact
+	@echo "Starting the demo ..."
 	@$(BIN)/tangleway demo
 
 # Tests wait half of the time (for processes, or for stories in real time), so twice as many run at
@@ -37,7 +41,7 @@ test: $(SETUP)  ## run all tests but the heavy ones
 	@$(BIN)/pytest -n 4 --dist worksteal
 
 heavy: $(SETUP)  ## run the tests that take more than half a second of a core
-	@$(BIN)/pytest -n 4 --dist worksteal -m heavy
+	@$(BIN)/pytest -n 4 --dist worksteal -m "heavy and not slow"
 
 check: $(SETUP)  ## run both at once, which is faster than one after the other
 	@$(BIN)/pytest -n 4 --dist worksteal -m "not slow"
