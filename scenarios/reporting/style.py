@@ -102,7 +102,7 @@ border-radius:6px;background:var(--good);color:var(--paper);cursor:pointer}
 .controls input{flex:1 1 180px;min-width:0;accent-color:var(--good);height:28px}
 .controls select{font:inherit;padding:6px}
 .scene{display:grid;grid-template-columns:minmax(0,2.2fr) minmax(240px,1fr);gap:16px}
-.city{background:var(--card);border-radius:6px}
+.city{background:var(--card);border-radius:6px;max-height:max(360px,100vh - 370px)}
 svg .road{stroke:var(--line);stroke-width:10;stroke-linecap:round}
 svg .place{fill:var(--quiet);font-size:15px}
 .shop rect{fill:currentColor}svg .shop text{text-anchor:middle;fill:var(--paper);font-size:16px;

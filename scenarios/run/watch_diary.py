@@ -5,11 +5,13 @@ continues.
 """
 
 import os
+import signal
 import time
 from collections.abc import Iterator
 
 from ledger_core import TanglewayError
 from scenarios.run.cast import POLICY_FILE, Cast
+from scenarios.run.child import describe_exit
 from scenarios.run.events import (
     DATABASE,
     DatabaseFollowed,
@@ -147,7 +149,8 @@ def observed(happening: RunEvent, at_us: int) -> Iterator[Observation]:
         case ProcessEnded(name):
             yield _process_event(at_us, name, "ended")
         case ProcessDied(name, how, last_line):
-            has_reason = last_line not in {"", READY}
+            # A process that is killed has no time to write a reason.
+            has_reason = last_line not in {"", READY} and how != describe_exit(-signal.SIGKILL)
             yield _process_event(
                 at_us, name, "died", text=f"{how}: {last_line}" if has_reason else how
             )

@@ -5,6 +5,7 @@ that are as wide as necessary, so that other programs can read it.
 """
 
 import os
+import shlex
 import sys
 from collections.abc import Iterable
 from pathlib import Path
@@ -12,6 +13,7 @@ from typing import TextIO
 
 from ledger_core import TOKEN, currency_in_use
 from scenarios import POLICY_FILE, RunResult, SessionRow, data_worth, earnings
+from tangleway.command_name import command_name
 from tangleway.dashboard import state_folder
 from tangleway.dashboard.headless import count, quantity
 from tangleway.text_table import table_lines
@@ -141,16 +143,22 @@ def closing_lines(result: RunResult) -> Iterable[str]:
 
     if receipt := _first_receipt(result):
         is_known = Path(result.data).parent == state_folder(os.environ) / "runs"
-        options = "" if is_known else f" {receipt} --policy {Path(result.data) / POLICY_FILE}"
-        yield f"prove a payment: tangleway receipt verify{options}"
+        options = () if is_known else (receipt, "--policy", Path(result.data) / POLICY_FILE)
+        yield f"prove a payment: {_command('receipt', 'verify', *options)}"
     yield f"data and logs: {result.data}"
     if result.finality is not None:
         store, policy = Path(result.validators[-1].data).parent, result.finality.policy
-        yield f"check the ledger yourself: tangleway ledger verify {store} --policy {policy}"
+        command = _command("ledger", "verify", store, "--policy", policy)
+        yield f"check the ledger yourself: {command}"
 
     broken = sum(not finding.ok for finding in result.invariants)
     checked = len(result.invariants)
     yield f"all {checked} checks passed" if not broken else f"BROKEN: {broken} of {checked} checks"
+
+
+def _command(*words: object) -> str:
+    """Return a command that can be pasted into the user's shell."""
+    return f"{command_name()} {shlex.join(map(str, words))}"
 
 
 def _first_receipt(result: RunResult) -> Path | None:
@@ -182,14 +190,12 @@ def _latency_lines(result: RunResult) -> Iterable[str]:
 
 
 def _print_rich(result: RunResult, stream: TextIO) -> None:
-    """Draw the report on a terminal."""
+    """Draw the report on a terminal; the verdict comes last, where it does not scroll away."""
     from rich.console import Console
     from rich.table import Table
     from rich.text import Text
 
     console = Console(file=stream, highlight=False)
-    console.print(Text(visible(verdict(result))), style="bold blue" if result.ok else "bold red")
-    console.print()
     tables = (
         (SESSION_COLUMNS, [session_cells(row) for row in result.sessions]),
         (OPERATOR_COLUMNS, operator_cells(result)),
@@ -214,3 +220,15 @@ def _print_rich(result: RunResult, stream: TextIO) -> None:
     console.print()
     for line in closing_lines(result):
         console.print(visible(line), markup=False, soft_wrap=True)
+    console.print()
+    console.print(Text(visible(verdict(result))), style="bold blue" if result.ok else "bold red")
+
+
+def print_link(label: str, address: str) -> None:
+    """Print an address on standard error; on a terminal it can be clicked even if it wraps."""
+    from rich.console import Console
+    from rich.style import Style
+    from rich.text import Text
+
+    line = Text.assemble(f"{label}: ", (address, Style(link=address)))
+    Console(stderr=True).print(line, soft_wrap=True)

@@ -44,6 +44,15 @@ def test_the_example_passes_the_suite() -> None:
 
 
 @pytest.mark.heavy
+def test_the_web_example_passes_the_suite() -> None:
+    """Its wallbox cannot end a limit, so it is not tried without a connection."""
+    driver = ("--driver", "web_charger:WebCharger", "--driver-rig", "rig:Rig")
+    done = run_pytest(*driver, folder="examples/web_charger")
+    assert done.returncode == 0, done.stdout
+    assert "27 passed, 2 skipped" in done.stdout
+
+
+@pytest.mark.heavy
 def test_a_gate_passes_the_suite() -> None:
     """The suite of gates runs on a gate's driver, named as a pilot names its own."""
     done = run_pytest(

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from itertools import chain, islice
 
 from ledger_core import currency_in_use
+from tangleway.command_name import command_name
 from tangleway.dashboard.drawing.bars import gauge
 from tangleway.dashboard.drawing.followed_deal import deal_lines, followed
 from tangleway.dashboard.drawing.page import LABEL_COLUMNS, row
@@ -77,12 +78,12 @@ def _summary_lines(model: Model, signs: Signs, columns: int) -> Iterator[Line]:
     yield from _earnings_lines(model, columns)
     yield row(
         "try next",
-        Span("tangleway receipt verify", Tone.STRONG),
+        Span(f"{command_name()} receipt verify", Tone.STRONG),
         Span("   the last payment, proved offline"),
     )
     yield row(
         "",
-        Span("tangleway run four_operators", Tone.STRONG),
+        Span(f"{command_name()} run four_operators", Tone.STRONG),
         Span(f"   one fails, one lies, no {'cent' if currency_in_use() else 'token'} lost"),
     )
     yield row("", Span("q closes this; the run's page replays it in any browser", Tone.DIM))

@@ -155,11 +155,13 @@ def apply_account(model: Model, seen: AccountSeen) -> None:
 def _waits_us(new: Iterable[Tx], at_us: int) -> list[int]:
     """Return how long each record waited until it became final, oldest first. [µs]
 
+    The ledger's first record does not count: it is older than all validators.
+
     Args:
         new: The records that have just become final, newest first.
         at_us: When they became final. [µs]
     """
-    return [at_us - tx.at_us for tx in new if tx.at_us][::-1]
+    return [at_us - tx.at_us for tx in new if tx.at_us and tx.kind != "genesis"][::-1]
 
 
 HEARTBEATS = frozenset({MetricsTold, AccountSeen})

@@ -6,9 +6,12 @@ Textual's own `Footer` creates a widget for each key whenever the focus changes,
 thirds of the time to switch screens.
 """
 
-from textual import events
+from itertools import accumulate
 
-from tangleway.dashboard.drawing.spans import Line, Span, Tone
+from textual import events
+from textual.binding import Binding
+
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
 from tangleway.dashboard.widgets.painted import Painted
 
 
@@ -25,18 +28,27 @@ class KeyLine(Painted):
         self.screen.bindings_updated_signal.subscribe(self, lambda _: self.update_content())
 
     def update_content(self) -> None:
-        """Update the line."""
-        spans: list[Span] = []
-        self._keys, end = [], 0
-        for active in self.screen.active_bindings.values():
-            binding = active.binding
-            if binding.show:
-                key = self.app.get_key_display(binding)
-                spans.extend((Span(f" {key}", Tone.MARK), Span(f" {binding.description} ")))
-                end += len(key) + len(binding.description) + 3
-                self._keys.append((end, binding.key))
-        line: Line = tuple(spans)
-        self.show([line])
+        """Update the line.
+
+        If it is too long, the first keys are left out: the last ones lead to help and to the exit.
+        """
+        shown = [each.binding for each in self.screen.active_bindings.values() if each.binding.show]
+        labels = [(binding.key, self._label(binding)) for binding in shown]
+        room = self.app.size.width + 1  # The last label ends with a space.
+        while sum(width(label) for _, label in labels) > room:
+            del labels[0]
+
+        ends = accumulate(width(label) for _, label in labels)
+        self._keys = [(end, key) for end, (key, _) in zip(ends, labels, strict=True)]
+        self.show([tuple(span for _, label in labels for span in label)])
+
+    def on_resize(self) -> None:
+        """Fit the line to the terminal's new width."""
+        self.update_content()
+
+    def _label(self, binding: Binding) -> Line:
+        key = self.app.get_key_display(binding)
+        return Span(f" {key}", Tone.MARK), Span(f" {binding.description} ")
 
     def on_click(self, event: events.Click) -> None:
         """Press the key that was clicked."""

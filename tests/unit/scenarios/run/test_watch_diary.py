@@ -8,15 +8,16 @@ from tangleway.dashboard.observed import ProcessChanged
 
 
 @pytest.mark.parametrize(
-    ("last_line", "told"),
+    ("how", "last_line", "told"),
     [
-        ("", "signal SIGKILL"),
-        ("ready", "signal SIGKILL"),
-        ("disk full", "signal SIGKILL: disk full"),
+        ("exit code 3", "", "exit code 3"),
+        ("exit code 3", "ready", "exit code 3"),
+        ("exit code 3", "disk full", "exit code 3: disk full"),
+        ("signal SIGKILL", "receipt", "signal SIGKILL"),
     ],
 )
-def test_why_a_process_has_died(last_line: str, told: str) -> None:
-    """Its last line is told where it says why; that it was ready once says nothing."""
-    [changed] = observed(ProcessDied("node", "signal SIGKILL", last_line), 1)
+def test_why_a_process_has_died(how: str, last_line: str, told: str) -> None:
+    """Its last line is told where it says why; what it did when it was killed says nothing."""
+    [changed] = observed(ProcessDied("node", how, last_line), 1)
     assert isinstance(changed, ProcessChanged)
     assert changed.text == told

@@ -1,0 +1,45 @@
+"""Recommended commands start with words that the user's shell understands."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from tangleway import command_name
+
+
+@pytest.fixture
+def program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Let this process be a `tangleway` in a virtual environment that is not on the PATH."""
+    program = tmp_path / "my clone" / ".venv" / "bin" / "tangleway"
+    program.parent.mkdir(parents=True)
+    program.touch(mode=0o755)
+    monkeypatch.setattr(sys, "argv", [str(program), "demo"])
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.delenv("UV", raising=False)
+    monkeypatch.chdir(tmp_path / "my clone")
+    return program
+
+
+def name() -> str:
+    return command_name.command_name.__wrapped__()
+
+
+def test_an_installed_command_is_called_by_its_name(program, monkeypatch):
+    monkeypatch.setenv("PATH", str(program.parent))
+    assert name() == "tangleway"
+
+
+def test_another_one_is_called_by_its_path(program, monkeypatch):
+    assert name() == ".venv/bin/tangleway"
+    monkeypatch.chdir(Path(__file__).parent)
+    assert name() == f"'{program}'"
+
+
+def test_the_path_that_uv_sets_ends_with_the_run(program, monkeypatch):
+    monkeypatch.setenv("PATH", f"{program.parent}:/nowhere")
+    monkeypatch.setenv("UV", "/usr/bin/uv")
+    assert name() == ".venv/bin/tangleway"
+
+    monkeypatch.setattr(command_name, "_source_repository", lambda: "git+file:///tangleway")
+    assert name() == "uvx --from git+file:///tangleway tangleway"
