@@ -1,49 +1,22 @@
-"""Which car is at which place.
+"""One record for each place that has a car, saved for restarts.
 
-A cable or a sensor shows that a car has arrived, but not whose car it is (`SeenCars`). So buyers
-name their place. After a car was served, its place is sold only to the same account until the car
-has left. A buyer that names no place is offered one without a car, unless only one place is
-possible. A simulated device learns about a car from the sale itself, so it shows no car before the
-sale.
+Only the place's device begins and ends a record: a cable is plugged in, or a sensor detects a car.
+So a record may outlast several sales, and lets each bill begin where the last one has ended. A
+*register* is a counter of energy. Outlets and bays have the same record; a bay has no register.
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
 
 import msgspec
 
 from ledger_core.units import US_PER_S
-from tangleway.runtime.clock import Clock, physics_s
-from tangleway.runtime.errors import PlaceTakenError
+from tangleway.negotiation import Tariff, Usage
+from tangleway.runtime.clock import Clock
 from tangleway.runtime.notes import JournalNotes, NoteStore
-from tangleway.runtime.places import PlaceState, PlaceT, ServicePlace
+from tangleway.runtime.places import ServicePlace
 
-PRESENT_KEPT_S = 30
-"""How long a place with a car is reserved for a buyer. The buyer must already be there, so a short
-time is enough, and somebody without a car cannot keep the real driver from buying for long. If the
-buyer does not start, later reservations of this place are not binding: the first buyer that starts
-gets it. [real s]"""
-
-LEFT_S = 600.0
-"""How long a buyer's requests are restricted after its car has left. In this time, the buyer is
-only offered places where a car is present, unless it names a place. The reason: its agent may still
-send requests for some minutes. It could reserve an empty place, and then pay for the next car that
-comes there. [real s]"""
-
-SEEN_NOTE = "seen/"
-"""Prefix of the name of the journal entry for a detected car. The name of the car's place
-follows."""
-
-
-@dataclass(frozen=True, slots=True)
-class CarWords:
-    """Explanations for buyers that get no place."""
-
-    served: str
-    """The advice for a buyer whose car was served for another account."""
-    left: str
-    """The message to a buyer whose request is refused because its car has left."""
+OCCUPANCY_NOTE = "seen/"
+"""Prefix of the journal key for a place's record. The place's name follows it."""
 
 
 class CarRegister(msgspec.Struct, frozen=True, kw_only=True):
@@ -75,61 +48,63 @@ class CarRegister(msgspec.Struct, frozen=True, kw_only=True):
         return max(0, since_wh + self.energy_wh - billed_wh)
 
 
-class SeenCar(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The record of a place that has a car. Only the place's device begins and ends it."""
+class LastBill(msgspec.Struct, frozen=True, kw_only=True):
+    """The end of a car's latest bill. The energy values are those of that bill's register."""
+
+    dialogue: bytes
+    tariff: Tariff
+    usage: Usage
+    """What is on the bill."""
+    billed_to_wh: int
+    """Up to which value the car's energy is on a bill. [Wh]"""
+    counted_to_wh: int
+    """Up to which value the car has got energy. [Wh]"""
+    ordered_to_wh: int
+    """Up to which value energy can be the result of the buyer's order; no more is counted. [Wh]"""
+    has_blocking_fee: bool
+    """Whether the time until the car leaves has a price."""
+    is_for_visitor: bool
+    """Whether a kiosk has bought for the car, so that the account is not its user's."""
+
+    @property
+    def unbilled_wh(self) -> int:
+        """The energy that the car has got beyond its bills. [Wh]"""
+        return self.counted_to_wh - self.billed_to_wh
+
+
+class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The record of one car at one place."""
 
     since_us: int
-    """When the car was first detected. [µs since the Unix epoch]"""
-    buyer: str = ""
-    """The account that has paid at this place since the car was detected, hexadecimal; empty if
-    nobody has paid."""
+    """Since when the car is known to be there. [µs since the Unix epoch]"""
+    payer: str = msgspec.field(default="", name="buyer")
+    """The account that has paid for the car, hexadecimal; empty if nobody has. Only this account
+    may buy here until the car has left."""
     register: CarRegister | None = None
     """What the device has counted for this car, if it can tell cars apart."""
+    last_bill: LastBill | None = None
+    """Between two sales: where the car's last bill has ended."""
+    carried_wh: int = 0
+    """During a sale: the energy from after the last bill, with which this one begins. [Wh]"""
+    blocking_s: int = 0
+    """How long the car has blocked the place outside of its bills. [story s]"""
 
 
-@dataclass(frozen=True, slots=True)
-class _AbsentBuyer:
-    """A buyer whose car has left, or did not come in time."""
-
-    at_s: float
-    """When its session ended. [real s]"""
-    awaited_from_s: float
-    """Since when its place had waited for the car; infinite if the car had come. [real s]"""
-
-
-class SeenCars:
-    """The cars at the places of one site, saved for restarts.
+class Occupancies:
+    """The records of one site's places, by the place's name.
 
     Args:
-        words: The explanations for buyers that get no place.
-        clock: The clock for real time and story time (simulated time).
-        accounts: For places that are only sold to certain accounts: these accounts, by the place's
-            name.
         notes: The journal; None to save nothing.
     """
 
-    def __init__(
-        self,
-        words: CarWords,
-        *,
-        clock: Clock,
-        accounts: Mapping[str, frozenset[bytes]] | None = None,
-        notes: NoteStore | None = None,
-    ) -> None:
-        self._words = words
-        self._accounts = accounts or {}
+    def __init__(self, clock: Clock, notes: NoteStore | None = None) -> None:
         self._clock = clock
-        self._notes = None if notes is None else JournalNotes(notes, SEEN_NOTE, SeenCar)
-        self._cars: dict[str, SeenCar] = {}
-        self._cars_at_start: dict[str, SeenCar] = {}
-        self._detected_at_s: dict[str, float] = {}
-        """When each place's latest car came, on the clock of `physics_s`; not saved. [real s]"""
-        self._absent_buyers: dict[bytes, _AbsentBuyer] = {}
-        self._missed_places: set[str] = set()
-        """Places with a car where a buyer did not start in time; see `yields`."""
+        self._notes = None if notes is None else JournalNotes(notes, OCCUPANCY_NOTE, Occupancy)
+        self._cars: dict[str, Occupancy] = {}
+        self._cars_at_start: dict[str, Occupancy] = {}
 
     async def load(self) -> None:
-        """Load the cars that were present when the site was stopped.
+        """Load the records of the cars that were present when the site was stopped.
 
         Raises:
             JournalDamagedError: An entry is damaged.
@@ -139,74 +114,20 @@ class SeenCars:
             self._cars.update(self._cars_at_start)
 
     async def see(self, place: ServicePlace, *, has_car: bool) -> None:
-        """Record whether there is a car at a place."""
-        name = place.name
-        if not has_car and name in self._cars:
-            del self._cars[name]
-            self._missed_places.discard(name)
-            await self._save_or_delete_car(name, None)
-        elif has_car and name not in self._cars:
-            self._detected_at_s[name] = physics_s(self._clock)
-            await self._save_or_delete_car(name, SeenCar(since_us=self._clock.now_us()))
+        """Begin or end a place's record, as its device reports."""
+        if has_car != self.has_car(place.name):
+            car = Occupancy(since_us=self._clock.now_us()) if has_car else None
+            await self._save(place.name, car)
 
-    async def note_served(self, name: str, buyer: bytes) -> None:
-        """Record that a buyer was served at a place, so the car there belongs to that buyer."""
-        self._absent_buyers.pop(buyer, None)  # It came late, or again.
+    async def update(self, name: str, **changes: object) -> None:
+        """Change fields of a place's record; without a car, do nothing."""
         car = self._cars.get(name)
-        if car is not None and car.buyer != buyer.hex():
-            await self._save_or_delete_car(name, msgspec.structs.replace(car, buyer=buyer.hex()))
+        if car is not None and (changed := msgspec.structs.replace(car, **changes)) != car:
+            await self._save(name, changed)
 
-    async def note_register(self, place: ServicePlace, *, device_wh: float, energy_wh: int) -> None:
-        """Save what a place's device has counted, and the billed register at this moment. [Wh]"""
-        register = CarRegister(dialogue=place.dialogue, device_wh=device_wh, energy_wh=energy_wh)
-        car = self._cars.get(place.name)
-        if car is not None and car.register != register:
-            car = msgspec.structs.replace(car, register=register)
-            await self._save_or_delete_car(place.name, car)
-
-    def saved_register(self, place: ServicePlace) -> CarRegister | None:
-        """Return the latest register of a place's sale, even if its car has left in an outage."""
-        for cars in (self._cars, self._cars_at_start):
-            car = cars.get(place.name)
-            if car is not None and car.register and car.register.dialogue == place.dialogue:
-                return car.register
-        return None
-
-    async def note_doubt(self, name: str) -> None:
-        """Record that a place was not watched for a while, so its car may be a different one.
-
-        The car counts as present only from now on, and loses its register. It keeps its buyer.
-        """
-        if (car := self._cars.get(name)) is not None:
-            since_us = self._clock.now_us()
-            await self._save_or_delete_car(name, SeenCar(since_us=since_us, buyer=car.buyer))
-
-    async def _save_or_delete_car(self, name: str, car: SeenCar | None) -> None:
-        if car is not None:
-            self._cars[name] = car
-        if self._notes is not None:
-            await self._notes.set(name, car)
-
-    def note_left(self, buyer: bytes, *, awaited_s: float | None = None) -> None:
-        """Record that a buyer's car has left, or did not come in time.
-
-        Args:
-            buyer: The account that has paid, or would have.
-            awaited_s: How long its place has waited for the car; None if the car had come. [real s]
-        """
-        now_s = physics_s(self._clock)
-        recent = {
-            key: absent
-            for key, absent in self._absent_buyers.items()
-            if now_s < absent.at_s + LEFT_S
-        }
-        awaited_from_s = math.inf if awaited_s is None else now_s - awaited_s
-        self._absent_buyers = recent | {buyer: _AbsentBuyer(now_s, awaited_from_s)}
-
-    def note_missed(self, name: str) -> None:
-        """Record that the buyer for whom a place was reserved did not start."""
-        if name in self._cars:
-            self._missed_places.add(name)
+    def get(self, name: str) -> Occupancy | None:
+        """Return a place's record; None if no car is there."""
+        return self._cars.get(name)
 
     def has_car(self, name: str) -> bool:
         """Return whether there is a car at a place."""
@@ -217,138 +138,18 @@ class SeenCars:
         car = self._cars.get(name)
         return None if car is None else max(0, self._clock.now_us() - car.since_us) // US_PER_S
 
-    # Reservations.
+    def saved_register(self, name: str, dialogue: bytes) -> CarRegister | None:
+        """Return the latest register of a sale, even if its car has left while the site was off."""
+        for cars in (self._cars, self._cars_at_start):
+            car = cars.get(name)
+            if car is not None and car.register and car.register.dialogue == dialogue:
+                return car.register
+        return None
 
-    def keep_briefly(self, place: ServicePlace) -> None:
-        """Shorten a place's reservation if a car is there, because its buyer should start soon."""
-        if place.state is PlaceState.RESERVED and place.name in self._cars:
-            until_s = self._clock.story_s() + PRESENT_KEPT_S * self._clock.speed
-            place.reserve(place.dialogue, until_s=min(place.until_s, until_s))
-
-    def yields(self, place: ServicePlace) -> bool:
-        """Return whether a place is open to any buyer, although it is reserved.
-
-        This is the case if a car is there, and an earlier buyer reserved the place and did not
-        start in time. Otherwise, repeated reservations could keep that car's owner from buying.
-        """
-        return place.state is PlaceState.RESERVED and place.name in self._missed_places
-
-    def occupy(self, place: ServicePlace, dialogue: bytes, *, buyer: bytes) -> None:
-        """Let a buyer start at a place.
-
-        Args:
-            dialogue: The buyer's dialogue.
-            buyer: The account that pays.
-
-        Raises:
-            PlaceTakenError: The place is faulty, or another buyer has reserved or occupied it. Or
-                the car there was served for another account after this buyer's agreement.
-        """
-        if self._is_for_others(place.name, buyer):
-            raise PlaceTakenError(
-                f"{place.kind} {place.name!r} is taken by a car that another account pays for"
-            )
-        if self.yields(place):
-            place.release(place.dialogue)
-        place.occupy(dialogue)
-
-    def expire(self, places: Iterable[ServicePlace], at_s: float) -> None:
-        """Free places whose reservations have expired by `at_s`, the current time. [story s]"""
-        for place in places:
-            if place.expire(at_s) is not None:
-                self.note_missed(place.name)
-
-    # Offers.
-
-    def choices(
-        self, buyer: bytes, name: str, places: Iterable[PlaceT]
-    ) -> tuple[Sequence[PlaceT], ...] | str:
-        """Return the places that may be sold to a buyer, or the reason why there are none.
-
-        Args:
-            buyer: The account that asks.
-            name: The place that it names, or empty.
-            places: All places of the site, the best first.
-
-        Returns:
-            Groups of places. A place is offered only if all places in earlier groups are taken.
-            A named place is the only group. Otherwise they are: places set aside for the buyer's
-            account, places with its car, empty places, and places with a car that is probably its
-            own. A buyer whose car has recently left or did not come gets only places with a car.
-        """
-        site_places = list(places)
-        if name:
-            named = [place for place in site_places if place.name == name]
-            if not named:
-                kind = site_places[0].kind if site_places else "place"
-                return f"there is no {kind} {name!r} here"
-            return self._why_not_sold(named[0], buyer) or (named,)
-
-        allowed = [place for place in site_places if not self._is_for_others(place.name, buyer)]
-        empty = [place for place in allowed if place.name not in self._cars]
-        if self._is_absent(buyer):
-            allowed = [place for place in allowed if place.name in self._cars]
-            empty = []
-        is_only_place = len(site_places) == 1
-        only_for_account = [place for place in allowed if place.name in self._accounts]
-        with_own_car = [place for place in allowed if self._has_car_of(place.name, buyer)]
-        with_likely_car = allowed if is_only_place else self._places_of_late_car(buyer, allowed)
-        groups = (only_for_account, with_own_car, empty, with_likely_car)
-
-        if any(groups):
-            return groups
-        if self._is_absent(buyer):
-            return self._words.left
-        if is_only_place:
-            return self._why_not_sold(site_places[0], buyer)
-        return f"every {site_places[0].kind} has a car: name the one where yours is"
-
-    def _why_not_sold(self, place: ServicePlace, buyer: bytes) -> str:
-        """Return why a place cannot be sold to a buyer; empty if it can."""
-        title = f"{place.kind} {place.name!r}"
-        if not self._admits(place.name, buyer):
-            return f"{title} is reserved for other accounts"
-        if self._is_for_others(place.name, buyer):
-            return f"the car at {title} was served for another account: {self._words.served}"
-        if place.state is PlaceState.FREE or self.yields(place):
-            return ""
-        return f"{title} is {place.state}" + (place.fault and f": {place.fault}")
-
-    def _is_for_others(self, name: str, buyer: bytes) -> bool:
-        """Return whether a place is only for other accounts, or has the car of another account."""
-        car = self._cars.get(name)
-        is_others = car is not None and car.buyer not in {"", buyer.hex()}
-        return is_others or not self._admits(name, buyer)
-
-    def _admits(self, name: str, buyer: bytes) -> bool:
-        """Return whether a place is for all accounts, or for a list that includes this buyer."""
-        return name not in self._accounts or buyer in self._accounts[name]
-
-    def _has_car_of(self, name: str, buyer: bytes) -> bool:
-        car = self._cars.get(name)
-        return car is not None and car.buyer == buyer.hex()
-
-    def _is_absent(self, buyer: bytes) -> bool:
-        """Return whether a buyer's car has recently left, or did not come in time."""
-        absent = self._absent_buyers.get(buyer)
-        return absent is not None and physics_s(self._clock) < absent.at_s + LEFT_S
-
-    def _places_of_late_car(self, buyer: bytes, places: Iterable[PlaceT]) -> list[PlaceT]:
-        """Return the place to which a buyer's car has probably come, although too late.
-
-        This is the only place with a car that has come since the buyer was expected, and for which
-        nobody has paid. If there are several, nobody knows which car is the buyer's. A buyer whose
-        car has left gets none, because its agent may still ask: it would pay for the next car.
-        """
-        if not self._is_absent(buyer):
-            return []
-        # This is infinite if the car had come and left again, so no place is found below.
-        awaited_from_s = self._absent_buyers[buyer].awaited_from_s
-        late = [
-            place
-            for place in places
-            if (car := self._cars.get(place.name)) is not None
-            and not car.buyer
-            and self._detected_at_s.get(place.name, -math.inf) >= awaited_from_s
-        ]
-        return late if len(late) == 1 else []
+    async def _save(self, name: str, car: Occupancy | None) -> None:
+        if car is None:
+            del self._cars[name]
+        else:
+            self._cars[name] = car
+        if self._notes is not None:
+            await self._notes.set(name, car)

@@ -19,7 +19,7 @@ from tangleway.runtime import (
     MemoryJournal,
     PlaceTakenError,
 )
-from tangleway.runtime.occupancy import LEFT_S, PRESENT_KEPT_S
+from tangleway.runtime.place_access import LEFT_S, PRESENT_KEPT_S
 from tangleway.wallet import encode_address
 from tests.market.dialogues import call_of, memory_of
 from tests.market.shops import charger

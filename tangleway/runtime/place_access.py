@@ -1,0 +1,252 @@
+"""Which buyer may have which place, given the cars that are there.
+
+A cable or a sensor shows that a car has arrived, but not whose car it is. So buyers name their
+place. After a car was served, its place is sold only to the same account until the car has left. A
+buyer that names no place is offered one without a car, unless only one place is possible. A
+simulated device learns about a car from the sale itself, so it shows no car before the sale.
+"""
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from tangleway.runtime.clock import Clock, physics_s
+from tangleway.runtime.errors import PlaceTakenError
+from tangleway.runtime.notes import NoteStore
+from tangleway.runtime.occupancy import Occupancies
+from tangleway.runtime.places import PlaceState, PlaceT, ServicePlace
+
+PRESENT_KEPT_S = 30
+"""How long a place with a car is reserved for a buyer. The buyer must already be there, so a short
+time is enough, and somebody without a car cannot keep the real driver from buying for long. If the
+buyer does not start, later reservations of this place are not binding: the first buyer that starts
+gets it. [real s]"""
+
+LEFT_S = 600.0
+"""How long a buyer's requests are restricted after its car has left. In this time, the buyer is
+only offered places where a car is present, unless it names a place. The reason: its agent may still
+send requests for some minutes. It could reserve an empty place, and then pay for the next car that
+comes there. [real s]"""
+
+
+@dataclass(frozen=True, slots=True)
+class RefusalTexts:
+    """Explanations for buyers that get no place."""
+
+    served: str
+    """The advice for a buyer whose car was served for another account."""
+    left: str
+    """The message to a buyer whose request is refused because its car has left."""
+
+
+@dataclass(frozen=True, slots=True)
+class _AbsentBuyer:
+    """A buyer whose car has left, or did not come in time."""
+
+    at_s: float
+    """When its session ended. [real s]"""
+    awaited_from_s: float
+    """Since when its place had waited for the car; infinite if the car had come. [real s]"""
+
+
+class PlaceAccess(Occupancies):
+    """The records of a site's places, with the rules for who may reserve and use them.
+
+    Args:
+        words: The explanations for buyers that get no place.
+        accounts: For places that are only sold to certain accounts: these accounts, by the place's
+            name.
+        notes: The journal; None to save nothing.
+    """
+
+    def __init__(
+        self,
+        words: RefusalTexts,
+        *,
+        clock: Clock,
+        accounts: Mapping[str, frozenset[bytes]] | None = None,
+        notes: NoteStore | None = None,
+    ) -> None:
+        super().__init__(clock, notes)
+        self._texts = words
+        self._accounts = accounts or {}
+        self._detected_at_s: dict[str, float] = {}
+        """When each place's latest car came, on the clock of `physics_s`; not saved. [real s]"""
+        self._absent_buyers: dict[bytes, _AbsentBuyer] = {}
+        self._missed_places: set[str] = set()
+        """Places with a car where a buyer did not start in time; see `yields`."""
+
+    async def see(self, place: ServicePlace, *, has_car: bool) -> None:
+        """Record whether there is a car at a place."""
+        if not has_car:
+            self._missed_places.discard(place.name)
+        elif not self.has_car(place.name):
+            self._detected_at_s[place.name] = physics_s(self._clock)
+        await super().see(place, has_car=has_car)
+
+    async def note_served(self, name: str, buyer: bytes) -> None:
+        """Record that a buyer was served at a place, so the car there belongs to that buyer."""
+        self._absent_buyers.pop(buyer, None)  # It came late, or again.
+        await self.update(name, payer=buyer.hex())
+
+    def note_left(self, buyer: bytes, *, awaited_s: float | None = None) -> None:
+        """Record that a buyer's car has left, or did not come in time.
+
+        Args:
+            buyer: The account that has paid, or would have.
+            awaited_s: How long its place has waited for the car; None if the car had come. [real s]
+        """
+        now_s = physics_s(self._clock)
+        recent = {
+            key: absent
+            for key, absent in self._absent_buyers.items()
+            if now_s < absent.at_s + LEFT_S
+        }
+        awaited_from_s = math.inf if awaited_s is None else now_s - awaited_s
+        self._absent_buyers = recent | {buyer: _AbsentBuyer(now_s, awaited_from_s)}
+
+    def note_missed(self, name: str) -> None:
+        """Record that the buyer for whom a place was reserved did not start."""
+        if name in self._cars:
+            self._missed_places.add(name)
+
+    # Reservations.
+
+    def keep_briefly(self, place: ServicePlace) -> None:
+        """Shorten a place's reservation if a car is there, because its buyer should start soon."""
+        if place.state is PlaceState.RESERVED and place.name in self._cars:
+            until_s = self._clock.story_s() + PRESENT_KEPT_S * self._clock.speed
+            place.reserve(place.dialogue, until_s=min(place.until_s, until_s))
+
+    def yields(self, place: ServicePlace) -> bool:
+        """Return whether a place is open to any buyer, although it is reserved.
+
+        This is the case if a car is there, and an earlier buyer reserved the place and did not
+        start in time. Otherwise, repeated reservations could keep that car's owner from buying.
+        """
+        return place.state is PlaceState.RESERVED and place.name in self._missed_places
+
+    def occupy(self, place: ServicePlace, dialogue: bytes, *, buyer: bytes) -> None:
+        """Let a buyer start at a place.
+
+        Args:
+            dialogue: The buyer's dialogue.
+            buyer: The account that pays.
+
+        Raises:
+            PlaceTakenError: The place is faulty, or another buyer has reserved or occupied it. Or
+                the car there was served for another account after this buyer's agreement.
+        """
+        if self._is_for_others(place.name, buyer):
+            raise PlaceTakenError(
+                f"{place.kind} {place.name!r} is taken by a car that another account pays for"
+            )
+        if self.yields(place):
+            place.release(place.dialogue)
+        place.occupy(dialogue)
+
+    def expire(self, places: Iterable[ServicePlace], at_s: float) -> None:
+        """Free places whose reservations have expired by `at_s`, the current time. [story s]"""
+        for place in places:
+            if place.expire(at_s) is not None:
+                self.note_missed(place.name)
+
+    # Offers.
+
+    def choices(
+        self, buyer: bytes, name: str, places: Iterable[PlaceT]
+    ) -> tuple[Sequence[PlaceT], ...] | str:
+        """Return the places that may be sold to a buyer, or the reason why there are none.
+
+        Args:
+            buyer: The account that asks.
+            name: The place that it names, or empty.
+            places: All places of the site, the best first.
+
+        Returns:
+            Groups of places. A place is offered only if all places in earlier groups are taken.
+            A named place is the only group. Otherwise they are: places set aside for the buyer's
+            account, places with its car, empty places, and places with a car that is probably its
+            own. A buyer whose car has recently left or did not come gets only places with a car.
+        """
+        site_places = list(places)
+        if name:
+            named = [place for place in site_places if place.name == name]
+            if not named:
+                kind = site_places[0].kind if site_places else "place"
+                return f"there is no {kind} {name!r} here"
+            return self._why_not_sold(named[0], buyer) or (named,)
+
+        allowed = [place for place in site_places if not self._is_for_others(place.name, buyer)]
+        empty = [place for place in allowed if place.name not in self._cars]
+        if self._is_absent(buyer):
+            allowed = [place for place in allowed if place.name in self._cars]
+            empty = []
+        is_only_place = len(site_places) == 1
+        only_for_account = [place for place in allowed if place.name in self._accounts]
+        with_own_car = [place for place in allowed if self._has_car_of(place.name, buyer)]
+        with_likely_car = allowed if is_only_place else self._places_of_late_car(buyer, allowed)
+        groups = (only_for_account, with_own_car, empty, with_likely_car)
+
+        if any(groups):
+            return groups
+        if self._is_absent(buyer):
+            return self._texts.left
+        if is_only_place:
+            return self._why_not_sold(site_places[0], buyer)
+        return f"every {site_places[0].kind} has a car: name the one where yours is"
+
+    def _why_not_sold(self, place: ServicePlace, buyer: bytes) -> str:
+        """Return why a place cannot be sold to a buyer; empty if it can."""
+        title = f"{place.kind} {place.name!r}"
+        if not self._admits(place.name, buyer):
+            return f"{title} is reserved for other accounts"
+        if self._is_for_others(place.name, buyer):
+            return f"the car at {title} was served for another account: {self._texts.served}"
+        if place.state is PlaceState.FREE or self.yields(place):
+            return ""
+        return f"{title} is {place.state}" + (place.fault and f": {place.fault}")
+
+    def _is_for_others(self, name: str, buyer: bytes) -> bool:
+        """Return whether a place is only for other accounts, or has the car of another account."""
+        car = self._cars.get(name)
+        is_others = car is not None and car.payer not in {"", buyer.hex()}
+        return is_others or not self._admits(name, buyer)
+
+    def _admits(self, name: str, buyer: bytes) -> bool:
+        """Return whether a place is for all accounts, or for a list that includes this buyer."""
+        return name not in self._accounts or buyer in self._accounts[name]
+
+    def _has_car_of(self, name: str, buyer: bytes) -> bool:
+        car = self._cars.get(name)
+        return car is not None and car.payer == buyer.hex()
+
+    def _is_absent(self, buyer: bytes) -> bool:
+        """Return whether a buyer's car has recently left, or did not come in time."""
+        absent = self._absent_buyers.get(buyer)
+        return absent is not None and physics_s(self._clock) < absent.at_s + LEFT_S
+
+    def _places_of_late_car(self, buyer: bytes, places: Iterable[PlaceT]) -> list[PlaceT]:
+        """Return the place to which a buyer's car has probably come, although too late.
+
+        This is the only place with a car that has come since the buyer was expected, and for which
+        nobody has paid. If there are several, nobody knows which car is the buyer's. A buyer whose
+        car has left gets none, because its agent may still ask: it would pay for the next car.
+        """
+        if not self._is_absent(buyer):
+            return []
+        # This is infinite if the car had come and left again, so no place is found below.
+        awaited_from_s = self._absent_buyers[buyer].awaited_from_s
+        late = [
+            place
+            for place in places
+            if (car := self._cars.get(place.name)) is not None
+            and not car.payer
+            and self._detected_at_s.get(place.name, -math.inf) >= awaited_from_s
+        ]
+        return late if len(late) == 1 else []
+
+
+# Earlier names, which programs may still use.
+CarWords = RefusalTexts
+SeenCars = PlaceAccess
