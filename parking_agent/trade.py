@@ -12,9 +12,9 @@ For each dialogue, the seller calls `arrived`, `deliver`, `read` (repeatedly), `
 this order. A dialogue in `_quoted_debts` is that of a car that has entered earlier.
 """
 
-from parking_agent.barriers import detects_no_vehicle, simulate_arrival, simulate_departure
+from parking_agent.barriers import simulate_arrival, simulate_departure
 from parking_agent.bays import Stay
-from parking_agent.errors import PassbackError, SiteClosedError
+from parking_agent.errors import SiteClosedError
 from parking_agent.parking_offers import ParkingOffers
 from parking_agent.parking_site import ParkingVisit
 from parking_agent.policy import priced_s
@@ -65,7 +65,7 @@ class ParkingTrade(ParkingOffers):
             self.reserve(terms)  # The car has not entered yet.
         elif not parked.has_left:  # This dialogue was counting the car's time.
             if not parked.is_presumed_gone:
-                self._occupy_bay(parked)
+                self._assign_bays()
                 self.inside.enter(terms.buyer, parked.stay)
             self._visits[memory.dialogue] = self._resume_visit(parked, memory, terms)
 
@@ -167,16 +167,13 @@ class ParkingTrade(ParkingOffers):
         self._log_problem(
             self.inside.check_entry(memory.terms.buyer, memory.dialogue), memory.dialogue
         )
-        self._seen_cars.occupy(
+        self._access.occupy(
             self.car_park.bays[memory.terms.bay], memory.dialogue, buyer=memory.terms.buyer
         )
 
         simulate_arrival(self._entry, memory.terms.entry)
-        await self._entry.vehicle_present()  # Only to raise an error if the entry is faulty.
-        if await detects_no_vehicle(self._entry, self._clock):
-            self._undetected_cars += 1
-            raise PassbackError("the sensor at the entry detects no car: drive up to the barrier")
-        self._undetected_cars = 0
+        if not await self._way_in.needs_opening():
+            self._strangers.add(memory.dialogue)
 
     async def deliver(self, terms: Terms, demand_w: int) -> None:
         """Let the car in; if it is inside, continue to count its time."""
@@ -185,6 +182,7 @@ class ParkingTrade(ParkingOffers):
             visit.time.go_on(now_s)
             return
 
+        memory = self._memories.get(terms.dialogue)
         if terms.dialogue in self._quoted_debts:
             parked, debt = self._quoted_debts[terms.dialogue]
             self._resume_if_presumed_gone(parked)
@@ -198,6 +196,8 @@ class ParkingTrade(ParkingOffers):
             parked.unbilled_us = max(0, parked.counts_from_us - billed_until_us)
             parked.note(terms.dialogue)
             self._way_out.revoke_exit(parked)
+            if memory is not None and memory.call is not None and memory.call.needs.time_s > 0:
+                parked.may_have_left_us = None  # A car that books more time is inside.
         else:
             parked = await self._let_in(terms)
         await self._save(parked)
@@ -208,21 +208,22 @@ class ParkingTrade(ParkingOffers):
             booked_s=terms.limits.time_s_max,
             reserved_s=reserved_s,
         )
-        memory = self._memories.get(terms.dialogue)
         self._visits[terms.dialogue] = ParkingVisit(parked=parked, memory=memory, stay=stay)
+        if parked.stay != terms.dialogue and parked.may_have_left_us is None:
+            await self._match_unknown_exits()  # One car less may be in doubt.
 
     def _next_billing_us(self, debt: Debt) -> int:
         """Return when the paid time ends, or the current time if it has ended. [µs since 1970]
 
         A car that continues its stay pays again from then on.
         """
-        return max(self._steady_time.now_us(), debt.paid_until_us)
+        return max(self._now_us(), debt.paid_until_us)
 
     async def _let_in(self, terms: Terms) -> ParkedCar:
         """Save the car in the journal, then open the entry."""
         parked = self._stays.find(terms.dialogue)
         if parked is None:
-            now_us = self._steady_time.now_us()
+            now_us = self._now_us()
             parked = ParkedCar(
                 stay=terms.dialogue,
                 car=terms.buyer,
@@ -236,12 +237,15 @@ class ParkingTrade(ParkingOffers):
             await self._save(parked)
 
         try:
-            await self._open_barrier(self._entry, self._entry_settings, lane=terms.entry)
+            if terms.dialogue in self._strangers:
+                await self._save_all()  # The list of strangers is shorter now.
+            else:
+                await self._open_barrier(self._entry, self._entry_settings, lane=terms.entry)
         except DriverError:
             await self._stays.forget(parked)
             raise
 
-        now_us = self._steady_time.now_us()  # It may have waited for the barrier.
+        now_us = self._now_us()  # It may have waited for the barrier.
         parked.is_in = True
         parked.since_us = parked.paid_until_us = parked.counts_from_us = now_us
         self.inside.enter(terms.buyer, terms.dialogue)
@@ -260,29 +264,41 @@ class ParkingTrade(ParkingOffers):
 
         Raises:
             DriverSilentError: The car never entered.
-            DeliveryOverError: The car has left, because staff let it out, or is presumed gone.
+            DeliveryOverError: Staff have let the car out, or it may have left.
         """
+        visit = self._visit_of(terms)
+        if visit.is_cut_off:
+            raise DeliveryOverError("this car may have left", why=StopReason.LOCAL)
+        if visit.is_opened:
+            await self._access.note_served(visit.parked.bay, terms.buyer)
+        return self._reading(visit, at_s=self._clock.story_s())
+
+    async def end(self, terms: Terms, why: StopReason | None = None) -> Reading:
+        """Return the final count of the car's time; a car that leaves is now at the exit."""
+        visit, until_s = self._visit_of(terms), self._clock.story_s()
+        if visit.memory is None or visit.memory.wants_out:
+            if not visit.parked.has_left:
+                simulate_arrival(self._exit)
+        elif visit.is_cut_off and (left_us := visit.parked.may_have_left_us) is not None:
+            until_s = self._steady_time.story_s(left_us)
+        return self._reading(visit, at_s=until_s)
+
+    def _visit_of(self, terms: Terms) -> ParkingVisit:
+        """Return the visit whose time a dialogue counts; raise the errors of `read`."""
         visit = self._visits.get(terms.dialogue)
         if visit is None:
             raise DriverSilentError(f"no car has entered for bay {terms.place!r}")
-        if visit.parked.is_presumed_gone:
-            raise DeliveryOverError("this car is presumed to have left", why=StopReason.LOCAL)
-        if visit.parked.is_out and terms.place != PAID_LATER:
+        if visit.parked.has_left and terms.place != PAID_LATER:
             raise DeliveryOverError("staff have let this car out", why=StopReason.LOCAL)
+        return visit
+
+    def _reading(self, visit: ParkingVisit, *, at_s: float) -> Reading:
+        """Return a visit's counters at a given time. The first reading is zero. [story s]"""
         now_us = self._clock.now_us()
         if not visit.is_opened:
             visit.is_opened = True
             return visit.stay.opening(at_us=now_us)
-        await self._seen_cars.note_served(visit.parked.bay, terms.buyer)
-        at_s = visit.time.at_s(self._clock.story_s())
-        return visit.stay.reading(at_s=at_s, at_us=now_us)
-
-    async def end(self, terms: Terms, why: StopReason | None = None) -> Reading:
-        """Return the final count of the car's time; a car that leaves is now at the exit."""
-        visit = self._visits.get(terms.dialogue)
-        if visit is not None and _wants_out(visit.memory) and not visit.parked.is_out:
-            simulate_arrival(self._exit)
-        return await self.read(terms)
+        return visit.stay.reading(at_s=visit.time.at_s(at_s), at_us=now_us)
 
     async def let_go(self, memory: Memory) -> None:
         """While the ledger is offline, open the exit for a car that has signed for its whole bill.
@@ -310,6 +326,7 @@ class ParkingTrade(ParkingOffers):
         """
         self._reserved_at_s.pop(terms.dialogue, None)
         self._quoted_debts.pop(terms.dialogue, None)
+        self._strangers.discard(terms.dialogue)
         memory = self._memories.pop(terms.dialogue, None)
         visit = self._visits.pop(terms.dialogue, None)
         if visit is None:
@@ -327,7 +344,7 @@ class ParkingTrade(ParkingOffers):
         if state not in ENDS or not _wants_out(memory):
             self._way_out.revoke_exit(parked)
             await self._save(parked)
-            if not parked.is_presumed_gone:
+            if parked.may_have_left_us is None:
                 self._log.warning("a car is inside without an agreement", bay=parked.bay)
         elif not _owes(memory, state) and may_leave(
             state, lost_registers=False, opens_on_fault=self._exit_settings.opens_on_fault
@@ -361,11 +378,12 @@ class ParkingTrade(ParkingOffers):
 
 
 def _wants_out(memory: Memory | None) -> bool:
-    """Return whether a car wants to leave, judging by its dialogue.
+    """Return whether a car wants to leave.
 
-    This is assumed if the car has said so, or if its dialogue has ended without a reason.
+    This is assumed if its dialogue has broken off before the final bill, and the car has not said
+    whether it stays.
     """
-    return memory is None or memory.wants_out or memory.stopped is None
+    return memory is None or memory.wants_out or (memory.leaves is None and not memory.final)
 
 
 def _owes(memory: Memory | None, state: State) -> bool:

@@ -20,7 +20,8 @@ async def presume_gone(shop: Shop) -> None:
     while not shop.trade.cars:
         await shop.runtime.clock.sleep(0.1)
     await shop.runtime.clock.sleep_story(600)
-    await shop.trade._end_stay(shop.trade.cars[0], is_presumed=True)
+    await shop.trade._note_unknown_exit()
+    assert shop.trade.presumed_gone
 
 
 async def test_a_car_continues_its_stay() -> None:

@@ -6,14 +6,23 @@ import pytest
 
 from parking_agent import BarrierSettings
 from parking_agent.operator_console import ParkingByHand
-from parking_agent.parking_site import PAYS_ITSELF_S
 from parking_agent.trade import ParkingTrade
-from parking_agent.way_out import MISSED_MAX, NEXT_DRIVER_S, TOO_SLOW_S
-from tangleway.negotiation import PAY_LATER, WAY_IS_FREE, Cfp, Needs, Service, State, Terms, Usage
+from parking_agent.way_out import DRIVE_OFF_S, MISSED_MAX, NEXT_DRIVER_S, TOO_SLOW_S
+from tangleway.negotiation import (
+    PAID_LATER,
+    PAY_LATER,
+    WAY_IS_FREE,
+    Cfp,
+    Needs,
+    Service,
+    State,
+    Terms,
+    Usage,
+)
 from tangleway.runtime import DriverSilentError, MemoryJournal, settle
 from tests.market.dialogues import agreed, memory_of
 from tests.market.shops import HOUR_PRICE, car_park
-from tests.parking.loop_gate import LOOP_GATE, LoopGate
+from tests.parking.loop_gate import LOOP_GATE, RELAY_GATE, LoopGate
 from tests.unit.parking_agent.test_trade import SPEED, Park
 
 LEAVE_WITHIN_S = car_park().leave_within_s
@@ -25,8 +34,10 @@ DAY_S = 86_400 / SPEED
 class SensedPark(Park):
     """A car park whose exit has a loop, with cars that come to it and drive off."""
 
-    def __init__(self, journal: MemoryJournal | None = None, *, pulse_s: float = 5) -> None:
-        gate = BarrierSettings(driver=LOOP_GATE, opens_on_fault=True, pulse_s=pulse_s)
+    def __init__(
+        self, journal: MemoryJournal | None = None, *, pulse_s: float = 5, driver: str = LOOP_GATE
+    ) -> None:
+        gate = BarrierSettings(driver=driver, opens_on_fault=True, pulse_s=pulse_s)
         super().__init__(journal=journal, bays=5, exit=gate)
 
     @property
@@ -40,7 +51,7 @@ class SensedPark(Park):
         """Let a driver pay, who wants to leave."""
         memory = self.trade._memories[terms.dialogue]
         memory.leaves = True
-        memory.paid = terms.tariff.cost(Usage(time_s=(await self.trade.read(terms)).time_s))
+        memory.paid = terms.tariff.cost(Usage(time_s=(await self.trade.end(terms)).time_s))
         await self.trade.free(terms, State.SETTLED)
 
     async def comes(self, *, waits_s: float = 1) -> int:
@@ -57,11 +68,26 @@ class SensedPark(Park):
 
     async def asks_to_leave(self, terms: Terms, number: int, *, stay: bytes = b"") -> Terms | str:
         """Return what a driver is told who wants to leave now."""
-        memory = memory_of(Service.PARK, Needs(), number)
-        memory.partner = terms.buyer
-        answer = self.trade.quote(memory, Cfp(service=Service.PARK, needs=Needs(), stay=stay), None)
+        return await self.asks(terms, number, Needs(), stay=stay)
+
+    async def says_left(self, terms: Terms, number: int) -> Terms | str:
+        """Return what a driver is told who says that the car has left."""
+        return await self.asks(terms, number, Needs(time_s=60, has_left=True), stay=terms.dialogue)
+
+    async def asks(
+        self, terms: Terms, number: int, needs: Needs, *, stay: bytes | None
+    ) -> Terms | str:
+        """Return the answer to a request from the account of earlier terms."""
+        memory = memory_of(Service.PARK, needs, number)
+        memory.partner, memory.call = terms.buyer, Cfp(service=Service.PARK, needs=needs, stay=stay)
+        answer = self.trade.quote(memory, memory.call, None)
         await settle()
-        return agreed(memory, answer) if isinstance(answer, Terms) else answer
+        if isinstance(answer, str):
+            return answer
+        offer = agreed(memory, answer)
+        if needs.time_s and stay:
+            await self.trade.arrived(memory)
+        return offer
 
 
 @pytest.fixture
@@ -78,11 +104,117 @@ def bays(trade: ParkingTrade) -> int:
 
 
 async def test_who_waits_at_the_exit_gets_out_at_once(park: SensedPark) -> None:
-    """The usual case."""
+    """The usual case. The stay ends when the sensor has seen the car go."""
     terms = await park.enter()
     await park.comes()
     await park.pays(terms)
-    assert (park.exit.pulses, bays(park.trade)) == (1, 0)
+    assert (park.exit.pulses, bays(park.trade)) == (1, 1)
+    await park.drives_off()
+    assert (park.exit.pulses, bays(park.trade), park.trade.faults) == (1, 0, {})
+
+
+async def backed_off() -> tuple[SensedPark, Terms]:
+    """Return a car park whose exit has opened for a car, and closed before the car has moved."""
+    park = SensedPark(driver=RELAY_GATE)
+    await park.trade.open()
+    terms = await park.enter()
+    await park.story(1_800)
+    await park.comes()
+    await park.pays(terms)
+    await park.clock.advance(DRIVE_OFF_S + 1)
+    await park.drives_off()
+    return park, terms
+
+
+async def test_a_car_that_backs_off_keeps_its_pass() -> None:
+    park, _ = await backed_off()
+    await park.clock.advance(600)
+    assert (park.exit.pulses, bays(park.trade), park.trade.status["owed"]) == (1, 1, 0)
+    assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 2
+    await park.drives_off()
+    assert (park.trade.cars, park.trade.faults) == ((), {})
+
+
+async def test_a_car_that_backs_off_for_long_pays_only_the_new_time() -> None:
+    park, terms = await backed_off()
+    await park.clock.advance(DAY_S)
+    assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 1
+
+    way_out = await park.asks_to_leave(terms, 2, stay=terms.dialogue)
+    (parked,) = park.trade.cars
+    stayed_s = round(park.clock.story_s())
+    whole = terms.tariff.cost(Usage(time_s=3_600, idle_s=stayed_s - 3_600))
+    assert parked.paid + way_out.tariff.cost(Usage()) == pytest.approx(whole, abs=3)
+
+
+async def test_a_slow_car_that_seems_to_back_off_owes_nothing_once_its_driver_says_so() -> None:
+    """The relay does not know that the barrier's own loop has held it open."""
+    park, terms = await backed_off()
+    await park.clock.advance(DAY_S)
+    offer = await park.asks(terms, 2, Needs(time_s=60), stay=terms.dialogue)
+    assert park.trade.may_have_left_s(offer) == pytest.approx(DAY_S, abs=20)
+
+    assert await park.says_left(terms, 3) == WAY_IS_FREE
+    assert (bays(park.trade), park.trade.status["promised"], park.exit.pulses) == (0, 0, 1)
+
+
+async def test_a_barrier_that_waits_for_a_slow_car_ends_its_stay() -> None:
+    park = SensedPark(pulse_s=60)
+    await park.trade.open()
+    terms = await park.enter()
+    await park.comes()
+    await park.pays(terms)
+    await park.clock.advance(5 * DRIVE_OFF_S)
+    await park.drives_off()
+    assert park.trade.cars == ()
+
+
+async def test_a_driver_s_word_alone_ends_no_stay(park: SensedPark) -> None:
+    """The driver pays in the bay, lets the exit open for nobody, and says that the car has left."""
+    terms = await park.enter()
+    await park.pays(terms)
+    await park.asks_to_leave(terms, 2)
+    await park.clock.advance(DAY_S)
+    offer = await park.says_left(terms, 3)
+    assert (park.trade.may_have_left_s(offer), bays(park.trade)) == (None, 1)
+    assert offer.tariff.cost(Usage()) > 20 * HOUR_PRICE
+
+
+@pytest.mark.parametrize("is_there", [True, False])
+async def test_a_restart_at_the_open_exit_ends_the_stay_when_the_car_is_gone(
+    *, is_there: bool
+) -> None:
+    journal = MemoryJournal()
+    before, after = SensedPark(journal), SensedPark(journal)
+    await before.trade.open()
+    terms = await before.enter()
+    await before.comes()
+    await before.pays(terms)
+    await before.trade.close()
+
+    if is_there:
+        after.exit.vehicle_comes()
+    await after.trade.open()
+    await after.clock.advance(60)
+    assert (after.exit.pulses, len(after.trade.cars)) == (0, is_there)
+    if is_there:
+        await after.asks_to_leave(terms, 2, stay=terms.dialogue)
+        await after.drives_off()
+        assert (after.exit.pulses, after.trade.cars) == (1, ())
+
+
+async def test_a_sensor_that_always_detects_a_car_is_ignored(park: SensedPark) -> None:
+    """Otherwise no stay would end, and one payment could open the exit again and again."""
+    terms = await park.enter()
+    await park.comes()
+    await park.pays(terms)
+    for number in range(2, 9):
+        await park.clock.advance(30)
+        await park.asks_to_leave(terms, number)
+    assert (park.exit.pulses, park.trade.cars) == (MISSED_MAX, ())
+    assert park.trade.faults == {"exit": "its sensor always detects a car: check the sensor"}
+    await park.drives_off()
+    assert park.trade.faults == {}
 
 
 async def test_a_payment_in_a_bay_ends_no_stay(park: SensedPark) -> None:
@@ -100,6 +232,7 @@ async def test_a_payment_in_a_bay_ends_no_stay(park: SensedPark) -> None:
     assert way_out.tariff.cost(Usage()) == pytest.approx(price, rel=0.01)
     await park.trade.deliver(way_out, 0)
     await park.trade.free(way_out, State.SETTLED)
+    await park.drives_off()
     assert (park.exit.pulses, park.trade.cars) == (1, ())
 
 
@@ -171,6 +304,7 @@ async def test_a_restart_forgets_nobody_who_has_paid() -> None:
     after = SensedPark(journal)
     await after.trade.open()
     assert await after.comes(waits_s=NEXT_DRIVER_S + 1) == 1
+    await after.drives_off()
     assert after.trade.cars == ()
 
 
@@ -185,6 +319,7 @@ async def test_two_drivers_in_a_queue_both_get_out(park: SensedPark) -> None:
     await park.drives_off()
     await park.clock.advance(5)
     assert await park.comes() == 2
+    await park.drives_off()
     assert park.trade.cars == ()
 
 
@@ -203,9 +338,11 @@ async def test_a_late_opening_ends_no_stay_of_another_car(
 
     monkeypatch.setattr(park.exit, "pulse_open", fail)
     leaving = asyncio.create_task(park.pays(first))
-    await park.clock.advance(20)
+    while not park.exit.pulses:
+        await park.clock.advance(0.5)
     with pytest.raises(DriverSilentError):
         await leaving
+    await park.drives_off()
     assert park.exit.pulses == 1
     assert [car.stay for car in park.trade.cars] == [second.dialogue]
 
@@ -233,6 +370,7 @@ async def test_a_driver_at_the_exit_has_time_to_pay(park: SensedPark) -> None:
     await park.clock.advance(60)
     assert await park.comes(waits_s=NEXT_DRIVER_S - 1) == 0
     await park.pays(here)
+    await park.drives_off()
     assert [each.stay for each in park.trade.cars] == [early.dialogue]
 
 
@@ -279,7 +417,7 @@ async def test_who_left_with_the_opening_of_another_owes_no_more(park: SensedPar
     assert (park.exit.pulses, park.trade.cars) == (2, ())
 
 
-async def backs_off(park: SensedPark, terms: Terms, number: int) -> Terms | str:
+async def leaves_twice(park: SensedPark, terms: Terms, number: int) -> Terms | str:
     """Let a driver pay, leave the sensor, come back and ask again; return the answer."""
     await park.comes()
     await park.pays(terms)
@@ -294,12 +432,11 @@ async def backs_off(park: SensedPark, terms: Terms, number: int) -> Terms | str:
 async def miscount(park: SensedPark, *, has_paid: bool = False) -> Terms:
     """Return the terms of a car in its bay whose stay has ended by the count at the exit."""
     inside, slow = await park.enter(1), await park.enter(2)
-    assert await backs_off(park, slow, 3) == WAY_IS_FREE
+    assert await leaves_twice(park, slow, 3) == WAY_IS_FREE
     if has_paid:
         await park.pays(inside)
         await park.clock.advance(LEAVE_WITHIN_S + 1)
     else:
-        await park.clock.advance(PAYS_ITSELF_S + 1)
         await park.trade.free(inside, State.FAILED)
     assert (park.exit.pulses, bays(park.trade)) == (2, 0)
     return inside
@@ -327,9 +464,9 @@ async def test_a_car_that_is_presumed_gone_pays_and_leaves(
     assert (park.exit.pulses, park.trade.cars) == (0, ())
     await park.trade.deliver(way_out, 0)
     await park.trade.free(way_out, State.SETTLED)
+    await park.drives_off()
     assert (park.exit.pulses, park.trade.cars, park.trade.presumed_gone) == (1, (), ())
 
-    await park.drives_off()
     await park.comes(waits_s=TOO_SLOW_S + 1)
     await park.asks_to_leave(inside, 5, stay=inside.dialogue)
     assert park.exit.pulses == 1
@@ -339,8 +476,82 @@ async def test_a_car_that_is_presumed_gone_gets_no_free_opening(park: SensedPark
     """Days later, a friend parks for a moment, leaves, and asks for a second opening."""
     await miscount(park)
     await park.clock.advance(5 * DAY_S)
-    assert "call the staff" in str(await backs_off(park, await park.enter(4), 5))
+    assert "call the staff" in str(await leaves_twice(park, await park.enter(4), 5))
     assert park.exit.pulses == 3
+
+
+async def test_a_resumed_car_takes_another_bay_if_its_own_was_sold(park: SensedPark) -> None:
+    inside = await miscount(park)
+    newcomer = await park.enter(4)
+    assert newcomer.bay == inside.bay
+
+    longer = await park.asks(inside, 5, Needs(time_s=3_600), stay=inside.dialogue)
+    await park.trade.deliver(longer, 0)
+    assert (longer.bay, bays(park.trade)) == (inside.bay, 2)
+
+
+async def test_a_resumed_car_in_a_full_car_park_takes_the_next_free_bay(park: SensedPark) -> None:
+    inside = await miscount(park)
+    others = [await park.enter(number) for number in range(4, 9)]
+    longer = await park.asks(inside, 9, Needs(time_s=3_600), stay=inside.dialogue)
+    await park.trade.deliver(longer, 0)
+
+    await park.comes()
+    await park.pays(others[-1])
+    await park.drives_off()
+    assert (len(park.trade.cars), bays(park.trade)) == (5, 5)
+
+
+async def test_a_car_that_follows_without_a_payment_is_counted() -> None:
+    park = SensedPark(pulse_s=60)
+    await park.trade.open()
+    terms, _, _ = [await park.enter(number) for number in (1, 2, 3)]
+    await park.comes()
+    await park.pays(terms)
+    await park.drives_off()
+    await park.comes()
+    await park.drives_off()
+    assert "left on another's payment: 1" in park.trade.faults["books"]
+    assert all(car.may_have_left_us for car in park.trade.cars)
+
+
+async def test_a_car_that_has_left_still_owes_its_time_until_then() -> None:
+    """It had no agreement for hours, and followed another car through the exit."""
+    park = SensedPark(pulse_s=60)
+    await park.trade.open()
+    debtor, terms = await park.enter(1), await park.enter(2)
+    await park.trade.free(debtor, State.FAILED)
+    await park.clock.advance(DAY_S)
+    await park.comes()
+    await park.pays(terms)
+    await park.drives_off()
+    await park.comes()
+    owed = park.trade.status["owed"]
+    await park.drives_off()
+
+    await park.clock.advance(DAY_S)
+    due = await park.says_left(debtor, 3)
+    assert due.place == PAID_LATER
+    assert due.tariff.cost(Usage()) == pytest.approx(owed, abs=20)
+
+
+async def test_a_car_that_comes_back_has_left(park: SensedPark) -> None:
+    """It asks for a new stay, and is not offered the debt of the one that is in doubt."""
+    gone, _, slow = [await park.enter(number) for number in (1, 2, 3)]
+    await leaves_twice(park, slow, 4)
+    await park.trade.free(gone, State.FAILED)
+    await park.clock.advance(DAY_S)
+
+    offer = await park.asks(gone, 5, Needs(time_s=3_600, has_left=True), stay=None)
+    assert (offer.tariff.cost(Usage()), len(park.trade.cars), park.trade.faults) == (0, 1, {})
+
+
+async def test_a_debt_within_the_booked_time_locks_no_other_driver_in(park: SensedPark) -> None:
+    """A restart of its kiosk has ended the agreement of the car in front."""
+    first, second = await park.enter(1), await park.enter(2)
+    await park.trade.free(first, State.FAILED)
+    await park.story(1_000)
+    assert await leaves_twice(park, second, 3) == WAY_IS_FREE
 
 
 async def test_staff_confirm_that_a_car_is_gone(park: SensedPark) -> None:
@@ -391,7 +602,7 @@ async def test_without_a_sensor_nobody_gets_out_for_another() -> None:
             await park.trade.free(other, State.FAILED)
             await park.clock.advance(DAY_S)
         await park.trade.free(terms, State.SETTLED)
-        await park.clock.advance(TOO_SLOW_S / 2)
+        await park.clock.advance(60)
         memory = memory_of(Service.PARK, Needs(), 3)
         memory.partner = terms.buyer
         call = Cfp(service=Service.PARK, needs=Needs(), stay=b"")

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tangleway.kiosk.live_sales import LiveSale
-from tests.market.shops import Shop, car_park, open_shop
+from tests.market.shops import HOUR_PRICE, Shop, car_park, open_shop
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import SAME_PRICE, TownKiosk, town_kiosk
 from tests.unit.tangleway.kiosk.test_locked_in import SENSED
@@ -51,24 +51,26 @@ async def test_the_stay_of_the_car_in_front_ends_too() -> None:
         assert (await at.kiosk.way_out(anna.sale)).is_presumed_gone
 
 
-async def test_no_stay_ends_while_it_is_unknown_whose_car_has_left() -> None:
-    """That is known when only one car can be meant."""
+async def test_no_bill_runs_while_it_is_unknown_whose_car_has_left() -> None:
+    """A car that is still inside pays the rest at the exit. Then only one car can be meant."""
     town = Town(speed=1.0)
     async with (
-        town.playing(1_000, step_s=0.25),
+        town.playing(10_000, step_s=0.25),
         open_shop(town, SQUARE) as shop,
         town_kiosk(town, "square") as at,
     ):
         anna, ben, carl = [await at.park(await at.card()) for _ in range(3)]
         await pay_as_second(at, shop, ben)
-        await town.clock.sleep(90)
+        await town.clock.sleep(1_800)
         assert len(shop.trade.cars) == 2
+        assert all(each.is_over.is_set() and each.sale.paid < 10 for each in (anna, carl))
         assert "left on another's payment" in shop.trade.faults["books"]
 
         shop.trade._exit.vehicle_comes()
-        carl.stop()
+        leaving = await at.kiosk.begin("out", carl.sale.payer, await at.kiosk.way_out(carl.sale))
         await pass_exit(shop, 3)
-        await anna.is_over.wait()
+        await leaving.is_over.wait()
+        assert carl.sale.paid + leaving.sale.paid == pytest.approx(HOUR_PRICE / 2, abs=10)
         assert not shop.trade.cars
         assert "presumed gone: 1" in shop.trade.faults["books"]
 

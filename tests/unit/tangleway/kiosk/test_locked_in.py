@@ -1,5 +1,6 @@
 """No rule about cards keeps a car inside a car park."""
 
+import asyncio
 from pathlib import Path
 
 from parking_agent import BarrierSettings
@@ -170,10 +171,8 @@ async def test_a_visitor_who_taps_early_gets_out_by_itself(town: Town, tmp_path:
         balance = await at.cards.balance(await at.cards.find(code))
         await town.clock.sleep(540)
         assert (shop.trade._exit.pulses, len(shop.trade.cars)) == (0, 1)
-        shop.trade._exit.vehicle_comes()
-        while shop.trade.cars:
-            await town.clock.sleep(1)
-        assert shop.trade._exit.pulses == 1
+        await shop.trade._exit.drive_through()
+        assert (shop.trade._exit.pulses, shop.trade.cars) == (1, ())
         assert await at.cards.balance(await at.cards.find(code)) == balance
 
 
@@ -220,9 +219,9 @@ async def test_a_visitor_who_taps_twice_in_the_bay_gets_out_later(
         while shop.trade.cars[0].exit_by_us:
             await town.clock.sleep(1)
 
-        shop.trade._exit.vehicle_comes()
+        leaving = asyncio.create_task(shop.trade._exit.drive_through())
         await phone.load("/at/square")
         assert "Pay up to" in await phone.until("Your car is still inside")
         await phone.tap()
-        while shop.trade.cars:
-            await town.clock.sleep(0.1)
+        await leaving
+        assert not shop.trade.cars

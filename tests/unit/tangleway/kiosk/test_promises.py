@@ -1,5 +1,6 @@
 """The ledger goes offline while visitors leave a car park: they pay when it is back."""
 
+import asyncio
 from collections.abc import Callable
 from pathlib import Path
 
@@ -276,9 +277,10 @@ async def test_a_promise_from_the_bay_keeps_no_car_inside(town: Town, is_back: b
             sale = await ended(at, "leaving")
             assert (sale.reason, sale.paid) == (Reason.STILL_SHUT, 0)
 
-            shop.trade._exit.vehicle_comes()
+            leaving = asyncio.create_task(shop.trade._exit.drive_through())
             town.ledger.away = 0
             (inside,) = await at.kiosk.stays_of(card, "square")
             await at.kiosk.begin("leaving late", card, await at.kiosk.way_out(inside))
             assert (await ended(at, "leaving late")).paid > 0
+            await leaving
             assert not shop.trade.cars

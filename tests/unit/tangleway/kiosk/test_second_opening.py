@@ -115,9 +115,7 @@ async def test_a_driver_who_has_paid_early_can_ask_for_a_second_opening(
         await phone.tap(do="stop")
         await phone.until("Your car is still inside")
         await town.clock.sleep(kiosk.QUOTE_S)  # The page asks no more often.
-        shop.trade._exit.vehicle_comes()
-        while shop.trade.cars:
-            await town.clock.sleep(0.1)
+        await shop.trade._exit.drive_through()
         page = await phone.load()
         assert "You have left" in page
         assert "Open it again" in page
