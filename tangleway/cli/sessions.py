@@ -94,7 +94,8 @@ verbs = typer.Typer(
             "replay": (
                 "sessions_replay",
                 "Replay a site's past with other charging strategies.",
-            )
+            ),
+            "shrink": ("sessions_shrink", "Shrink the journals and receipts of earlier versions."),
         }
     ),
     rich_markup_mode=None,

@@ -129,6 +129,7 @@ def _trust() -> list[Target]:
     keys = [key.encode().encode() for key in (POLICY.log, *POLICY.validators)]
     head = SnapshotHead(origin="tangleway/berlin", size=3, root=bytes(32), digest=bytes(32))
     receipts = [receipt.encode() for receipt in (SETTLED, PASSED)]
+    packed = (Path(__file__).parents[1] / "golden" / "packed_receipt.json").read_bytes()
     return [
         Target(name="note", read=Note.parse, samples=[note, stranger]),
         Target(
@@ -152,6 +153,7 @@ def _trust() -> list[Target]:
         Target(name="proof", read=LogProof.parse, samples=[proof]),
         Target(name="receipt", read=Receipt.parse, samples=[proof, SETTLED.ledger.encode()]),
         Target(name="session receipt", read=SessionReceipt.parse, samples=receipts),
+        Target(name="packed session receipt", read=SessionReceipt.parse, samples=[packed]),
         Target(name="shortfall", read=Shortfall.parse, samples=[SHORTFALL.encode()]),
         Target(
             name="session receipt under a policy",

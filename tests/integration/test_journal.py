@@ -274,8 +274,8 @@ async def test_refuses_a_newer_version(path: Path) -> None:
     """A journal of a newer program is refused instead of misread."""
     await (await SqlJournal.open(path)).close()
     with closing(sqlite3.connect(path)) as connection, connection:
-        connection.execute("PRAGMA user_version = 3")
-    with pytest.raises(JournalVersionError, match="version 3, this one supports 2"):
+        connection.execute("PRAGMA user_version = 4")
+    with pytest.raises(JournalVersionError, match="version 4, this one supports 3"):
         await SqlJournal.open(path)
 
 

@@ -4,11 +4,14 @@ import datetime as dt
 from collections.abc import Iterable
 from typing import NamedTuple
 
+import msgspec
+
 from ledger_core import currency_in_use
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import DamagedMemoryError, Memory, unearned
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.journal import Entry, Journal
+from tangleway.runtime.journal_archive import sales_without_bills
 
 PLACES_LISTED_MAX = 50
 """Maximum number of places that are listed separately; a larger site only has a total."""
@@ -44,11 +47,13 @@ class SalesBook:
         if not hasattr(self._journal, "sales"):
             return
         _, monday_us = self._day_and_week_starts_us()
-        entries = await self._journal.sales(monday_us)
-        self._sales = [
-            PaidSale(str(entry.agreed.get("place", "")), _kept(entry), entry.changed_at_us)
-            for entry in entries
-        ]
+        self._sales = []
+        for sale in await sales_without_bills(self._journal, monday_us):
+            refunded = await self._journal.session(sale.dialogue) if _has_refund(sale) else None
+            kept = sale.paid if refunded is None else _kept(refunded)
+            self._sales.append(
+                PaidSale(str(sale.agreed.get("place", "")), kept, sale.changed_at_us)
+            )
 
     def add(self, place: str, paid: int) -> None:
         """Add a sale that has just ended, if something was paid.
@@ -89,6 +94,20 @@ class SalesBook:
         midnight = now.replace(hour=0, minute=0, second=0, microsecond=0, tzinfo=None)
         monday = midnight - dt.timedelta(days=midnight.weekday())
         return round(midnight.timestamp() * US_PER_S), round(monday.timestamp() * US_PER_S)
+
+
+class _Credited(msgspec.Struct):
+    """The refund in a dialogue's saved state."""
+
+    credited: int = 0
+
+
+def _has_refund(entry: Entry) -> bool:
+    """Return whether a part of a sale's payment was refunded; the entry needs no bill."""
+    try:
+        return msgspec.msgpack.decode(entry.snapshot, type=_Credited).credited > 0
+    except msgspec.MsgspecError:
+        return False
 
 
 def _kept(entry: Entry) -> int:

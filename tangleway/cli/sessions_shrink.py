@@ -1,0 +1,96 @@
+"""The verb `sessions shrink`: packs the journals and receipts of agents that are not running."""
+
+import asyncio
+import os
+import sys
+from pathlib import Path
+from typing import Annotated
+
+import msgspec
+import typer
+from typer import Option
+
+from ledger_core import InputError
+from tangleway.cli.check_output import AuditProgress
+from tangleway.cli.lines import say, say_json
+from tangleway.cli.options import Json
+from tangleway.cli.sold_sessions import RECEIPTS_FOLDER, journals_of
+from tangleway.cli.watched_site import journal_or_folder
+from tangleway.runtime import shrink_journal
+from tangleway.settings import FilePath, load
+
+BYTES_PER_MB = 1_000_000
+
+verbs = typer.Typer(rich_markup_mode=None)
+
+
+class _NamedReceipts(msgspec.Struct):
+    """The part of an agent's settings that names its receipts."""
+
+    receipts: FilePath = RECEIPTS_FOLDER
+
+
+class Shrunk(msgspec.Struct, frozen=True, kw_only=True):
+    """The result for one journal."""
+
+    journal: str
+    sessions: int
+    """The number of sessions that were shrunk now."""
+    bytes_before: int
+    """The size of the journal and its receipts."""
+    bytes_after: int
+
+
+@verbs.command(epilog="Example: tangleway sessions shrink --data site.toml")
+def shrink(
+    *,
+    data: Annotated[
+        Path, Option(metavar="PATH", help="An agent's settings file or folder, or a journal.")
+    ],
+    json: Json = False,
+) -> None:
+    """Shrink the journals and receipts of earlier versions.
+
+    A running agent does this by itself. Bills, exports and what receipts prove stay the same. The
+    command can be interrupted and repeated.
+    """
+    journals = journals_of(journal_or_folder(data))
+    results = [_shrink(journal, _receipts_of(journal, data)) for journal in journals]
+
+    if json:
+        shrunk = msgspec.to_builtins(results)
+        say_json({"schema": "tangleway.sessions.shrink/1", "journals": shrunk})
+        return
+    for each in results:
+        before_mb, after_mb = each.bytes_before / BYTES_PER_MB, each.bytes_after / BYTES_PER_MB
+        say(
+            f"{each.journal}: {each.sessions} sessions shrunk; with its receipts, it had"
+            f" {before_mb:,.1f} MB and now has {after_mb:,.1f} MB"
+        )
+
+
+def _receipts_of(journal: Path, data: Path) -> Path:
+    """Return the folder of a journal's receipts: the one in the settings, or the one beside it."""
+    if data.suffix == ".toml" and journal_or_folder(data) == journal:
+        return Path(load(data, _NamedReceipts, is_part=True).receipts)
+    return journal.parent / RECEIPTS_FOLDER
+
+
+def _shrink(journal: Path, receipts: Path) -> Shrunk:
+    if sys.platform != "win32" and journal.stat().st_uid != os.geteuid():
+        raise InputError(
+            f"{journal} belongs to another user, who could not read the new receipts: run this as"
+            " that user"
+        )
+
+    before = _size(journal, receipts)
+    progress = AuditProgress("shrunk", of="sessions")
+    count = asyncio.run(shrink_journal(journal, receipts, report=progress))
+    after = _size(journal, receipts)
+    return Shrunk(journal=str(journal), sessions=count, bytes_before=before, bytes_after=after)
+
+
+def _size(journal: Path, receipts: Path) -> int:
+    """Return the size of a journal and its receipts. [bytes]"""
+    files = [journal, journal.with_name(f"{journal.name}-wal"), *receipts.glob("*.json")]
+    return sum(file.stat().st_size for file in files if file.exists())

@@ -1,0 +1,33 @@
+"""The reports of agents whose disks are filling up; see `tangleway.runtime.disk_watch`."""
+
+from collections.abc import Mapping
+from typing import Any, Self
+
+import msgspec
+
+from tangleway.dashboard.model.numbers import whole
+
+
+class LowDisk(msgspec.Struct, frozen=True, kw_only=True):
+    """The latest report of one agent."""
+
+    heard_us: int
+    """When it arrived. [µs]"""
+    free_mb: int
+    days_left: int | None
+    """In how many days the disk is full; None without a forecast."""
+
+    @classmethod
+    def of(cls, fields: Mapping[str, Any], at_us: int) -> Self:
+        """Return the report in an agent's telemetry."""
+        days = fields.get("days_left")
+        days_left = None if days is None else whole(days)
+        return cls(heard_us=at_us, free_mb=whole(fields.get("free_mb")), days_left=days_left)
+
+    def sentence(self) -> str:
+        """Return the text of the alert."""
+        state = f"has only {self.free_mb:,} MB left"
+        if self.days_left is not None:
+            days = f"{self.days_left:,} day{'' if self.days_left == 1 else 's'}"
+            state += f", enough for about {days}"
+        return f"its disk {state}: delete files, or use a larger disk"

@@ -1,0 +1,91 @@
+"""Warns weeks before the disk with an agent's journal is full.
+
+Once a day, the free space is saved in the journal as a *sample*. The samples show how much the disk
+loses on a usual day, whatever fills it: sales, a ledger, logs or other programs.
+"""
+
+import asyncio
+import contextlib
+import shutil
+import statistics
+from collections.abc import Sequence
+from itertools import pairwise
+from typing import NamedTuple
+
+from ledger_core.units import S_PER_HOUR, US_PER_S
+from tangleway.runtime.discovery import Telemetry
+from tangleway.runtime.errors import JournalUnavailableError
+from tangleway.runtime.notes import JournalNotes
+from tangleway.runtime.runtime import Runtime
+
+SAMPLES_NOTE = "disk/free"
+"""Name of the journal entry with the samples, oldest first."""
+
+DAY_US = 24 * S_PER_HOUR * US_PER_S
+
+SAMPLES_MIN, SAMPLES_MAX = 4, 15
+"""A forecast needs three days, so that one large copy raises no alert. It looks back two weeks."""
+
+ALERT_DAYS = 42
+"""An alert begins this long before the disk is full: an owner may be away for weeks. [days]"""
+
+FREE_MIN_BYTES = 500_000_000
+"""With less free space, there is an alert whatever the forecast says: an update of the system, or
+fifty charges at the same time, can use it up."""
+
+LOOK_EVERY_S = 60.0
+"""Interval between two looks at a disk that has enough space. [real s]"""
+
+REPORT_EVERY_S = 1.0
+"""Interval at which an alert is published, so that `tangleway status` receives it. [real s]"""
+
+BYTES_PER_MB = 1_000_000
+
+
+class Sample(NamedTuple):
+    """The free space at one moment."""
+
+    at_us: int
+    free_bytes: int
+
+
+def days_left(samples: Sequence[Sample], free_bytes: int) -> int | None:
+    """Return in how many days a disk is full; None if it is not filling up, or that is unknown."""
+    if len(samples) < SAMPLES_MIN:
+        return None
+    daily_loss = statistics.median(
+        (earlier.free_bytes - later.free_bytes) * DAY_US / (later.at_us - earlier.at_us)
+        for earlier, later in pairwise(samples)
+    )
+    return int(free_bytes / daily_loss) if daily_loss > 0 else None
+
+
+async def watch_disk(runtime: Runtime, telemetry: Telemetry) -> None:
+    """Report a disk that fills up, until cancelled: as telemetry, and once a day in the log."""
+    if runtime.folder is None or runtime.settings.clock.epoch_us:
+        await asyncio.Event().wait()  # Simulations have no disk, and stories end soon.
+        return
+    notes = JournalNotes(runtime.journal, SAMPLES_NOTE, list[Sample])
+    samples = await notes.get() or []
+    next_warning_us = 0
+
+    while True:
+        now = Sample(runtime.clock.now_us(), shutil.disk_usage(runtime.folder).free)
+        # If the clock was set back, the samples from its future are dropped.
+        samples = [each for each in samples if each.at_us <= now.at_us]
+        if not samples or now.at_us - samples[-1].at_us >= DAY_US:
+            samples = [*samples, now][-SAMPLES_MAX:]
+            with contextlib.suppress(JournalUnavailableError):  # A full disk needs its alert most.
+                await notes.set("", samples)
+
+        days = days_left(samples, now.free_bytes)
+        is_low = now.free_bytes < FREE_MIN_BYTES or (days is not None and days < ALERT_DAYS)
+        if is_low:
+            facts = {"free_mb": now.free_bytes // BYTES_PER_MB, "days_left": days}
+            telemetry.publish("disk", **facts)
+            if now.at_us >= next_warning_us:
+                next_warning_us = now.at_us + DAY_US
+                runtime.log.warning(
+                    "the disk is filling up: delete files, or use a larger one", **facts
+                )
+        await runtime.clock.sleep(REPORT_EVERY_S if is_low else LOOK_EVERY_S)

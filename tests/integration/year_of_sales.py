@@ -1,0 +1,156 @@
+"""A site with a year of sales, each a copy of a real charge, and what they cost.
+
+`python -m tests.integration.year_of_sales` prints the size on disk, and the time for a start.
+"""
+
+import asyncio
+import os
+import sqlite3
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager, suppress
+from pathlib import Path
+from random import Random
+from statistics import median
+
+from tangleway.buying import CardBuyer, PurchaseOrder, read_card
+from tangleway.runtime import ClockSettings
+from tests.integration.running_command import COMMAND, END_S, run_command
+from tests.integration.servers import free_port
+from tests.patience import until
+
+SALES = 36_500
+"""A hundred sales a day."""
+
+YEAR_US = 365 * 86_400 * 1_000_000
+
+CHARGES_WH = (7_000, 14_000, 21_000, 60_000)
+"""The real charges, which are copied in turn."""
+
+SPEED = 600
+"""Story seconds in a real second."""
+
+CUSTOMERS = 2_000
+
+AFTER_READY_S = 3.0
+"""How long a site is watched after it is ready, for the work that it does in the background."""
+
+SITE = """
+name = "mill"
+network = "pilot"
+key_file = "site.key"
+position_m = [0, 0]
+site_power_w = "88 kW"
+ledger = {{ endpoint = "tcp://127.0.0.1:{ports[0]}", node_key = "{no_key}" }}
+broker = {{ url = "mqtt://127.0.0.1:{ports[1]}" }}
+clock = {{ speed = {speed} }}
+outlets = [{{ name = "0" }}, {{ name = "1" }}, {{ name = "2" }}, {{ name = "3" }}]
+
+[pricing]
+published = true
+tariff.elements = [{{ kind = "energy", price = "0.40" }}, {{ kind = "time", price = "0.10" }}]
+"""
+
+
+@contextmanager
+def running_site(folder: Path) -> Iterator["subprocess.Popen[str]"]:
+    """Run the site in a folder with its own ledger, from the moment at which it is ready."""
+    file = folder / "site.toml"
+    if not file.exists():
+        ports = [free_port() for _ in range(2)]
+        file.write_text(SITE.format(ports=ports, no_key="0" * 64, speed=SPEED), "utf-8")
+    words = ["charger", str(file), "--with-ledger", "--data", str(folder / "data")]
+    site = subprocess.Popen(
+        [COMMAND, *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+    )
+    try:
+        assert site.stdout is not None
+        assert any('"ready"' in line for line in site.stdout), "the site has not started"
+        yield site
+    finally:
+        site.terminate()
+        site.communicate(timeout=END_S)
+
+
+async def buy(folder: Path, charges_wh: Sequence[int]) -> None:
+    """Buy charges at the running site, one after the other, and wait for the site's receipts."""
+    card = folder / "card.toml"
+    assert (
+        run_command("ledger", "card", str(folder / "data"), "99", "-o", str(card)).returncode == 0
+    )
+    clock = ClockSettings(speed=SPEED)
+    async with CardBuyer.open(read_card(card), folder=folder / "buyer", clock=clock) as buyer:
+        for outlet, energy_wh in enumerate(charges_wh):
+            order = PurchaseOrder(
+                seller="mill", place=str(outlet), energy_wh=energy_wh, at_most=40_000_000
+            )
+            result = await (await buyer.buy(await buyer.ask(order))).result()
+            assert result.energy_wh >= energy_wh, result.reason
+
+    await until(lambda: not rows(folder / "data" / "journal.db", "chunk"))
+
+
+def rows(journal: Path, table: str) -> int:
+    """Return the number of rows in a table of a journal."""
+    with closing(sqlite3.connect(journal)) as database:
+        return database.execute(f"SELECT count(*) FROM {table}").fetchone()[0]
+
+
+def copy_sales(data: Path, count: int) -> None:
+    """Add copies of a stopped site's sales, with their receipts, spread over the past year.
+
+    Each copy has its own id, time and one of the customers. They are written in the order of time,
+    as a site writes them, so the indexes are as loosely filled as real ones.
+    """
+    chance, now_us = Random(count), time.time_ns() // 1_000
+    customers = [chance.randbytes(32).hex() for _ in range(CUSTOMERS)]
+    with closing(sqlite3.connect(data / "journal.db")) as database, database:
+        database.row_factory = sqlite3.Row
+        sales = [dict(row) for row in database.execute("SELECT * FROM dialogue WHERE paid > 0")]
+        notes = dict(map(tuple, database.execute("SELECT * FROM note")))
+        insert = f"INSERT INTO dialogue VALUES ({', '.join(f':{name}' for name in sales[0])})"
+
+        for number in range(count):
+            sale, dialogue = sales[number % len(sales)], chance.randbytes(16).hex()
+            at_us = now_us - YEAR_US + YEAR_US * number // count
+            own = {"dialogue": dialogue, "partner": chance.choice(customers)}
+            database.execute(insert, sale | own | {"opened_at_us": at_us, "changed_at_us": at_us})
+            note = notes[f"receipt/{sale['dialogue']}"]
+            database.execute("INSERT INTO note VALUES (?, ?)", (f"receipt/{dialogue}", note))
+
+            receipt = data / "receipts" / f"{dialogue}.json"
+            receipt.write_bytes((data / "receipts" / f"{sale['dialogue']}.json").read_bytes())
+            os.utime(receipt, ns=(at_us * 1_000, at_us * 1_000))
+
+
+def size_on_disk(folder: Path) -> int:
+    """Return the blocks that an agent's journal and receipts take. [bytes]"""
+    receipts = folder / "receipts"
+    files = [*folder.glob("journal.db*"), receipts, *receipts.iterdir()]
+    return sum(file.stat().st_blocks * 512 for file in files)
+
+
+def start_s(folder: Path) -> float:
+    """Return the processor time of the site's process, from its start until after it is ready."""
+    with running_site(folder) as site:
+        with suppress(subprocess.TimeoutExpired):
+            site.wait(AFTER_READY_S)
+        fields = Path(f"/proc/{site.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def measure(folder: Path) -> tuple[int, float]:
+    """Build the year in a folder, and return its size and the time for a start. [bytes, s]"""
+    with running_site(folder):
+        asyncio.run(buy(folder, CHARGES_WH))
+    copy_sales(folder / "data", SALES - len(CHARGES_WH))
+    return size_on_disk(folder / "data"), median(start_s(folder) for _ in range(3))
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as place:
+        size, seconds = measure(Path(place))
+    sys.stdout.write(f"{SALES:,} sales: {size / 1e6:.0f} MB; a start takes {seconds:.2f} s\n")

@@ -1,0 +1,52 @@
+"""A disk that fills up raises an alert weeks before it is full."""
+
+import asyncio
+import dataclasses
+from types import SimpleNamespace
+
+from tangleway.dashboard.model import take
+from tangleway.runtime import disk_watch
+from tangleway.runtime.disk_watch import DAY_US, Sample, days_left, watch_disk
+from tests.market.shops import charger
+from tests.market.town import Town
+from tests.patience import beside
+from tests.unit.tangleway.dashboard.heard import model_of, news, until
+
+GB = 1_000_000_000
+
+
+def daily(*free_gb):
+    return [Sample(day * DAY_US, free * GB) for day, free in enumerate(free_gb)]
+
+
+def test_the_forecast_follows_the_usual_day():
+    assert days_left(daily(20, 19, 18, 17), 17 * GB) == 17
+    assert days_left(daily(20, 10), 10 * GB) is None, "too early to say"
+    assert days_left(daily(20, 20, 5, 5), 5 * GB) is None, "one large copy"
+    assert days_left(daily(9, 8, 20, 19, 18), 18 * GB) == 18, "one clean-up"
+
+
+async def test_a_site_warns_six_weeks_before_even_if_it_restarts_daily(tmp_path, monkeypatch):
+    town, reports = Town(speed=1), []
+    telemetry = SimpleNamespace(publish=lambda kind, **facts: reports.append((kind, facts)))
+    for day in range(12):
+        usage = SimpleNamespace(free=(52 - day) * GB)
+        monkeypatch.setattr(disk_watch.shutil, "disk_usage", lambda _, usage=usage: usage)
+        async with town.runtime(charger(), "charger") as runtime:
+            on_disk = dataclasses.replace(runtime, folder=tmp_path)
+            async with beside(watch_disk(on_disk, telemetry)):
+                await asyncio.sleep(0)
+        await town.clock.advance(86_400)
+
+    assert reports == [("disk", {"free_mb": 41_000, "days_left": 41})]
+
+
+def test_the_dashboard_shows_the_alert_as_long_as_it_is_reported():
+    model = until(model_of(news(0, "mill", "disk", free_mb=1_200, days_left=30)), 2)
+    (alert,) = model.alerts.open
+    assert alert.subject == "mill"
+    assert alert.text.startswith("its disk has only 1,200 MB left, enough for about 30 days: ")
+
+    take(model, news(3, "kiosk-1", "disk", free_mb="much", days_left=None))
+    assert "disk kiosk-1" in [each.key for each in until(model, 12).alerts.open if not each.over_us]
+    assert not [key for key in until(model, 15).alerts.active if key.startswith("disk")]
