@@ -30,6 +30,7 @@ from .purchase import (
     PurchaseProgress as PurchaseProgress,
     RunningPurchase as RunningPurchase,
 )
+from .seller_keys import follow_seller as follow_seller, successor_keys as successor_keys
 from .sellers import (
     KEY_DIGITS as KEY_DIGITS,
     SOLD_BY as SOLD_BY,

@@ -3,6 +3,7 @@
 import asyncio
 import os
 import sys
+from contextlib import suppress
 from pathlib import Path
 from typing import Annotated
 
@@ -11,13 +12,14 @@ import structlog
 import typer
 from typer import Argument, Option
 
-from ledger_core import Currency, InputError, RefusedError
+from ledger_core import Currency, InputError, RefusedError, UnavailableError
 from tangleway.buying import (
     CardBuyer,
     PrepaidCard,
     PurchaseOrder,
     PurchaseResult,
     find_sellers,
+    follow_seller,
     read_card,
 )
 from tangleway.cli.buy_lines import result_lines, seller_facts, seller_lines
@@ -123,6 +125,8 @@ async def _buy(
         currency = buyer.runtime.currency
         if at_most is not None:
             currency.parse(at_most)  # An old card does not know which currency is right.
+        with suppress(UnavailableError):  # A parked car can leave while the ledger is offline.
+            await follow_seller(buyer.runtime, order.seller)
         return await Checkout(buyer, order, is_sure=is_sure).buy(), currency
 
 

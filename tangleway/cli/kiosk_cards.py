@@ -150,6 +150,8 @@ def cards(
         say_json(_book_document(listed, cover), indent=2)
     else:
         say(*_card_lines(listed, _zone(settings)), *_sum_lines(cover))
+    for gap in kiosk.stored_gaps(Path(settings.data)):
+        remark(f"tangleway: {gap.statement()}")
 
     if difference := cover.totals.difference:
         raise CheckFailedError(

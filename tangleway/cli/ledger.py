@@ -22,6 +22,14 @@ verbs = typer.Typer(
             "supply": ("ledger_credit", "Show how much money is in circulation."),
             "change": ("ledger_change", "Change a network's node key or its validators."),
             "sign": ("ledger_change", "Sign a change of policy as a validator, and adopt it."),
+            "move": (
+                "ledger_move",
+                "Move a stopped network to a new ledger, with the balances of the old one.",
+            ),
+            "renew": (
+                "ledger_move",
+                "Write a network's new node key and policy into prepaid cards.",
+            ),
             "export": ("ledger_export", "Write a stored ledger as files."),
             "import": ("ledger_export", "Make a data directory from an export."),
             "prune": ("ledger_prune", "Delete old payloads and records."),

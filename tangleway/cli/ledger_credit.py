@@ -1,17 +1,19 @@
 """The verbs `ledger credit` and `ledger supply`: issue prepaid credit, count all tokens."""
 
+from functools import partial
 from pathlib import Path
 from typing import Annotated
 
 import typer
 from typer import Argument, Option
 
-from ledger_core import InputError, format_money
+from ledger_core import format_money
 from tangleway.cli import wallet
 from tangleway.cli.lines import say, say_json
 from tangleway.cli.network_currency import adopt_currency
 from tangleway.cli.network_folder import TREASURY, KnownNetwork
 from tangleway.cli.options import Json
+from tangleway.cli.treasury_keys import TREASURY_KEYS, treasury_keys
 from tangleway.cli.wallet_node import run_with_node
 from tangleway.node import LedgerClient
 from tangleway.wallet import Circulation, Teller, circulation, encode_address
@@ -56,7 +58,9 @@ def supply(folder: NetworkFolder, *, json: Json = False) -> None:
     """
     network = KnownNetwork.read(folder)
     adopt_currency(network.currency)
-    treasury, found = run_with_node(network.node, network.name, _treasury_and_circulation)
+    treasury, found = run_with_node(
+        network.node, network.name, partial(_treasury_and_circulation, folder=folder)
+    )
     names = ("supply", "treasury", "circulating", "held", "handed_out", "spent_back")
     facts = {name: getattr(found, name) for name in names}
     address = encode_address(treasury, network=network.name)
@@ -72,15 +76,16 @@ def supply(folder: NetworkFolder, *, json: Json = False) -> None:
             f"'handed out' and 'spent back' only include records from position {found.first} on,"
             " because earlier ones were pruned"
         )
+        if not (folder / TREASURY_KEYS).exists():
+            say(f"if the treasury's key was replaced before, ask its owner for {TREASURY_KEYS}")
 
 
 async def _treasury_and_circulation(
-    client: LedgerClient, teller: Teller
+    client: LedgerClient, teller: Teller, *, folder: Path
 ) -> tuple[bytes, Circulation]:
-    """Return the treasury's account, and how the tokens are distributed."""
+    """Return the treasury's current account, and how the tokens are distributed."""
     await teller.network_number()
-    first = await client.transaction((await client.info()).genesis_id)
-    if first is None:
-        raise InputError("this node does not have the first record of the ledger: ask another node")
-    treasury = first.record["target"].tobytes()
-    return treasury, await circulation(client, treasury)
+    keys = await treasury_keys(client, folder)
+    if (await client.info()).first:  # The earlier keys' records may be gone.
+        return keys[-1], await circulation(client, keys[-1])
+    return keys[-1], await circulation(client, keys[0])

@@ -107,7 +107,7 @@ def new(
         validators=tuple(validator_key(each, keys[each].public_key) for each in operators),
         quorum=quorum_size(len(operators)) if quorum is None else quorum,
     )
-    with _create_folder_atomically(place) as draft:
+    with create_folder_atomically(place) as draft:
         _write_network_files(draft, policy, keys, host=host, port=port, currency=money)
     owned = "all the money" if money else "all tokens"
     say(f"created {place}: keep {place / TREASURY} on another machine, it has {owned}")
@@ -132,14 +132,14 @@ def _check_names_and_quorum(name: str, operators: list[str], quorum: int | None)
 
 
 @contextmanager
-def _create_folder_atomically(folder: Path) -> Iterator[Path]:
+def create_folder_atomically(folder: Path, *, option: str = "--folder") -> Iterator[Path]:
     """Yield a temporary folder; rename it at the end, or delete it after an error.
 
     Raises:
         SettingsError: The folder exists, or cannot be created.
     """
     if folder.exists():
-        raise SettingsError(f"{folder} exists: name another folder with --folder")
+        raise SettingsError(f"{folder} exists: name another folder with {option}")
     try:
         folder.parent.mkdir(parents=True, exist_ok=True)
         draft = Path(tempfile.mkdtemp(prefix=f".{folder.name}.", dir=folder.parent))

@@ -103,9 +103,9 @@ def run_site(verb: str, configurations: Sequence[Path], *, data: Path | None) ->
     set_up_logging()
     try:
         _require_files(folder, key_file)
-        unused_key = _check_unused_key(settings, file, key_file)
+        named_key = _check_named_key(settings, file, key_file)
         _create_files(folder, key_file)
-        save_start(folder, SiteStart(verb=verb, settings_file=str(file), unused_key=unused_key))
+        save_start(folder, SiteStart(verb=verb, settings_file=str(file), named_key=named_key))
         return asyncio.run(_run(settings, kind, key_file))
     except Exception as error:  # noqa: BLE001  (as in every agent's process; nothing is hidden)
         return report_failure(error, kind.role)
@@ -175,11 +175,11 @@ def _require_files(folder: Path, key_file: Path) -> None:
         refuse_unless_gone(key_file, problem, otherwise="to give up its money and use a new key")
 
 
-def _check_unused_key(settings: AgentSettings, file: Path, key_file: Path) -> str:
-    """Report a key in the settings, which a seller with its own ledger does not use.
+def _check_named_key(settings: AgentSettings, file: Path, key_file: Path) -> str:
+    """Report a key in the settings that is not the one in the site's folder, and so is unused.
 
     Returns:
-        That public key, hexadecimal; empty if the settings name no other key.
+        The public key in the settings, hexadecimal; empty if their key file does not exist.
 
     Raises:
         SettingsError: The key was entered since the last start, so the owner expects a change.
@@ -189,12 +189,12 @@ def _check_unused_key(settings: AgentSettings, file: Path, key_file: Path) -> st
     except KeyFileError:
         return ""
     if key_file.exists() and read_key(key_file).public_key == named:
-        return ""
+        return named.hex()
 
     problem = f"with --with-ledger, the site uses {key_file}, not key_file {settings.key_file}"
     command = shlex.join(["tangleway", "key", "site", str(file), "--new-key", settings.key_file])
     start = last_start(key_file.parent)
-    if start is not None and start.unused_key != named.hex():
+    if start is not None and start.named_key != named.hex():
         raise SettingsError(
             f'{problem}: to keep its key, set key_file = "{key_file}"; to change it, run {command}'
         )
@@ -327,6 +327,7 @@ async def running_node(folder: Path) -> AsyncIterator[None]:
     Raises:
         ProcessFailedError: The node does not start.
     """
+    folder = Path.cwd() / folder  # The node runs in that folder.
     (folder / "logs").mkdir(exist_ok=True)
     part = Part(
         name="node",

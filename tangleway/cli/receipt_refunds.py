@@ -19,6 +19,7 @@ from ledger_core import (
 )
 from tangleway.node import LedgerClient, PrunedError
 from tangleway.node.audit import find_ledger, open_log
+from tangleway.node.client import successions, with_successors
 from tangleway.node.protocol import HISTORY_MAX
 
 PRUNED = (
@@ -46,7 +47,7 @@ def refunded_in_data(receipt: Receipt, data: Path) -> int:
         if stored is None or stored.record != receipt.record:
             raise CheckFailedError(OTHER_LEDGER)
         batches = (parse_records(entry.records) for entry in log.entries(receipt.position))
-        return _refunded(receipt, batches)
+        return _refunded(receipt, batches, [_payee(receipt)])
 
 
 async def refunded_at_node(receipt: Receipt, endpoint: str, *, node_key: bytes) -> int:
@@ -63,27 +64,37 @@ async def refunded_at_node(receipt: Receipt, endpoint: str, *, node_key: bytes) 
         try:
             if await client.transaction(id_of_record(receipt.record)) is None:
                 raise CheckFailedError(OTHER_LEDGER)
+            payees = [_payee(receipt)]
+            payees += [each.key for each in await successions(client, payees[0])]
             while page := await client.history(payer, after=after, limit=HISTORY_MAX):
-                refunded += _refunded(receipt, (each.record.reshape(1) for each in page))
+                refunded += _refunded(receipt, (each.record.reshape(1) for each in page), payees)
                 after = page[-1].position
         except PrunedError as error:
             raise PrunedError(PRUNED, first=error.first) from error
     return refunded
 
 
-def _refunded(receipt: Receipt, batches: Iterable[Records]) -> int:
-    """Return the total of a payment's refunds among some records. [base units]"""
+def _payee(receipt: Receipt) -> bytes:
+    return bytes(parse_records(receipt.hold or receipt.record)[0]["target"].tobytes())
+
+
+def _refunded(receipt: Receipt, batches: Iterable[Records], payees: list[bytes]) -> int:
+    """Return the total of a payment's refunds among some records. [base units]
+
+    Args:
+        payees: The payee's key, and the successors that it has announced outside these records.
+    """
     payment = parse_records(receipt.record)[0]
-    payee = parse_records(receipt.hold or receipt.record)[0]["target"]
     payment_id = np.frombuffer(id_of_record(receipt.record), np.uint8)
 
     total = 0
     for records in batches:
+        payees = with_successors(payees, records)
         is_refund = (
             (records["kind"] == Kind.TRANSFER)
             & (records["digest"] == payment_id).all(axis=1)
-            & (records["issuer"] == payee).all(axis=1)
             & (records["target"] == payment["issuer"]).all(axis=1)
         )
-        total += sum(records["amount"][is_refund].tolist())
+        refunds = records[is_refund]
+        total += sum(int(each["amount"]) for each in refunds if each["issuer"].tobytes() in payees)
     return total

@@ -31,8 +31,8 @@ class SiteStart(msgspec.Struct, frozen=True, kw_only=True):
     """The command, such as `charger`."""
     settings_file: FilePath
     """The seller's settings."""
-    unused_key: str = ""
-    """The public key in the settings' `key_file`, if that is not the seller's key; hexadecimal."""
+    named_key: str = ""
+    """The public key in the settings' `key_file`, hexadecimal; empty if there is no such file."""
 
 
 class _SellerFiles(msgspec.Struct, frozen=True, kw_only=True):
@@ -64,7 +64,9 @@ def site_folder(settings_file: Path) -> Path | None:
     has_own_files = Path(seller.key_file).is_file() and journal.exists()
     if (noted := noted_folder(settings_file)) is not None:
         # A seller that has run in both ways counts by the later one.
-        is_outdated = has_own_files and _changed_ns(journal) > _changed_ns(noted / JOURNAL)
+        is_outdated = has_own_files and journal_changed_ns(journal) > journal_changed_ns(
+            noted / JOURNAL
+        )
         return None if is_outdated else noted
     if has_own_files or not seller.name:
         return None
@@ -119,7 +121,10 @@ def seller_key(folder: Path) -> Path:
     return next(filter(Path.exists, keys), keys[0])
 
 
-def _changed_ns(journal: Path) -> int:
+def journal_changed_ns(journal: Path) -> int:
     """Return when a journal or a file of SQLite beside it was last written. [ns since 1970]"""
     files = (journal, journal.with_name(f"{journal.name}-wal"))
-    return max((file.stat().st_mtime_ns for file in files if file.exists()), default=0)
+    return max(
+        (file.stat().st_mtime_ns for file in files if file.exists() and file.stat().st_size),
+        default=0,
+    )

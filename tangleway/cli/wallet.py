@@ -39,6 +39,7 @@ from tangleway.wallet import (
     keystore_network,
     new_words,
     open_keystore,
+    reseal_keystore,
     statement,
 )
 
@@ -176,6 +177,28 @@ def restore(
     _print_new_wallet("restore", keystore, opened, json=json)
 
 
+@verbs.command(epilog="Example: tangleway wallet password", context_settings=STRAY)
+def password(
+    context: typer.Context,
+    *,
+    wallet: WalletFile = None,
+    password_file: PasswordFile = None,
+    new_password_file: Annotated[
+        Path | None, Option(metavar="FILE", help="File with the new password; default: a prompt.")
+    ] = None,
+) -> None:
+    """Change the password of a wallet's file.
+
+    Words and accounts stay the same, and earlier copies of the file keep the old password.
+    """
+    _refuse_secrets(context.args)
+    path = wallet or usual_keystore()
+    keystore_network(path)  # report a damaged file before asking for the password
+    opened = open_keystore(path, secrets.read_password(password_file))
+    reseal_keystore(path, opened, secrets.read_next_password(new_password_file))
+    say(f"{path} has the new password; earlier copies of it still open with the old one")
+
+
 @verbs.command(epilog="Example: tangleway wallet show --index 3 --key-file vehicle.key")
 def show(
     *,
@@ -186,7 +209,11 @@ def show(
     ] = 1,
     key_file: Annotated[
         Path | None,
-        Option(metavar="FILE", help="Write the account's key for an agent (mode 0600)."),
+        Option(
+            metavar="FILE",
+            help="Write the account's key for an agent (mode 0600); if the file exists, show its"
+            " account instead (needs --network).",
+        ),
     ] = None,
     node: NodeEndpoint = "",
     node_key: NodeKey = "",
@@ -205,6 +232,10 @@ def show(
         return
 
     server = node_address(node, node_key) if node or node_key else None
+    if key_file is not None and key_file.exists() and not (index or purse):
+        _show_key_file(key_file, network, server, json=json)
+        return
+
     network, opened = _open_network_and_purse(wallet, password_file, network=network, purse=purse)
     indexes = range(index, index + count)
     keys = [opened.account(each).public_key for each in indexes]
@@ -383,22 +414,41 @@ def _chosen_node(endpoint: str, key: str, card: PrepaidCard | None) -> NodeAddre
 
 def _show_card(card: PrepaidCard, key_file: Path | None, *, json: bool) -> None:
     """Show the balance of a card; write its key for an agent."""
-    key = card.key_pair.public_key
-    server = _chosen_node("", "", card)
-    (state,) = run_with_node(
-        server, card.network, lambda client, teller: _fetch_accounts(client, teller, [key])
-    )
+    facts = _account_facts(card.key_pair.public_key, card.network, _chosen_node("", "", card))
     if key_file is not None:
         write_key(key_file, card.key_pair)
-    facts = {
-        "network": card.network,
-        "address": encode_address(key, network=card.network),
-        "public_key": key.hex(),
-        "balance": state.balance,
-        "key_file": str(key_file) if key_file else None,
-    }
+    _print_account(facts, key_file, json=json)
+
+
+def _show_key_file(
+    file: Path, network: str | None, server: NodeAddress | None, *, json: bool
+) -> None:
+    """Show the account of a key file that exists."""
+    if network is None:
+        raise SettingsError(
+            f"{file}: this key file exists: add --network to see its account, or name another file"
+            " to write a key"
+        )
+    _print_account(_account_facts(read_key(file).public_key, network, server), file, json=json)
+
+
+def _account_facts(key: bytes, network: str, server: NodeAddress | None) -> dict[str, Any]:
+    """Return the address of an account, and its balance if there is a node."""
+    balance = None
+    if server is not None:
+        (state,) = run_with_node(
+            server, network, lambda client, teller: _fetch_accounts(client, teller, [key])
+        )
+        balance = state.balance
+    address = encode_address(key, network=network)
+    return {"network": network, "address": address, "public_key": key.hex(), "balance": balance}
+
+
+def _print_account(facts: dict[str, Any], key_file: Path | None, *, json: bool) -> None:
     lines = [f"{name:<8} {facts[name]}" for name in ("network", "address")]
-    _print_facts("show", facts, [*lines, f"balance  {format_money(state.balance)}"], json=json)
+    if facts["balance"] is not None:
+        lines.append(f"balance  {format_money(facts['balance'])}")
+    _print_facts("show", facts | {"key_file": key_file and str(key_file)}, lines, json=json)
 
 
 def usual_keystore() -> Path:

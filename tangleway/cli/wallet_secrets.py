@@ -61,6 +61,18 @@ def read_password(file: Path | None, *, is_new: bool = False) -> bytes:
     return password_bytes(text)
 
 
+def read_next_password(file: Path | None) -> bytes:
+    """Return the password that replaces a wallet's current one, from the file or the prompt.
+
+    Raises:
+        PasswordError: The password is missing, too short or too long, or the two entries differ.
+        SecretFileError: The file cannot be read; the subclass says why.
+    """
+    text = _first_line(file) if file else _read_typed("password of the wallet", is_new=True)
+    check_new_password(text)
+    return password_bytes(text)
+
+
 def read_passphrase(file: Path | None, *, is_asked: bool, is_new: bool) -> str:
     """Return the passphrase that protects the wallet's words, from the file or the prompt.
 

@@ -32,6 +32,7 @@ from .kiosk import (
 from .linked_ids import (
     LinkedIds as LinkedIds,
 )
+from .old_copy import stored_gaps as stored_gaps
 from .payments import (
     ForgettingPayments as ForgettingPayments,
     Payments as Payments,

@@ -2,7 +2,7 @@
 
 ```
 InputError (ledger_core)
-└── OldKioskJournalError      the journal is an old copy, from a backup
+└── SecondKioskError          another kiosk sells with a copy of the journal
 RefusedError (ledger_core)
 ├── ReservationDeclinedError  the payer's money cannot be set aside
 └── OfferRefusedError (buying)
@@ -17,14 +17,13 @@ from ledger_core import InputError, RefusedError, UnavailableError
 from tangleway.buying import OfferRefusedError
 
 
-class OldKioskJournalError(InputError):
-    """The journal is an old copy, whose prepaid cards still contain money that was spent later."""
+class SecondKioskError(InputError):
+    """Another kiosk sells with a copy of the journal, so each card could be spent at both."""
 
     def __init__(self) -> None:
         super().__init__(
-            "the kiosk sells nothing, because its journal is an old copy that lacks its latest"
-            " sales: bring back the latest journal.db, or if it is lost, move this one away and"
-            " issue new cards"
+            "this kiosk stops, because another one is selling with a copy of its journal: run only"
+            " one of them, or give each its own card and data folder"
         )
 
 

@@ -26,6 +26,7 @@ from ledger_core import (
     id_of_record,
     parse_records,
 )
+from tangleway.buying import successor_keys
 from tangleway.kiosk.payments import Payments, RefundingPayments, ReportingPayments
 from tangleway.kiosk.sales import SALE_NOTE, SaleStage, VisitorSale, load_sale, store_sale
 from tangleway.negotiation import Memory
@@ -89,6 +90,14 @@ class StayRefunds:
                 position = transaction.position
                 break
             await self._journal.note(name, b"%d" % position)
+
+    async def watch_successors(self) -> None:
+        """Look for refunds from the new keys of car parks, too: these refund the earlier stays."""
+        for old, new in (await successor_keys(self._runtime)).items():
+            old_name, new_name = REFUNDS_NOTE + old.hex(), REFUNDS_NOTE + new.hex()
+            watched = await self._journal.notes(REFUNDS_NOTE)
+            if old_name in watched and new_name not in watched:
+                await self._journal.note(new_name, watched[old_name])
 
     async def run(self) -> None:
         """Pass on refunds until this is cancelled."""

@@ -40,6 +40,7 @@ from .keystore import (
     create_keystore as create_keystore,
     keystore_network as keystore_network,
     open_keystore as open_keystore,
+    reseal_keystore as reseal_keystore,
 )
 from .ledger_port import (
     LedgerPort as LedgerPort,

@@ -13,11 +13,13 @@ from typing import Final, Literal
 
 import msgspec
 
+from tangleway.private_files import private_files
 from tangleway.wallet.addresses import address_prefix
-from tangleway.wallet.errors import KeystoreDamagedError, SecretFileMissingError
+from tangleway.wallet.errors import KeystoreDamagedError, SecretFileError, SecretFileMissingError
 from tangleway.wallet.sealing import MODERATE, Box, Cost, open_box, seal
 from tangleway.wallet.secret_files import read_secret, write_secret
 from tangleway.wallet.words import SEED_SIZE, Seed
+from tangleway.whole_files import write_whole
 
 SCHEMA: Final = "tangleway.keystore/1"
 """Name and version of the file's format. A later format gets another number, and this one stays
@@ -67,9 +69,29 @@ def create_keystore(
         AddressError: The network's name is invalid.
     """
     address_prefix(wallet.network)  # a wallet without addresses would be useless
-    content = msgspec.json.encode(_Secret(network=wallet.network, seed=wallet.seed.secret))
-    body = _Body(network=wallet.network, box=seal(content, password, cost=cost))
-    write_secret(path, _encode(_File(wallet=body, sha256=_checksum(body))))
+    write_secret(path, _sealed(wallet, password, cost))
+
+
+def reseal_keystore(path: Path, wallet: OpenWallet, password: bytes) -> None:
+    """Replace a wallet's file by one with another password, atomically.
+
+    Raises:
+        SecretFileError: The file cannot be written; it is unchanged.
+        MemoryShortError: The machine has too little memory.
+    """
+    content = _sealed(wallet, password, MODERATE)
+    try:
+        with private_files():
+            write_whole(path, content)
+    except OSError as error:
+        raise SecretFileError(f"{path}: cannot be written: {error.strerror}.") from error
+
+
+def _sealed(wallet: OpenWallet, password: bytes, cost: Cost) -> bytes:
+    """Return the content of a wallet's file."""
+    secret = msgspec.json.encode(_Secret(network=wallet.network, seed=wallet.seed.secret))
+    body = _Body(network=wallet.network, box=seal(secret, password, cost=cost))
+    return _encode(_File(wallet=body, sha256=_checksum(body)))
 
 
 def open_keystore(path: Path, password: bytes) -> OpenWallet:

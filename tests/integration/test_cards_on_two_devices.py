@@ -3,12 +3,14 @@
 import asyncio
 import shutil
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 from ledger_core import KeyPair, Policy, Verdict, log_key
 from tangleway.buying import CardBuyer, PrepaidCard, write_card
-from tangleway.kiosk.errors import OldKioskJournalError
+from tangleway.kiosk import old_copy
+from tangleway.kiosk.errors import SecondKioskError
 from tangleway.kiosk.process import run_kiosk
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.node import LedgerClient, write_policy
@@ -48,27 +50,35 @@ async def charged_card(folder: Path, node: LiveNode, broker: str) -> PrepaidCard
     )
 
 
-async def test_a_kiosk_sells_nothing_on_an_old_journal(tmp_path: Path) -> None:
-    """Its visitors could spend the money on their cards again."""
+async def test_a_kiosk_on_an_old_journal_states_what_it_lacks(tmp_path: Path) -> None:
+    """It sells again, but stops as soon as the other copy pays."""
     with live_node(tmp_path / "node") as node:
         async with embedded_broker() as broker:
             card, file = await charged_card(tmp_path, node, broker), tmp_path / "card.toml"
             write_card(file, card)
+            data, backup = tmp_path / "data", tmp_path / "backup"
             settings = KioskSettings(
                 card=str(file),
                 sellers=("mill",),
                 address="http://127.0.0.1",
                 listen="127.0.0.1:0",
-                data=str(tmp_path / "data"),
+                data=str(backup),
             )
-            await put_on_hold(card, tmp_path / "data", amount=1)
-            shutil.copytree(tmp_path / "data", tmp_path / "backup")
-            await put_on_hold(card, tmp_path / "data", amount=1)
-            for file in (tmp_path / "data").glob("journal.db*"):
-                file.unlink()
-            shutil.copytree(tmp_path / "backup", tmp_path / "data", dirs_exist_ok=True)
-            with pytest.raises(OldKioskJournalError, match="bring back the latest"):
-                await asyncio.wait_for(run_kiosk(settings), PATIENCE_S)
+            await put_on_hold(card, data, amount=1)
+            shutil.copytree(data, backup)
+            await put_on_hold(card, data, amount=20)
+            await put_on_hold(card, data, amount=300)
+
+            ready = asyncio.Event()
+            with patch.object(old_copy, "CHECK_INTERVAL_S", 0.05):
+                kiosk = asyncio.create_task(run_kiosk(settings, on_ready=ready.set))
+                await asyncio.wait_for(ready.wait(), PATIENCE_S)
+                (gap,) = old_copy.stored_gaps(backup)
+                assert (gap.payments, gap.spent, gap.is_complete) == (2, 320, True)
+
+                await put_on_hold(card, data, amount=1)
+                with pytest.raises(SecondKioskError, match="run only one of them"):
+                    await asyncio.wait_for(kiosk, PATIENCE_S)
 
 
 async def put_on_hold(card: PrepaidCard, folder: Path, *, amount: int = FUNDS) -> None:

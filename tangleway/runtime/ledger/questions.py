@@ -23,6 +23,8 @@ from tangleway.node.client import (
     LedgerClient,
     PrunedError,
     RequestRefusedError,
+    Succession,
+    successions,
 )
 from tangleway.runtime.ledger.port import (
     AccountLike,
@@ -113,6 +115,10 @@ class LedgerQuestions:
         return await _found_or_forgotten(
             self.ledger.last_history(account, before=before, after=after, limit=PAGE)
         )
+
+    async def successions(self, public_key: bytes) -> list[Succession]:
+        """Return the keys that have replaced a key, in order."""
+        return await _always_answered(successions(self.ledger, public_key))
 
     async def submit(self, records: Records) -> Sequence[AnswerLike]:
         """Submit records, and return their verdicts.

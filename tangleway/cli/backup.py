@@ -1,0 +1,247 @@
+"""The verb `backup`: copies running programs into a folder, with their keys and settings.
+
+Journals are copied first, then receipts, and ledgers last. So the backup's ledger has every payment
+that the rest of it knows. New files wait in a folder of their own until the ledgers are copied: a
+backup that fails leaves the earlier one usable.
+"""
+
+import asyncio
+import os
+import shutil
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Annotated
+
+import msgspec
+import typer
+from typer import Argument, Option
+
+from ledger_core import CheckFailedError, InputError, RefusedError, UnavailableError
+from tangleway.cli.backup_folder import (
+    FILES,
+    Manifest,
+    checked_starts,
+    copy_file,
+    copy_journal,
+    read_manifest,
+)
+from tangleway.cli.check_output import AuditProgress, log_to_stderr
+from tangleway.cli.lines import say, say_json
+from tangleway.cli.network_folder import TREASURY
+from tangleway.cli.options import Json
+from tangleway.cli.program_files import (
+    MANIFEST,
+    Item,
+    ItemKind,
+    Program,
+    program_of,
+    search,
+    succeeds,
+    unique,
+)
+from tangleway.node.exports import back_up
+from tangleway.process_lock import LockHeldError, ProcessLock
+from tangleway.runtime import SystemClock
+from tangleway.whole_files import settle_folder, write_whole
+
+NEW_FILES, LOCK = "unfinished", "backup.lock"
+
+verbs = typer.Typer(rich_markup_mode=None)
+
+
+@verbs.command(epilog="Example: tangleway backup site.toml kiosk.toml -o /mnt/backup/mill")
+def backup(
+    paths: Annotated[
+        list[Path],
+        Argument(metavar="PATH...", help="Settings files, or folders in which to look for them."),
+    ],
+    *,
+    output: Annotated[
+        Path, Option("-o", "--output", metavar="FOLDER", help="Folder of the backup.")
+    ],
+    json: Json = False,
+) -> None:
+    """Copy sites, car parks, kiosks and nodes, with their keys, while they run.
+
+    The next backup into the same folder updates it. Ends with code 6 if something is missing.
+    """
+    log_to_stderr()
+    try:
+        programs, items = _find([path.parent.resolve() / path.name for path in paths])
+        with _locked(output):
+            manifest = _write_backup(programs, items, output)
+    except OSError as error:
+        raise UnavailableError(
+            f"the backup has failed at {error.filename or output} ({error.strerror}): check that"
+            " file and its disk; an earlier backup is still usable"
+        ) from error
+
+    missing = [item for item in items if not item.exists()]
+    remarks = list(_left_out(manifest))
+    if json:
+        facts = {"backup": str(output), "made_at_us": manifest.made_at_us, "left_out": remarks}
+        facts["copied"] = [item.path for item in manifest.items if item not in missing]
+        facts["missing"] = [item.path for item in missing]
+        say_json({"schema": "tangleway.backup/1", **facts}, indent=2)
+    else:
+        say(*_report(manifest, missing), *(f"not included: {each}" for each in remarks))
+        say(f"{output} has the backup of {manifest.made_at}; it contains keys, so keep it safe")
+    if missing:
+        names = ", ".join(item.path for item in missing)
+        raise CheckFailedError(f"this machine lacks {names}: restore that, or correct the settings")
+
+
+def _find(paths: Sequence[Path]) -> tuple[list[Program], tuple[Item, ...]]:
+    """Return the programs behind some paths, and all items to copy.
+
+    Raises:
+        InputError: A path leads to no program.
+    """
+    found: list[Program | Item] = []
+    for path in paths:
+        of_path = list(search(path.resolve())) if path.is_dir() else [program_of(path)]
+        if not any(isinstance(each, Program) for each in of_path):
+            raise InputError(
+                f"{path} leads to no site, kiosk or node that has run: name its settings file"
+            )
+        found += filter(None, of_path)
+
+    # A site folder may be found twice, the second time with its settings.
+    programs = sorted((each for each in found if isinstance(each, Program)), key=_has_settings)
+    programs = list({each.site_folder or each.label: each for each in programs}.values())
+    loose = [each for each in found if isinstance(each, Item)]
+    items = [*(item for program in programs for item in program.items), *loose]
+    return programs, unique(sorted(items, key=lambda item: item.kind is ItemKind.FILE))
+
+
+def _has_settings(program: Program) -> bool:
+    return bool(program.settings_file)
+
+
+@contextmanager
+def _locked(output: Path) -> Iterator[None]:
+    """Create the folder of a backup, and keep other backups out of it during a block."""
+    output.mkdir(parents=True, exist_ok=True)
+    names = {each.name for each in output.iterdir()} - {"lost+found"}
+    if names and not names & {MANIFEST, LOCK}:
+        raise InputError(f"{output} has other files: name a new folder for the backup")
+    try:
+        lock = ProcessLock(output / LOCK)
+    except LockHeldError as error:
+        raise UnavailableError(f"another backup is writing to {output}: wait for it") from error
+
+    try:
+        shutil.rmtree(output / NEW_FILES, ignore_errors=True)  # left by a crash
+        yield
+    finally:
+        shutil.rmtree(output / NEW_FILES, ignore_errors=True)
+        lock.close()
+
+
+def _write_backup(programs: list[Program], items: tuple[Item, ...], output: Path) -> Manifest:
+    """Copy the items that exist; of missing ones, the copy of an earlier backup is kept."""
+    files, new_files = output / FILES, output / NEW_FILES
+    manifest = Manifest(
+        made_at_us=SystemClock().now_us(),
+        root=os.path.commonpath([Path(item.path).parent for item in items]),
+        programs=tuple(programs),
+        items=tuple(filter(Item.exists, items)),
+    )
+    if (output / MANIFEST).exists():
+        _check_same_programs(manifest, output)
+
+    order = list(ItemKind)
+    for item in sorted(manifest.items, key=lambda item: order.index(item.kind)):
+        _copy_item(item, manifest.place(item.path, new_files), manifest.place(item.path, files))
+
+    for file in [each for each in new_files.rglob("*") if each.is_file()]:
+        target = files / file.relative_to(new_files)
+        target.parent.mkdir(parents=True, exist_ok=True)
+        file.replace(target)
+    saved = [item for item in items if manifest.place(item.path, files).exists()]
+    for folder in {manifest.place(item.path, files).parent for item in saved}:
+        settle_folder(folder)
+
+    manifest = msgspec.structs.replace(manifest, items=tuple(saved))
+    write_whole(output / MANIFEST, msgspec.json.format(msgspec.json.encode(manifest)) + b"\n")
+    return manifest
+
+
+def _check_same_programs(manifest: Manifest, output: Path) -> None:
+    """Refuse to update a backup that has a program which the new one lacks."""
+    earlier = read_manifest(output)
+    labels = {
+        manifest.place(path, output)
+        for program in manifest.programs
+        for path in (program.settings_file, program.site_folder)
+        if path
+    }
+    for program in earlier.programs:
+        if earlier.place(program.label, output) not in labels:
+            raise RefusedError(
+                f"{output} has the backup of {program.label}, which is now missing or lies"
+                " elsewhere: name it too, restore it, or name a new folder"
+            )
+
+
+def _copy_item(item: Item, new: Path, earlier: Path) -> None:
+    """Copy what has changed in an item.
+
+    Args:
+        item: The item.
+        new: The place at which changed files wait.
+        earlier: The item's place in the backup; a ledger is extended there.
+
+    Raises:
+        RefusedError: The copy would replace a key or a journal that must not be lost.
+    """
+    source = Path(item.path)
+    advice = "restore it, or name a new folder for the backup"
+    match item.kind:
+        case ItemKind.KEY if earlier.exists() and not succeeds(source, earlier.read_bytes()):
+            raise RefusedError(f"{source} is not the key in the earlier backup: {advice}")
+        case ItemKind.KEY | ItemKind.FILE:
+            copy_file(source, new)
+        case ItemKind.JOURNAL:
+            copy_journal(source, new)
+            starts = checked_starts(new, name=source)
+            if earlier.exists() and starts < checked_starts(earlier, name=earlier):
+                raise RefusedError(f"{source} is older than in the earlier backup: {advice}")
+        case ItemKind.RECEIPTS:
+            for file in source.glob("[!.]*"):
+                copy = earlier / file.name
+                if not copy.exists() or copy.stat().st_size != file.stat().st_size:
+                    copy_file(file, new / file.name)
+        case ItemKind.LEDGER:
+            asyncio.run(back_up(source, earlier, progress=AuditProgress("copied")))
+
+
+def _report(manifest: Manifest, missing: Sequence[Item]) -> Iterator[str]:
+    """Yield a line for each item, by its path below the root."""
+    yield f"from {manifest.root}:"
+    for item in sorted({*manifest.items, *missing}, key=lambda item: item.path):
+        state = "MISSING" if item in missing else "copied"
+        is_kept = item in missing and item in manifest.items
+        remark = ": the backup keeps its earlier copy" if is_kept else ""
+        yield f"  {state:<8} {manifest.place(item.path, Path())}{remark}"
+
+
+def _left_out(manifest: Manifest) -> Iterator[str]:
+    """Yield what the programs of a backup rely on, but the backup does not contain."""
+    programs, paths = manifest.programs, {item.path for item in manifest.items}
+    own_nodes = {each.node_key for each in programs if each.paths(ItemKind.LEDGER)}
+    for node in sorted({each.node for each in programs if each.node_key not in {"", *own_nodes}}):
+        yield f"the ledger at {node}: back it up on its machine"
+    has_node = any(each.verb == "node" or each.site_folder for each in programs)
+    if has_node and not any(Path(path).name == TREASURY for path in paths):
+        yield "the treasury's key: keep a copy of it elsewhere"
+
+    for program in programs:
+        if not program.settings_file:
+            yield f"the settings of {program.site_folder}: name their file, too"
+    folders = {Path(each.settings_file).parent for each in programs if each.settings_file}
+    for folder in sorted(folders):
+        for other in search(folder, depth=0):
+            if isinstance(other, Program) and not paths.issuperset(map(str, other.data_paths())):
+                yield f"{other.label}: name it, too"

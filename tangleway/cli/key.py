@@ -1,0 +1,297 @@
+"""The verb `key`: replaces the key of a site or of the treasury.
+
+The steps are the same for both. The new key is saved as `FILE.next`; the old key pays it all its
+money, and announces it on the ledger as its *successor*; then the new key takes the old one's file.
+The old key is kept as `FILE.until-N`, where N is the ledger's size, because its account may still
+receive money. If the command is interrupted, it can be repeated, and continues with `FILE.next`.
+"""
+
+import asyncio
+import os
+import shlex
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager
+from pathlib import Path
+from typing import Annotated
+
+import msgspec
+import typer
+from typer import Argument, Option
+
+from ledger_core import InputError, KeyPair, RefusedError, UnavailableError, data, format_money
+from tangleway.buying import KEY_DIGITS
+from tangleway.cli.addresses import NodeAddress
+from tangleway.cli.check_output import log_to_stderr
+from tangleway.cli.ledger_credit import NetworkFolder
+from tangleway.cli.lines import say
+from tangleway.cli.local_ledger import running_node
+from tangleway.cli.network_currency import adopt_currency
+from tangleway.cli.network_folder import TREASURY, KnownNetwork
+from tangleway.cli.program_files import is_journal_in_use, is_ledger_in_use, succeeds
+from tangleway.cli.site_folder import (
+    JOURNAL,
+    LEDGER,
+    is_site_folder,
+    last_start,
+    seller_key,
+    site_folder,
+)
+from tangleway.cli.treasury_keys import save_treasury_keys, treasury_keys
+from tangleway.negotiation import Role
+from tangleway.node import LedgerClient
+from tangleway.node.client import successions, successor_channel
+from tangleway.runtime import LedgerSettings, SqlJournal, SystemClock, is_journal_missing
+from tangleway.settings import FilePath, load, read_key, read_table, write_key
+from tangleway.wallet import Teller, encode_address
+from tangleway.whole_files import settle_folder
+
+VALID_FOR_S = 60
+"""How long the announcement of a successor can be submitted, as long as a payment. [s]"""
+
+NewKey = Annotated[
+    Path | None, Option(metavar="FILE", help="Use the key in this file; default: a new one.")
+]
+
+verbs = typer.Typer(
+    name="key", rich_markup_mode=None, epilog="Example: tangleway key site site.toml"
+)
+
+
+class _Site(msgspec.Struct, frozen=True, kw_only=True):
+    """The settings of a site that a change of its key needs."""
+
+    name: str = "NAME"
+    network: str
+    key_file: FilePath
+    journal: FilePath = JOURNAL
+    ledger: LedgerSettings
+
+
+class _KeyChange:
+    """The replacement of the key in a file.
+
+    Args:
+        file: The key's file.
+        given: A file with the new key; None to make one.
+
+    Raises:
+        KeyFileError: A key cannot be read.
+        InputError: The given key cannot be the new one.
+    """
+
+    def __init__(self, file: Path, given: Path | None) -> None:
+        self._file = file
+        self._next_file = file.with_name(f"{file.name}.next")
+        self.old = read_key(file)
+        self.moved = 0
+        """The money that the new key has got from the old one. [base units]"""
+
+        wanted = None if given is None else read_key(given)
+        is_resumed = self._next_file.exists()
+        self.new = read_key(self._next_file) if is_resumed else wanted or KeyPair.generate()
+        if wanted not in (None, self.new):
+            raise InputError(
+                f"an interrupted change has left {self._next_file}, which may have the money:"
+                " finish it without --new-key"
+            )
+        if succeeds(file, self.new.seed.hex().encode()):
+            raise InputError(f"{file} has or has had this key: name another one")
+
+    async def hand_over(self, client: LedgerClient, teller: Teller) -> bool:
+        """Move the money and announce the successor; return whether the ledger names the new key.
+
+        It does not if the old key has no account yet, or has announced another successor before.
+        """
+        if not self._next_file.exists():
+            write_key(self._next_file, self.new)  # before the payment: a lost key is lost money
+            settle_folder(self._file.parent)
+        payment = await teller.sweep(self.old, self.new.public_key)
+        self.moved = payment.amount if payment else 0
+
+        account = await client.account(self.old.public_key)
+        if account.exists and not await successions(client, self.old.public_key):
+            announcement = data(
+                self.old,
+                network=await teller.network_number(),
+                parents=await client.tips(),
+                sequence=account.next_sequence,
+                issued_at=SystemClock().now_us(),
+                valid_for=VALID_FOR_S,
+                digest=self.new.public_key,
+                target=successor_channel(self.old.public_key),
+            )
+            (answer,) = await client.submit(announcement)
+            if not answer.is_accepted:
+                raise UnavailableError(
+                    f"the node did not accept the new key ({answer.verdict.name}): repeat this"
+                    " command"
+                )
+        announced = await successions(client, self.old.public_key)
+        return bool(announced) and announced[0].key == self.new.public_key
+
+    def replace_file(self, size: int) -> Path:
+        """Put the new key into the file, and return the file that keeps the old one.
+
+        Args:
+            size: The ledger's number of records, for the name of that file.
+        """
+        kept = self._file.with_name(f"{self._file.name}.until-{size}")
+        while kept.exists() and read_key(kept) != self.old:
+            kept = kept.with_name(f"{kept.name}+")
+        if not kept.exists():
+            write_key(kept, self.old)
+        if os.geteuid() == 0:  # After sudo, the service must still be able to read its keys.
+            owner = self._file.stat()
+            for file in (kept, self._next_file):
+                os.chown(file, owner.st_uid, owner.st_gid)
+        self._next_file.replace(self._file)
+        settle_folder(self._file.parent)
+        return kept
+
+
+@verbs.command(epilog="Example: tangleway key site site.toml")
+def site(
+    settings_or_folder: Annotated[
+        Path, Argument(metavar="FILE", help="The site's settings, or its folder of --with-ledger.")
+    ],
+    *,
+    new_key: NewKey = None,
+    now: Annotated[
+        bool, Option("--now", help="Do it even if sales are open; their money may be lost.")
+    ] = False,
+) -> None:
+    """Give a stopped charging site, car park or toll gate a new key.
+
+    Moves its money, and keeps its journal and receipts. Kiosks and cards follow by themselves.
+    """
+    log_to_stderr()
+    path = settings_or_folder
+    folder = path if path.is_dir() else site_folder(path)
+    seller = load(path, _Site, is_part=True) if folder is None else _site_in(folder)
+    _check_stopped(Path(seller.journal), may_have_open_sales=now)
+    change = _KeyChange(Path(seller.key_file), new_key)
+    seller.ledger.check_node_key()
+    node = NodeAddress(seller.ledger.endpoint, bytes.fromhex(seller.ledger.node_key))
+
+    async def carry_out() -> tuple[bool, Path]:
+        async with _connected(KnownNetwork(seller.network, node), folder) as (client, teller):
+            is_announced = await change.hand_over(client, teller)
+            return is_announced, change.replace_file((await client.info()).size)
+
+    is_announced, kept = asyncio.run(carry_out())
+    _say_change(change, Path(seller.key_file), KnownNetwork(seller.network, node), kept=kept)
+    name = f"{seller.name}@{change.new.public_key.hex()[:KEY_DIGITS]}"
+    if is_announced:
+        say(f"kiosks and cards follow by themselves to {name}")
+    else:
+        say(f'the ledger does not lead buyers to it: write "{name}" into each kiosk\'s sellers')
+    say("now start the site, and make a backup")
+
+
+@verbs.command(epilog="Example: tangleway key treasury street")
+def treasury(
+    folder: NetworkFolder,
+    *,
+    treasury: Annotated[
+        Path | None, Option(metavar="FILE", help="The treasury's key; default: DIR/treasury.key.")
+    ] = None,
+    new_key: NewKey = None,
+) -> None:
+    """Give a network's treasury a new key.
+
+    Moves its money; `ledger supply` follows. If a thief has used the old key, see `ledger move`.
+    """
+    log_to_stderr()
+    network, file = KnownNetwork.read(folder), treasury or folder / TREASURY
+    adopt_currency(network.currency)
+    change = _KeyChange(file, new_key)
+    old, new = change.old.public_key, change.new.public_key
+
+    async def carry_out() -> Path:
+        async with _connected(network, folder) as (client, teller):
+            keys = await treasury_keys(client, folder)
+            if old not in keys:
+                raise InputError(f"{file} is not a key of this treasury: name it with --treasury")
+            is_current = keys[-1] == old or keys[-2:] == [old, new]
+            if not (is_current and await change.hand_over(client, teller)):
+                raise RefusedError(
+                    f"the key in {file} has named another successor: use that key; if it is not"
+                    " yours, a thief has the treasury, and you need tangleway ledger move"
+                )
+            save_treasury_keys(folder, [*keys[: keys.index(old) + 1], new])
+            return change.replace_file((await client.info()).size)
+
+    _say_change(change, file, network, kept=asyncio.run(carry_out()))
+    say("tangleway ledger supply shows the new address for paying back; now make a backup")
+
+
+def _site_in(folder: Path) -> _Site:
+    """Return the settings of the site that runs with `--with-ledger` in a folder."""
+    if not is_site_folder(folder):
+        raise InputError(f"{folder} is no folder of --with-ledger: name the site's settings file")
+    network, start = KnownNetwork.read(folder), last_start(folder)
+    has_settings = start is not None and Path(start.settings_file).exists()
+    name = read_table(start.settings_file).get("name") if start and has_settings else None
+    return _Site(
+        name=str(name or "NAME"),
+        network=network.name,
+        key_file=str(seller_key(folder)),
+        journal=str(folder / JOURNAL),
+        ledger=LedgerSettings(endpoint=network.node.endpoint, node_key=network.node.key.hex()),
+    )
+
+
+def _check_stopped(journal: Path, *, may_have_open_sales: bool) -> None:
+    """Check that a site no longer needs its key: only that key can collect its open sales.
+
+    Raises:
+        UnavailableError: The site is running.
+        RefusedError: It has open sales.
+    """
+    if is_journal_in_use(journal):
+        raise UnavailableError("the site is running: stop it, then repeat this command")
+    if may_have_open_sales or is_journal_missing(journal):
+        return
+    count = asyncio.run(_count_open_sales(journal))
+    if count:
+        raise RefusedError(
+            f"the site has open sales ({count}), which only its old key can collect: start it until"
+            " they have ended and all cars have left, or give them up with --now"
+        )
+
+
+async def _count_open_sales(file: Path) -> int:
+    """Return the number of open dialogues for which a buyer has set money aside."""
+    journal = await SqlJournal.open(file)
+    try:
+        dialogues = await journal.open_dialogues()
+    finally:
+        await journal.close()
+    return sum(each.role == Role.SELLER and bool(each.transactions) for each in dialogues)
+
+
+@asynccontextmanager
+async def _connected(
+    network: KnownNetwork, folder: Path | None
+) -> AsyncIterator[tuple[LedgerClient, Teller]]:
+    """Connect to a network's node; the node of a stopped site with its own ledger is started."""
+    async with AsyncExitStack() as stack:
+        if folder is not None and is_site_folder(folder) and not is_ledger_in_use(folder / LEDGER):
+            await stack.enter_async_context(running_node(folder))
+        node = network.node
+        client = await stack.enter_async_context(LedgerClient(node.endpoint, node_key=node.key))
+        teller = Teller(client, network=network.name)
+        await teller.network_number()
+        adopt_currency(teller.currency)
+        yield client, teller
+
+
+def _say_change(change: _KeyChange, file: Path, network: KnownNetwork, *, kept: Path) -> None:
+    address = encode_address(change.new.public_key, network=network.name)
+    sweep = ["tangleway", "wallet", "send", address, "all", "--key-file", str(kept)]
+    sweep += ["--network", network.name, "--node", network.node.endpoint]
+    sweep += ["--node-key", network.node.key.hex()]
+    say(
+        f"{file} has the new key, and its account {address} has got {format_money(change.moved)}",
+        f"to move money that still reaches the old key: {shlex.join(sweep)}",
+    )

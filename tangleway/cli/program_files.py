@@ -1,0 +1,381 @@
+"""Finds the programs behind settings files and folders, and the files that each one needs.
+
+A *program* is a seller, another agent, a kiosk, a node or a validator. A seller that runs with
+`--with-ledger` is one program together with its node. Each file or folder of a program is an
+*item*. All paths are absolute.
+"""
+
+import os
+import re
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from enum import StrEnum
+from pathlib import Path
+
+import msgspec
+
+from ledger_core import InputError, TanglewayError
+from tangleway.cli import site_folder as site
+from tangleway.cli.network_folder import AGENTS, TREASURY, KnownNetwork
+from tangleway.kiosk import KioskSettings
+from tangleway.node.store import has_ledger
+from tangleway.process_lock import LockHeldError, ProcessLock
+from tangleway.runtime import BrokerSettings, LedgerSettings, is_journal_missing, marker_of
+from tangleway.settings import FilePath, load, read_key, read_table
+
+MANIFEST = "backup.json"
+"""The file that describes a backup. Folders that have it are not searched."""
+
+DEPTH_MAX = 3
+"""Levels of folders that are searched: enough for `/var/lib/tangleway/tangleway/chargers/mill`."""
+
+OWNERS_FILES = re.compile(
+    r".*\.(toml|toml\.data|key|key\.next|key\.until-.*|change|gone|txt|operator\.jsonl)"
+    r"|genesis|wallet\.json"
+)
+"""Matches the names of the files that are copied from a folder even if no settings name them."""
+
+FILE_SETTING = re.compile(r"(?!customers_file$)(.*file|card|records|logo|certificate)")
+"""Matches the settings whose files must exist."""
+
+
+class ItemKind(StrEnum):
+    """How an item is copied; a backup copies the kinds in this order."""
+
+    FILE = "file"
+    KEY = "key"
+    JOURNAL = "journal"
+    RECEIPTS = "receipts"
+    LEDGER = "ledger"
+
+
+class Item(msgspec.Struct, frozen=True):
+    """A file or folder of a program."""
+
+    path: str
+    kind: ItemKind = ItemKind.FILE
+
+    def exists(self) -> bool:
+        """Return whether the item exists and has its data."""
+        path = Path(self.path)
+        if self.kind is ItemKind.LEDGER:
+            return has_ledger(path)
+        return not is_journal_missing(path) if self.kind is ItemKind.JOURNAL else path.exists()
+
+
+class Program(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A program, with its items and what is needed to find a running copy of it."""
+
+    verb: str = ""
+    """The command that starts it; empty for an agent that has no ledger of its own."""
+    settings_file: str = ""
+    """Empty for a site folder whose settings are unknown."""
+    site_folder: str = ""
+    """Its folder of `--with-ledger`, if any."""
+    items: tuple[Item, ...]
+    """Everything that it needs, even if that is missing."""
+    network: str = ""
+    node: str = ""
+    """The address of its own node, or else of the node that it uses."""
+    node_key: str = ""
+    """That node's public key, hexadecimal."""
+    account: str = ""
+    """The public key of an agent that has no ledger of its own, hexadecimal."""
+    broker: str = ""
+    """That agent's broker."""
+    page: str = ""
+    """A kiosk's address."""
+
+    @property
+    def label(self) -> str:
+        """The path by which people know the program."""
+        return self.settings_file or self.site_folder
+
+    def paths(self, *kinds: ItemKind) -> list[Path]:
+        """Return the paths of its items of some kinds."""
+        return [Path(item.path) for item in self.items if item.kind in kinds]
+
+    def data_paths(self) -> list[Path]:
+        """Return the paths of its journal and its ledger."""
+        return self.paths(ItemKind.JOURNAL, ItemKind.LEDGER)
+
+
+class _AgentFiles(msgspec.Struct, frozen=True, kw_only=True):
+    """The settings of an agent that a backup needs."""
+
+    name: str
+    network: str
+    key_file: FilePath
+    journal: FilePath = site.JOURNAL
+    receipts: FilePath = site.RECEIPTS
+    ledger: LedgerSettings
+    broker: BrokerSettings = BrokerSettings()
+
+
+class _NodeFiles(msgspec.Struct, frozen=True, kw_only=True):
+    """The settings of a node or validator that a backup needs."""
+
+    network: str
+    key_file: FilePath
+    data: FilePath
+    bind: str = ""
+
+
+def program_of(path: Path) -> Program | None:
+    """Return the program of a settings file or a site folder; None for any other file or folder.
+
+    Raises:
+        SettingsError: The file cannot be read, or has the invalid settings of a program.
+    """
+    if path.is_dir():
+        return _site_with_ledger(path, _settings_of(path)) if site.is_site_folder(path) else None
+
+    keys = read_table(path).keys()
+    if {"card", "sellers"} <= keys:
+        return _kiosk(path)
+    if {"genesis_file", "data"} <= keys:
+        is_of_site = path.name == site.NODE_SETTINGS and site.is_site_folder(path.parent)
+        if is_of_site:
+            return program_of(path.parent)
+        return _node(path, verb="validator" if "node" in keys else "node")
+    if {"name", "network", "ledger"} <= keys:
+        folder = site.site_folder(path)
+        return _agent(path) if folder is None else _site_with_ledger(folder, path)
+    return None
+
+
+def search(folder: Path, *, depth: int = DEPTH_MAX) -> Iterator[Program | Item]:
+    """Yield the owner's files in and below a folder, and the programs that have run there.
+
+    Raises:
+        SettingsError: The settings of a program are invalid.
+    """
+    if (folder / MANIFEST).exists() or (folder / "pyvenv.cfg").exists():
+        return
+    yield from _owners_files(folder)
+    for path in (folder, *sorted(folder.glob("*.toml"))):
+        is_readable = path.is_dir() or _is_toml(path)
+        if is_readable and (program := program_of(path)) is not None and _has_run(program):
+            yield program
+
+    for inner in sorted(folder.iterdir()) if depth else ():
+        is_plain = inner.is_dir() and not inner.is_symlink() and not inner.name.startswith(".")
+        if is_plain and inner.name != site.RECEIPTS:
+            yield from search(inner, depth=depth - 1)
+
+
+def _has_run(program: Program) -> bool:
+    """Return whether a program has been started, even if a part of its data is lost."""
+    data = (ItemKind.JOURNAL, ItemKind.LEDGER, ItemKind.RECEIPTS)
+    if any(item.exists() for item in program.items if item.kind in data):
+        return True
+    # A kiosk creates its key at the first start, and a node a note beside its key.
+    ending = "" if program.verb == "kiosk" else ".data"
+    return any(Path(f"{key}{ending}").exists() for key in program.paths(ItemKind.KEY))
+
+
+def is_journal_in_use(journal: Path) -> bool:
+    """Return whether a program on this machine has a journal open."""
+    return any(map(_is_locked, journal.parent.glob(f"{journal.name}.*.lock")))
+
+
+def is_ledger_in_use(data: Path) -> bool:
+    """Return whether a node or validator on this machine runs on a data directory."""
+    return _is_locked(data / "lock")
+
+
+def succeeds(key_file: Path, earlier: bytes) -> bool:
+    """Return whether a key file has some content, or has replaced it by a change of its key."""
+    files = (key_file, *key_file.parent.glob(f"{key_file.name}.until-*"))
+    return any(file.read_bytes().strip() == earlier.strip() for file in files)
+
+
+def _site_with_ledger(folder: Path, settings_file: Path | None) -> Program:
+    key = site.seller_key(folder)
+    items = [
+        Item(str(key), ItemKind.KEY),
+        Item(str(folder / site.NODE_KEY), ItemKind.KEY),
+        Item(str(folder / site.GENESIS)),
+        Item(str(folder / site.JOURNAL), ItemKind.JOURNAL),
+        Item(str(folder / site.LEDGER), ItemKind.LEDGER),
+        *_receipts(folder / site.RECEIPTS),
+        *_owners_files(folder),
+    ]
+    if (folder / TREASURY).exists() or not marker_of(folder / TREASURY).exists():
+        items.insert(0, Item(str(folder / TREASURY), ItemKind.KEY))
+    if settings_file is not None:
+        items += _settings_items(settings_file, unused="key_file")
+
+    program = Program(
+        verb=next(verb for verb, name in site.SELLER_KEYS.items() if name == key.name),
+        settings_file=str(settings_file or ""),
+        site_folder=str(folder),
+        items=unique(items),
+    )
+    with suppress(TanglewayError):  # The next start writes these files again.
+        network = KnownNetwork.read(folder)
+        node, node_key = network.node.endpoint, network.node.key.hex()
+        return msgspec.structs.replace(program, network=network.name, node=node, node_key=node_key)
+    return program
+
+
+def _settings_of(folder: Path) -> Path | None:
+    """Return the settings file of a site folder; None if it is unknown."""
+    start = site.last_start(folder)
+    if start is not None:
+        return _normal(start.settings_file) if Path(start.settings_file).is_file() else None
+    for file in sorted(folder.parent.glob("*.toml")):  # Earlier releases saved no note.
+        with suppress(TanglewayError):
+            if "ledger" in read_table(file) and site.site_folder(file) == folder:
+                return file
+    return None
+
+
+def _agent(file: Path) -> Program:
+    agent = load(file, _AgentFiles, is_part=True)
+    journal = _normal(agent.journal)
+    items = [
+        *_key_items(_normal(agent.key_file)),
+        Item(str(journal), ItemKind.JOURNAL),
+        *_receipts(_normal(agent.receipts)),
+        *_existing(journal.parent.glob(f"{agent.name}.operator.jsonl")),
+        *_settings_items(file),
+    ]
+    return Program(
+        settings_file=str(file),
+        items=unique(items),
+        network=agent.network,
+        node=agent.ledger.endpoint,
+        node_key=agent.ledger.node_key,
+        account=_public_key(agent.key_file),
+        broker=agent.broker.url,
+    )
+
+
+def _kiosk(file: Path) -> Program:
+    settings = load(file, KioskSettings)
+    folder = _normal(settings.data)
+    items = [
+        Item(str(folder / "kiosk.key"), ItemKind.KEY),
+        Item(str(folder / site.JOURNAL), ItemKind.JOURNAL),
+        *_receipts(folder / site.RECEIPTS),
+        *_settings_items(file),
+    ]
+    return Program(verb="kiosk", settings_file=str(file), items=unique(items), page=settings.origin)
+
+
+def _node(file: Path, *, verb: str) -> Program:
+    node = load(file, _NodeFiles, is_part=True)
+    items = [
+        *_key_items(_normal(node.key_file)),
+        Item(str(_normal(node.data)), ItemKind.LEDGER),
+        *_settings_items(file),
+        *_existing([file.parent / AGENTS]),
+    ]
+    address = node.bind.replace("//*:", "//127.0.0.1:")
+    with suppress(TanglewayError):  # This file has the address that other machines use.
+        address = KnownNetwork.read(file.parent).node.endpoint
+    return Program(
+        verb=verb,
+        settings_file=str(file),
+        items=unique(items),
+        network=node.network,
+        node=address if verb == "node" and not address.endswith("*") else "",
+        node_key=_public_key(node.key_file),
+    )
+
+
+def _settings_items(file: Path, *, unused: str = "") -> Iterator[Item]:
+    """Yield a settings file, and the files that it names.
+
+    Drivers have settings of their own, so every text that is the path of a file counts.
+
+    Args:
+        file: The settings file.
+        unused: A setting whose file need not exist.
+    """
+    yield Item(str(file))
+    yield from _existing([site.folder_note(file), file.with_name("records.toml")])
+    for setting, text in _texts(read_table(file)):
+        path = _normal(file.parent / os.path.expanduser(text))  # noqa: PTH111 (never raises)
+        if setting != unused and FILE_SETTING.fullmatch(setting):
+            yield Item(str(path))
+        elif setting != "journal":
+            yield from _existing([path])
+        if setting == "policy_file":
+            yield from _existing(path.parent.glob("*.change"))
+
+
+def _texts(value: object, setting: str = "") -> Iterator[tuple[str, str]]:
+    """Yield the texts in a table that may be paths, each with the name of its setting."""
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield from _texts(inner, key)
+    elif isinstance(value, list):
+        for inner in value:
+            yield from _texts(inner, setting)
+    elif isinstance(value, str) and value:
+        if in_address := re.search(r"[?&]password_file=([^&#]+)", value):
+            yield "password_file", in_address[1]
+        elif own_code := re.fullmatch(r"(\w+):\w+", value):
+            yield "module", f"{own_code[1]}.py"
+        else:
+            yield setting, value
+
+
+def _owners_files(folder: Path) -> Iterator[Item]:
+    files = sorted(each for each in folder.iterdir() if OWNERS_FILES.fullmatch(each.name))
+    return _existing(files)
+
+
+def _key_items(key: Path) -> Iterator[Item]:
+    """Yield a key, and the other keys of its changes."""
+    yield Item(str(key), ItemKind.KEY)
+    yield from _existing([*key.parent.glob(f"{key.name}.until-*"), Path(f"{key}.next")])
+
+
+def _receipts(folder: Path) -> list[Item]:
+    """Return the folder of receipts; none before the first sale."""
+    return [Item(str(folder), ItemKind.RECEIPTS)] if folder.is_dir() else []
+
+
+def _existing(files: Iterable[Path]) -> Iterator[Item]:
+    # `os.path.isfile` also takes texts that are no valid paths.
+    return (Item(str(file)) for file in files if os.path.isfile(file))  # noqa: PTH113
+
+
+def unique(items: Iterable[Item]) -> tuple[Item, ...]:
+    """Return one item for each path, the first one."""
+    by_path: dict[str, Item] = {}
+    for item in items:
+        by_path.setdefault(item.path, item)
+    return tuple(by_path.values())
+
+
+def _normal(path: str | Path) -> Path:
+    """Return an absolute path without `..`; links stay, because the settings name them."""
+    return Path(os.path.abspath(path))  # noqa: PTH100
+
+
+def _public_key(file: str) -> str:
+    """Return the public key of a key file, hexadecimal; empty if the file is missing."""
+    return read_key(file).public_key.hex() if Path(file).exists() else ""
+
+
+def _is_toml(file: Path) -> bool:
+    try:
+        read_table(file)
+    except InputError:
+        return False
+    return True
+
+
+def _is_locked(file: Path) -> bool:
+    try:
+        if file.exists():
+            ProcessLock(file).close()
+    except LockHeldError:
+        return True
+    except OSError:
+        pass  # Another user's program cannot be checked in this way.
+    return False

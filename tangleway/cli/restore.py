@@ -1,0 +1,258 @@
+"""The verb `restore`: brings back what is missing from a folder of `backup`.
+
+It never replaces a file. So the same command fills an empty machine, brings back a single lost key,
+and continues after an interruption. Journals and ledgers are only restored if their program's
+original neither runs nor is known to have later payments (`other_copy`).
+"""
+
+import asyncio
+import os
+import re
+import shlex
+import shutil
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Annotated
+
+import typer
+from typer import Argument, Option
+
+from ledger_core import DamagedError, RefusedError, UnavailableError
+from tangleway.cli.backup_folder import FILES, Manifest, checked_starts, copy_file, read_manifest
+from tangleway.cli.check_output import AuditProgress, log_to_stderr
+from tangleway.cli.lines import remark, say
+from tangleway.cli.other_copy import later_payments, later_records, sign_of_life
+from tangleway.cli.program_files import Item, ItemKind, Program, succeeds
+from tangleway.cli.site_folder import RECEIPTS
+from tangleway.node.exports import restore as restore_ledger
+from tangleway.whole_files import write_whole
+
+SET_ASIDE = ".before-restore"
+"""Ending for the remains of a lost journal or ledger, which must not be mixed with the copy."""
+
+verbs = typer.Typer(rich_markup_mode=None)
+
+
+@verbs.command(epilog="Example: tangleway restore /mnt/backup/mill --to /srv/mill")
+def restore(
+    backup: Annotated[Path, Argument(metavar="FOLDER", help="The backup.")],
+    *,
+    to: Annotated[
+        Path | None, Option(metavar="DIR", help="Where to; default: the folder that it came from.")
+    ] = None,
+    older: Annotated[
+        bool, Option("--older", help="Restore it even if it lacks later payments.")
+    ] = False,
+) -> None:
+    """Bring back a backup, or those of its files that are missing.
+
+    Replaces no file. Refuses while the original is running, or if that has later payments.
+    """
+    log_to_stderr()
+    manifest = read_manifest(backup)
+    job = _Restore(manifest, backup / FILES, Path(to or manifest.root).absolute())
+    try:
+        job.check_files()
+        for program in job.programs_with_restored_data():
+            asyncio.run(job.check_original(program, may_be_older=older))
+        job.copy()
+    except OSError as error:
+        raise UnavailableError(
+            f"the restore has failed at {error.filename or backup} ({error.strerror}): check that"
+            " file and its disk, then repeat this command"
+        ) from error
+    say(*job.report())
+
+
+class _Restore:
+    """One restore.
+
+    Args:
+        manifest: The backup's manifest.
+        files: The backup's folder with the items.
+        target: The folder that replaces the backup's root.
+    """
+
+    def __init__(self, manifest: Manifest, files: Path, target: Path) -> None:
+        self._manifest = manifest
+        self._files = files
+        self._target = target
+        self._missing = [item for item in manifest.items if not self._is_in_target(item)]
+
+    def check_files(self) -> None:
+        """Check that the backup is whole, and that it fits the files in the target.
+
+        Raises:
+            DamagedError: The backup is damaged.
+            RefusedError: Nothing is missing, or the target has another program's key.
+        """
+        if not self._missing:
+            raise RefusedError(
+                f"nothing was restored, because {self._target} has all files of the backup: move"
+                " damaged ones away, or name another folder with --to"
+            )
+        for item in self._manifest.items:
+            copy, target = self._copy_of(item.path), self._target_of(item.path)
+            if not Item(str(copy), item.kind).exists():
+                raise DamagedError(f"the backup has lost {copy}: use another backup")
+            if item in self._missing:
+                if item.kind is ItemKind.JOURNAL:
+                    checked_starts(copy, name=copy)
+            elif item.kind is ItemKind.KEY and not succeeds(target, copy.read_bytes()):
+                raise RefusedError(
+                    f"nothing was restored, because {target} is not the key in the backup: move it"
+                    " away, or name another folder with --to"
+                )
+
+    def programs_with_restored_data(self) -> list[Program]:
+        """Return the programs whose journal or ledger is restored."""
+        missing = {Path(item.path) for item in self._missing}
+        return [each for each in self._manifest.programs if missing & set(each.data_paths())]
+
+    async def check_original(self, program: Program, *, may_be_older: bool) -> None:
+        """Check that a program's original does not run, and has no later payments.
+
+        Raises:
+            RefusedError: It does, or has.
+        """
+        if sign := await sign_of_life(program):
+            raise RefusedError(
+                f"nothing was restored, because {program.label} is still running ({sign}): stop it"
+            )
+
+        later = await self._later_than_backup(program)
+        problem = f"{program.label} has signed more since this backup ({later})"
+        if later and not may_be_older:
+            raise RefusedError(
+                f"nothing was restored, because {problem}: use its own files or a newer backup; if"
+                " both are lost, add --older"
+            )
+        if later:
+            remark(f"tangleway: {problem}: the restored copy lacks these")
+
+    async def _later_than_backup(self, program: Program) -> str:
+        """Return what the original has beyond the backup; empty if nothing is known.
+
+        A kiosk is not checked: at its start, it states what may have been spent since.
+        """
+        manifest = self._manifest
+        for ledger in program.paths(ItemKind.LEDGER):
+            if Item(str(ledger), ItemKind.LEDGER) in self._missing:
+                # A folder of receipts may have been created after the backup.
+                old = [Path(item.path) for item in manifest.items if item.kind is ItemKind.RECEIPTS]
+                old += [Path(program.site_folder, RECEIPTS)] if program.site_folder else []
+                receipts = [*old, *map(self._target_of, old)]
+                count = later_records(program, self._copy_of(ledger), receipts=receipts)
+                return f"later records in its ledger: {count}" if count else ""
+        if not program.account:
+            return ""
+
+        try:
+            count = await later_payments(program, since_us=manifest.made_at_us)
+        except UnavailableError:
+            remark(f"tangleway: {program.node} is offline, so later payments are unknown")
+            return ""
+        return f"later payments on the ledger: {count}" if count else ""
+
+    def copy(self) -> None:
+        """Copy the missing items."""
+        for item in sorted(self._missing, key=lambda item: _ORDER.index(item.kind)):
+            copy, target = self._copy_of(item.path), self._target_of(item.path)
+            match item.kind:
+                case ItemKind.RECEIPTS:
+                    target.mkdir(parents=True, exist_ok=True)
+                    for name in _lacking_names(target, copy):
+                        copy_file(copy / name, target / name)
+                case ItemKind.LEDGER:
+                    _restore_ledger(copy, target)
+                case ItemKind.JOURNAL:
+                    for ending in ("", "-wal", "-shm"):
+                        _set_aside(Path(f"{target}{ending}"))
+                    copy_file(copy, target)
+                case _ if target.suffix == ".toml":
+                    target.parent.mkdir(parents=True, exist_ok=True)
+                    write_whole(target, self._with_moved_paths(copy.read_bytes()))
+                case _:
+                    copy_file(copy, target)
+
+    def report(self) -> Iterator[str]:
+        """Yield what was restored, and what to do next."""
+        manifest = self._manifest
+        needed = {item for program in manifest.programs for item in program.items}
+        yield f"in {self._target}:"
+        for item in sorted({*manifest.items, *needed}, key=lambda item: item.path):
+            name = manifest.place(item.path, Path())
+            if item in self._missing:
+                yield f"  restored {name}"
+            elif not self._target_of(item.path).exists():
+                yield f"  MISSING  {name}: the backup does not have it"
+            elif item.kind in {ItemKind.JOURNAL, ItemKind.LEDGER}:
+                yield f"  kept     {name}: it is not from the backup"
+
+        programs = self.programs_with_restored_data()
+        if programs:
+            yield f"this is the state of {manifest.made_at}: never start the original again"
+        for program in sorted(programs, key=lambda each: not each.paths(ItemKind.LEDGER)):
+            yield from self._next_steps(program)
+
+    def _next_steps(self, program: Program) -> Iterator[str]:
+        settings = str(self._target_of(program.settings_file)) if program.settings_file else "FILE"
+        if program.site_folder:
+            folder = str(self._target_of(program.site_folder))
+            words = [program.verb, settings, "--with-ledger", "--data", folder]
+            yield f"start the site: tangleway {shlex.join(words)}"
+        elif program.verb == "kiosk":
+            yield f"start the kiosk: tangleway kiosk run {shlex.quote(settings)}"
+            yield "its log then says what may have been spent since; later cards are unknown to it"
+        elif program.verb:
+            yield f"start the {program.verb}: tangleway {program.verb} {shlex.quote(settings)}"
+        else:
+            yield f"start the agent of {settings} as before"
+
+    def _is_in_target(self, item: Item) -> bool:
+        target = self._target_of(item.path)
+        if item.kind is ItemKind.RECEIPTS and target.is_dir():
+            return not _lacking_names(target, self._copy_of(item.path))
+        return Item(str(target), item.kind).exists()
+
+    def _with_moved_paths(self, settings: bytes) -> bytes:
+        """Return a settings file whose absolute paths lead to the restored folders."""
+        folders = {str(Path(item.path).parent) for item in self._manifest.items} - {os.sep}
+        names = b"|".join(re.escape(os.fsencode(folder)) for folder in folders)
+        return re.sub(
+            rb"""(?<=["'=])(?:%b)(?=["'/])""" % names,
+            lambda found: os.fsencode(self._target_of(os.fsdecode(found[0]))),
+            settings,
+        )
+
+    def _copy_of(self, path: str | Path) -> Path:
+        return self._manifest.place(path, self._files)
+
+    def _target_of(self, path: str | Path) -> Path:
+        return self._manifest.place(path, self._target)
+
+
+_ORDER = (ItemKind.RECEIPTS, ItemKind.JOURNAL, ItemKind.LEDGER, ItemKind.KEY, ItemKind.FILE)
+"""The order of a restore. Keys and settings come last, so that nothing starts on a part of it."""
+
+
+def _lacking_names(target: Path, copy: Path) -> set[str]:
+    """Return the names of the files in a copied folder that the target lacks."""
+    return {file.name for file in copy.glob("*")} - {file.name for file in target.glob("*")}
+
+
+def _restore_ledger(copy: Path, target: Path) -> None:
+    draft = target.with_name(f".{target.name}.part")
+    shutil.rmtree(draft, ignore_errors=True)
+    asyncio.run(restore_ledger(copy, draft, schema="tangleway", progress=AuditProgress("copied")))
+    _set_aside(target)
+    draft.rename(target)
+
+
+def _set_aside(path: Path) -> None:
+    """Rename a file or folder if it exists."""
+    aside = path.with_name(path.name + SET_ASIDE)
+    while aside.exists():
+        aside = aside.with_name(f"{aside.name}+")
+    if path.exists():
+        path.rename(aside)

@@ -1,0 +1,66 @@
+"""The public keys that a network's treasury has had.
+
+The genesis record names the first key, and each key announces its successor on the ledger. A node
+may prune these records, so a change of the key also saves all keys in the network's folder.
+"""
+
+from pathlib import Path
+
+import msgspec
+
+from ledger_core import InputError
+from tangleway.node import LedgerClient, read_genesis
+from tangleway.node.client import Found, successions
+from tangleway.runtime import PublicKey
+from tangleway.settings import dump, load
+from tangleway.whole_files import write_whole
+
+TREASURY_KEYS = "treasury.toml"
+
+GENESIS_FILES = ("genesis", "genesis.bin")
+"""The genesis file in the folder of a network, and of a site with its own ledger."""
+
+
+class _TreasuryFile(msgspec.Struct, frozen=True, kw_only=True):
+    """The file with the treasury's public keys."""
+
+    keys: tuple[PublicKey, ...]
+    """The keys, oldest first."""
+
+
+async def treasury_keys(client: LedgerClient, folder: Path) -> list[bytes]:
+    """Return all public keys that a network's treasury has had; the current one is the last.
+
+    Args:
+        client: The network's node.
+        folder: The network's folder.
+
+    Raises:
+        InputError: Neither the node nor the folder knows the first key.
+    """
+    genesis = await client.find_transaction((await client.info()).genesis_id)
+    if isinstance(genesis, Found):
+        keys = [genesis.value.record["target"].tobytes()]
+    else:
+        keys = saved_treasury_keys(folder) or [_first_key(folder)]
+    return keys + [each.key for each in await successions(client, keys[-1])]
+
+
+def save_treasury_keys(folder: Path, keys: list[bytes]) -> None:
+    """Save all public keys of the treasury, oldest first."""
+    content = dump(_TreasuryFile(keys=tuple(key.hex() for key in keys)))
+    write_whole(folder / TREASURY_KEYS, content.encode())
+
+
+def saved_treasury_keys(folder: Path) -> list[bytes]:
+    """Return the saved keys of the treasury, oldest first; none if its key was never changed."""
+    file = folder / TREASURY_KEYS
+    saved = load(file, _TreasuryFile, environment={}).keys if file.exists() else ()
+    return [bytes.fromhex(key) for key in saved]
+
+
+def _first_key(folder: Path) -> bytes:
+    for name in GENESIS_FILES:
+        if (folder / name).exists():
+            return bytes(read_genesis(folder / name)["target"].tobytes())
+    raise InputError("this node does not have the first record of the ledger: ask another node")
