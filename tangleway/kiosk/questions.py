@@ -7,14 +7,14 @@ because others use the same address.
 
 import asyncio
 import math
-from collections import deque
-from collections.abc import AsyncIterator, Callable, Coroutine, Hashable
-from contextlib import asynccontextmanager
+from collections.abc import Callable, Coroutine, Hashable
 from typing import Any, Generic, TypeVar
 
 from ledger_core import UnavailableError
 from tangleway.kiosk.reasons import Reason
+from tangleway.limits import KIOSK_PRICE_QUESTIONS
 from tangleway.runtime import Clock, end_tasks, physics_s
+from tangleway.turns import Turns
 
 ANSWERS_KEPT_MAX = 1_000
 """Maximum number of stored answers. Without a limit, questions about invented outlets could fill
@@ -23,10 +23,6 @@ the memory."""
 ANSWER_S = 60.0
 """Time limit for an answer: longer than a search for the seller and a restart of the node take.
 [real s]"""
-
-WAITING_MAX = 1_000
-"""Maximum number of requests that wait for their turn. They wait on after a phone has closed its
-connection, so without a limit, a flood could fill the memory."""
 
 _QuestionT = TypeVar("_QuestionT", bound=Hashable)
 _AnswerT = TypeVar("_AnswerT")
@@ -44,7 +40,7 @@ class SharedAnswers(Generic[_QuestionT, _AnswerT]):
     def __init__(self, clock: Clock, *, kept_s: float, at_once: int) -> None:
         self._clock = clock
         self._kept_s = kept_s
-        self._turns = ClientTurns(at_once)
+        self._turns = Turns(at_once, room=KIOSK_PRICE_QUESTIONS.most)
         self._asked: dict[_QuestionT, asyncio.Task[_AnswerT]] = {}
         self._until_s: dict[_QuestionT, float] = {}
 
@@ -108,62 +104,3 @@ class SharedAnswers(Generic[_QuestionT, _AnswerT]):
             raise UnavailableError(Reason.NO_ANSWER) from error
         finally:
             self._until_s[question] = physics_s(self._clock) + self._kept_s
-
-
-class ClientTurns:
-    """Lets only a few tasks work at the same time. Clients take turns.
-
-    Args:
-        at_once: Maximum number of tasks that work at the same time.
-    """
-
-    def __init__(self, at_once: int) -> None:
-        self._free = at_once
-        self._waiting: dict[str, deque[asyncio.Future[None]]] = {}
-
-    @asynccontextmanager
-    async def turn(self, client: str) -> AsyncIterator[None]:
-        """Wait for a client's turn, which lasts as long as the `async with` block.
-
-        Raises:
-            UnavailableError: Too many wait, and this client has more waiting than others.
-        """
-        if self._free:
-            self._free -= 1
-        else:
-            turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            self._waiting.setdefault(client, deque()).append(turn)
-            if sum(map(len, self._waiting.values())) > WAITING_MAX:
-                self._refuse_one()
-            try:
-                await turn
-            except asyncio.CancelledError:
-                if turn.done() and not turn.cancelled():
-                    self._give_next_turn()
-                raise
-        try:
-            yield
-        finally:
-            self._give_next_turn()
-
-    def _refuse_one(self) -> None:
-        """Refuse the latest request of the client with the most waiting requests."""
-        client = max(reversed(self._waiting), key=lambda each: len(self._waiting[each]))
-        turn = self._waiting[client].pop()
-        if not self._waiting[client]:
-            del self._waiting[client]
-        if not turn.done():
-            turn.set_exception(UnavailableError("too many ask for prices now: try again soon"))
-
-    def _give_next_turn(self) -> None:
-        """Give a turn to the client that has waited longest since its last one."""
-        while self._waiting:
-            client = next(iter(self._waiting))
-            turns = self._waiting.pop(client)
-            turn = turns.popleft()
-            if turns:
-                self._waiting[client] = turns
-            if not turn.done():
-                turn.set_result(None)
-                return
-        self._free += 1

@@ -1,6 +1,6 @@
 """The errors of tokens."""
 
-from ledger_core import RefusedError, UnavailableError
+from ledger_core import RefusedError
 
 
 class ForgedTokenError(RefusedError):
@@ -18,7 +18,3 @@ class SpentTokenError(RefusedError):
     def __init__(self, sentence: str, tokens: tuple[bytes, ...] = ()) -> None:
         super().__init__(sentence)
         self.tokens = tokens
-
-
-class LaneFullError(UnavailableError):
-    """Too many similar requests are waiting; this one gets no answer, and must be repeated."""

@@ -46,7 +46,7 @@ from ledger_core import (
     parse_records,
     verify_signature,
 )
-from tangleway.limits import TILL_CONNECTION_REQUESTS, TILL_REQUESTS
+from tangleway.limits import TILL_CONNECTION_REQUESTS, TILL_PURCHASES, TILL_REQUESTS
 from tangleway.runtime import (
     AgentSettings,
     DebtEntry,
@@ -63,7 +63,7 @@ from tangleway.runtime import (
 from tangleway.settings import MONEY
 from tangleway.till.balance_mark import BalanceMark
 from tangleway.till.blind_signatures import PREFIX_SIZE, SecretKey
-from tangleway.till.errors import ForgedTokenError, LaneFullError, SpentTokenError
+from tangleway.till.errors import ForgedTokenError, SpentTokenError
 from tangleway.till.key_epochs import Mint, change_for, issue_at
 from tangleway.till.messages import (
     TEXT,
@@ -90,7 +90,7 @@ from tangleway.till.sold_tokens import (
     signatures_of,
 )
 from tangleway.till.spent_tokens import VALUE_NOTE, SpentTokens
-from tangleway.till.turns import RequestLanes
+from tangleway.turns import QueueFullError, Turns
 
 TILL_ROLE = "till"
 """The role of tills in topics."""
@@ -161,8 +161,7 @@ class TillAgent:
         self._change = change_for(settings.value)
         # Held while money or debts change, so that this happens for one request at a time.
         self._lock = asyncio.Lock()
-        self._signing = asyncio.Lock()
-        self._turns = RequestLanes()
+        self._purchases = Turns(1, room=TILL_PURCHASES.most)
         self._waiting_peers: dict[bytes, set[bytes]] = {}
         """The connections that wait for an answer, by the id of their request."""
         self.is_old_copy: bool | None = None
@@ -213,7 +212,7 @@ class TillAgent:
                         self._waiting_peers[request_id].add(peer)
                     elif len(self._waiting_peers) < QUESTIONS_MAX:
                         self._waiting_peers[request_id] = {peer}
-                        group.create_task(self._serve(listener, frame, peer))
+                        group.create_task(self._serve(listener, frame))
         finally:
             await listener.close()
 
@@ -292,16 +291,15 @@ class TillAgent:
                 advertised = self._current_issue()
                 await self._advertise(endpoint)
 
-    async def _serve(self, listener: Listener, frame: bytes, sender: bytes) -> None:
+    async def _serve(self, listener: Listener, frame: bytes) -> None:
         """Answer a request.
 
         If the node is offline, there is no answer, and the car repeats the request.
         """
         answer: Answer | None = None
         try:
-            async with self._turns.turn(f"connection {sender.hex()}"):
-                answer = await self.answer(frame)
-        except LaneFullError:
+            answer = await self.answer(frame)
+        except QueueFullError:
             pass  # A log line for each request of a flood would fill the disk.
         except SpentTokenError as error:
             answer = RequestRefused(request_id_of(frame), str(error), error.tokens)
@@ -387,7 +385,7 @@ class TillAgent:
         for key, message in zip(keys, hidden, strict=True):
             key.public.check_number(message)
 
-        async with self._turns.turn(await self._lane_of(payment)):
+        async with self._purchases.turn(await self._lane_of(payment)):
             async with self._lock:
                 await self._collect_payment(payment, purchase, frame)
             return await self._sign_once(payment, keys, hidden)
@@ -410,10 +408,8 @@ class TillAgent:
 
         signatures = []
         for key, message in zip(keys, hidden, strict=True):
-            # Each takes two milliseconds. Purchases take turns, and other tasks run in between.
-            async with self._signing:
-                signatures.append(key.sign(message))
-                await asyncio.sleep(0)
+            signatures.append(key.sign(message))
+            await asyncio.sleep(0)  # Each takes two milliseconds, so other tasks run in between.
         await save_signatures(payment, tuple(signatures), journal)
         return tuple(signatures)
 

@@ -37,6 +37,10 @@ DATABASE = {"sqlmodel", "sqlalchemy"}
 KEEPERS = {"tangleway.runtime", "vehicle_agent.agent", "charger_agent.agent", "parking_agent.agent"}
 """They keep a journal, and so load the database's libraries."""
 
+SHARED = {"tangleway.connections", "tangleway.limits", "tangleway.sparse_log"}
+"""Modules that the project's own agents may import, although other programs are not offered them:
+each offered name is a promise forever."""
+
 
 @pytest.mark.heavy
 def test_arrows_point_down() -> None:
@@ -102,7 +106,7 @@ def past_the_door(path: PurePath, text: str) -> list[tuple[int, str]]:
         if offered(module) is not None or not (ROOT / module).with_suffix(".py").is_file():
             continue
         door = next((each for each in module.parents if offered(each) is not None), None)
-        if door is None or door in path.parents:
+        if door is None or door in path.parents or name in SHARED:
             continue
         if module.parent != door or module.name not in (offered(door) or ()):
             found.append((line, name))

@@ -15,10 +15,12 @@ import binascii
 import contextlib
 import hmac
 import logging
+import socket
 import ssl
+import sys
 from collections.abc import Sequence
 from http import HTTPStatus
-from typing import Protocol
+from typing import Any, Protocol
 from urllib.parse import unquote, urlsplit
 
 from structlog.typing import FilteringBoundLogger
@@ -32,7 +34,10 @@ from charger_agent.drivers.agent_ports import DriverClock
 from charger_agent.drivers.ocpp.frames import FRAME_SIZE_MAX, OCPP16, OCPP201, Dialect
 from charger_agent.drivers.ocpp.wire import UNWANTED, StationLink, WireClosedError
 from ledger_core.units import US_PER_S
+from tangleway.connections import ACCEPTED_AT_ONCE, StrangersLimit, allowed_files, lengthen_queue
+from tangleway.limits import STATION_HANDSHAKES
 from tangleway.runtime import EndpointInUseError, UnknownDriverError
+from tangleway.sparse_log import SparseLog
 
 PING_S = 20.0
 """The interval between two WebSocket pings, which detect half-open connections. [real s]"""
@@ -74,20 +79,22 @@ FRAMES_WAITING_MAX = 16
 """Maximum number of frames of one connection that are read in advance."""
 
 
-def _shorten_handshake_error(record: logging.LogRecord) -> bool:
-    """Shorten a failed handshake to one sentence, since it is not an error of the agent.
+class _HandshakeLog(logging.LoggerAdapter[logging.Logger]):
+    """The log of the WebSocket library. A failed handshake is one sentence, not an error."""
 
-    This is a filter of `logging`: it returns True to keep the record.
-    """
-    error = record.exc_info[1] if record.exc_info else None
-    if isinstance(error, WebSocketException):
-        record.levelno, record.levelname = logging.WARNING, "WARNING"
-        record.msg, record.args, record.exc_info = f"a handshake failed: {error}", (), None
-    return True
+    def __init__(self, refusals: SparseLog) -> None:
+        super().__init__(logging.getLogger("charger_agent.stations"))
+        self._refusals = refusals
 
+    def log(self, level: int, msg: object, *args: object, **options: Any) -> None:  # noqa: ANN401  (as in `logging`)
+        error = sys.exception() if options.get("exc_info") else None
+        if isinstance(error, WebSocketException | OSError | EOFError):
+            self._refusals.write(self._warn, "a handshake failed", reason=error)
+        else:
+            super().log(level, msg, *args, **options)
 
-_sockets_log = logging.getLogger("charger_agent.stations")
-_sockets_log.addFilter(_shorten_handshake_error)
+    def _warn(self, event: str, *, reason: object, left_out: int = 0) -> None:
+        self.warning("%s: %s%s", event, reason, f" ({left_out} more left out)" if left_out else "")
 
 
 class ExpectedStation(Protocol):
@@ -128,7 +135,9 @@ class StationListener:
         self._log = log
         self._tls = tls
         self._stations: dict[str, ExpectedStation] = {}
-        self._server: Server | None = None
+        self._servers: list[Server] = []  # one for each address of the host
+        self._strangers = StrangersLimit(min(STATION_HANDSHAKES.most, allowed_files() // 8))
+        self._refusals = SparseLog(clock.now_us)
         self._starting = asyncio.Lock()
         self._sockets: dict[str, Socket] = {}
 
@@ -136,8 +145,8 @@ class StationListener:
     def url(self) -> str:
         """The address to which stations connect, with the real port; each appends its identity."""
         port = self._address.port
-        if self._server is not None:
-            port = next(iter(self._server.sockets)).getsockname()[1]
+        if self._servers:
+            port = next(iter(self._servers[0].sockets)).getsockname()[1]
         return f"{self._address.scheme}://{self._address.hostname}:{port}{self._path_prefix}"
 
     @property
@@ -161,40 +170,47 @@ class StationListener:
                 known=(),
             )
         async with self._starting:
-            if self._server is None:
-                self._server = await self._start_server()
+            if not self._servers:
+                self._servers = [await self._start_server(each) for each in self._listen()]
                 self._log.info("ready for stations", url=f"{self.url}<station>")
 
     async def leave(self, station: ExpectedStation) -> None:
         """Stop accepting a station; close the server if no other station uses it."""
         self._stations.pop(station.identity, None)
-        if not self._stations and self._server is not None:
-            server, self._server = self._server, None
-            server.close()
-            await server.wait_closed()
+        if not self._stations:
+            servers, self._servers = self._servers, []
+            for server in servers:
+                server.close()
+            for server in servers:
+                await server.wait_closed()
 
-    async def _start_server(self) -> Server:
+    def _listen(self) -> list[socket.socket]:
         host, port = self._address.hostname, self._address.port or 0
         try:
-            return await serve(
-                self._serve,
-                host,
-                port,
-                process_request=self._find_refusal,
-                select_subprotocol=self._select_version,
-                ssl=self._tls,
-                max_size=FRAME_SIZE_MAX,
-                max_queue=FRAMES_WAITING_MAX,
-                open_timeout=HANDSHAKE_S,
-                ping_interval=None,  # `Socket.watch` does this, and also notices other messages.
-                server_header=None,
-                logger=_sockets_log,
-            )
+            return self._strangers.listen(host, port)
         except OSError as error:
             raise EndpointInUseError(
                 f"cannot listen for stations at {host}:{port} ({error.strerror}): stop the"
                 " program that uses this port, or choose another port"
             ) from error
+
+    async def _start_server(self, listening: socket.socket) -> Server:
+        server = await serve(
+            self._serve,
+            sock=listening,
+            backlog=ACCEPTED_AT_ONCE,
+            process_request=self._find_refusal,
+            select_subprotocol=self._select_version,
+            ssl=self._tls,
+            max_size=FRAME_SIZE_MAX,
+            max_queue=FRAMES_WAITING_MAX,
+            open_timeout=HANDSHAKE_S,
+            ping_interval=None,  # `Socket.watch` does this, and also notices other messages.
+            server_header=None,
+            logger=_HandshakeLog(self._refusals),
+        )
+        lengthen_queue(server.server)
+        return server
 
     @property
     def _path_prefix(self) -> str:
@@ -234,7 +250,8 @@ class StationListener:
         station = self._requested_station(request)
         where = str(connection.remote_address)
         if station is None:
-            self._log.warning(
+            self._refusals.write(
+                self._log.warning,
                 "unknown station refused: set its CSMS address to one of those listed",
                 path=request.path[:100],
                 known=[f"{self.url}{name}" for name in self.identities[:LISTED_MAX]],
@@ -243,8 +260,11 @@ class StationListener:
             return connection.respond(HTTPStatus.NOT_FOUND, "There is no such station here.\n")
 
         if station.passwords and not _has_valid_login(request, station):
-            self._log.warning(
-                "station refused: wrong password", station=station.identity, peer=where
+            self._refusals.write(
+                self._log.warning,
+                "station refused: wrong password",
+                station=station.identity,
+                peer=where,
             )
             response = connection.respond(HTTPStatus.UNAUTHORIZED, "The password is wrong.\n")
             response.headers["WWW-Authenticate"] = 'Basic realm="stations", charset="UTF-8"'
@@ -256,7 +276,8 @@ class StationListener:
         is_other_host = earlier is not None and earlier.host != host_of(connection)
         may_be_mistake = is_other_host and not station.passwords
         if earlier and may_be_mistake and await earlier.is_in_use(self._clock):
-            self._log.warning(
+            self._refusals.write(
+                self._log.warning,
                 "station refused: its identity is in use; give each station its own, and a"
                 " password",
                 station=station.identity,
@@ -278,7 +299,8 @@ class StationListener:
         if station is None or connection.subprotocol is None:
             request = connection.request
             offered = ",".join(request.headers.get_all("Sec-WebSocket-Protocol")) if request else ""
-            self._log.warning(
+            self._refusals.write(
+                self._log.warning,
                 "station refused: no common OCPP version; change the outlet's driver"
                 if offered.strip()
                 else "station refused: it names no OCPP version; choose OCPP-J (JSON) in its"
@@ -289,14 +311,15 @@ class StationListener:
             await connection.close(UNWANTED, "no subprotocol in common")
             return
 
+        self._strangers.admit(connection.transport)
         log = self._log.bind(station=station.identity)
-        socket = self._sockets[station.identity] = Socket(connection, self._clock)
-        link = StationLink(socket, dialect=station.dialect, clock=self._clock, log=log)
-        watching = asyncio.create_task(socket.watch(self._clock))
+        opened = self._sockets[station.identity] = Socket(connection, self._clock)
+        link = StationLink(opened, dialect=station.dialect, clock=self._clock, log=log)
+        watching = asyncio.create_task(opened.watch(self._clock))
         try:
             await station.serve(link)
         finally:
-            if self._sockets.get(station.identity) is socket:
+            if self._sockets.get(station.identity) is opened:
                 del self._sockets[station.identity]
             watching.cancel()
             await asyncio.gather(watching, return_exceptions=True)

@@ -9,13 +9,13 @@ import tempfile
 import time
 from pathlib import Path
 
+from tangleway.connections import allow_many_files
 from tangleway.lab.benchmarks.connections import ManyConnections
 from tangleway.lab.benchmarks.machine import processor_s
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 from tangleway.lab.benchmarks.sites import LedgerSite
 from tangleway.lab.benchmarks.traffic import Traffic
-from tangleway.node.process import allow_many_files
 
 CLIENTS = 3_000
 """Number of clients: the cars, chargers and gates of a large town."""

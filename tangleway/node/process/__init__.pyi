@@ -11,7 +11,6 @@ from .engine_start import EngineStart as EngineStart
 from .exposition import NodeExposition as NodeExposition, ValidatorExposition as ValidatorExposition
 from .metrics import Counts as Counts, RateMeter as RateMeter, ValidatorCounts as ValidatorCounts
 from .startup import (
-    allow_many_files as allow_many_files,
     choosing_engine as choosing_engine,
     freeze_objects as freeze_objects,
     say_ready as say_ready,

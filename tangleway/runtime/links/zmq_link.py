@@ -22,7 +22,12 @@ from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.errors import EndpointError, EndpointInUseError
 from tangleway.runtime.links.link import Hear, matches
 from tangleway.runtime.links.transport import check_endpoint
-from tangleway.runtime.links.zmq_transport import limit_queues, listen_at, prepare_to_connect
+from tangleway.runtime.links.zmq_transport import (
+    limit_connections,
+    limit_queues,
+    listen_at,
+    prepare_to_connect,
+)
 
 PAYLOAD_SIZE_MAX = 256 * 1_024
 """Maximum size of a payload. This is enough for a batch on a data channel, or for its keys for a
@@ -136,6 +141,7 @@ class ZmqPublisher:
         self._last_published: tuple[str, bytes] | None = None
         """The message just sent, so that `keep` right after `tell` does not send it twice."""
         self._reader: _SocketReader | None = None
+        self._connections = limit_connections()
         try:
             real_endpoint = listen_at(self._socket, endpoint, key_pair)
         except (EndpointError, EndpointInUseError):
@@ -182,12 +188,14 @@ class ZmqPublisher:
     async def __aenter__(self) -> Self:
         """Accept subscribers."""
         self._reader = _SocketReader(self._socket, self._handle_subscription)
+        self._connections.watch(self._socket)
         return self
 
     async def __aexit__(self, *reason: object) -> None:
         """Wait briefly until the last messages are sent, and free the port."""
         assert self._reader is not None, "the block was never entered"
         self._reader.end()
+        self._connections.release(self._socket)
         self._socket.close()
         await asyncio.to_thread(self._context.term)
 

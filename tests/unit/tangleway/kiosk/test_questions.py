@@ -7,11 +7,9 @@ from aiohttp.test_utils import make_mocked_request
 from multidict import CIMultiDict
 
 from charger_agent.agent import ChargerAgent
-from ledger_core import UnavailableError
 from tangleway.buying import OfferRefusedError
-from tangleway.kiosk import questions
 from tangleway.kiosk.page_server import client_of
-from tangleway.kiosk.questions import ClientTurns, SharedAnswers
+from tangleway.kiosk.questions import SharedAnswers
 from tangleway.runtime import ManualClock
 from tests.market.shops import charger, open_shop
 from tests.market.town import Town
@@ -79,46 +77,6 @@ async def test_a_question_is_not_stuck_behind_those_of_its_first_client() -> Non
         await clock.advance(1)
     assert [each.result() for each in flood] == [-each for each in range(MANY)]
     assert sorted(asked) == list(range(MANY))
-
-
-async def test_a_turn_that_nobody_waits_for_is_passed_on() -> None:
-    """A phone has lost its connection."""
-    turns, got = ClientTurns(1), []
-
-    async def work(client: str) -> None:
-        async with turns.turn(client):
-            got.append(client)
-
-    async with turns.turn("first"):
-        tasks = [asyncio.create_task(work(client)) for client in "abc"]
-        await asyncio.sleep(0)
-        tasks[0].cancel()
-        await asyncio.sleep(0)
-    tasks[1].cancel()  # It has just got its turn.
-    await asyncio.gather(*tasks, return_exceptions=True)
-    assert got == ["c"]
-    await work("d")
-    assert got == ["c", "d"]
-
-
-async def test_a_flood_is_refused_before_others(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Requests wait on when their phone is gone, so only so many may wait."""
-    monkeypatch.setattr(questions, "WAITING_MAX", MANY)
-    turns, got = ClientTurns(1), list[str]()
-
-    async def work(client: str) -> None:
-        async with turns.turn(client):
-            got.append(client)
-
-    async with turns.turn("first"):
-        flood = [asyncio.create_task(work("a")) for _ in range(2 * MANY)]
-        visitor = asyncio.create_task(work("b"))
-        await asyncio.sleep(0)
-    failed = [each for each in await asyncio.gather(*flood, return_exceptions=True) if each]
-    await visitor
-    assert {type(each) for each in failed} == {UnavailableError}
-    assert len(failed) == MANY + 1
-    assert got[:2] == ["a", "b"]
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from tangleway.node.process.startup import FILES_MAX, allow_many_files, freeze_objects
+from tangleway.connections import FILES_MAX, allow_many_files
+from tangleway.node.process.startup import freeze_objects
 
 
 @pytest.fixture(autouse=True)

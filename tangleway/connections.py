@@ -1,0 +1,239 @@
+"""Limits the connections that strangers keep open, so that a process never runs out of files.
+
+No new connection is refused, since it may be a customer's. If there are too many, the *client* with
+the most loses its oldest ones. A client is an IPv4 address or an IPv6 network. Agents and stations
+reconnect by themselves, and repeat their requests.
+"""
+
+import asyncio
+import errno
+import resource
+import socket
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from functools import lru_cache
+from ipaddress import ip_address, ip_network
+from typing import Any, TypeVar
+
+import zmq
+from zmq.utils.monitor import parse_monitor_message
+
+FILES_MAX = 65_536
+"""How many files and sockets a process may open, if the system lets it: as many as the shipped
+service allows. Each connection needs one."""
+
+PREFIX_LENGTHS = {4: 32, 6: 64}
+"""The length of the network prefix that belongs to one client, by IP version. [bits]"""
+
+CLOSED_SHARE = 32
+"""One in so many connections is closed at once, because the choice looks at all of them."""
+
+CONNECTING_MAX = 4_096
+"""Maximum number of clients that may wait to be accepted, as many as Linux allows. With the usual
+100, a crowd makes the kernel drop attempts, which are only repeated after a second."""
+
+ACCEPTED_AT_ONCE = 2
+"""The `backlog` for asyncio's servers. They accept this many connections before any other task
+runs; `lengthen_queue` sets how many may wait."""
+
+_ConnectionT = TypeVar("_ConnectionT")
+
+
+def allow_many_files() -> None:
+    """Raise this process's own limit for open files and sockets as far as the system allows.
+
+    Most shells start programs with a limit of 1,024.
+    """
+    soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    wanted = FILES_MAX if hard_limit == resource.RLIM_INFINITY else min(hard_limit, FILES_MAX)
+    if soft_limit != resource.RLIM_INFINITY and soft_limit < wanted:
+        with suppress(ValueError, OSError):  # macOS allows fewer than it reports
+            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard_limit))
+
+
+def allowed_files() -> int:
+    """Return how many files and sockets this process may open."""
+    files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    return FILES_MAX if files == resource.RLIM_INFINITY else files
+
+
+@lru_cache(maxsize=1_024)
+def network_of(host: str) -> str:
+    """Return the client to which an IP address belongs; empty if it is no address."""
+    try:
+        address = ip_address(host)
+    except ValueError:
+        return ""
+    address = getattr(address, "ipv4_mapped", None) or address
+    return str(ip_network((address, PREFIX_LENGTHS[address.version]), strict=False))
+
+
+def surplus(connections: Sequence[tuple[str, _ConnectionT]], limit: int) -> list[_ConnectionT]:
+    """Return the connections to close; none unless there are more than `limit`.
+
+    Args:
+        connections: Each with its client; of one client's, the first ones are closed first.
+    """
+    if len(connections) <= limit:
+        return []
+
+    remaining = Counter(client for client, _ in connections)
+    ranked = []
+    for client, connection in connections:
+        ranked.append((remaining[client], connection))
+        remaining[client] -= 1
+
+    ranked.sort(key=lambda each: -each[0])
+    count = len(connections) - limit + limit // CLOSED_SHARE
+    return [connection for _, connection in ranked[:count]]
+
+
+def lengthen_queue(server: asyncio.Server) -> None:
+    """Let `CONNECTING_MAX` clients wait for a server that accepts only a few at once."""
+    for listening in server.sockets:
+        with _borrowed(listening.fileno()) as same:
+            same.listen(CONNECTING_MAX)
+
+
+class StrangersLimit:
+    """Limits the connections of an asyncio server whose clients have not identified themselves.
+
+    It counts from the moment of accepting, because asyncio reports a connection only after its TLS
+    handshake, which a stranger need never begin.
+
+    Args:
+        limit: Maximum number of such connections.
+    """
+
+    def __init__(self, limit: int) -> None:
+        self._limit = limit
+        self._strangers: dict[int, tuple[str, socket.socket]] = {}  # by descriptor, oldest first
+
+    def listen(self, host: str | None, port: int) -> list[socket.socket]:
+        """Return a listening socket for each address of a host.
+
+        Raises:
+            OSError: The host is unknown, or the port is in use.
+        """
+        found = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM, flags=socket.AI_PASSIVE)
+        with ExitStack() as opened:
+            sockets: list[socket.socket] = []
+            for family, *_, address in dict.fromkeys(found):
+                try:
+                    bound = socket.create_server(address, family=family)
+                except OSError as error:
+                    if error.errno not in {errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT}:
+                        raise
+                    missing = error  # Often IPv6, on machines that have switched it off.
+                    continue
+                sockets.append(opened.enter_context(_ReportingSocket(bound, self._add)))
+            if not sockets:
+                raise missing
+            opened.pop_all()
+        return sockets
+
+    def admit(self, transport: asyncio.BaseTransport) -> None:
+        """Stop counting a connection, because its client is known."""
+        if (connection := transport.get_extra_info("socket")) is not None:
+            self._strangers.pop(connection.fileno(), None)
+
+    def _add(self, connection: socket.socket, host: str) -> None:
+        self._strangers.pop(connection.fileno(), None)
+        self._strangers[connection.fileno()] = network_of(host), connection
+        if len(self._strangers) <= self._limit:
+            return
+
+        still_open = [each for each in self._strangers.values() if each[1].fileno() >= 0]
+        self._strangers = {each[1].fileno(): each for each in still_open}
+        for stranger in surplus(still_open, self._limit):
+            del self._strangers[stranger.fileno()]
+            with suppress(OSError):
+                stranger.shutdown(socket.SHUT_RDWR)  # The server notices it, and closes it.
+
+
+class _ReportingSocket(socket.socket):
+    """A listening socket that passes each accepted connection, with its host, to `report`."""
+
+    def __init__(self, bound: socket.socket, report: Callable[[socket.socket, str], None]) -> None:
+        super().__init__(fileno=bound.detach())
+        self._report = report
+
+    def accept(self) -> tuple[socket.socket, Any]:
+        connection, address = super().accept()
+        self._report(connection, address[0])
+        return connection, address
+
+
+class ZmqConnectionLimit:
+    """Limits the connections of listening ZeroMQ sockets, which have no such option.
+
+    ZeroMQ reports the file descriptor of each connection that it accepts. Shutting that down ends
+    the connection, and ZeroMQ then closes the descriptor.
+
+    Args:
+        limit: Maximum number of connections of all watched sockets together.
+    """
+
+    def __init__(self, limit: int) -> None:
+        self._limit = limit
+        self._monitors: dict[zmq.Socket[Any], zmq.Socket[bytes]] = {}
+        self._addresses: dict[int, tuple[Any, ...]] = {}  # by descriptor, the oldest first
+
+    def __len__(self) -> int:
+        """Return the number of connections."""
+        return len(self._addresses)
+
+    def watch(self, listening: "zmq.Socket[Any]") -> None:
+        """Count the connections that a socket accepts from now on; call this in the event loop."""
+        address = f"inproc://connections-{id(listening)}-{listening.FD}"
+        monitor: zmq.Socket[bytes] = zmq.Socket(listening.context, zmq.PAIR)
+        monitor.rcvhwm = 0  # A full queue would block the thread that transmits all messages.
+        listening.monitor(address, zmq.EVENT_ACCEPTED | zmq.EVENT_DISCONNECTED)
+        monitor.connect(address)
+
+        self._monitors[listening] = monitor
+        asyncio.get_running_loop().add_reader(monitor.FD, self._read_events)
+        self._read_events()  # The descriptor only signals changes since the last look.
+
+    def release(self, listening: "zmq.Socket[Any]") -> None:
+        """Stop watching a socket, before it is closed."""
+        if (monitor := self._monitors.pop(listening, None)) is not None:
+            listening.monitor(None, 0)
+            asyncio.get_running_loop().remove_reader(monitor.FD)
+            monitor.close(linger=0)
+
+    def _read_events(self) -> None:
+        for monitor in self._monitors.values():
+            while int(monitor.get(zmq.EVENTS)) & zmq.POLLIN:
+                event = parse_monitor_message(monitor.recv_multipart())
+                descriptor = event["value"]
+                self._addresses.pop(descriptor, None)
+                if event["event"] == zmq.EVENT_ACCEPTED:
+                    self._add(descriptor)
+
+        if len(self._addresses) > self._limit:
+            clients = [(network_of(host), each) for each, (host, *_) in self._addresses.items()]
+            for descriptor in surplus(clients, self._limit):
+                self._disconnect(descriptor)
+
+    def _add(self, descriptor: int) -> None:
+        with suppress(OSError), _borrowed(descriptor) as connection:  # It may have ended again.
+            if connection.family in {socket.AF_INET, socket.AF_INET6}:
+                self._addresses[descriptor] = connection.getpeername()
+
+    def _disconnect(self, descriptor: int) -> None:
+        address = self._addresses.pop(descriptor)
+        with suppress(OSError), _borrowed(descriptor) as connection:
+            if connection.getpeername() == address:  # Otherwise the descriptor was reused.
+                connection.shutdown(socket.SHUT_RDWR)
+
+
+@contextmanager
+def _borrowed(descriptor: int) -> Iterator[socket.socket]:
+    """Yield the socket of a descriptor that belongs to a library, and leave it open."""
+    connection = socket.socket(fileno=descriptor)
+    try:
+        yield connection
+    finally:
+        connection.detach()

@@ -1,0 +1,211 @@
+"""One process that keeps many connections to a port on loopback, for a limited time.
+
+`python -m tests.integration.flood PORT KEY CONNECTIONS SECONDS HABIT…` gives the habits to the
+connections in turn. It prints one line when they are open, and the number of requests at its end.
+"""
+
+import asyncio
+import os
+import sys
+import time
+from contextlib import suppress
+from itertools import count, cycle
+
+import zmq
+
+from ledger_core import KeyPair, transfer
+from tangleway.connections import allow_many_files
+from tangleway.negotiation import Accept, Cfp, Envelope, Needs, Propose, Service, seal, unseal
+from tangleway.node.protocol import AskAccount, AskHistory, SubmitRecords, encode
+from tangleway.runtime import SystemClock
+from tangleway.runtime.links.zmq_transport import prepare_to_connect
+
+HOST = "127.0.0.1"
+TREASURY = KeyPair.from_seed(bytes([7] * 32)).public_key
+"""An account with a long history, see `live_node`."""
+
+NUMBERS = count(1)
+"""Numbers the requests, and so counts them."""
+
+
+def now_us():
+    return time.time_ns() // 1_000
+
+
+# Connections that speak ZeroMQ. A habit returns the next message, given the latest answer.
+
+
+def idle(_key, _answer):
+    return None
+
+
+def questions(key, _answer):
+    return [encode(AskAccount(request=next(NUMBERS), public_key=key.public_key))]
+
+
+def histories(_key, _answer):
+    return [encode(AskHistory(request=next(NUMBERS), public_key=TREASURY, limit=256))]
+
+
+def records(key, _answer):
+    number, nothing = next(NUMBERS), bytes(32)
+    record = transfer(
+        key,
+        network=7,
+        parents=(nothing, nothing),
+        target=TREASURY,
+        amount=number,
+        sequence=0,
+        issued_at=now_us(),
+        valid_for=60,
+    )
+    return [encode(SubmitRecords(request=number)), record.tobytes() * 16]
+
+
+def junk(_key, _answer):
+    next(NUMBERS)
+    return [os.urandom(300)]
+
+
+def sealed(key, body, dialogue, number):
+    next(NUMBERS)
+    until_us = now_us() + 10_000_000
+    return seal(
+        key,
+        Envelope(
+            dialogue=dialogue, number=number, sender=key.public_key, reply_by_us=until_us, body=body
+        ),
+    )
+
+
+def released_calls(key, _answer, **more):
+    call = Cfp(service=Service.CHARGE, needs=Needs(energy_wh=10, power_w_max=11_000), **more)
+    return [sealed(key, call, os.urandom(16), 0)]
+
+
+def agreements(key, answer):
+    offer = answer and unseal(answer[0])
+    if offer and isinstance(offer.body, Propose):
+        return [sealed(key, Accept(terms_digest=offer.body.terms.digest()), offer.dialogue, 1)]
+    return released_calls(key, None)
+
+
+ZMQ_HABITS = {
+    each.__name__: each
+    for each in (idle, questions, histories, records, junk, released_calls, agreements)
+}
+
+WAITS_FOR_ANSWERS = {agreements}
+"""These send one message at a time, like honest buyers. All others send as fast as they can."""
+
+NEVER_READS = {histories}
+
+
+async def speak_zmq(port, server_key, habits, opened):
+    """Use one connection for each habit, until cancelled."""
+    context = zmq.Context()
+    context.max_sockets = len(habits) + 1
+    lines = []
+    for habit in habits:
+        line = context.socket(zmq.DEALER)
+        line.sndhwm = line.rcvhwm = 4
+        prepare_to_connect(line, f"tcp://{HOST}:{port}", server_key)
+        line.connect(f"tcp://{HOST}:{port}")
+        lines.append((line, KeyPair.generate(), habit))
+    opened.set()
+
+    sent_s = dict.fromkeys((line for line, _, _ in lines), 0.0)
+    while True:
+        is_busy = False
+        for line, key, habit in lines:
+            events, answer = line.get(zmq.EVENTS), None
+            if events & zmq.POLLIN and habit not in NEVER_READS:
+                answer = line.recv_multipart()
+            waits = habit in WAITS_FOR_ANSWERS and time.monotonic() < sent_s[line] + 2
+            if events & zmq.POLLOUT and (answer or not waits) and (frames := habit(key, answer)):
+                line.send_multipart(frames, zmq.NOBLOCK)
+                sent_s[line], is_busy = time.monotonic(), True
+        await SystemClock().sleep(0.001 if is_busy else 0.05)
+
+
+# Plain connections. A habit uses one until it ends; then another is opened.
+
+PAGE = b"GET /at/mill/1 HTTP/1.1\r\nHost: 127.0.0.1:%d\r\n%s\r\n"
+
+
+async def silent(reader, _writer, _port):
+    next(NUMBERS)
+    await reader.read()
+
+
+async def unfinished_forms(reader, writer, _port):
+    next(NUMBERS)
+    writer.write(b"POST /card HTTP/1.1\r\nHost: here\r\nContent-Length: 99\r\n\r\ncode=")
+    await reader.read()
+
+
+async def pages(reader, writer, port):
+    while True:
+        next(NUMBERS)
+        writer.write(PAGE % (port, b""))
+        headers = (await reader.readuntil(b"\r\n\r\n")).lower()
+        await reader.readexactly(int(headers.partition(b"content-length:")[2].split()[0]))
+
+
+async def single_pages(reader, writer, port):
+    next(NUMBERS)
+    writer.write(PAGE % (port, b"Connection: close\r\n"))
+    await reader.read()
+
+
+async def unknown_stations(reader, writer, _port):
+    writer.write(
+        b"GET /ocpp/CP-%d HTTP/1.1\r\nHost: here\r\nUpgrade: websocket\r\n" % next(NUMBERS)
+        + b"Connection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"
+        + b"Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
+    )
+    await reader.read()
+
+
+PLAIN_HABITS = {
+    each.__name__: each
+    for each in (silent, unfinished_forms, pages, single_pages, unknown_stations)
+}
+
+
+async def keep_connecting(port, habit, opened):
+    """Keep one connection open, until cancelled."""
+    while True:
+        with suppress(OSError, asyncio.IncompleteReadError):
+            reader, writer = await asyncio.open_connection(HOST, port)
+            opened.set()
+            try:
+                await habit(reader, writer, port)
+            finally:
+                writer.transport.abort()
+
+
+async def flood(port, server_key, names, seconds):
+    """Give each name's habit to one connection, and use them all for some seconds."""
+    plain = [(PLAIN_HABITS[name], asyncio.Event()) for name in names if name in PLAIN_HABITS]
+    tasks = [asyncio.create_task(keep_connecting(port, *each)) for each in plain]
+    opened = [event for _, event in plain]
+    if habits := [ZMQ_HABITS[name] for name in names if name not in PLAIN_HABITS]:
+        opened.append(asyncio.Event())
+        tasks.append(asyncio.create_task(speak_zmq(port, server_key, habits, opened[-1])))
+
+    for event in opened:
+        await event.wait()
+    os.write(1, b"open\n")
+    failed, _ = await asyncio.wait(tasks, timeout=seconds, return_when=asyncio.FIRST_COMPLETED)
+    for task in failed:
+        task.result()
+    os.write(1, b"%d\n" % (next(NUMBERS) - 1))
+    os._exit(0)  # Closing thousands of sockets one by one takes seconds.
+
+
+if __name__ == "__main__":
+    allow_many_files()
+    port, key, connections, seconds, *habits = sys.argv[1:]
+    names = [name for name, _ in zip(cycle(habits), range(int(connections)))]
+    asyncio.run(flood(int(port), bytes.fromhex(key), names, float(seconds)))

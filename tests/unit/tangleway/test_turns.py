@@ -1,0 +1,58 @@
+"""Clients take turns, and the one with the most waiting requests makes room."""
+
+import asyncio
+
+from tangleway.turns import Lanes, QueueFullError, RequestCounts, Turns
+
+MANY = 50
+
+
+async def test_a_turn_that_nobody_waits_for_is_passed_on() -> None:
+    """A phone has lost its connection."""
+    turns, got = Turns(1, room=MANY), []
+
+    async def work(client: str) -> None:
+        async with turns.turn(client):
+            got.append(client)
+
+    async with turns.turn("first"):
+        tasks = [asyncio.create_task(work(client)) for client in "abc"]
+        await asyncio.sleep(0)
+        tasks[0].cancel()
+        await asyncio.sleep(0)
+    tasks[1].cancel()  # It has just got its turn.
+    await asyncio.gather(*tasks, return_exceptions=True)
+    assert got == ["c"]
+    await work("d")
+    assert got == ["c", "d"]
+
+
+async def test_a_flood_is_refused_before_others() -> None:
+    """Requests wait on when their phone is gone, so only so many may wait."""
+    turns, got = Turns(1, room=MANY), list[str]()
+
+    async def work(client: str) -> None:
+        async with turns.turn(client):
+            got.append(client)
+
+    async with turns.turn("first"):
+        flood = [asyncio.create_task(work("a")) for _ in range(2 * MANY)]
+        visitor = asyncio.create_task(work("b"))
+        await asyncio.sleep(0)
+    failed = [each for each in await asyncio.gather(*flood, return_exceptions=True) if each]
+    await visitor
+    assert {type(each) for each in failed} == {QueueFullError}
+    assert len(failed) == MANY + 1
+    assert got[:2] == ["a", "b"]
+
+
+def test_a_new_connection_waits_beside_a_thousand_busy_ones() -> None:
+    lanes, counts = Lanes[str](room=1_000), RequestCounts()
+    for connection in range(1_000):
+        counts.add(connection)
+    for connection in [*range(1_000)] * 2:
+        lanes.put(counts.add(connection), "flood")
+
+    assert lanes.put(counts.add("car"), "car") == "flood"
+    assert len(lanes) == 1_000
+    assert [lanes.take(), lanes.take()] == ["flood", "car"]
