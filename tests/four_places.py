@@ -5,7 +5,7 @@ from tangleway.dashboard.drawing.signs import ASCII
 from tangleway.dashboard.model import advance
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
-from tangleway.runtime.sessions.sales import SalesBook
+from tangleway.runtime.accounts import SalesBook
 from tangleway.runtime.sessions.seller_status import SellerStatus
 from tests.market.dialogues import call_of, memory_of
 from tests.unit.tangleway.dashboard.heard import at, model_of, news

@@ -1,7 +1,11 @@
-"""Sales for accountants: a row for each sale, and totals.
+"""Sales for accountants: a row for each sale and each refund, and totals.
 
-Sums and days are the same as on the dashboard: payments on the ledger, in this machine's local
-time.
+A row is a *movement*: it changes what the seller *keeps* of a sale. In a currency, what is kept is
+rounded to cents before and after each movement, as on the receipt, and totals add up those cents.
+The ledger keeps fractions of cents, so the totals have a line "rounding": with it, they add up to
+what the seller's account has received. Money of two networks is never added up.
+
+Earlier releases had the columns up to "session", and up to "given back" in totals: new ones follow.
 """
 
 import csv
@@ -9,18 +13,22 @@ import datetime as dt
 import io
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
-from pathlib import Path
 from typing import NamedTuple
 
-from ledger_core import TOKEN
-from ledger_core.units import S_PER_HOUR, US_PER_S
-from tangleway.negotiation import SERVICES, ElementKind, Memory, Service
-from tangleway.records import FinishedSession
-from tangleway.runtime import Entry, JournalReader
+from ledger_core import TOKEN, TOKENS, Currency, currency_in_use
+from ledger_core.units import S_PER_HOUR
+from tangleway.cli.sold_sessions import SoldSessions
+from tangleway.negotiation import SERVICES, ElementKind
+from tangleway.records import RECEIPT_NUMBER_DIGITS, RecordSettings, included_taxes
+from tangleway.runtime.accounts import BookedSale, SaleOrigin
 
 WH_PER_KWH = 1_000
 
-Cell = str | int | Decimal | dt.datetime
+ROUNDING = "rounding"
+
+ORIGIN_HEAD = ("network", "seller", "currency")
+
+Cell = str | int | Decimal | dt.datetime | dt.date
 """A cell's value; numbers and times remain such in a workbook."""
 
 
@@ -33,115 +41,172 @@ class SalesTable(NamedTuple):
     """Whether numbers with two decimals are money, which shows both decimals."""
 
 
-class AccountedSale(NamedTuple):
-    """A paid sale."""
+class Movement(NamedTuple):
+    """A sale or its refund, on the day on which it counts."""
 
+    sale: BookedSale
+    origin: SaleOrigin
     began: dt.datetime
-    """When the buyer started the negotiation."""
+    """In the site's time zone, like `ended`. A refund begins when it ends."""
     ended: dt.datetime
-    """When the sale was paid, in local time."""
-    site: str
-    """Name of the folder with the seller's journal, if sales come from several journals; else
-    empty."""
-    place: str
-    """Outlet, bay or gate."""
-    service: Service
-    kwh: Decimal
-    """Energy delivered. [kWh]"""
-    hours: Decimal
-    """Time for which a place was rented. [h]"""
-    fee: Decimal
-    """One-time fee at the start. [tokens]"""
-    price: Decimal
-    """Price of one unit of the delivery. [tokens]"""
-    least: Decimal
-    """Minimum price that the seller charges for any sale. [tokens]"""
-    paid: Decimal
-    """Amount paid on the ledger. [tokens]"""
-    returned: Decimal
-    """Amount refunded later. [tokens]"""
-    buyer: str
-    """The buyer's account key, hexadecimal."""
-    session: str
-    """The dialogue's id, which is also the name of its receipt."""
-    advance: Decimal = Decimal(0)
-    """The part of `paid` and of `returned` that was an advance. [tokens]"""
+    is_refund: bool = False
+    folder: str = ""
+    """The folder of the seller's journal, if sales come from several journals."""
+
+    @property
+    def kept(self) -> tuple[int, int]:
+        """What the seller keeps of the sale before and after this. [base units]"""
+        paid, refund = self.sale.paid, self.sale.refund
+        return (paid, paid - refund.amount) if self.is_refund and refund else (0, paid)
+
+    @property
+    def outlet(self) -> str:
+        """The outlet, bay or gate, after the folder."""
+        bay = self.sale.terms.bay if self.sale.terms else ""
+        return ": ".join(dict.fromkeys(filter(None, (self.folder, bay))))
+
+    def quantity(self, unit: str) -> int:
+        """Return what was delivered in a unit."""
+        is_counted = not self.is_refund and SERVICES[self.sale.service].unit == unit
+        return self.sale.quantity if is_counted else 0
 
 
-SALE_HEAD = (
-    *("began", "ended", "site", "place", "service", "kWh", "hours"),
-    *("start fee", "price", "at least", "tokens", "given back", "buyer", "session"),
-)
-"""Column headings of the table of sales. The column "price" has the price per kWh, hour or
-passage."""
-
-TOTAL_HEAD = ("sales", "kWh", "hours", "tokens", "given back")
-"""Column headings of the table of totals; the first column, with the period, comes before these."""
-
-PERIODS: dict[str, Callable[[AccountedSale], str]] = {
-    "day": lambda sale: f"{sale.ended:%Y-%m-%d}",
-    "week": lambda sale: f"{sale.ended:%G-W%V}",
-    "month": lambda sale: f"{sale.ended:%Y-%m}",
-    "outlet": lambda sale: ": ".join(dict.fromkeys(filter(None, (sale.site, sale.place)))),
+PERIODS: dict[str, Callable[[Movement], str | dt.date]] = {
+    "day": lambda each: each.ended.date(),
+    "week": lambda each: f"{each.ended:%G-W%V}",
+    "month": lambda each: f"{each.ended:%Y-%m}",
+    "outlet": lambda each: each.outlet,
 }
-"""Ways to group sales for totals: each function returns the group of a sale."""
+"""Ways to group movements for totals: each function returns the group of one."""
 
 
-def accounted_sales(
-    journals: Sequence[Path],
-    *,
-    since: dt.date | None,
-    until: dt.date | None,
-    zone: dt.tzinfo | None = None,
-) -> list[AccountedSale]:
-    """Return all paid sales from some journals, oldest first.
+def movements_of(sessions: SoldSessions, *, has_folders: bool) -> list[Movement]:
+    """Return the sales and refunds of the exported days, oldest first.
 
     Args:
-        journals: The journals' files; their agents may be running.
-        since: The first day; None: from the beginning.
-        until: The last day; None: until today.
-        zone: The time zone of days and times; None for this machine's.
-
-    Raises:
-        JournalUnavailableError: A journal cannot be read.
-        JournalDamagedError: A journal is damaged.
+        has_folders: Whether to tell sellers apart by the folders of their journals.
     """
-    since_us = _midnight_us(since, zone) if since else 0
-    until_us = _midnight_us(until + dt.timedelta(days=1), zone) if until else 1 << 62
-    sales: dict[str, AccountedSale] = {}
-    for file in journals:
-        site = file.absolute().parent.name if len(journals) > 1 else ""
-        with JournalReader(file) as journal:
-            for service in Service:
-                for known in journal.sales(service, since_us=since_us, until_us=until_us):
-                    entry = journal.session(known.dialogue)
-                    if entry is not None and entry.paid:
-                        sales[entry.dialogue] = _accounted_sale(entry, site, zone)
-    return sorted(sales.values(), key=lambda sale: (sale.ended, sale.session))
+    days, times_us, found = sessions.days, sessions.days.times_us, list[Movement]()
+    for sale, origin, files, _ in sessions:
+        folder = files.journal.absolute().parent.name if has_folders else ""
+        if sale.paid and sale.ended_us in times_us:
+            began, ended = days.local(sale.began_us), days.local(sale.ended_us)
+            found.append(Movement(sale, origin, began, ended, folder=folder))
+        if sale.refund and sale.refund.at_us in times_us:
+            paid = days.local(sale.refund.at_us)
+            found.append(Movement(sale, origin, paid, paid, is_refund=True, folder=folder))
+    return sorted(found, key=lambda each: (each.ended.timestamp(), each.sale.dialogue))
 
 
-def sales_table(sales: Iterable[AccountedSale]) -> SalesTable:
-    """Return a row for each sale."""
-    rows = [(_clock_time(sale.began), _clock_time(sale.ended), *sale[2:-1]) for sale in sales]
-    return SalesTable("sales", SALE_HEAD, rows)
-
-
-def totals_table(sales: Iterable[AccountedSale], by: str) -> SalesTable:
-    """Return the totals of sales.
+class AccountTables:
+    """Makes the tables of movements and of their totals.
 
     Args:
-        by: One of `PERIODS`.
+        movements: The movements, oldest first.
+        seller: The taxes that all prices include, and what a plain token is worth.
     """
-    rows = [(name, *_totals(group)) for name, group in grouped_sales(sales, by).items()]
-    return SalesTable(by, (by, *TOTAL_HEAD), rows)
 
+    def __init__(self, movements: Sequence[Movement], seller: RecordSettings | None = None) -> None:
+        self._movements = movements
+        currencies = {each.origin.currency for each in movements} or {currency_in_use()}
+        self._has_cents = any(currencies)
+        self._money = _name_of(*currencies) if len(currencies) == 1 else "amount"
 
-def grouped_sales(sales: Iterable[AccountedSale], by: str) -> dict[str, list[AccountedSale]]:
-    """Return sales by one of `PERIODS`, in order."""
-    groups: dict[str, list[AccountedSale]] = {}
-    for sale in sales:
-        groups.setdefault(PERIODS[by](sale), []).append(sale)
-    return dict(sorted(groups.items()))
+        # Plain tokens have taxes only through their value in the currency of the seller's records.
+        self._token_price = Decimal(seller.token_price or 0) if seller else Decimal()
+        is_valued = seller and self._token_price and TOKENS in currencies
+        self._token_currency = (
+            Currency.announced(seller.currency) if seller and is_valued else TOKENS
+        )
+        self._taxes = seller.taxes if seller and (self._has_cents or self._token_currency) else ()
+        self._tax_head = (
+            *([f"value in {self._token_currency.code}"] if self._token_currency else []),
+            *(["net"] if self._taxes else []),
+            *(f"{tax.name} {tax.percentage} %" for tax in self._taxes),
+        )
+
+    @property
+    def has_taxes(self) -> bool:
+        return bool(self._taxes)
+
+    @property
+    def sale_count(self) -> int:
+        return sum(not each.is_refund for each in self._movements)
+
+    def sales_table(self) -> SalesTable:
+        """Return a row for each movement. Its "price" is that of a kWh, an hour or a passage."""
+        head = (
+            *("began", "ended", "site", "place", "service", "kWh", "hours"),
+            *("start fee", "price", "at least", self._money, "given back", "buyer", "session"),
+            *("receipt", "kind", *self._tax_head, *ORIGIN_HEAD, "clock"),
+        )
+        return self._table("sales", head, map(self._movement_row, self._movements))
+
+    def totals_table(self, by: str) -> SalesTable:
+        """Return the totals by one of `PERIODS`; each month has its own line of rounding."""
+        rows = []
+        for name, group in _grouped(self._movements, PERIODS[by]):
+            rows.append(self._totals_row(name, group))
+            if by == "month" and group[0].origin.currency:
+                rows.append(self._rounding_row(f"{ROUNDING} {name}", group))
+        if by != "month":
+            in_cents = [each for each in self._movements if each.origin.currency]
+            rows += [self._rounding_row(*each) for each in _grouped(in_cents, lambda _: ROUNDING)]
+
+        head = (by, "sales", "kWh", "hours", self._money, "given back")
+        return self._table(by, (*head, *self._tax_head, *ORIGIN_HEAD), rows)
+
+    def _table(
+        self, name: str, head: tuple[str, ...], rows: Iterable[tuple[Cell, ...]]
+    ) -> SalesTable:
+        has_cents = self._has_cents or bool(self._token_currency)
+        return SalesTable(name, head, list(rows), has_cents=has_cents)
+
+    def _movement_row(self, each: Movement) -> tuple[Cell, ...]:
+        sale, times = each.sale, (each.began, each.ended)
+        offsets = dict.fromkeys(dt.timezone(time.utcoffset() or dt.timedelta()) for time in times)
+        return (
+            *(time.replace(microsecond=0, tzinfo=None) for time in times),
+            *(each.folder or each.origin.seller, sale.terms.place if sale.terms else ""),
+            *(sale.service, *_quantities([each]), *_prices(each), *_payments([each])),
+            *(sale.buyer, sale.dialogue, sale.dialogue[:RECEIPT_NUMBER_DIGITS]),
+            "refund" if each.is_refund else "sale",
+            *(*self._tax_cells([each]), *_origin_cells([each]), " to ".join(map(str, offsets))),
+        )
+
+    def _totals_row(self, name: Cell, group: list[Movement]) -> tuple[Cell, ...]:
+        count = sum(not each.is_refund for each in group)
+        sums = (*_quantities(group), *_payments(group), *self._tax_cells(group))
+        return name, count, *sums, *_origin_cells(group)
+
+    def _rounding_row(self, name: Cell, group: list[Movement]) -> tuple[Cell, ...]:
+        """Return how much more the ledger has moved than the receipts say."""
+        currency = group[0].origin.currency
+        paid, refunded = _paid_and_refunded(group, TOKENS)
+        cents_paid, cents_refunded = _paid_and_refunded(group, currency)
+        more_paid = currency.round(paid) - cents_paid
+        more_kept = currency.round(paid - refunded) - (cents_paid - cents_refunded)
+        sums = (_money_cell(each, currency) for each in (more_paid, more_paid - more_kept))
+        return name, "", "", "", *sums, *[""] * len(self._tax_head), *_origin_cells(group)
+
+    def _tax_cells(self, group: list[Movement]) -> list[Cell]:
+        """Return the cells below `_tax_head`: by how much the movements change each."""
+        own = group[0].origin.currency
+        currency, price = (own, Decimal(1)) if own else (self._token_currency, self._token_price)
+        if not currency:
+            return [""] * len(self._tax_head)
+
+        def parts(kept: int) -> list[int]:
+            gross = currency.round(int(kept * price))
+            taxes = [tax.amount for tax in included_taxes(gross, self._taxes, currency)]
+            value = [gross] if self._token_currency else []
+            return [*value, *([gross - sum(taxes)] if taxes else []), *taxes]
+
+        changes = (
+            [after - before for before, after in zip(*map(parts, each.kept), strict=True)]
+            for each in group
+        )
+        return [_money_cell(sum(column), currency) for column in zip(*changes, strict=True)]
 
 
 def csv_text(table: SalesTable) -> str:
@@ -160,60 +225,69 @@ def _csv_cell(cell: Cell) -> Cell:
     return f"{cell:f}" if isinstance(cell, Decimal) else cell
 
 
-def _totals(sales: list[AccountedSale]) -> Iterator[Cell]:
-    yield len(sales)
-    for field in ("kwh", "hours", "paid", "returned"):
-        yield _without_zeros(sum((getattr(sale, field) for sale in sales), Decimal()))
+def _grouped(
+    movements: Iterable[Movement], name_of: Callable[[Movement], str | dt.date]
+) -> Iterator[tuple[Cell, list[Movement]]]:
+    """Yield groups in the order of their names; each has the money of one network."""
+    groups: dict[tuple[str | dt.date, str, str], list[Movement]] = {}
+    for each in movements:
+        key = (name_of(each), each.origin.network, _name_of(each.origin.currency))
+        groups.setdefault(key, []).append(each)
+    for key in sorted(groups):
+        yield key[0], groups[key]
 
 
-def _accounted_sale(entry: Entry, site: str, zone: dt.tzinfo | None) -> AccountedSale:
-    """Return a sale from its journal entry."""
-    memory, service = Memory.decode(entry.snapshot), Service(entry.service)
-    tariff = None if memory.terms is None else memory.terms.tariff
-    about = SERVICES[service]
-    fee = 0 if tariff is None or about.paid_at_once else tariff.price(ElementKind.FLAT)
-    is_energy, is_time = about.unit == "Wh", about.unit == "s"
-    session = FinishedSession.of(memory, closed_at_us=entry.changed_at_us)
-    advance = session.paid - session.without_returned_advance().paid if session else 0
+def _paid_and_refunded(group: Iterable[Movement], currency: Currency) -> tuple[int, int]:
+    """Return the sums of sales and of refunds, each movement rounded. [base units]"""
+    paid = refunded = 0
+    for each in group:
+        before, after = map(currency.round, each.kept)
+        paid, refunded = paid + max(0, after - before), refunded + max(0, before - after)
+    return paid, refunded
 
-    return AccountedSale(
-        began=_local_time(entry.opened_at_us, zone),
-        ended=_local_time(entry.changed_at_us, zone),
-        site=site,
-        place=memory.terms.place if memory.terms else "",
-        service=service,
-        kwh=_in_units(entry.quantity if is_energy else 0, WH_PER_KWH),
-        hours=_in_units(entry.quantity if is_time else 0, S_PER_HOUR),
-        fee=_in_units(fee, TOKEN),
-        price=_in_units(0 if tariff is None else tariff.price(about.priced_by), TOKEN),
-        least=_in_units(0 if tariff is None else tariff.minimum, TOKEN),
-        paid=_in_units(entry.paid, TOKEN),
-        returned=_in_units(memory.credited, TOKEN),
-        buyer=entry.partner,
-        session=entry.dialogue,
-        advance=_in_units(advance, TOKEN),
+
+def _payments(group: list[Movement]) -> list[Cell]:
+    currency = group[0].origin.currency
+    return [_money_cell(each, currency) for each in _paid_and_refunded(group, currency)]
+
+
+def _prices(each: Movement) -> tuple[Cell, Cell, Cell]:
+    """Return the start fee, the unit price and the minimum price; a refund has none."""
+    terms, about, currency = each.sale.terms, SERVICES[each.sale.service], each.origin.currency
+    if terms is None or each.is_refund:
+        return Decimal(0), Decimal(0), Decimal(0)
+    fee = 0 if about.paid_at_once else terms.tariff.price(ElementKind.FLAT)
+    price = terms.tariff.price(about.priced_by)
+    return (
+        _money_cell(fee, currency),
+        Decimal(currency.price_digits(price)) if currency else _in_units(price, TOKEN),
+        _money_cell(terms.tariff.minimum, currency),
     )
 
 
+def _quantities(group: list[Movement]) -> tuple[Decimal, Decimal]:
+    """Return the energy, and the time for which places were rented. [kWh, h]"""
+    kwh = _in_units(sum(each.quantity("Wh") for each in group), WH_PER_KWH)
+    hours = _in_units(sum(each.quantity("s") for each in group), S_PER_HOUR)
+    if not group[0].origin.currency:
+        return kwh, hours
+    return round(kwh, 3), round(hours, 4) if hours else hours  # Two decimals would mean money.
+
+
+def _origin_cells(group: list[Movement]) -> tuple[str, str, str]:
+    origin = group[0].origin
+    sellers = " ".join(sorted({each.origin.seller for each in group}))
+    return origin.network, sellers, _name_of(origin.currency)
+
+
+def _name_of(currency: Currency) -> str:
+    return currency.code or "tokens"
+
+
+def _money_cell(amount: int, currency: Currency) -> Decimal:
+    return Decimal(currency.sum_digits(amount)) if currency else _in_units(amount, TOKEN)
+
+
 def _in_units(number: int, unit: int) -> Decimal:
-    """Return a number divided by a unit, rounded to six decimals."""
-    return _without_zeros(round(Decimal(number) / unit, 6))
-
-
-def _without_zeros(number: Decimal) -> Decimal:
-    """Return a number without trailing zeros."""
-    return number.normalize() + Decimal(0)
-
-
-def _clock_time(moment: dt.datetime) -> dt.datetime:
-    """Return a time as a clock shows it: in whole seconds, and without a zone."""
-    return moment.replace(microsecond=0, tzinfo=None)
-
-
-def _local_time(at_us: int, zone: dt.tzinfo | None) -> dt.datetime:
-    return dt.datetime.fromtimestamp(at_us / US_PER_S, dt.UTC).astimezone(zone)
-
-
-def _midnight_us(day: dt.date, zone: dt.tzinfo | None) -> int:
-    """Return the start of a day in a time zone, or in the machine's. [µs since 1970]"""
-    return round(dt.datetime.combine(day, dt.time(), zone).astimezone().timestamp() * US_PER_S)
+    """Return a number divided by a unit, to six decimals and without trailing zeros."""
+    return round(Decimal(number) / unit, 6).normalize() + Decimal(0)

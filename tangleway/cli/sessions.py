@@ -3,7 +3,7 @@
 import datetime as dt
 import tempfile
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from enum import StrEnum
 from functools import partial
 from pathlib import Path
@@ -24,8 +24,10 @@ from tangleway.cli.network_currency import (
     settings_currency,
 )
 from tangleway.cli.options import Json
-from tangleway.cli.sold_sessions import Days, SoldSessions, journals_of
-from tangleway.cli.watched_site import journal_or_folder
+from tangleway.cli.own_sales import SalesFiles, sales_files
+from tangleway.cli.sales_accounts import PERIODS, AccountTables, csv_text, movements_of
+from tangleway.cli.sold_sessions import Days, SoldSessions
+from tangleway.cli.workbook import write_workbook
 from tangleway.negotiation import Service
 from tangleway.records import (
     FinishedSession,
@@ -34,6 +36,7 @@ from tangleway.records import (
     check_signed_value,
     parking_session,
 )
+from tangleway.runtime.accounts import zone_named
 from tangleway.settings import load
 from tangleway.whole_files import whole_file
 
@@ -46,10 +49,15 @@ LACKS = {
 }
 """Reasons why sales are no longer in the journals, printed after the number of such sales."""
 
+NO_TAXES = (
+    "tangleway: this table has no taxes, because tokens have no value: set currency and token_price"
+    " in the settings, or give the network a currency (docs/money.md)"
+)
+
 PRINTED_AT_ONCE = 1024 * 1024
 """Size of the parts in which output is printed. [bytes]"""
 
-SINCE = "Only sessions that ended on this day or later, such as 2026-01-31 (UTC)."
+SINCE = "Only sales and refunds of this day or later, such as 2026-01-31."
 """Help text for the option `--since`."""
 
 
@@ -125,6 +133,9 @@ def export(
     until: Annotated[
         dt.datetime | None, Option(metavar="DAY", formats=[DAY], help="Last day.")
     ] = None,
+    time_zone: Annotated[
+        str, Option(metavar="NAME", help="Time zone of days and times; default: the site's.")
+    ] = "",
     json: Json = False,
 ) -> None:
     """Export past sales: csv or xlsx for accounting, ocpi or apds for other operators.
@@ -138,25 +149,24 @@ def export(
     if since and until and until < since:
         raise InputError("--until is before --since: correct the dates")
 
-    given, data = data, journal_or_folder(data)
-    adopt_currency(_currency_of(given, data))
+    sellers = sales_files(data)
+    adopt_currency(_currency_of(data, sellers))
+    seller = None if settings is None else load(settings, RecordSettings)
+    days = Days(since and since.date(), until and until.date(), _zone(time_zone, seller))
+
     if form in ACCOUNTS:
-        seller = None if settings is None else load(settings, RecordSettings)
-        _write_accounts(data, output, form, seller=seller, by=by, days=(since, until), as_json=json)
-        return
-
-    if settings is None or by is not None:
-        raise InputError(
-            f"--format {form} needs --settings: see docs/formats.md"
-            if settings is None
-            else "--by needs --format csv"
-        )
-
-    record_settings = load(settings, RecordSettings).for_partners(currency_in_use())
-    service = Service.CHARGE if form is SessionFormat.OCPI else Service.PARK
-    with SoldSessions(data, service, Days(since and since.date(), until and until.date())) as sales:
-        write = partial(_write_records, sales=sales, form=form, settings=record_settings)
-        facts = _print_when_complete(write) if is_printed else _write_file(output, write)
+        with SoldSessions(sellers, list(Service), days) as sales:
+            movements = movements_of(sales, has_folders=len(sellers) > 1)
+        tables = AccountTables(movements, seller)
+        facts = _write_accounts(tables, output, form=form, by=by)
+        if seller is not None and seller.taxes and not tables.has_taxes:
+            remark(NO_TAXES)
+    else:
+        record_settings = _partner_settings(seller, form, by)
+        service = Service.CHARGE if form is SessionFormat.OCPI else Service.PARK
+        with SoldSessions(sellers, [service], days) as sales:
+            write = partial(_write_records, sales=sales, form=form, settings=record_settings)
+            facts = _print_when_complete(write) if is_printed else _write_file(output, write)
 
     lacks = {"from_receipts": sales.from_receipts, "missing": sales.missing}
     if json:
@@ -169,56 +179,47 @@ def export(
             remark(f"{name:<13} {count}: {LACKS[name]}")
 
 
-def _currency_of(given: Path, data: Path) -> Currency:
-    """Return the network's currency by the option `--data`, and the journal or folder for it."""
-    stated = settings_currency(given if given.suffix == ".toml" else given / AGENTS)
-    return stated or settings_currency(data / AGENTS) or journals_currency(journals_of(data))
+def _currency_of(data: Path, sellers: Sequence[SalesFiles]) -> Currency:
+    """Return the network's currency, by the option `--data` and the files found there."""
+    stated = settings_currency(data if data.suffix == ".toml" else data / AGENTS)
+    journals = [each.journal for each in sellers]
+    return stated or settings_currency(journals[0].parent / AGENTS) or journals_currency(journals)
+
+
+def _zone(option: str, seller: RecordSettings | None) -> dt.tzinfo | None:
+    """Return the time zone that the user has chosen; None for the site's."""
+    try:
+        return zone_named(option) or (seller.zone if seller else None)
+    except ValueError as error:
+        raise InputError(str(error)) from error
+
+
+def _partner_settings(
+    seller: RecordSettings | None, form: SessionFormat, by: SummedBy | None
+) -> RecordSettings:
+    if seller is None:
+        raise InputError(f"--format {form} needs --settings: see docs/formats.md")
+    if by is not None:
+        raise InputError("--by needs --format csv")
+    return seller.for_partners(currency_in_use())
 
 
 def _write_accounts(
-    data: Path,
-    output: Path,
-    form: SessionFormat,
-    *,
-    seller: RecordSettings | None,
-    by: SummedBy | None,
-    days: tuple[dt.datetime | None, dt.datetime | None],
-    as_json: bool,
-) -> None:
-    """Write sales and totals for accounting."""
-    from tangleway.cli.cent_accounts import CentTables
-    from tangleway.cli.sales_accounts import (
-        PERIODS,
-        accounted_sales,
-        csv_text,
-        sales_table,
-        totals_table,
-    )
-    from tangleway.cli.workbook import write_workbook
-
-    since, until = (day and day.date() for day in days)
-    zone = seller.zone if seller else None
-    sales = accounted_sales(journals_of(data), since=since, until=until, zone=zone)
-    sales_of, totals_of = sales_table, totals_table
-    if currency := currency_in_use():
-        cents = CentTables(currency, seller.taxes if seller else ())
-        sales_of, totals_of = cents.sales_table, cents.totals_table
-    elif seller is not None:
-        remark("tangleway: for VAT in this table, the network needs a currency: see docs/money.md")
-
+    tables: AccountTables, output: Path, *, form: SessionFormat, by: SummedBy | None
+) -> dict[str, int]:
+    """Write or print sales and totals for accounting. Return the number of sales."""
     if form is SessionFormat.XLSX:
         if by is not None or str(output) == "-":
             raise InputError("a workbook cannot be printed: name a file with -o")
-        sheets = [sales_of(sales), *(totals_of(sales, each) for each in PERIODS)]
+        sheets = [tables.sales_table(), *map(tables.totals_table, PERIODS)]
         _write_file(output, partial(write_workbook, tables=sheets))
     else:
-        table = totals_of(sales, by) if by else sales_of(sales)
-        lines = csv_text(table)
+        lines = csv_text(tables.totals_table(by) if by else tables.sales_table())
         if str(output) == "-":
             say(*lines.splitlines())
-            return
-        _write_file(output, lambda file: {"bytes": file.write(lines.encode())})
-    say_facts({"format": form, "output": output, "sales": len(sales)}, as_json=as_json)
+        else:
+            _write_file(output, lambda file: {"bytes": file.write(lines.encode())})
+    return {"sales": tables.sale_count}
 
 
 def _write_records(
@@ -227,9 +228,9 @@ def _write_records(
     """Write the records of all sessions. Return the number of records by kind."""
     counts, checks = Counter(sessions=0, records=0), Counter[str]()
     progress = AuditProgress("written", of="sessions")
-    for done, session in enumerate(sales):
+    for done, stored in enumerate(sales):
         progress(done, len(sales))
-        if session is None:
+        if (session := stored.finished_session()) is None:
             continue
         for record in _records(session, form, settings):
             file.write(b",\n" if counts["records"] else b"[\n")

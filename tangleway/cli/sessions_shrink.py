@@ -14,20 +14,12 @@ from ledger_core import InputError
 from tangleway.cli.check_output import AuditProgress
 from tangleway.cli.lines import say, say_json
 from tangleway.cli.options import Json
-from tangleway.cli.sold_sessions import RECEIPTS_FOLDER, journals_of
-from tangleway.cli.watched_site import journal_or_folder
+from tangleway.cli.own_sales import sales_files
 from tangleway.runtime import shrink_journal
-from tangleway.settings import FilePath, load
 
 BYTES_PER_MB = 1_000_000
 
 verbs = typer.Typer(rich_markup_mode=None)
-
-
-class _NamedReceipts(msgspec.Struct):
-    """The part of an agent's settings that names its receipts."""
-
-    receipts: FilePath = RECEIPTS_FOLDER
 
 
 class Shrunk(msgspec.Struct, frozen=True, kw_only=True):
@@ -54,8 +46,8 @@ def shrink(
     A running agent does this by itself. Bills, exports and what receipts prove stay the same. The
     command can be interrupted and repeated.
     """
-    journals = journals_of(journal_or_folder(data))
-    results = [_shrink(journal, _receipts_of(journal, data)) for journal in journals]
+    found = sales_files(data)
+    results = [_shrink(each.journal, each.receipts) for each in found if each.journal.is_file()]
 
     if json:
         shrunk = msgspec.to_builtins(results)
@@ -67,13 +59,6 @@ def shrink(
             f"{each.journal}: {each.sessions} sessions shrunk; with its receipts, it had"
             f" {before_mb:,.1f} MB and now has {after_mb:,.1f} MB"
         )
-
-
-def _receipts_of(journal: Path, data: Path) -> Path:
-    """Return the folder of a journal's receipts: the one in the settings, or the one beside it."""
-    if data.suffix == ".toml" and journal_or_folder(data) == journal:
-        return Path(load(data, _NamedReceipts, is_part=True).receipts)
-    return journal.parent / RECEIPTS_FOLDER
 
 
 def _shrink(journal: Path, receipts: Path) -> Shrunk:

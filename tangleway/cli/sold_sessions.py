@@ -1,208 +1,257 @@
-"""Reads past sales from the journals of agents, one session at a time."""
+"""Reads past sales from the journals and receipts of sellers, one at a time.
+
+All exports read their sales here, so that they have the same ones and the same days. A sale that a
+journal no longer has is read from its receipt, if one of that journal's seller keys has sold it.
+"""
 
 import datetime as dt
-from collections.abc import Iterator
-from contextlib import ExitStack
-from pathlib import Path
-from types import TracebackType
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import ExitStack, suppress
 from typing import NamedTuple, Self
 
-from ledger_core import InputError, ReceiptError
-from tangleway.cli.network_currency import JOURNAL_FILES
-from tangleway.negotiation import (
-    Memory,
-    Service,
-    SessionReceipt,
-    SessionReceiptError,
-    SignedValue,
-)
+import msgspec
+
+from ledger_core import InputError, ReceiptError, currency_in_use
+from tangleway.cli.own_sales import SalesFiles
+from tangleway.negotiation import Memory, Service, SessionReceipt, SessionReceiptError, Terms
 from tangleway.records import FinishedSession
 from tangleway.runtime import JournalReader
-
-RECEIPTS_FOLDER = "receipts"
-"""Name of the folder with receipts, beside the journal."""
+from tangleway.runtime.accounts import (
+    ACCOUNT_NOTES,
+    KEY_DIGITS,
+    BookedSale,
+    SaleOrigin,
+    SellerAccounts,
+    SellerPeriod,
+    chosen_zone,
+    sale_of_receipt,
+    zone_named,
+)
 
 EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
 """Start of Unix time."""
 
+NEVER_US = 1 << 62
+"""A time after all sales. [µs since 1970]"""
+
 
 class Days(NamedTuple):
-    """A range of days in UTC."""
+    """A range of days in a time zone."""
 
     first: dt.date | None = None
     """The first day; None: from the beginning."""
     last: dt.date | None = None
     """The last day; None: until the end."""
+    zone: dt.tzinfo | None = None
+    """None: this machine's."""
 
     @property
-    def since_us(self) -> int:
-        """Start of the first day. [µs since 1970]"""
-        return 0 if self.first is None else _midnight_us(self.first)
+    def times_us(self) -> range:
+        """All times on these days. [µs since 1970]"""
+        since_us = self._midnight_us(self.first) if self.first else 0
+        if self.last is None or self.last.year == dt.MAXYEAR:
+            return range(since_us, NEVER_US)
+        return range(since_us, self._midnight_us(self.last + dt.timedelta(days=1)))
 
-    @property
-    def until_us(self) -> int:
-        """End of the last day. [µs since 1970]"""
-        last = dt.date.max if self.last is None else self.last
-        return _midnight_us(last) + dt.timedelta(days=1) // dt.timedelta(microseconds=1)
+    def local(self, at_us: int) -> dt.datetime:
+        """Return a time in the zone. [µs since 1970]"""
+        return (EPOCH + dt.timedelta(microseconds=at_us)).astimezone(self.zone)
+
+    def _midnight_us(self, day: dt.date) -> int:
+        day = min(max(day, EPOCH.date()), dt.date(dt.MAXYEAR, 1, 1))
+        midnight = dt.datetime.combine(day, dt.time(), self.zone).astimezone(dt.UTC)
+        return (midnight - EPOCH) // dt.timedelta(microseconds=1)
 
 
-def _midnight_us(day: dt.date) -> int:
-    midnight = dt.datetime.combine(day, dt.time(), dt.UTC)
-    return (midnight - EPOCH) // dt.timedelta(microseconds=1)
+class StoredSale(NamedTuple):
+    """A sale as it was at the end of the exported days: without a later refund."""
+
+    sale: BookedSale
+    origin: SaleOrigin
+    files: SalesFiles
+    memory: Memory | None
+    """The dialogue's state; None if only the receipt is left."""
+
+    def finished_session(self) -> FinishedSession | None:
+        """Return the sale with its bill and signed meter values; None if it is incomplete."""
+        file, receipt = self.files.receipts / f"{self.sale.dialogue}.json", None
+        with suppress(OSError, SessionReceiptError):
+            receipt = SessionReceipt.parse(file.read_bytes())
+
+        if self.memory is not None:
+            signed = (receipt.signed_meter or ()) if receipt else ()
+            session = FinishedSession.of(
+                self.memory, closed_at_us=self.sale.ended_us, signed=signed
+            )
+            refunded = self.sale.refund.amount if self.sale.refund else 0
+            advance = max(0, self.memory.paid - self.sale.paid) if self.sale.paid else 0
+            return session and msgspec.structs.replace(session, credited=advance + refunded)
+        with suppress(ReceiptError, SessionReceiptError):
+            return FinishedSession.of_receipt(receipt) if receipt else None
+        return None
+
+
+class _Seller(NamedTuple):
+    """The opened files of a seller."""
+
+    files: SalesFiles
+    journal: JournalReader | None
+    accounts: SellerAccounts
 
 
 class _IndexedSale(NamedTuple):
-    """A session to read."""
+    """A sale to read."""
 
     began_us: int
     dialogue: str
     ended_us: int
-    journal: JournalReader | None
-    """The session's journal; None if only the receipt is left."""
-    receipt: Path
+    seller: _Seller
+    from_receipt: BookedSale | None = None
 
 
 class SoldSessions:
-    """The sales of one service in all journals below a folder.
-
-    If a journal has deleted a sale but its receipt remains, the sale is read from the receipt.
+    """The sales that have ended or were refunded on some days. Their agents may be running.
 
     Args:
-        data: The folder of an agent or a run, or one journal.
-        days: Days on which the sales ended.
+        sellers: The files of the sellers.
+        services: The services whose sales are wanted.
+        days: The days. Without a zone, they are in that of the first seller that has one.
 
     Raises:
-        InputError: There is no journal.
+        InputError: A seller's time zone does not exist.
         JournalUnavailableError: A journal cannot be read.
         JournalDamagedError: A journal is damaged.
     """
 
-    def __init__(self, data: Path, service: Service, days: Days) -> None:
-        self.from_receipts = 0
-        """Number of sales read from receipts."""
-        self.missing = 0
-        """Number of sales whose journal entry and receipt are both missing."""
-        self._service = service
-        self._days = days
-        self._opened = ExitStack()
-        self._found: list[_IndexedSale] = []
-        try:
-            self._open_and_index_journals(journals_of(data))
-        except BaseException:
-            self._opened.close()
-            raise
+    def __init__(
+        self, sellers: Sequence[SalesFiles], services: Collection[Service], days: Days
+    ) -> None:
+        self._services = services
+        with ExitStack() as stack:
+            opened = [_open(files, stack) for files in sellers]
+            self.days = days if days.zone else days._replace(zone=_zone_of(opened))
+            self._times_us = self.days.times_us
+
+            self.missing = 0
+            """Number of sales whose journal entry and receipt are both missing."""
+            self._found = self._index(opened)
+            self.from_receipts = sum(each.from_receipt is not None for each in self._found)
+            """Number of sales read from receipts."""
+            self._opened = stack.pop_all()
 
     def __enter__(self) -> Self:
-        """Return this object."""
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        trace: TracebackType | None,
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         """Close the journals."""
         self._opened.close()
 
     def __len__(self) -> int:
-        """Return the number of sales, including a few that may turn out to be incomplete."""
+        """Return the number of sales, including a few that may turn out to be of other days."""
         return len(self._found)
 
-    def __iter__(self) -> Iterator[FinishedSession | None]:
-        """Yield each paid sale, oldest first, and None for each incomplete one."""
+    def __iter__(self) -> Iterator[StoredSale]:
+        """Yield each sale, oldest first."""
         for found in self._found:
-            if found.journal is None:
-                yield _read_session_of_receipt(found.receipt)
-                continue
-            entry = found.journal.session(found.dialogue)
-            if entry is None:  # Deleted since the start: it is ten years old.
-                yield None
-                continue
-            yield FinishedSession.of(
-                Memory.decode(entry.snapshot),
-                closed_at_us=entry.changed_at_us,
-                signed=_read_signed_values(found.receipt),
-            )
+            seller, sale, memory = found.seller, found.from_receipt, None
+            if sale is None:
+                entry = seller.journal.session(found.dialogue) if seller.journal else None
+                if entry is None:  # Deleted since the start: it is ten years old.
+                    continue
+                memory = Memory.decode(entry.snapshot)
+                sale = seller.accounts.booked(entry, memory)
 
-    def _open_and_index_journals(self, files: list[Path]) -> None:
-        """Find all sessions in the journals.
+            if sale.refund and sale.refund.at_us >= self._times_us.stop:
+                sale = sale._replace(refund=None)
+            is_refunded = sale.refund is not None and sale.refund.at_us in self._times_us
+            if is_refunded or sale.ended_us in self._times_us:
+                yield StoredSale(sale, _origin(seller, sale), seller.files, memory)
 
-        If two journals contain a session, its later state counts.
-        """
+    def _index(self, sellers: Sequence[_Seller]) -> list[_IndexedSale]:
+        """Find the sales. If two journals contain one, its later state counts."""
         found: dict[str, _IndexedSale] = {}
-        folders: dict[Path, list[JournalReader]] = {}
-        since_us, until_us = self._days.since_us, self._days.until_us
-        for file in files:
-            journal = self._opened.enter_context(JournalReader(file))
-            receipts = file.parent / RECEIPTS_FOLDER
-            folders.setdefault(receipts, []).append(journal)
-            for sale in journal.sales(self._service, since_us=since_us, until_us=until_us):
+        for seller in sellers:
+            for sale in self._sales_of_journal(seller):
                 known = found.get(sale.dialogue)
-                if known is None or known.ended_us <= sale.ended_at_us:
-                    receipt = receipts / f"{sale.dialogue}.json"
-                    found[sale.dialogue] = _IndexedSale(*sale, journal, receipt)
-        for receipts, journals in folders.items():
-            for each in self._sales_of_receipts(receipts, journals):
-                found.setdefault(each.dialogue, each)
-        self._found = sorted(found.values(), key=lambda each: (each.began_us, each.dialogue))
-        self.from_receipts = sum(each.journal is None for each in self._found)
+                if known is None or known.ended_us <= sale.ended_us:
+                    found[sale.dialogue] = sale
 
-    def _sales_of_receipts(
-        self, receipts: Path, journals: list[JournalReader]
-    ) -> Iterator[_IndexedSale]:
-        """Yield sales that the journals no longer contain but receipts prove; count the others."""
-        forgotten = [each.forgotten() for each in journals]
-        deleted = sum(each.count for each in forgotten if each.until_us >= self._days.since_us)
-        known = set().union(*(journal.dialogues() for journal in journals))
-        sellers = {journal.seller() for journal in journals}
-        for file in receipts.glob("*.json"):
-            if file.stem in known or (session := _read_session_of_receipt(file)) is None:
+        for seller in sellers:
+            beside = (each for each in sellers if each.files.receipts == seller.files.receipts)
+            in_journals = set().union(
+                *(each.journal.dialogues() for each in beside if each.journal)
+            )
+            for sale in self._sales_of_receipts(seller, without=in_journals):
+                found.setdefault(sale.dialogue, sale)
+        return sorted(found.values(), key=lambda each: (each.began_us, each.dialogue))
+
+    def _sales_of_journal(self, seller: _Seller) -> Iterator[_IndexedSale]:
+        """Yield the sales of these days, and the earlier ones that may have a refund."""
+        if (journal := seller.journal) is None:
+            return
+        since_us, until_us = self._times_us.start, self._times_us.stop
+        for service in self._services:
+            earlier = journal.sales(service, since_us=0, until_us=since_us, may_be_refunded=True)
+            for sale in (*earlier, *journal.sales(service, since_us=since_us, until_us=until_us)):
+                yield _IndexedSale(*sale, seller)
+
+    def _sales_of_receipts(self, seller: _Seller, *, without: set[str]) -> Iterator[_IndexedSale]:
+        """Yield sales that only receipts prove, and count the deleted sales without a receipt."""
+        keys, deleted = seller.files.keys | {each.key for each in seller.accounts.periods}, 0
+        if seller.journal is not None:
+            forgotten = seller.journal.forgotten()
+            deleted = forgotten.count if forgotten.until_us >= self._times_us.start else 0
+
+        for file in seller.files.receipts.glob("*.json") if keys else ():
+            if file.stem in without or (sale := sale_of_receipt(file)) is None:
                 continue
-            if session.terms.seller not in sellers:
-                continue
+            if sale.terms is None or sale.terms.seller not in keys:
+                continue  # A purchase, or the sale of another agent with the same folder.
             deleted -= 1
-            at_us = session.closed_at_us
-            is_in_range = self._days.since_us <= at_us < self._days.until_us
-            if is_in_range and session.service == self._service:
-                yield _IndexedSale(session.started_at_us, file.stem, at_us, None, file)
+            if sale.ended_us in self._times_us and sale.service in self._services:
+                yield _IndexedSale(sale.began_us, sale.dialogue, sale.ended_us, seller, sale)
         self.missing += max(0, deleted)
 
 
-def journals_of(data: Path) -> list[Path]:
-    """Return the journal at a path, or all journals in it if it is a folder.
-
-    Raises:
-        InputError: There is no journal.
-    """
-    if data.is_file():
-        return [data]
-    found = sorted(path for path in data.rglob(JOURNAL_FILES) if path.is_file())
-    if not found:
-        raise InputError(
-            f"{data} has no journal: name an agent's or run's folder, or the journal itself"
-        )
-    return found
+def _open(files: SalesFiles, stack: ExitStack) -> _Seller:
+    if not files.journal.is_file():
+        return _Seller(files, None, SellerAccounts.of({}))
+    journal = stack.enter_context(JournalReader(files.journal))
+    accounts = SellerAccounts.of(journal.named_notes(*ACCOUNT_NOTES))
+    if not accounts.periods and (terms := journal.latest_offer()) is not None:
+        accounts = accounts._replace(periods=[_assumed_period(files, terms)])
+    return _Seller(files, journal, accounts)
 
 
-def _read_receipt(file: Path) -> SessionReceipt | None:
-    """Return a session's receipt, or None if it is missing or unreadable."""
+def _origin(seller: _Seller, sale: BookedSale) -> SaleOrigin:
+    accounts = seller.accounts
+    if not accounts.periods and sale.terms is not None:
+        accounts = accounts._replace(periods=[_assumed_period(seller.files, sale.terms)])
+    if not accounts.periods:
+        return SaleOrigin(seller.files.settings.name, "", currency_in_use())
+
+    origin = accounts.origin(sale.ended_us, sale.terms)
+    # The network may have got its currency since the seller's last start.
+    is_current = origin.network == accounts.periods[-1].network
+    return origin._replace(currency=origin.currency or currency_in_use()) if is_current else origin
+
+
+def _assumed_period(files: SalesFiles, terms: Terms) -> SellerPeriod:
+    """Return the period of a seller whose journal has none, from its settings and a late offer."""
+    return SellerPeriod(
+        since_us=NEVER_US,  # So each sale is compared with it.
+        name=files.settings.name or terms.seller.hex()[:KEY_DIGITS],
+        key=terms.seller,
+        network=files.settings.network or f"number {terms.network}",
+        network_number=terms.network,
+    )
+
+
+def _zone_of(sellers: Sequence[_Seller]) -> dt.tzinfo | None:
+    """Return the first time zone that a seller has in its settings, or had at its last start."""
+    names = [chosen_zone(each.files.settings) for each in sellers]
+    names += [each.accounts.periods[-1].time_zone for each in sellers if each.accounts.periods]
     try:
-        return SessionReceipt.parse(file.read_bytes())
-    except (OSError, SessionReceiptError):
-        return None
-
-
-def _read_signed_values(file: Path) -> tuple[SignedValue, ...]:
-    """Return the signed meter values in a session's receipt; none if there is no receipt."""
-    receipt = _read_receipt(file)
-    return (receipt.signed_meter or ()) if receipt else ()
-
-
-def _read_session_of_receipt(file: Path) -> FinishedSession | None:
-    """Return the session of a receipt, or None if it does not describe a sale."""
-    receipt = _read_receipt(file)
-    try:
-        return None if receipt is None else FinishedSession.of_receipt(receipt)
-    except (ReceiptError, SessionReceiptError):
-        return None
+        return zone_named(next(filter(None, names), ""))
+    except ValueError as error:
+        raise InputError(str(error)) from error

@@ -12,7 +12,7 @@ from tangleway.cli.addresses import check_broker_address, public_key
 from tangleway.dashboard import newest_run, read_card, state_folder
 
 if TYPE_CHECKING:
-    from tangleway.dashboard.headless import Targets
+    from tangleway.dashboard.headless import Owner, Targets
 
 RunFolder = Annotated[
     Path | None, Option(metavar="DIR", help="Folder of the run; default: the newest run.")
@@ -65,6 +65,8 @@ class SourceOptions:
     """The trust policy."""
     config: Path | None = None
     """A site's settings file, from which all other values are read."""
+    owner: "Owner | None" = None
+    """The seller in that file, once it is read."""
 
     @property
     def resolved(self) -> "SourceOptions":
@@ -80,9 +82,11 @@ class SourceOptions:
             raise InputError(
                 "--config already names node and broker: leave out --ledger and --mqtt"
             )
+        from tangleway.cli.own_sales import own_seller
         from tangleway.cli.watched_site import watched_site
+        from tangleway.dashboard.headless import Owner
 
-        site = watched_site(self.config)
+        site, seller = watched_site(self.config), own_seller(self.config)
         policy = site.ledger.policy_file
         return SourceOptions(
             run=None,
@@ -91,6 +95,7 @@ class SourceOptions:
             mqtt=site.broker.url,
             network=site.network,
             policy=self.policy or (None if policy is None else Path(policy)),
+            owner=Owner(name=seller.name, role=seller.role) if seller and seller.name else None,
         )
 
     def check_nothing_named(self) -> None:
@@ -161,4 +166,4 @@ class SourceOptions:
             )
         if self.mqtt is not None:
             broker = BrokerTarget(url=self.mqtt, network=self.network or "")
-        return Targets(ledger=ledger, broker=broker)
+        return Targets(ledger=ledger, broker=broker, owner=self.owner)

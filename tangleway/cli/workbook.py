@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Sequence
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from typing import IO
 from xml.sax.saxutils import escape
@@ -17,17 +17,19 @@ PACKAGE = "http://schemas.openxmlformats.org/package/2006"
 SHEET = "application/vnd.openxmlformats-officedocument.spreadsheetml"
 
 STYLES = (
-    f'<styleSheet xmlns="{MAIN}"><numFmts count="1">'
+    f'<styleSheet xmlns="{MAIN}"><numFmts count="2">'
+    '<numFmt numFmtId="165" formatCode="yyyy-mm-dd"/>'
     '<numFmt numFmtId="164" formatCode="yyyy-mm-dd hh:mm:ss"/></numFmts>'
     '<fonts count="1"><font><sz val="11"/></font></fonts>'
     '<fills count="1"><fill><patternFill patternType="none"/></fill></fills>'
     '<borders count="1"><border/></borders><cellStyleXfs count="1"><xf/></cellStyleXfs>'
-    '<cellXfs count="3"><xf/><xf numFmtId="2" applyNumberFormat="1"/>'
-    '<xf numFmtId="164" applyNumberFormat="1"/></cellXfs>'
+    '<cellXfs count="4"><xf/><xf numFmtId="2" applyNumberFormat="1"/>'
+    '<xf numFmtId="164" applyNumberFormat="1"/><xf numFmtId="165" applyNumberFormat="1"/>'
+    "</cellXfs>"
     '<cellStyles count="1"><cellStyle name="Normal" xfId="0" builtinId="0"/></cellStyles>'
     "</styleSheet>"
 )
-"""Three formats of cells: the general one, numbers with two decimals, and times."""
+"""Four formats of cells: the general one, numbers with two decimals, times, and days."""
 
 UNWRITABLE = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ufffe\uffff\ud800-\udfff]")
 """Characters that XML cannot represent."""
@@ -104,5 +106,7 @@ def _cell_xml(value: Cell, *, has_cents: bool) -> str:
     if isinstance(value, datetime):
         days = (value.replace(tzinfo=UTC) - DAY_ZERO) / timedelta(days=1)
         return f'<c s="2"><v>{days:.9f}</v></c>'
+    if isinstance(value, date):
+        return f'<c s="3"><v>{(value - DAY_ZERO.date()).days}</v></c>'
     is_money = has_cents and isinstance(value, Decimal) and value.as_tuple().exponent == -2
     return f'<c s="1"><v>{value:f}</v></c>' if is_money else f"<c><v>{value:f}</v></c>"

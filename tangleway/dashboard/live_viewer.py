@@ -23,7 +23,7 @@ class LiveViewer:
     """
 
     def __init__(self, targets: Targets, *, clock: Clock, recorder: Recorder | None = None) -> None:
-        self.model = new_model(clock.now_us(), sources=targets.places)
+        self.model = new_model(clock.now_us(), sources=targets.places, owner=targets.owner)
         """The current model, updated even while the display is frozen."""
         self._clock = clock
         self._recorder = recorder

@@ -6,7 +6,7 @@ microseconds since 1970, ids and keys are complete and hexadecimal.
 
 import msgspec
 
-from tangleway.dashboard.model import SourceState
+from tangleway.dashboard.model import Earnings, SourceState
 
 SCHEMA = "tangleway.status/1"
 """Name and version of the document."""
@@ -64,6 +64,10 @@ class AgentStatus(msgspec.Struct, frozen=True, kw_only=True):
     """Earnings since midnight. [base units]"""
     sold_week: int = 0
     """Earnings since Monday. [base units]"""
+    refunded_today: int = 0
+    """Refunds since midnight. [base units]"""
+    refunded_week: int = 0
+    """Refunds since Monday. [base units]"""
 
 
 class SessionStatus(msgspec.Struct, frozen=True, kw_only=True):
@@ -219,6 +223,8 @@ class Status(msgspec.Struct, frozen=True, kw_only=True):
     """The agents."""
     sessions: tuple[SessionStatus, ...]
     """The observed sessions."""
+    earnings: Earnings = Earnings()
+    """The sums of the seller in `--config`; without that option, of all sellers."""
     debts: tuple[DebtStatus, ...] = ()
     """Open debts, at most the oldest 20 of each agent."""
     alerts: tuple[AlertStatus, ...]

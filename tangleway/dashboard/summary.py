@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Iterator
 
-from tangleway.dashboard.model import Model, SourceState, money, money_in_sentence, stage
+from tangleway.dashboard.model import Model, SourceState, count, money, money_in_sentence, stage
 from tangleway.negotiation import SELLERS
 
 
@@ -22,21 +22,23 @@ def summary(model: Model) -> Iterator[str]:
 
     online, expected = model.online()
     roles = Counter(agent.role for agent in model.agents.values())
-    known = ", ".join(_agent_count_text(count, role) for role, count in sorted(roles.items()))
+    known = ", ".join(_agent_count_text(number, role) for role, number in sorted(roles.items()))
     yield f"agents    {online} of {expected} are online" + (f"; known: {known}" if known else "")
     yield from _place_lines(model, "charger", "outlets")
     yield from _place_lines(model, "car_park", "bays")
 
-    sellers = [agent for agent in model.agents.values() if agent.sold is not None]
-    if sellers:
-        today = sum(seller.sold_today for seller in sellers)
-        week = sum(seller.sold_week for seller in sellers)
-        count = sum(seller.sales_today for seller in sellers)
-        sales = f"{count} sale{'' if count == 1 else 's'}"
-        yield f"earned    today {money(today)} in {sales}, this week {money_in_sentence(week)}"
+    earned = model.earnings()
+    if earned.sellers:
+        today, week = money(earned.sold_today), money_in_sentence(earned.sold_week)
+        whose = f", by {len(earned.sellers)} sellers" if len(earned.sellers) > 1 else ""
+        sales = count(earned.sales_today, "sale")
+        yield f"earned    today {today} in {sales}, this week {week}{whose}"
+    if earned.refunded_week:
+        today, week = money(earned.refunded_today), money_in_sentence(earned.refunded_week)
+        yield f"refunded  today {today}, this week {week}"
 
     stages = Counter(stage(session) for session in model.sessions.values())
-    counted = ", ".join(f"{count} {name}" for name, count in stages.most_common())
+    counted = ", ".join(f"{number} {name}" for name, number in stages.most_common())
     yield f"sessions  {counted or 'none yet'}"
 
     for name, report in model.debts.items():
@@ -51,10 +53,10 @@ def summary(model: Model) -> Iterator[str]:
         yield "alerts    none"
 
 
-def _agent_count_text(count: int, role: str) -> str:
+def _agent_count_text(number: int, role: str) -> str:
     """Return a number of agents as text."""
     name = SELLERS[role].seller_name if role in SELLERS else role.replace("_", " ")
-    return f"{count} {name}{'' if count == 1 else 's'}"
+    return f"{number} {name}{'' if number == 1 else 's'}"
 
 
 def _place_lines(model: Model, role: str, nouns: str) -> Iterator[str]:

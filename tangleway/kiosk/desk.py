@@ -1,5 +1,6 @@
 """Answers requests of the staff and the site, over a socket that only they can open."""
 
+import asyncio
 from pathlib import Path
 
 import msgspec
@@ -132,6 +133,7 @@ class Desk:
         self._kiosk = kiosk
         self._cards = cards
         self._readers = readers
+        self._issuing = asyncio.Lock()  # Two cashiers must not count on the same cover.
 
     async def answer(self, question: bytes, _user: int) -> bytes:
         """Answer a request, which is one line of JSON."""
@@ -152,9 +154,12 @@ class Desk:
         if isinstance(request, CheckBook):
             answer = DeskAnswer(cover=await cover_of(self._cards, self._kiosk))
         elif max(len(request.by), len(request.reason)) > TEXT_LENGTH_MAX:
-            raise InputError(f"a name or reason is too long: write {TEXT_LENGTH_MAX} characters")
+            raise InputError(
+                f"a name or reason is too long: the limit is {TEXT_LENGTH_MAX} letters"
+            )
         elif isinstance(request, NewCard):
-            answer = await self._issue_card(request)
+            async with self._issuing:
+                answer = await self._issue_card(request)
         elif isinstance(request, CorrectBook):
             corrected = await self._cards.correct(by=request.by, reason=request.reason)
             answer = DeskAnswer(amount=corrected)

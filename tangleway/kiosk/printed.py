@@ -34,7 +34,9 @@ def card_svg(settings: KioskSettings, *, code: str, number: str, amount: int) ->
         _qr_code(f"{settings.origin}/card/{code}", x=MARGIN - 2, y=9.5, side=37),
         _text(words.gettext("Prepaid card"), beside, y=17, size=3.5),
         _text(words.money(amount), beside, y=25, size=7, is_bold=True),
-        _text(code, beside, y=34, size=4.5, is_bold=True),
+        Markup('<g font-family="monospace">{}</g>').format(  # Wide letters must fit, too.
+            _text(code, beside, y=34, size=4.8, is_bold=True)
+        ),
         _text(f"# {number}", beside, y=41, size=3),
         _text(warning, whole, y=50, size=2.6),
     )
@@ -57,12 +59,13 @@ def sticker_svg(settings: KioskSettings, *, place: str, address: str) -> str:
 
 def _svg(size: tuple[float, float], *parts: Markup) -> str:
     """Return a white sheet with a line along which to cut."""
-    return Markup(
+    sheet = Markup(
         '<svg xmlns="http://www.w3.org/2000/svg" width="{0}mm" height="{1}mm"'
         ' viewBox="0 0 {0} {1}" font-family="sans-serif" text-anchor="middle">'
         '<rect width="{0}" height="{1}" rx="3" fill="#fff" stroke="#999" stroke-width="0.2"/>'
         "{2}</svg>\n"
-    ).format(*size, Markup().join(parts))
+    )
+    return str(sheet.format(*size, Markup().join(parts)))
 
 
 def _text(

@@ -26,6 +26,7 @@ class CustomerList:
         self._accounts = self._listed  # The same, with the accounts of the file.
         self._file = Path(pricing.customers_file) if pricing.customers_file else None
         self._version: tuple[int, int, int] | None = None
+        self._logged_error = ""  # Each offer reads the file, so an error is logged only once.
         self._decoded: dict[str, bytes] = {}  # Checking an address takes long.
         self._refresh()
 
@@ -42,14 +43,18 @@ class CustomerList:
             status = self._file.stat()
             version = (status.st_ino, status.st_mtime_ns, status.st_size)
             if version != self._version:
-                self._version = version
                 self._accounts = self._parse(text_of(self._file.read_bytes()))
+                self._version = version  # Only now, so that a failed read is repeated.
         except FileNotFoundError:  # No error: it is created when a group gets its first card.
             self._version, self._accounts = None, self._listed
         except (OSError, UnicodeDecodeError) as error:
-            self._log.warning(
-                "cannot read the customers' file", file=str(self._file), reason=str(error)
-            )
+            if str(error) != self._logged_error:
+                self._log.warning(
+                    "cannot read the customers' file", file=str(self._file), reason=str(error)
+                )
+            self._logged_error = str(error)
+        else:
+            self._logged_error = ""
 
     def _parse(self, text: str) -> dict[str, set[bytes]]:
         """Return the accounts of the settings and of the file; skip and log invalid lines."""

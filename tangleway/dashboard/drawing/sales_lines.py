@@ -15,20 +15,10 @@ NAME = 16
 """Width of a name. [characters]"""
 
 
-def sellers_of(model: Model) -> list[ShownAgent]:
-    """Return the agents that report sales, those with the highest earnings today first."""
-    sellers = (agent for agent in model.agents.values() if agent.sold is not None)
-    return sorted(sellers, key=lambda agent: -agent.sold_today)
-
-
 def sales_lines(model: Model, signs: Signs) -> list[Line]:
     """Return the totals of today and this week, and each seller with its outlets."""
-    sellers = sellers_of(model)
-    today, week = (
-        sum(seller.sold_today for seller in sellers),
-        sum(seller.sold_week for seller in sellers),
-    )
-    count = sum(seller.sales_today for seller in sellers)
+    sellers, earned = model.own_sellers(), model.earnings()
+    today, week, count = earned.sold_today, earned.sold_week, earned.sales_today
     lines = [
         row(
             "today",
@@ -38,6 +28,9 @@ def sales_lines(model: Model, signs: Signs) -> list[Line]:
         ),
         *map(_seller_line, islice(sellers, SELLERS_SHOWN)),
     ]
+    if earned.refunded_week:
+        refunds = f"{money(earned.refunded_today)} today, {money(earned.refunded_week)} this week"
+        lines.insert(1, row("refunded", Span(refunds)))
     if len(sellers) > SELLERS_SHOWN:
         lines.append((Span(f" and {len(sellers) - SELLERS_SHOWN} more", Tone.DIM),))
     return signs.show(lines)

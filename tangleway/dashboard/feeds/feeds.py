@@ -9,7 +9,7 @@ from typing import Self
 from tangleway.dashboard.feeds.agent_feed import AgentFeed, BrokerTarget
 from tangleway.dashboard.feeds.ledger_feed import LedgerFeed, LedgerTarget
 from tangleway.dashboard.feeds.run_feed import RunFeed
-from tangleway.dashboard.model import BROKER, LEDGER, RUN
+from tangleway.dashboard.model import BROKER, LEDGER, RUN, Owner
 from tangleway.dashboard.observed import Observation
 from tangleway.dashboard.run_files import RunCard, read_card
 from tangleway.runtime import BrokerSettings, Clock, end_tasks
@@ -27,6 +27,8 @@ class Targets:
     broker: BrokerTarget | None = None
     run: tuple[Path, RunCard] | None = None
     """A run's folder, and the addresses of its node and broker."""
+    owner: Owner | None = None
+    """Whose earnings are shown; None for those of all sellers."""
 
     @property
     def places(self) -> dict[str, str]:

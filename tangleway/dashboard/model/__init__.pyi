@@ -25,6 +25,10 @@ from .city import (
 from .deal_words import (
     deal_words as deal_words,
 )
+from .earnings import (
+    Earnings as Earnings,
+    Owner as Owner,
+)
 from .ledger import (
     ShownLedger as ShownLedger,
     Validator as Validator,

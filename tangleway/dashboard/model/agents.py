@@ -100,6 +100,10 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """Earnings since midnight. [base units]"""
     sold_week: int = 0
     """Earnings since Monday. [base units]"""
+    refunded_today: int = 0
+    """Refunds since midnight, also for earlier sales. [base units]"""
+    refunded_week: int = 0
+    """Refunds since Monday. [base units]"""
     sold: dict[str, tuple[int, int]] | None = None
     """Number and total of today's sales, for each outlet, bay or gate; None if the seller does not
     report them."""
@@ -168,10 +172,11 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         """Update a seller's own sales figures."""
         if not sales:
             return
-        self.sales_today, self.sold_today = _sales_and_total(sales.get("today"))
-        _, self.sold_week = _sales_and_total(sales.get("week"))
+        self.sales_today, self.sold_today = _two_numbers(sales.get("today"))
+        _, self.sold_week = _two_numbers(sales.get("week"))
+        self.refunded_today, self.refunded_week = _two_numbers(sales.get("refunded"))
         places = islice(_as_mapping(sales.get("places")).items(), PLACES_KEPT)
-        self.sold = {plain(name, NAME_LENGTH_MAX): _sales_and_total(sums) for name, sums in places}
+        self.sold = {plain(name, NAME_LENGTH_MAX): _two_numbers(sums) for name, sums in places}
 
     def update_seller(self, fields: Mapping[str, Any], at_us: int) -> None:
         """Update a seller with its periodic telemetry.
@@ -293,11 +298,11 @@ def position_of(value: object) -> tuple[float, float] | None:
     return None
 
 
-def _sales_and_total(value: object) -> tuple[int, int]:
-    """Return a number of sales and their total; zeros if the value is invalid."""
+def _two_numbers(value: object) -> tuple[int, int]:
+    """Return a pair, such as a number of sales and their total; zeros if it is invalid."""
     match value:
-        case [count, paid]:
-            return whole(count), whole(paid)
+        case [first, second]:
+            return whole(first), whole(second)
     return 0, 0
 
 

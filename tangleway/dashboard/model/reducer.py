@@ -11,6 +11,7 @@ from ledger_core import TOKENS, Currency, currency_in_use, use_currency
 from ledger_core.units import US_PER_S
 from tangleway.dashboard.model import agent_reducer, ledger_reducer, run_reducer
 from tangleway.dashboard.model.alert_rules import evaluate_alert_rules
+from tangleway.dashboard.model.earnings import Owner
 from tangleway.dashboard.model.model import BROKER, LEDGER, RUN, Model
 from tangleway.dashboard.model.sources import ShownSource
 from tangleway.dashboard.observed import (
@@ -29,17 +30,21 @@ SECONDS_MAX = 900
 [s]"""
 
 
-def new_model(now_us: int, *, sources: dict[str, str] | None = None) -> Model:
+def new_model(
+    now_us: int, *, sources: dict[str, str] | None = None, owner: Owner | None = None
+) -> Model:
     """Return an empty model.
 
     Args:
         now_us: The viewer's time. [µs]
         sources: Names and addresses of the observed sources; by default, ledger, broker and run.
+        owner: Whose earnings are shown; None for those of all sellers.
     """
     wanted = {LEDGER: "", BROKER: "", RUN: ""} if sources is None else sources
     return Model(
         now_us=now_us,
         began_us=now_us,
+        owner=owner,
         sources={name: ShownSource(name=name, place=place) for name, place in wanted.items()},
     )
 

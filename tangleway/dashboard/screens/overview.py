@@ -7,7 +7,7 @@ from textual.containers import Horizontal
 
 from tangleway.dashboard.drawing.figures import figure_lines, health
 from tangleway.dashboard.drawing.happenings import happenings
-from tangleway.dashboard.drawing.sales_lines import sales_lines, sellers_of
+from tangleway.dashboard.drawing.sales_lines import sales_lines
 from tangleway.dashboard.drawing.spans import PageLink
 from tangleway.dashboard.drawing.story_lines import story_lines
 from tangleway.dashboard.model import ShownSession
@@ -60,7 +60,7 @@ class OverviewPane(Pane):
         has_run = bool(model.run.began_us)
         is_opening = not model.now_us
         self.set_class(is_opening, "opening")
-        self.set_class(has_run or bool(sellers_of(model)), "story")
+        self.set_class(has_run or bool(model.own_sellers()), "story")
 
         story = self.query_one("#story", Painted)
         if story.size.height:

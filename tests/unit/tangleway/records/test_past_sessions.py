@@ -3,13 +3,13 @@
 import io
 import json
 from datetime import UTC, date, datetime, time, timedelta
-from decimal import Decimal
 from zipfile import ZipFile
 
 import openpyxl
 import pytest
 
-from tangleway.cli.sales_accounts import AccountedSale, csv_text, sales_table
+from ledger_core import TOKENS
+from tangleway.cli.sales_accounts import AccountTables, Movement, csv_text
 from tangleway.negotiation import Service
 from tangleway.records import charge_records
 from tangleway.records.errors import PastFileError
@@ -20,6 +20,7 @@ from tangleway.records.past import (
     read_sessions,
     table_text,
 )
+from tangleway.runtime.accounts import BookedSale, SaleOrigin
 from tests.unit.tangleway.records.sold import SETTINGS, as_json, sold
 
 FIRST = (1_545_387_600, 1_545_416_760, 29_870)  # 21 December 2018, 10:20 to 18:26
@@ -511,13 +512,15 @@ def test_a_refusal_names_the_cause(text: str, words: str) -> None:
 def test_sales_that_we_export_for_accounts() -> None:
     """Tokens that were paid, less those given back; the price is that of a kilowatt-hour."""
     began, ended = (datetime(2018, 12, 21, hour, 20, tzinfo=UTC) for hour in (10, 18))
-    sale = AccountedSale(
-        began=began, ended=ended, site="", place="mill-1", service=Service.CHARGE,
-        kwh=Decimal("29.87"), hours=Decimal(0), fee=Decimal("0.5"), price=Decimal("0.4"),
-        least=Decimal(0), paid=Decimal("12.448"), returned=Decimal("2.448"),
-        buyer="ab", session="cd",
-    )  # fmt: skip
-    found = read_sessions(csv_text(sales_table([sale])))
+    booked = BookedSale("cd", Service.CHARGE, sold().terms, "ab", 0, 0, 29_870, paid=10_000_000)
+    sale = Movement(booked, SaleOrigin("mill", "street", TOKENS), began, ended)
+    found = read_sessions(csv_text(AccountTables([sale]).sales_table()))
+    released = (
+        "began,ended,site,place,service,kWh,hours,start fee,price,at least,tokens,given back,buyer,"
+        "session\n2018-12-21 10:20:00,2018-12-21 18:20:00,,mill-1,charge,29.87,0,0.5,0.4,0,12.448,"
+        "2.448,ab,cd"
+    )
+    assert [each.paid for each in read_sessions(released).sessions] == [pytest.approx(10)]
     assert found.currency == "tokens"
     assert found.sessions == (
         PastSession(

@@ -10,7 +10,7 @@ import structlog
 from structlog.testing import capture_logs
 
 from tangleway.runtime import MemoryJournal, SystemClock, end_tasks
-from tangleway.runtime.sessions.sales import SalesBook
+from tangleway.runtime.accounts import SalesBook
 from tangleway.runtime.sessions.seller_status import SellerStatus
 from tests.patience import PATIENCE_S
 

@@ -5,10 +5,12 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from tangleway.negotiation import Memory, Role, Service
 from tangleway.runtime import ManualClock
+from tangleway.runtime.accounts import SalesBook
 from tangleway.runtime.journal import Entry, Journal, MemoryJournal
-from tangleway.runtime.sessions.sales import SalesBook
 from tangleway.runtime.sql_journal import SqlJournal
+from tests.unit.tangleway.records.sold import sold
 
 NOON_US = round(dt.datetime.fromisoformat("2026-07-15T12:00").timestamp() * 1e6)
 """A Wednesday, by the clock on this machine's wall."""
@@ -27,6 +29,20 @@ SALE = Entry(
     opened_at_us=1,
     changed_at_us=NOON_US,
 )
+
+
+def ended(*, paid: int) -> Memory:
+    """Return a sale at the place `left` that has just ended."""
+    terms = replace(sold(Service.PARK).terms, place="left")
+    return Memory(
+        role=Role.SELLER,
+        dialogue=paid.to_bytes(16),
+        partner=b"",
+        service=Service.PARK,
+        network=7,
+        terms=terms,
+        paid=paid,
+    )
 
 
 async def filled(journal: Journal) -> Journal:
@@ -51,8 +67,8 @@ async def test_today_and_this_week(tmp_path: Path) -> None:
         clock = ManualClock(now_us=NOON_US)
         book = SalesBook(journal, clock)
         await book.load()
-        book.add("left", 500_000)
-        book.add("left", 0)
+        book.add(ended(paid=500_000))
+        book.add(ended(paid=0))
         assert book.news == {
             "today": (3, 3_500_000),
             "week": (4, 5_000_000),

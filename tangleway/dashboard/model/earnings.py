@@ -1,0 +1,49 @@
+"""What an owner's sellers have earned, by their own reports. Strangers may use the same broker."""
+
+from collections.abc import Sequence
+from typing import Self
+
+import msgspec
+
+from tangleway.dashboard.model.agents import ShownAgent
+
+
+class Owner(msgspec.Struct, frozen=True, kw_only=True):
+    """The seller whose settings the viewer was given."""
+
+    name: str
+    role: str = ""
+    """Empty if the settings do not show it."""
+
+    def has(self, agent: ShownAgent) -> bool:
+        """Return whether an agent is this seller. The model adds the role to a name in use."""
+        has_name = agent.name in {self.name, f"{self.name} ({agent.role})"}
+        return has_name and self.role in {"", agent.role}
+
+
+class Earnings(msgspec.Struct, frozen=True, kw_only=True):
+    """The sums of some sellers, in each one's own time zone."""
+
+    sellers: tuple[str, ...] = ()
+    """The names of the sellers."""
+    sales_today: int = 0
+    """Number of sales since midnight."""
+    sold_today: int = 0
+    """Earnings since midnight, before refunds. [base units]"""
+    sold_week: int = 0
+    """Earnings since Monday, before refunds. [base units]"""
+    refunded_today: int = 0
+    """Refunds since midnight, also for earlier sales. [base units]"""
+    refunded_week: int = 0
+    """Refunds since Monday. [base units]"""
+
+    @classmethod
+    def of(cls, sellers: Sequence[ShownAgent]) -> Self:
+        return cls(
+            sellers=tuple(each.name for each in sellers),
+            sales_today=sum(each.sales_today for each in sellers),
+            sold_today=sum(each.sold_today for each in sellers),
+            sold_week=sum(each.sold_week for each in sellers),
+            refunded_today=sum(each.refunded_today for each in sellers),
+            refunded_week=sum(each.refunded_week for each in sellers),
+        )

@@ -1,0 +1,192 @@
+"""What a seller's accounts say about a sale. Its own status and all exports use these rules.
+
+Accounts stay closed: nothing that happens later changes a past day. So a sale counts for the day on
+which it ended, and a *refund* for the day on which it was paid. An *advance* that a seller returns
+by itself, because it has not earned it, is no refund: the sale simply costs less.
+
+A journal can outlast its seller's name, key and network. So each start saves a `SellerPeriod` if
+one of them has changed, and a sale belongs to the period in which it ended.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple, Self
+
+import msgspec
+
+from ledger_core import Currency, parse_records
+from tangleway.negotiation import (
+    Memory,
+    Service,
+    Terms,
+    unearned,
+)
+from tangleway.runtime.errors import JournalDamagedError
+from tangleway.runtime.journal import Entry, Journal
+
+PERIOD_NOTE = "seller period/"
+"""Prefix of the journal key of a `SellerPeriod`; its serial number follows."""
+
+PAID_REFUND_NOTE = "refund paid/"
+"""Prefix of the journal key of a `PaidRefund`; the id of its sale's dialogue follows."""
+
+OPEN_REFUND_NOTE = "debt/refund/"
+"""Prefix of the journal key of a refund in the book of debts; the same id follows."""
+
+ACCOUNT_NOTES = (PERIOD_NOTE, PAID_REFUND_NOTE, OPEN_REFUND_NOTE)
+
+KEY_DIGITS = 8
+"""Number of digits of its key that name a seller whose name is unknown."""
+
+
+class SellerPeriod(msgspec.Struct, frozen=True, kw_only=True):
+    """Who has sold with a journal, and in which network, from a time on."""
+
+    since_us: int = 0
+    """[µs since 1970]"""
+    name: str
+    key: bytes
+    """The seller's public key."""
+    network: str
+    network_number: int
+    currency: str = ""
+    """The code of the network's currency; empty for tokens."""
+    time_zone: str = ""
+    """The site's time zone; empty if it is unknown."""
+
+
+class PaidRefund(msgspec.Struct, frozen=True, kw_only=True):
+    """Money that was given back for a sale."""
+
+    at_us: int
+    """[µs since 1970]"""
+    amount: int
+    """[base units]"""
+
+
+class SaleOrigin(NamedTuple):
+    """Who has made a sale, and for which money."""
+
+    seller: str
+    network: str
+    currency: Currency
+
+
+class BookedSale(NamedTuple):
+    """A sale as it counts in the accounts."""
+
+    dialogue: str
+    """Hexadecimal, like `buyer`."""
+    service: Service
+    terms: Terms | None
+    buyer: str
+    began_us: int
+    """[µs since 1970]"""
+    ended_us: int
+    """[µs since 1970]"""
+    quantity: int
+    """What was delivered, in the service's unit."""
+    paid: int
+    """The payment on the ledger, without a returned advance. [base units]"""
+    refund: PaidRefund | None = None
+
+
+class SellerAccounts(NamedTuple):
+    """What a journal contains for the accounts, besides its sales."""
+
+    periods: Sequence[SellerPeriod]
+    """Oldest first; none if only earlier releases have written the journal."""
+    paid_refunds: Mapping[str, PaidRefund]
+    """By dialogue."""
+    open_refunds: frozenset[str]
+    """The dialogues for which money is still to be given back."""
+
+    @classmethod
+    def of(cls, notes: Mapping[str, bytes]) -> Self:
+        """Read the journal entries with the prefixes `ACCOUNT_NOTES`.
+
+        Raises:
+            JournalDamagedError: An entry cannot be read.
+        """
+
+        def under(prefix: str) -> dict[str, bytes]:
+            names = sorted(name for name in notes if name.startswith(prefix))
+            return {name.removeprefix(prefix): notes[name] for name in names}
+
+        decode, refunds = msgspec.json.decode, under(PAID_REFUND_NOTE).items()
+        try:
+            return cls(
+                periods=[decode(text, type=SellerPeriod) for text in under(PERIOD_NOTE).values()],
+                paid_refunds={name: decode(text, type=PaidRefund) for name, text in refunds},
+                open_refunds=frozenset(under(OPEN_REFUND_NOTE)),
+            )
+        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+            raise JournalDamagedError(
+                f"the accounts in the journal cannot be read: restore the journal ({error})"
+            ) from error
+
+    def booked(self, entry: Entry, memory: Memory) -> BookedSale:
+        """Return the sale of an ended dialogue."""
+        # An advance counts as returned at once, even if the ledger is offline.
+        is_open = entry.dialogue in self.open_refunds and not memory.credited
+        advance = unearned(memory) if is_open else min(unearned(memory), memory.credited)
+        refund = None
+        if memory.credited > advance:
+            dated = self.paid_refunds.get(entry.dialogue)
+            at_us = dated.at_us if dated else _signed_refund_us(entry, memory)
+            refund = PaidRefund(at_us=at_us, amount=memory.credited - advance)
+
+        return BookedSale(
+            dialogue=entry.dialogue,
+            service=Service(entry.service),
+            terms=memory.terms,
+            buyer=entry.partner,
+            began_us=entry.opened_at_us,
+            ended_us=entry.changed_at_us,
+            quantity=entry.quantity,
+            paid=entry.paid - advance,
+            refund=refund,
+        )
+
+    def origin(self, ended_us: int, terms: Terms | None = None) -> SaleOrigin:
+        """Return who has made a sale, and for which money. There must be a period.
+
+        A sale from before the first period may come from another seller or network. Its terms show
+        that, but have only a key and a number instead of their names.
+        """
+        begun = sum(each.since_us <= ended_us for each in self.periods)
+        period, *later = self.periods[max(0, begun - 1) :]
+        # A network that gets a currency keeps its money: one token is one euro, for example.
+        currencies = [each.currency for each in (period, *later) if _is_same_network(each, period)]
+        currency = Currency.announced(next(filter(None, currencies), None))
+        origin = SaleOrigin(period.name, period.network, currency)
+        if begun or terms is None:
+            return origin
+
+        if terms.network != period.network_number:
+            origin = origin._replace(network=f"number {terms.network}", currency=Currency())
+        names = {each.key: each.name for each in self.periods}
+        return origin._replace(seller=names.get(terms.seller) or terms.seller.hex()[:KEY_DIGITS])
+
+    def is_current(self, ended_us: int, terms: Terms | None = None) -> bool:
+        """Return whether a sale was paid with the money that the seller gets now."""
+        if not self.periods:
+            return True
+        then, now = self.origin(ended_us, terms), self.origin(self.periods[-1].since_us)
+        return (then.network, then.currency) == (now.network, now.currency)
+
+
+def _is_same_network(one: SellerPeriod, other: SellerPeriod) -> bool:
+    return (one.network, one.network_number) == (other.network, other.network_number)
+
+
+def _signed_refund_us(entry: Entry, memory: Memory) -> int:
+    """Return the time of a refund without a `PaidRefund`: an earlier release's, or a toll's."""
+    signed_us = int(parse_records(memory.credit_note)[0]["issued_at"]) if memory.credit_note else 0
+    return max(signed_us, entry.changed_at_us)
+
+
+async def save_period(journal: Journal, period: SellerPeriod) -> None:
+    """Save the period that begins with this start, unless the last one goes on."""
+    saved = SellerAccounts.of(await journal.notes(PERIOD_NOTE)).periods
+    if not saved or msgspec.structs.replace(saved[-1], since_us=period.since_us) != period:
+        await journal.note(f"{PERIOD_NOTE}{len(saved):06}", msgspec.json.encode(period))

@@ -1,0 +1,204 @@
+"""A seller's sales and refunds of today and this week, by place, also after a restart.
+
+They are counted by the `rules`, so the dashboard shows the same sums as the exports.
+"""
+
+import asyncio
+import datetime as dt
+from collections.abc import Collection, Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+import msgspec
+
+from ledger_core import currency_in_use
+from ledger_core.units import US_PER_S
+from tangleway.negotiation import VIA, DamagedMemoryError, Memory, unearned
+from tangleway.runtime.accounts.proved import sale_of_receipt
+from tangleway.runtime.accounts.rules import (
+    ACCOUNT_NOTES,
+    PAID_REFUND_NOTE,
+    BookedSale,
+    PaidRefund,
+    SellerAccounts,
+)
+from tangleway.runtime.clock import Clock
+from tangleway.runtime.journal import Entry, Journal
+from tangleway.runtime.journal_archive import sales_without_bills
+
+PLACES_LISTED_MAX = 50
+"""Maximum number of places that are listed separately; a larger site only has a total."""
+
+
+class _Sum(NamedTuple):
+    """A sale or a refund."""
+
+    amount: int
+    """In a currency, the cents of its receipt. [base units]"""
+    at_us: int
+    """[µs since 1970]"""
+    place: str = ""
+    """The outlet, bay or gate of a sale."""
+
+
+class _Credited(msgspec.Struct):
+    """The money given back, in a dialogue's saved state."""
+
+    credited: int = 0
+
+
+class SalesBook:
+    """The sales and refunds of this week, by their dialogue.
+
+    Args:
+        journal: The agent's journal.
+        clock: Real time.
+        zone: The site's time zone, in which days begin; None for the machine's.
+        receipts: The folder of the receipts, which replace a journal that was lost this week.
+    """
+
+    def __init__(
+        self,
+        journal: Journal,
+        clock: Clock,
+        *,
+        zone: dt.tzinfo | None = None,
+        receipts: Path | None = None,
+    ) -> None:
+        self._journal = journal
+        self._clock = clock
+        self._zone = zone
+        self._receipts = receipts
+        self._sales: dict[str, _Sum] = {}
+        self._refunds: dict[str, _Sum] = {}
+
+    async def load(self) -> None:
+        """Load the sales and refunds since Monday, as far as they are in today's network."""
+        # Journals written for the first release do not have it.
+        if not hasattr(self._journal, "sales"):
+            return
+        _, monday_us = self._day_and_week_starts_us()
+        accounts = SellerAccounts.of(await self._journal.notes(*ACCOUNT_NOTES))
+        entries = {
+            each.dialogue: each for each in await sales_without_bills(self._journal, monday_us)
+        }
+
+        # Only sales with money given back are read whole, because that takes long.
+        whole = {name for name, each in accounts.paid_refunds.items() if each.at_us >= monday_us}
+        whole |= accounts.open_refunds | {name for name in entries if _is_credited(entries[name])}
+        for name, entry in entries.items():
+            if accounts.is_current(entry.changed_at_us):
+                place = str(entry.agreed.get("place", "")).partition(VIA)[0]
+                self._sales[name] = _Sum(_rounded(entry.paid), entry.changed_at_us, place)
+        for name in sorted(whole):
+            found = await self._journal.session(name)
+            if found is not None and found.ended and accounts.is_current(found.changed_at_us):
+                with suppress(DamagedMemoryError):  # A figure is no reason not to start.
+                    self._add_booked(accounts.booked(found, Memory.decode(found.snapshot)))
+
+        if accounts.periods and accounts.periods[0].since_us >= monday_us:  # It may be new.
+            await self._load_receipts(accounts, since_us=monday_us, known=entries)
+
+    def add(self, sale: Memory) -> None:
+        """Add a sale that has just ended, if something was paid."""
+        now_us, advance = self._clock.now_us(), unearned(sale)
+        name, paid = sale.dialogue.hex(), sale.paid - advance
+        if paid:
+            self._sales[name] = _Sum(_rounded(paid), now_us, sale.terms.bay if sale.terms else "")
+        if sale.credited > advance:  # A toll whose gate has not opened.
+            self._add_refund(name, paid, PaidRefund(at_us=now_us, amount=sale.credited - advance))
+
+    def refund_notes(self, sale: Memory) -> dict[str, bytes]:
+        """Add the refund of an ended sale; return the journal entries that give it today's date."""
+        name, advance = sale.dialogue.hex(), unearned(sale)
+        if sale.credited <= advance:
+            return {}
+        refund = PaidRefund(at_us=self._clock.now_us(), amount=sale.credited - advance)
+        self._add_refund(name, sale.paid - advance, refund)
+        return {PAID_REFUND_NOTE + name: msgspec.json.encode(refund)}
+
+    @property
+    def week(self) -> tuple[int, int]:
+        """The number and the sum of sales since Monday."""
+        _, monday_us = self._day_and_week_starts_us()
+        return _count_and_sum(self._sales.values(), monday_us)
+
+    @property
+    def news(self) -> dict[str, object]:
+        """The number and sum of sales today, this week and today by place; the sums of refunds."""
+        midnight_us, monday_us = self._day_and_week_starts_us()
+        self._sales, self._refunds = (
+            {name: each for name, each in sums.items() if each.at_us >= monday_us}
+            for sums in (self._sales, self._refunds)
+        )
+
+        today = [sale for sale in self._sales.values() if sale.at_us >= midnight_us]
+        places = sorted({sale.place for sale in today})[:PLACES_LISTED_MAX]
+        news: dict[str, object] = {
+            "today": _count_and_sum(today),
+            "week": self.week,
+            "places": {
+                place: _count_and_sum(sale for sale in today if sale.place == place)
+                for place in places
+            },
+        }
+        if refunds := self._refunds.values():
+            news["refunded"] = _count_and_sum(refunds, midnight_us)[1], _count_and_sum(refunds)[1]
+        return news
+
+    async def _load_receipts(
+        self, accounts: SellerAccounts, *, since_us: int, known: Collection[str]
+    ) -> None:
+        """Add the sales that only receipts prove."""
+        if (folder := self._receipts) is None:
+            return
+
+        def read_new_receipts() -> list[BookedSale | None]:
+            with suppress(OSError):
+                files = (each for each in folder.glob("*.json") if each.stem not in known)
+                new = (each for each in files if each.stat().st_mtime * US_PER_S >= since_us)
+                return [*map(sale_of_receipt, new)]
+            return []
+
+        keys = {each.key for each in accounts.periods}
+        for sale in filter(None, await asyncio.to_thread(read_new_receipts)):
+            is_own = sale.terms is not None and sale.terms.seller in keys
+            if is_own and accounts.is_current(sale.ended_us, sale.terms):
+                self._add_booked(sale)
+
+    def _add_booked(self, sale: BookedSale) -> None:
+        self._sales.pop(sale.dialogue, None)
+        if sale.paid:
+            place = sale.terms.bay if sale.terms else ""
+            self._sales[sale.dialogue] = _Sum(_rounded(sale.paid), sale.ended_us, place)
+        if sale.refund is not None:
+            self._add_refund(sale.dialogue, sale.paid, sale.refund)
+
+    def _add_refund(self, dialogue: str, paid: int, refund: PaidRefund) -> None:
+        amount = _rounded(paid) - _rounded(paid - refund.amount)
+        self._refunds[dialogue] = _Sum(amount, refund.at_us)
+
+    def _day_and_week_starts_us(self) -> tuple[int, int]:
+        """Return the start of today and of this week. [µs since 1970]"""
+        now = dt.datetime.fromtimestamp(self._clock.now_us() / US_PER_S, self._zone)
+        midnight = dt.datetime.combine(now.date(), dt.time(), self._zone)
+        monday = midnight - dt.timedelta(days=midnight.weekday())
+        return round(midnight.timestamp() * US_PER_S), round(monday.timestamp() * US_PER_S)
+
+
+def _is_credited(entry: Entry) -> bool:
+    """Return whether a part of a sale's payment was given back; the entry needs no bill."""
+    try:
+        return msgspec.msgpack.decode(entry.snapshot, type=_Credited).credited > 0
+    except msgspec.MsgspecError:
+        return False
+
+
+def _rounded(amount: int) -> int:
+    return currency_in_use().round(amount)
+
+
+def _count_and_sum(sums: Iterable[_Sum], since_us: int = 0) -> tuple[int, int]:
+    amounts = [each.amount for each in sums if each.at_us >= since_us]
+    return len(amounts), sum(amounts)

@@ -1,0 +1,183 @@
+"""Accounts stay closed: a refund, another network or a lost journal changes no past day."""
+
+import csv
+import datetime as dt
+import json
+from pathlib import Path
+from zoneinfo import ZoneInfo
+
+import openpyxl
+import pytest
+from msgspec.structs import replace
+
+from ledger_core import TOKEN, Currency, parse_records, using_currency
+from tangleway.negotiation import Memory, Service
+from tangleway.runtime import ManualClock, SqlJournal
+from tangleway.runtime.accounts import SalesBook, SellerPeriod, save_period
+from tests.integration.running_command import run_here
+from tests.integration.test_session_export import SETTINGS, entry_of
+from tests.released.stored import put_back
+from tests.released.test_stored import STORED
+from tests.unit.tangleway.records.sold import PARKED, sold
+
+AMSTERDAM = ZoneInfo("Europe/Amsterdam")
+
+SQUARE = SellerPeriod(
+    name="square", key=b"s" * 32, network="street", network_number=7, time_zone=AMSTERDAM.key
+)
+
+
+def at(time: str) -> int:
+    """Return a time on Amsterdam's clocks, unless it has an offset. [µs since 1970]"""
+    moment = dt.datetime.fromisoformat(time)
+    return round(moment.replace(tzinfo=moment.tzinfo or AMSTERDAM).timestamp() * 1e6)
+
+
+async def sell(journal, letter: bytes, paid: int, ended: str, *, began: str = "") -> None:
+    entry = entry_of(sold(Service.PARK, PARKED, dialogue=letter * 16, paid=paid))
+    changes = {"changed_at_us": at(ended), "opened_at_us": at(began or ended)}
+    await journal.save(replace(entry, paid=paid, transactions=("hold", "settle"), **changes))
+
+
+async def refund(journal, letter: bytes, amount: int, time: str, *, is_released=False) -> None:
+    """Save a refund as the seller does; earlier releases have its date only in the credit note."""
+    entry = await journal.session((letter * 16).hex())
+    memory, note = Memory.decode(entry.snapshot), parse_records(bytes(256)).copy()
+    note["issued_at"] = at(time) if is_released else 0
+    memory.credited, memory.credit_note = amount, note.tobytes()
+    book = SalesBook(journal, ManualClock(now_us=at(time)))
+    await journal.save(
+        replace(entry, snapshot=memory.encode(), transactions=(*entry.transactions, "credit")),
+        notes={} if is_released else book.refund_notes(memory),
+    )
+
+
+def export(data: Path, *options: object, form: str = "csv") -> str:
+    ran = run_here("sessions", "export", "--data", data, "--format", form, *options)
+    assert ran.returncode == 0, ran.stderr
+    return ran.stdout
+
+
+def rows(data: Path, *options: object, only: str) -> list[tuple[str, ...]]:
+    table = csv.DictReader(export(data, *options).splitlines())
+    return [tuple(row[name] for name in only.split(",")) for row in table]
+
+
+@pytest.fixture
+async def journal(tmp_path: Path):
+    opened = await SqlJournal.open(tmp_path / "journal.db")
+    yield opened
+    await opened.close()
+
+
+@pytest.mark.parametrize("is_released", [False, True])
+async def test_a_refund_in_january_leaves_december_as_it_was(journal, tmp_path, is_released):
+    (records := tmp_path / "records.toml").write_text(SETTINGS)
+    await save_period(journal, SQUARE)
+    await sell(journal, b"a", 2 * TOKEN, "2026-12-31 23:55")
+    await sell(journal, b"b", 3 * TOKEN, "2027-01-01 00:05")  # December in UTC.
+
+    def december() -> list[str]:
+        until = ("--until", "2026-12-31", "--settings", records)
+        totals = export(tmp_path, "--by", "month", *until)
+        return [export(tmp_path, *until), totals, export(tmp_path, *until, form="apds")]
+
+    before = december()
+    await refund(journal, b"a", TOKEN // 2, "2027-01-04 09:00", is_released=is_released)
+    assert december() == before
+
+    columns = "month,sales,tokens,given back,network,seller,currency"
+    assert rows(tmp_path, "--by", "month", only=columns) == [
+        ("2026-12", "1", "2", "0", "street", "square", "tokens"),
+        ("2027-01", "1", "3", "0.5", "street", "square", "tokens"),
+    ]
+    assert rows(tmp_path, "--since", "2027-01-02", only="ended,kind,given back,session") == [
+        ("2027-01-04 09:00:00", "refund", "0.5", (b"a" * 16).hex())
+    ]
+    stays = export(tmp_path, "--since", "2027-01-02", "--settings", records, form="apds")
+    assert len(json.loads(stays)) == 1
+
+
+async def test_the_dashboard_has_the_days_and_refunds_of_the_export(journal, tmp_path):
+    """Each is rounded to cents; a sale in the network before does not count."""
+    await save_period(journal, replace(SQUARE, network="old"))
+    await sell(journal, b"o", TOKEN, "2027-01-04 00:01")
+    await save_period(journal, replace(SQUARE, since_us=at("2027-01-04 00:02"), currency="EUR"))
+    await sell(journal, b"a", 1_005_000, "2027-01-04 00:05")
+    await sell(journal, b"b", 2_004_000, "2027-01-12 00:05")
+    await refund(journal, b"a", 502_000, "2027-01-12 09:00")
+
+    since = ("--by", "day", "--since", "2027-01-11")
+    assert rows(tmp_path, *since, only="day,sales,EUR,given back")[0] == (
+        ("2027-01-12", "1", "2.00", "0.51")
+    )
+
+    with using_currency(Currency("EUR")):
+        book = SalesBook(journal, ManualClock(now_us=at("2027-01-12 12:00")), zone=AMSTERDAM)
+        await book.load()
+        assert (book.news["today"], book.news["refunded"]) == ((1, 2_000_000), (510_000, 510_000))
+
+        book = SalesBook(journal, ManualClock(now_us=at("2027-01-04 12:00")), zone=AMSTERDAM)
+        await book.load()
+        assert book.week == (2, 3_010_000)  # The clock is set back, so the later sale counts, too.
+
+
+async def test_money_of_two_networks_is_not_added_up(journal, tmp_path):
+    await sell(journal, b"a", TOKEN, "2027-03-01 10:00")
+    moved = replace(SQUARE, since_us=at("2027-03-02 00:00"), network="town", network_number=8)
+    await save_period(journal, replace(moved, currency="EUR"))
+    await sell(journal, b"b", 2 * TOKEN, "2027-03-03 10:00")
+
+    assert rows(tmp_path, "--by", "month", only="month,amount,network,currency") == [
+        ("2027-03", "1", "number 7", "tokens"),
+        ("2027-03", "2.00", "town", "EUR"),
+        ("rounding 2027-03", "0.00", "town", "EUR"),
+    ]
+
+
+async def test_the_night_of_the_clock_change_shows_both_offsets(journal, tmp_path):
+    await save_period(journal, SQUARE)
+    await sell(journal, b"a", TOKEN, "2027-10-31 02:10+01:00", began="2027-10-31 02:20+02:00")
+
+    assert rows(tmp_path, only="ended,clock") == [("2027-10-31 02:10:00", "UTC+02:00 to UTC+01:00")]
+    assert rows(tmp_path, "--time-zone", "UTC", only="ended") == [("2027-10-31 01:10:00",)]
+    wrong = ("--data", tmp_path, "--format", "csv", "--time-zone", "Mars/Base")
+    assert run_here("sessions", "export", *wrong).returncode == 2
+
+
+async def test_a_workbook_has_days_and_the_taxes_of_tokens(journal, tmp_path):
+    (records := tmp_path / "records.toml").write_text(SETTINGS + '[[taxes]]\npercentage = "25"')
+    await save_period(journal, SQUARE)
+    await sell(journal, b"a", 10 * TOKEN, "2027-03-01 10:00")
+    export(tmp_path, "--settings", records, "-o", tmp_path / "sales.xlsx", form="xlsx")
+
+    day = dict(zip(*openpyxl.load_workbook(tmp_path / "sales.xlsx")["day"].values, strict=True))
+    assert day["day"].date() == dt.date(2027, 3, 1)
+    assert [day[each] for each in ("tokens", "value in EUR", "net", "VAT 25 %")] == [10, 5, 4, 1]
+
+
+async def test_receipts_replace_a_lost_journal(tmp_path):
+    """In the export and on the dashboard; a stranger's receipts in the same folder do not count."""
+    for name, text in STORED:
+        put_back(text, tmp_path / name)
+    site, columns = tmp_path / "mill-charger", "session,place,kWh,tokens,buyer"
+    [whole] = rows(site, only=columns)
+    journal = await SqlJournal.open(site / "journal.db")
+    [entry] = await journal.sales(0)
+    await journal.close()
+    terms = Memory.decode(entry.snapshot).terms
+
+    for key, expected in ((terms.seller, [whole]), (b"x" * 32, [])):
+        for file in site.glob("journal.db*"):
+            file.unlink()
+        journal = await SqlJournal.open(site / "journal.db")
+        now_us = entry.changed_at_us + 1
+        await save_period(
+            journal, replace(SQUARE, since_us=now_us, key=key, network_number=terms.network)
+        )
+        book = SalesBook(journal, ManualClock(now_us=now_us), receipts=site / "receipts")
+        await book.load()
+        await journal.close()
+
+        assert rows(site, only=columns) == expected
+        assert book.week == (len(expected), entry.paid * len(expected))

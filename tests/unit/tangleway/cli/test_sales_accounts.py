@@ -1,0 +1,59 @@
+"""A month is the sum of its receipts, and a line explains the difference to the ledger."""
+
+import datetime as dt
+import io
+from zipfile import ZipFile
+
+from ledger_core import Currency
+from tangleway.cli.sales_accounts import AccountTables, Movement, csv_text
+from tangleway.cli.workbook import write_workbook
+from tangleway.negotiation import Element, ElementKind, Service, Tariff
+from tangleway.records import RecordSettings, TaxSettings
+from tangleway.runtime.accounts import BookedSale, PaidRefund, SaleOrigin
+from tests.unit.tangleway.records.sold import sold
+
+SELLER = RecordSettings(operator="Mill", taxes=(TaxSettings(percentage="19"),))
+TERMS = sold(tariff=Tariff(elements=(Element(kind=ElementKind.ENERGY, price=385_000),))).terms
+
+
+def sale(month, paid, *, is_refund=False):
+    day = dt.datetime(2027, month, 9, tzinfo=dt.UTC)
+    refund = PaidRefund(at_us=0, amount=paid) if is_refund else None
+    booked = BookedSale("5" * 32, Service.CHARGE, TERMS, "b" * 64, 0, 0, 2_500, paid, refund)
+    return Movement(booked, SaleOrigin("mill", "street", Currency("EUR")), day, day, is_refund)
+
+
+SALES = [*[sale(1, 1_004_000)] * 3, *[sale(2, 1_005_000)] * 2, sale(2, 1_005_000, is_refund=True)]
+TABLES = AccountTables(SALES, SELLER)
+
+
+def lines(table):
+    """Return the lines of a table without its last columns, which are the same in each."""
+    return [line.removesuffix(",street,mill,EUR") for line in csv_text(table).splitlines()]
+
+
+def test_each_month_has_its_rounding():
+    assert lines(TABLES.totals_table("month")) == [
+        "month,sales,kWh,hours,EUR,given back,net,VAT 19 %,network,seller,currency",
+        "2027-01,3,7.500,0,3.00,0.00,2.52,0.48",
+        "rounding 2027-01,,,,0.01,0.00,,",
+        "2027-02,2,5.000,0,2.02,1.01,0.85,0.16",
+        "rounding 2027-02,,,,-0.01,-0.01,,",
+    ]
+
+
+def test_other_totals_end_with_one_line_of_rounding():
+    assert lines(TABLES.totals_table("outlet"))[1:] == [
+        "mill-1,5,12.500,0,5.02,1.01,3.37,0.64",
+        "rounding,,,,0.00,-0.01,,",
+    ]
+    assert not AccountTables([], SELLER).totals_table("day").rows
+
+
+def test_a_workbook_shows_both_decimals():
+    file = io.BytesIO()
+    write_workbook(file, [AccountTables(SALES[:1], SELLER).sales_table()])
+    with ZipFile(file) as archive:
+        assert 'numFmtId="2"' in archive.read("xl/styles.xml").decode()
+        sheet = archive.read("xl/worksheets/sheet1.xml").decode()
+    assert '<c><v>0.385</v></c><c s="1"><v>0.00</v></c><c s="1"><v>1.00</v></c>' in sheet
