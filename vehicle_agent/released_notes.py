@@ -4,7 +4,7 @@ A "released car" is a car's agent in an earlier release of this software. After 
 must continue from the journal that such a release has written. Two kinds of entries have changed:
 
 - The progress had only totals for the current charge or stay (`StepSums`). Now it has a
-  `VisitRecord`, which lists the agreements. `Diary.load` converts it.
+  `VisitRecord`, which lists the agreements. `ProgressStore.load` converts it.
 - A *promise*, a stay that the car pays after it has left, had an entry of its own (`OwedStay`).
   Now it is a `DebtEntry` in the book of debts. `adopt_promises` converts it.
 

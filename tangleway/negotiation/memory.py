@@ -4,8 +4,9 @@ import msgspec
 
 from ledger_core.units import US_PER_S
 from tangleway.negotiation.bill import Bill, Chunk, Reading
+from tangleway.negotiation.endings import Ending, ending_in, means_leaving
 from tangleway.negotiation.errors import DamagedMemoryError
-from tangleway.negotiation.messages import STAYS_ALL_THE_SAME, Cfp, Performative, StopReason
+from tangleway.negotiation.messages import Cfp, Performative, StopReason
 from tangleway.negotiation.services import Service
 from tangleway.negotiation.state_names import END_NAMES, PHASES, State
 from tangleway.negotiation.states import Phase, Role
@@ -184,6 +185,8 @@ class Memory(_NamedState, kw_only=True):
     stopped: StopReason | None = None
     """Why the delivery ended, as a code for people and devices. A buyer only has it if the seller
     has ended the delivery, and has sent the code."""
+    ending: Ending | None = None
+    """On the buyer's side: what has happened at the end; None until either side has said so."""
     leaves: bool | None = None
     """Parking: whether the buyer has said that the car wants to leave; None before the buyer has
     ended the stay."""
@@ -230,6 +233,13 @@ class Memory(_NamedState, kw_only=True):
         if self._given_name is not State.NEW:
             self.state = self._given_name
 
+        # Earlier releases have saved only the reason.
+        if self.role is Role.BUYER and self.ending is None and (self.reason or self.stopped):
+            self.ending = ending_in(self.reason, self.stopped)
+        is_stay_ended = self.service is Service.PARK and self.stopped is StopReason.BUYER
+        if is_stay_ended and self.leaves is None:
+            self.leaves = means_leaving(self.reason)
+
     def enter(self, phase: Phase, *, by: str) -> None:
         """Change the state because of an event, whose code is `by`."""
         self.phase, self._given_name = phase, State.NEW
@@ -262,11 +272,7 @@ class Memory(_NamedState, kw_only=True):
 
         A buyer can also end the dialogue while its car stays.
         """
-        if self.leaves is not None:
-            return self.leaves
-        # The buyer has not ended the stay, or an older release saved this state without `leaves`.
-        is_ended_by_buyer = self.stopped is StopReason.BUYER
-        return is_ended_by_buyer and self.reason not in STAYS_ALL_THE_SAME
+        return bool(self.leaves)
 
     @property
     def has_two_holds(self) -> bool:

@@ -60,9 +60,9 @@ class Leave(
     },
     "vehicle_agent/trip.py": {
         "    Step,\n": "    Step,\n    Wash,\n",
-        "                await self._leave(step)\n\n": """\
-                await self._leave(step)
-            case Wash() if not self._diary.now.spent:  # else it was paid before a restart
+        "stay=CarParkStay()))\n\n": """\
+stay=CarParkStay()))
+            case Wash() if not self._progress.now.spent:  # else it was paid before a restart
                 await self._wash(step, index)
 
     async def _wash(self, step: Wash, index: int) -> None:
@@ -75,8 +75,8 @@ class Leave(
             wish=Wish(budget=await self._budget.make_available(step.budget)),
         )
         bargain = await self._make_agreement(request, NO_SELLERS)
-        if await self._drive_to_seller(bargain):
-            await self._diary.write(dialogue=bargain.deal.memory.dialogue.hex())
+        if await self._drive_to_seller(bargain.deal):
+            await self._progress.write(dialogue=bargain.deal.memory.dialogue.hex())
             await bargain.deal.pay()
             await self._wait_for_end(bargain.deal)
 

@@ -1,5 +1,6 @@
 """A deposit locks the deposit alone, and is only taken by a seller that was listening."""
 
+import asyncio
 from unittest import mock
 
 import msgspec
@@ -10,12 +11,16 @@ from ledger_core import Hold
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import Cancel, Chunk, Failure, Service, Start, State, Terms
 from tangleway.negotiation.bill import deposit_for
+from tangleway.negotiation.dialogue import ANSWERS_PER_S_MAX
 from tangleway.negotiation.vouchers import DEPOSIT_HOLD_S
-from tangleway.runtime import Deal
+from tangleway.runtime import Deal, end_tasks
+from tests.market.cars import MILL as MILL_M, car
 from tests.market.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
 from tests.market.shopper import CHARGE, Shopper, shopper
 from tests.market.shops import ENERGY_PRICE, charger, open_shop, tariff
 from tests.market.town import GRANT, Town
+from vehicle_agent import Charge
+from vehicle_agent.agent import VehicleAgent
 
 PRICES = tariff(energy=ENERGY_PRICE, reservation=600)
 MILL = charger(pricing=Pricing(tariff=PRICES), reservation_s=120)
@@ -99,6 +104,47 @@ async def test_a_site_that_was_off_takes_no_deposit(town: Town) -> None:
             memory = await deal.result()
 
     assert (memory.paid, town.balance("anna"), open_holds(town)) == (0, GRANT, [])
+
+
+@pytest.mark.heavy
+async def test_a_car_that_restarts_on_its_way_keeps_its_reservation(town: Town) -> None:
+    settings = car(itinerary=(Charge(budget=20_000, energy_wh=1_000),))
+    site = charger(pricing=MILL.pricing, reservation_s=120, position_m=MILL_M)
+    async with town.playing(step_s=0.25), open_shop(town, site) as shop:
+        async with town.runtime(settings, "vehicle") as runtime:
+            driving = asyncio.create_task(VehicleAgent(settings, runtime).run())
+            while not open_holds(town):
+                await town.clock.sleep(1)
+            await town.clock.sleep(10)
+            await end_tasks(driving)
+        async with town.runtime(settings, "vehicle") as runtime:
+            assert await VehicleAgent(settings, runtime).run() is None
+        await town.until_idle(shop.desk)
+
+    assert [entry.quantity for entry in await town.entries("mill") if entry.agreed] == [1_000]
+    await town.check_books("anna", "mill")
+
+
+async def test_a_seller_that_answers_each_repetition_keeps_no_buyer_busy(town: Town) -> None:
+    """Its last message asks for an answer, and the buyer's answer is a repetition, too."""
+
+    class Deaf(Locker):
+        def deposit(self, buyer: Dialogue) -> None:
+            return None
+
+        async def started(self, buyer: Dialogue) -> None:
+            pass
+
+    async with town.playing(step_s=0.25), scripted_seller(town, Deaf), shopper(town) as anna:
+        deal = await anna.agree(Service.CHARGE, CHARGE)
+        assert await deal.begin(22_000)
+        await town.clock.sleep(31)
+        with mock.patch.object(deal, "send", wraps=deal.send) as send:
+            await town.clock.sleep(5)
+        assert deal.memory.has_unused_hold
+        assert send.call_count <= 6 * (ANSWERS_PER_S_MAX + 2)
+        for task in list(anna.desk._group._tasks):
+            task.cancel()
 
 
 class Locker(ScriptedSeller):

@@ -11,7 +11,7 @@ from tangleway.negotiation import PAY_LATER, Body, Cancel, Service
 from tangleway.runtime import MemoryJournal, MemoryLink, end_tasks
 from tests.market.cars import FAR, MILL, SQUARE, car
 from tests.market.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
-from tests.market.shops import TOLL, car_park, charger, gate, tariff
+from tests.market.shops import TOLL, car_park, charger, gate, open_shop, tariff
 from tests.market.town import GRANT, Town
 from tests.market.villains import living
 from vehicle_agent import Charge, Drive, Leave, Park
@@ -355,3 +355,40 @@ async def test_a_charger_that_gives_nothing_is_left() -> None:
 
     assert await town.play(story(), limit_s=3_600, step_s=0.5) < 3 * (STANDSTILL_S + 200)
     assert town.balance("anna") == GRANT
+
+
+class KeepsHolds(ScriptedSeller):
+    """The cheapest charger, which withdraws when the money is on hold, and never releases it."""
+
+    position_m = MILL
+
+    def offer(self, buyer: Dialogue) -> Any:
+        energy_wh = buyer.call.needs.energy_wh
+        amount_max = energy_wh * 310 // 1_000
+        return self.terms(buyer, tariff(energy=300), amount_max=amount_max, energy_wh_max=energy_wh)
+
+    async def started(self, buyer: Dialogue) -> None:
+        await self.send(buyer, Cancel(reason="the place is taken"))
+
+    async def stopped(self, buyer: Dialogue) -> None:
+        pass
+
+
+@pytest.mark.heavy
+async def test_false_sellers_at_the_place_lock_two_large_holds_at_most() -> None:
+    """The others only get trials, and the honest site sells everything."""
+    town = await town_of("mill")
+    order = Charge(budget=15_000, energy_wh=20_000)
+
+    async with town.playing(limit_s=900, step_s=0.2), AsyncExitStack() as stack:
+        for number in range(5):
+            name, port = f"crook{number}", 39_001 + number
+            await stack.enter_async_context(scripted_seller(town, KeepsHolds, name, port=port))
+        await stack.enter_async_context(open_shop(town, charger()))
+        car_task = asyncio.create_task(lived(town, stack, place="mill", itinerary=(order,)))
+        while sum(each.quantity for each in await town.entries("mill") if each.ended) < 19_000:
+            await town.clock.sleep(1)
+        holds = [each.hold.amount for each in town.ledger.holds.values() if each.open]
+        await end_tasks(car_task)
+
+    assert holds == [6_200, 6_200, 387, 387, 387]

@@ -62,7 +62,7 @@ async def begin(buyer: CardBuyer, order: PurchaseOrder = ORDER) -> tuple[Visit, 
     ("code", "reason", "ending"),
     [
         (StopReason.LOCAL, "Am Gerät beendet", Ending.AT_DEVICE),
-        (StopReason.FAULT, "the charger has ended the session: local", Ending.OTHER),
+        (StopReason.FAULT, "the charger has ended the session: local", Ending.FAULT),
         (None, "the charger has ended the session: local", Ending.AT_DEVICE),
         (None, "no voucher came in time", Ending.INTERRUPTED),
         (None, PAY_LATER, Ending.PAYS_LATER),

@@ -1,0 +1,98 @@
+"""The border at which reasons become values: no other module reads the text or the code of one.
+
+A reason is for people. But some reasons also report a fact that the partner must know: the exit is
+open, the cable is out, a person has pressed the charger's button. This module translates them once,
+when a message arrives or when an old journal is read. The results are `Memory.ending` for a buyer,
+and `Memory.leaves` for a car park.
+
+Programs of earlier software releases (*released* ones) send and save only sentences. These never
+change, so the tables here must keep their wording.
+"""
+
+from enum import StrEnum
+
+from tangleway.negotiation.messages import (
+    ENTRY_OPENS,
+    PAY_LATER,
+    STAYS_ALL_THE_SAME,
+    WAY_IS_FREE,
+    StopReason,
+)
+
+
+class Ending(StrEnum):
+    """What has happened at the end of a buyer's dialogue."""
+
+    STOPPED = "stopped"
+    """The buyer wants no more."""
+    FULL = "full"
+    """The car takes no more power."""
+    WRONG_CAR = "wrong_car"
+    """The energy flows into somebody else's car."""
+    AT_DEVICE = "at_device"
+    """A person or the car has ended the charge at the charger."""
+    CAR_GONE = "car_gone"
+    """The car has left, or the seller cannot tell whether it is still the same one."""
+    INTERRUPTED = "interrupted"
+    """A connection or the buyer's program has failed, and the seller did not wait."""
+    USED_UP = "used_up"
+    """The agreement's energy, time or money is used up, or its hold ends."""
+    EXIT_IS_FREE = "exit_is_free"
+    """The car park opens its exit without an agreement, because nothing is due."""
+    PAYS_LATER = "pays_later"
+    """The car park opens its exit for a promise to pay, because the ledger is offline."""
+    ENTRY_OPENS = "entry_opens"
+    """The car park opens its entry again for a car that has a stay, but is still outside."""
+    OTHER_PLACE = "other_place"
+    """The offer was not for the place that the buyer has named."""
+    FAULT = "fault"
+    """The seller's device or meter is faulty."""
+    OTHER = "other"
+    """Anything else, such as a refusal."""
+
+
+BY_CODE = {
+    StopReason.BUYER: Ending.AT_DEVICE,
+    StopReason.LOCAL: Ending.AT_DEVICE,
+    StopReason.EMERGENCY: Ending.AT_DEVICE,
+    StopReason.CABLE: Ending.CAR_GONE,
+    StopReason.RESTART: Ending.CAR_GONE,
+    StopReason.FAULT: Ending.FAULT,
+    StopReason.METER: Ending.FAULT,
+    StopReason.UNPAID: Ending.INTERRUPTED,
+    StopReason.CREDIT: Ending.USED_UP,
+    StopReason.ENERGY: Ending.USED_UP,
+    StopReason.TIME: Ending.USED_UP,
+    StopReason.MESSAGES: Ending.USED_UP,
+}
+"""The meaning of each code with which a seller ends a delivery."""
+
+BY_SENTENCE = {
+    WAY_IS_FREE: Ending.EXIT_IS_FREE,
+    PAY_LATER: Ending.PAYS_LATER,
+    ENTRY_OPENS: Ending.ENTRY_OPENS,
+    "the seller did not offer the requested place": Ending.OTHER_PLACE,
+    "the car takes no more power: it is full, or has stopped by itself": Ending.FULL,
+    "energy flows, but the car does not report that it charges": Ending.WRONG_CAR,
+    **dict.fromkeys(STAYS_ALL_THE_SAME, Ending.INTERRUPTED),
+    "no voucher came in time": Ending.INTERRUPTED,
+    "the cable was pulled": Ending.CAR_GONE,
+    "the seller has restarted": Ending.CAR_GONE,
+    "the agreed amount is reached": Ending.USED_UP,
+    "the agreed energy is delivered": Ending.USED_UP,
+    "the agreed time is over": Ending.USED_UP,
+    "the hold ends soon": Ending.USED_UP,
+} | {f"the charger has ended the session: {code}": ending for code, ending in BY_CODE.items()}
+"""The meaning of the fixed sentences of car parks and of released programs."""
+
+
+def ending_in(sentence: str, code: StopReason | None = None) -> Ending:
+    """Return what a reason reports; its sentence counts only if it has no code."""
+    if code is not None:
+        return BY_CODE.get(code, Ending.OTHER)
+    return BY_SENTENCE.get(sentence, Ending.OTHER)
+
+
+def means_leaving(sentence: str) -> bool:
+    """Return whether a car wants out whose buyer ends a stay with this reason, and no `stays`."""
+    return sentence not in STAYS_ALL_THE_SAME
