@@ -230,8 +230,8 @@ class Memory(_NamedState, kw_only=True):
     """Ids of the ledger transactions of this dialogue."""
 
     def __post_init__(self) -> None:
-        if self._given_name is not State.NEW:
-            self.state = self._given_name
+        if self._stored_name is not State.NEW:
+            self.state = self._stored_name
 
         # Earlier releases have saved only the reason.
         if self.role is Role.BUYER and self.ending is None and (self.reason or self.stopped):
@@ -242,7 +242,7 @@ class Memory(_NamedState, kw_only=True):
 
     def enter(self, phase: Phase, *, by: str) -> None:
         """Change the state because of an event, whose code is `by`."""
-        self.phase, self._given_name = phase, State.NEW
+        self.phase, self._stored_name = phase, State.NEW
         if phase is Phase.ENDED:
             self.ended_by, self.awaits_ledger = str(by), False
 
@@ -325,9 +325,8 @@ class Memory(_NamedState, kw_only=True):
         return self._encode_with(bill=len(self.bill.chunks) or self.bill)
 
     def _encode_with(self, *, bill: Bill | int) -> bytes:
-        fields = msgspec.structs.asdict(self)
-        fields.update(bill=bill, state=self.state)  # Earlier releases read the name.
-        return msgspec.msgpack.encode(fields)
+        self._stored_name = self.state  # Earlier releases read the name.
+        return msgspec.msgpack.encode(msgspec.structs.asdict(self) | {"bill": bill})
 
     @classmethod
     def decode(cls, snapshot: bytes) -> "Memory":
@@ -345,21 +344,21 @@ class Memory(_NamedState, kw_only=True):
 
     # The names of journals, exports and events (see `state_names`).
 
-    _given_name = _NamedState.state
-    """A name from outside that the other fields do not explain. It is shown until the dialogue
-    moves. NEW if there is none, as usual."""
+    _stored_name = _NamedState.state
+    """The name that was last loaded, assigned or saved. It holds until the dialogue moves on, which
+    resets it to NEW."""
 
     @property  # type: ignore[misc] # msgspec allows a property in place of a field
     def state(self) -> State:
         """The name of the dialogue's situation, for people and other programs."""
-        return self._computed_name() if self._given_name is State.NEW else self._given_name
+        return self._computed_name() if self._stored_name is State.NEW else self._stored_name
 
     @state.setter
     def state(self, name: State) -> None:
         """Take the phase and its facts from a name, as in the journal of an earlier release."""
         if name != self._computed_name():
             self._adopt(State(name))
-        self._given_name = State.NEW if name == self._computed_name() else State(name)
+        self._stored_name = State(name)
 
     def _adopt(self, name: State) -> None:
         self.phase = PHASES[name]
