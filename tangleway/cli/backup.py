@@ -41,6 +41,7 @@ from tangleway.cli.program_files import (
     unique,
 )
 from tangleway.node.exports import back_up
+from tangleway.private_files import private_files
 from tangleway.process_lock import LockHeldError, ProcessLock
 from tangleway.runtime import SystemClock
 from tangleway.whole_files import settle_folder, write_whole
@@ -51,6 +52,7 @@ verbs = typer.Typer(rich_markup_mode=None)
 
 
 @verbs.command(epilog="Example: tangleway backup site.toml kiosk.toml -o /mnt/backup/mill")
+@private_files()
 def backup(
     paths: Annotated[
         list[Path],

@@ -37,7 +37,6 @@ from tangleway.cli.site_folder import (
     site_folder,
 )
 from tangleway.cli.treasury_keys import save_treasury_keys, treasury_keys
-from tangleway.negotiation import Role
 from tangleway.node import LedgerClient
 from tangleway.node.client import successions, successor_channel
 from tangleway.runtime import LedgerSettings, SqlJournal, SystemClock, is_journal_missing
@@ -267,7 +266,7 @@ async def _count_open_sales(file: Path) -> int:
         dialogues = await journal.open_dialogues()
     finally:
         await journal.close()
-    return sum(each.role == Role.SELLER and bool(each.transactions) for each in dialogues)
+    return sum(bool(each.transactions) for each in dialogues)
 
 
 @asynccontextmanager

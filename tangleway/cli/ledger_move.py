@@ -70,6 +70,7 @@ from tangleway.node import (
 )
 from tangleway.node.audit import open_log, stored_balances
 from tangleway.node.client import with_successors
+from tangleway.private_files import private_files
 from tangleway.runtime import SystemClock
 from tangleway.settings import dump, load, read_key, read_table, write_key
 from tangleway.wallet import Teller, decode_address, encode_address
@@ -82,6 +83,7 @@ verbs = typer.Typer(rich_markup_mode=None)
 
 
 @verbs.command(epilog="Example: tangleway ledger move street --to street-2 --without street1…")
+@private_files()
 def move(
     folder: NetworkFolder,
     *,
@@ -124,6 +126,7 @@ def move(
 
 
 @verbs.command(epilog="Example: tangleway ledger renew street-2 anna.toml kiosk-money.toml")
+@private_files()
 def renew(
     folder: NetworkFolder,
     cards: Annotated[list[Path], Argument(metavar="CARD...", help="Files of prepaid cards.")],

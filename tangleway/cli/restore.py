@@ -25,6 +25,7 @@ from tangleway.cli.other_copy import later_payments, later_records, sign_of_life
 from tangleway.cli.program_files import Item, ItemKind, Program, succeeds
 from tangleway.cli.site_folder import RECEIPTS
 from tangleway.node.exports import restore as restore_ledger
+from tangleway.private_files import private_files
 from tangleway.whole_files import write_whole
 
 SET_ASIDE = ".before-restore"
@@ -34,6 +35,7 @@ verbs = typer.Typer(rich_markup_mode=None)
 
 
 @verbs.command(epilog="Example: tangleway restore /mnt/backup/mill --to /srv/mill")
+@private_files()
 def restore(
     backup: Annotated[Path, Argument(metavar="FOLDER", help="The backup.")],
     *,
@@ -50,7 +52,7 @@ def restore(
     """
     log_to_stderr()
     manifest = read_manifest(backup)
-    job = _Restore(manifest, backup / FILES, Path(to or manifest.root).absolute())
+    job = _Restore(manifest, backup / FILES, to.resolve() if to else Path(manifest.root))
     try:
         job.check_files()
         for program in job.programs_with_restored_data():
@@ -191,7 +193,7 @@ class _Restore:
 
         programs = self.programs_with_restored_data()
         if programs:
-            yield f"this is the state of {manifest.made_at}: never start the original again"
+            yield f"this is the state of {manifest.made_at}: never start another copy beside it"
         for program in sorted(programs, key=lambda each: not each.paths(ItemKind.LEDGER)):
             yield from self._next_steps(program)
 

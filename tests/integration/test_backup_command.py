@@ -1,0 +1,221 @@
+"""`backup`, `restore` and `key` on a network of its own: what they refuse, and what they keep."""
+
+import asyncio
+import json
+import re
+import shutil
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from ledger_core import TOKEN, KeyPair
+from tangleway.cli import key as key_verbs
+from tangleway.cli.network_folder import KnownNetwork
+from tangleway.runtime import AgentSettings, SqlJournal, embedded_broker, open_runtime
+from tangleway.settings import load, read_key, write_key
+from tangleway.wallet import encode_address
+from tests.architecture.project import ROOT
+from tests.integration.servers import free_port
+from tests.integration.shop import Shop, new_shop
+from tests.integration.test_new_network import two_ports
+
+START_NODE = "tangleway node street/node/node.toml"
+
+SELLER = """
+name = "square"
+network = "street"
+key_file = "{folder}/square.key"
+broker = {{ url = "mqtt://127.0.0.1:{port}" }}
+drivers = {{ relay = {{ broker = "mqtt://me@127.0.0.1:{port}?password_file={folder}/secret" }} }}
+"""
+
+
+@pytest.fixture
+def street(tmp_path: Path) -> Iterator[Shop]:
+    """Return a folder with a stopped network `street`, and a seller `square.toml` that has run."""
+    with new_shop(tmp_path / "owner") as shop:
+        folder = shop.folder
+        (folder / "site.toml").unlink()
+        shop.do(f"tangleway ledger new street --port {two_ports()}")
+        node = folder / "street/node/node.toml"
+        node.write_text(node.read_text().replace('engine = "auto"', 'engine = "sodium"'))
+
+        ledger = (folder / "street/agents.toml").read_text().replace('"policy', '"street/policy')
+        (folder / "square.toml").write_text(SELLER.format(folder=folder, port=free_port()) + ledger)
+        (folder / "secret").write_text("sesame")
+        write_key(folder / "square.key", KeyPair.generate())
+        asyncio.run(start_journal(folder / "journal.db"))
+        yield shop
+
+
+async def start_journal(file: Path) -> None:
+    journal = await SqlJournal.open(file)
+    await journal.boot_number()
+    await journal.close()
+
+
+def address_of(key: bytes) -> str:
+    return encode_address(key, network="street")
+
+
+def refusal(shop: Shop, command: str, code: int) -> str:
+    done = shop.attempt(command)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stderr
+
+
+def contents(folder: Path) -> dict[Path, bytes]:
+    return {file: file.read_bytes() for file in folder.rglob("*") if file.is_file()}
+
+
+def test_a_backup_says_what_it_lacks(street: Shop) -> None:
+    """A lost key stays in the backup, and comes back from there."""
+    key = street.key("square.key")
+    assert "not included: the ledger at tcp://" in street.do("tangleway backup square.toml -o ../b")
+    (street.folder / "square.key").unlink()
+
+    done = street.attempt("tangleway backup square.toml -o ../b")
+
+    assert done.returncode == 6
+    assert "MISSING  square.key: the backup keeps its earlier copy" in done.stdout
+    assert "restored square.key" in street.do("tangleway restore ../b")
+    assert street.key("square.key") == key
+    assert "has all files" in refusal(street, "tangleway restore ../b", 4)
+
+
+@pytest.mark.parametrize(
+    ("mishap", "code", "words"),
+    [("key", 4, "is not the key"), ("older", 4, "is older"), ("damage", 5, "is damaged")],
+)
+def test_a_good_backup_is_not_spoilt(street: Shop, mishap: str, code: int, words: str) -> None:
+    journal, backup = street.folder / "journal.db", street.folder.parent / "b"
+    street.do("tangleway backup square.toml -o ../b")
+    before = contents(backup / "files")
+
+    if mishap == "key":
+        (street.folder / "square.key").write_text("ab" * 32)
+    elif mishap == "older":
+        with closing(sqlite3.connect(journal)) as file, file:
+            file.execute("DELETE FROM boot")
+    else:
+        journal.write_bytes(journal.read_bytes()[:4096].ljust(journal.stat().st_size, b"x"))
+
+    assert words in refusal(street, "tangleway backup square.toml -o ../b", code)
+    assert contents(backup / "files") == before
+
+
+def test_a_backup_leads_nowhere_else(street: Shop) -> None:
+    street.do("tangleway backup square.toml -o ../b")
+    manifest = street.folder.parent / "b/backup.json"
+    written = json.loads(manifest.read_text())
+    written["items"][0]["path"] = f"{written['root']}/../elsewhere"
+    manifest.write_text(json.dumps(written))
+
+    assert "is damaged" in refusal(street, "tangleway restore ../b --to ../new", 5)
+    assert "has other files" in refusal(street, "tangleway backup square.toml -o street", 2)
+
+
+@pytest.mark.heavy
+def test_the_unit_copies_everything_and_a_newer_ledger_is_not_given_up(street: Shop) -> None:
+    unit = (ROOT / "deployment/tangleway-backup.service").read_text()
+    (command,) = re.findall(r"ExecStart=/opt/tangleway/bin/(.*)", unit)
+    command = command.replace("/var/lib/tangleway", ".").replace("/var/backups/tangleway", "..")
+    street.start(START_NODE)
+    assert "not included" not in street.do(command)
+    street.do(f"tangleway ledger credit street {address_of(street.key('square.key'))} 5")
+    restore, new = "tangleway restore ../all --to ../new", street.folder.parent / "new"
+
+    (street.folder / "street/node/data/lock").unlink()  # Another machine cannot see it.
+    assert "its node answers" in refusal(street, restore, 4)
+    street.stop()
+    assert "later records in its ledger: 1" in refusal(street, restore, 4)
+    assert not new.exists()
+
+    street.do(f"{restore} --older")
+    street.folder = new
+    assert (new / "square.toml").read_text().count(f"{new}/") == 2
+    assert (new / "secret").read_text() == "sesame"
+    street.start(START_NODE)
+    assert street.ask("tangleway ledger supply street")["circulating"] == 0
+
+
+@pytest.mark.heavy
+async def test_a_seller_on_a_shared_ledger_is_found_from_another_machine(street: Shop) -> None:
+    """It is online at first, and then it has paid since the backup."""
+    settings = load(street.folder / "square.toml", AgentSettings, is_part=True)
+    await asyncio.to_thread(street.start, START_NODE)
+    credit = f"tangleway ledger credit street {address_of(street.key('square.key'))} 5"
+    for command in ("tangleway backup square.toml -o ../b", credit):
+        await asyncio.to_thread(street.do, command)
+    restore = "tangleway restore ../b --to ../new"
+
+    async with (
+        embedded_broker(settings.broker.port),
+        open_runtime(settings, role="car_park") as runtime,
+    ):
+        (street.folder / "journal.db.seller.lock").unlink()
+        await runtime.discovery.advertise(
+            endpoint="tcp://127.0.0.1:9", services=("park",), position_m=(0, 0), details={}
+        )
+        assert "online on its broker" in await asyncio.to_thread(refusal, street, restore, 4)
+        deadline_us = runtime.clock.now_us() + 60_000_000
+        await runtime.wallet.pay(
+            KeyPair.generate().public_key, 1, digest=bytes(32), deadline_us=deadline_us
+        )
+
+    assert "later payments on the ledger: 1" in await asyncio.to_thread(refusal, street, restore, 4)
+
+
+@pytest.mark.heavy
+def test_an_interrupted_change_of_a_key_loses_nothing(
+    street: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    street.start(START_NODE)
+    old = street.key("square.key")
+    street.do(f"tangleway ledger credit street {address_of(old)} 5")
+
+    def interrupt(*_: object) -> None:
+        raise KeyboardInterrupt
+
+    with monkeypatch.context() as patched:
+        patched.setattr(key_verbs._KeyChange, "replace_file", interrupt)
+        refusal(street, "tangleway key site square.toml", 130)
+    said = street.do("tangleway key site square.toml")
+
+    assert "follow by themselves" in said
+    (kept,) = street.folder.glob("square.key.*")
+    assert read_key(kept).public_key == old
+    assert "has had this key" in refusal(
+        street, f"tangleway key site square.toml --new-key {kept}", 2
+    )
+    street.do(f"tangleway ledger credit street {address_of(old)} 2")
+    street.do(re.findall("old key: (.*)", said)[0])
+    node = KnownNetwork.read(street.folder / "street").node
+    show = f"--network street --node {node.endpoint} --node-key {node.key.hex()}"
+    assert street.ask(f"tangleway wallet show --key-file square.key {show}")["balance"] == 7 * TOKEN
+
+
+@pytest.mark.heavy
+def test_a_network_moves_away_from_a_thief_who_was_first(street: Shop) -> None:
+    """The thief has taken the treasury with the owner's own command, and has paid a friend."""
+    street.start(START_NODE)
+    honest, friend = address_of(street.key("square.key")), address_of(KeyPair.generate().public_key)
+    street.do(f"tangleway ledger credit street {honest} 5")
+    shutil.copy(street.folder / "street/treasury.key", street.folder / "stolen.key")
+    street.do("tangleway key treasury street --treasury stolen.key")
+    street.do(f"tangleway ledger credit street {friend} 900000000 --treasury stolen.key")
+
+    assert "ledger move" in refusal(street, "tangleway key treasury street", 4)
+    assert "in circulation: 900000005" in street.do("tangleway ledger verify street")
+    assert "is running" in refusal(street, "tangleway ledger move street --to new", 3)
+    street.stop()
+    assert friend in refusal(street, "tangleway ledger move street --to new", 4)
+    assert honest in street.do("tangleway ledger move street --to new --before 4")
+
+    street.start("tangleway node new/node/node.toml")
+    supply = street.ask("tangleway ledger supply new")
+    assert supply["circulating"] == supply["handed_out"] == 5 * TOKEN
+    assert supply["address"] == address_of(street.key("new/treasury.key"))

@@ -1,0 +1,147 @@
+"""The page on backups, restores and keys, followed command by command with real processes."""
+
+import asyncio
+import re
+import shutil
+import sqlite3
+import subprocess
+from contextlib import closing
+from functools import reduce
+from pathlib import Path
+
+import pytest
+
+from ledger_core import TOKEN, KeyPair
+from tangleway.buying import read_card
+from tangleway.cli import wallet_secrets
+from tangleway.wallet import (
+    Cost,
+    OpenWallet,
+    Seed,
+    WrongPasswordError,
+    create_keystore,
+    encode_address,
+    keystore,
+    open_keystore,
+)
+from tests.documentation.pages import FENCE, ROOT
+from tests.integration.shop import START_KIOSK, START_SITE, Shop, new_shop
+from tests.unit.tangleway.wallet.published import WORDS
+
+PAGE = (ROOT / "docs" / "backups.md").read_text("utf-8")
+
+
+def commands(heading: str) -> list[str]:
+    """Return the commands below a heading."""
+    text = PAGE.split(f"# {heading}\n")[1].split("\n## ")[0]
+    lines = [line for _, block in FENCE.findall(text) for line in block.splitlines()]
+    return [line.removeprefix("$ ") for line in lines if line.startswith("$ ")]
+
+
+def follow(shop: Shop, heading: str, meant: dict[str, str]) -> str:
+    """Give the commands below a heading, with other places; return their output."""
+    output = ""
+    assert commands(heading)
+    for written in commands(heading):
+        line = reduce(lambda text, each: text.replace(*each), meant.items(), written)
+        line = re.sub(r"\$\((.*)\)", lambda inner: shop.do(inner[1]).strip(), line)
+        if line.startswith("cd "):
+            shop.folder = Path(line.removeprefix("cd "))
+        elif line.endswith(" &"):
+            shop.start(line.removesuffix(" &"))
+        elif line.startswith("tangleway "):
+            output += shop.do(line)
+        else:
+            subprocess.run(["sh", "-c", line], cwd=shop.folder, check=True)
+    return output
+
+
+def charged(shop: Shop, code: str) -> int:
+    """Charge with a card, and return what that has taken from the cards. [base units]"""
+    before = cards(shop)["owed"]
+    asyncio.run(shop.charge(code))
+    cost = before - cards(shop)["owed"]
+    assert cost > 0
+    return cost
+
+
+def cards(shop: Shop) -> dict[str, int]:
+    return shop.ask("tangleway kiosk cards kiosk.toml")
+
+
+@pytest.mark.heavy
+def test_a_card_buys_after_each_step_of_the_page(tmp_path: Path) -> None:
+    thief = encode_address(KeyPair.generate().public_key, network="pilot")
+    backup, new = tmp_path / "backup/mill", tmp_path / "new"
+    meant = {"/mnt/backup/mill": str(backup), "/srv/mill": str(new), "pilot1…": thief}
+    with new_shop(tmp_path / "old") as shop:
+        shop.start(START_SITE)
+        shop.add_kiosk()
+        shop.start(START_KIOSK)
+        code = shop.new_card(10)
+        earned = charged(shop, code)
+
+        assert "MISSING" not in follow(shop, "Backups, restores and keys", meant)
+        refused = shop.attempt(f"tangleway restore {backup} --to {new}")
+        assert (refused.returncode, new.exists()) == (4, False)
+        assert "is still running" in refused.stderr
+
+        shop.stop()
+        shutil.rmtree(shop.folder)
+        shop.folder = tmp_path
+        follow(shop, "Restore on a new machine", meant)
+        assert cards(shop)["owed"] == 10 * TOKEN - earned
+
+        shop.stop("charger")
+        old_key = shop.key("data/charger.key")
+        (new / "data/charger.key").unlink()
+        assert "restored data/charger.key" in follow(shop, "A missing file", meant)
+        assert "follow by themselves" in follow(shop, "A new key for a site", meant)
+        assert shop.key("data/charger.key") != old_key
+        earned += charged(shop, code)
+
+        shop.stop("kiosk")
+        old_card = read_card(new / "kiosk-money.toml")
+        follow(shop, "A new money card for a kiosk", meant)
+        assert read_card(new / "kiosk-money.toml") != old_card
+
+        before = shop.ask("tangleway ledger supply data")
+        follow(shop, "A new key for the treasury", meant)
+        address = encode_address(shop.key("data/treasury.key"), network="pilot")
+        assert address != before["address"]
+        assert shop.ask("tangleway ledger supply data") == before | {"address": address}
+
+        shop.do(f"tangleway ledger credit data {thief} 5000")
+        shop.stop()
+        follow(shop, "Move to a new ledger", meant)
+        earned += charged(shop, code)
+
+        assert shop.ask("tangleway ledger supply data-2")["circulating"] == 101 * TOKEN
+        assert cards(shop)["account"] == 101 * TOKEN - earned
+
+
+def test_a_copy_of_a_shared_journal_is_whole(tmp_path: Path) -> None:
+    """Its site was killed, so its latest data is in the write-ahead log."""
+    with new_shop(tmp_path / "shop") as shop:
+        with closing(sqlite3.connect(shop.folder / "journal.db")) as killed:
+            killed.executescript("PRAGMA journal_mode = WAL; CREATE TABLE cars (inside)")
+            follow(shop, "Two sellers with one journal", {"square": "park"})
+        with closing(sqlite3.connect(shop.folder / "park.db")) as copy:
+            assert copy.execute("SELECT count(*) FROM cars").fetchone() == (0,)
+
+
+def test_a_wallet_gets_another_password(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    cheap, file = Cost(operations=1, memory_bytes=8192), tmp_path / "wallet.json"
+    wallet = OpenWallet("pilot", Seed.from_words(WORDS))
+    create_keystore(file, wallet, b"the old one", cost=cheap)
+    typed = iter(["the old one", "only I know this", "only I know this"])
+    monkeypatch.setattr(keystore, "MODERATE", cheap)
+    monkeypatch.setattr(wallet_secrets, "_read_hidden", lambda _: next(typed))
+    monkeypatch.setenv("TANGLEWAY_WALLET", str(file))
+
+    with new_shop(tmp_path / "shop") as shop:
+        follow(shop, "When staff leave", {})
+
+    assert open_keystore(file, b"only I know this") == wallet
+    with pytest.raises(WrongPasswordError):
+        open_keystore(file, b"the old one")

@@ -1,0 +1,40 @@
+"""A kiosk does not start with only one of its key and its journal."""
+
+from pathlib import Path
+
+import pytest
+
+from ledger_core import KeyPair
+from tangleway.kiosk.card_book import BALANCE_NOTE
+from tangleway.kiosk.secret_key import load_or_create_secret, require_kiosk_journal
+from tangleway.runtime import MemoryJournal, MissingFileError
+from tangleway.settings import write_key
+
+
+async def test_cards_of_an_earlier_release_need_their_key(tmp_path: Path) -> None:
+    journal = MemoryJournal()
+    await journal.note(BALANCE_NOTE + "ab", b"10")
+    with pytest.raises(MissingFileError, match=r"kiosk.key is missing.*tangleway restore"):
+        await load_or_create_secret(tmp_path, journal)
+    assert not list(tmp_path.iterdir())
+
+
+async def test_another_key_counts_only_with_a_marker(tmp_path: Path) -> None:
+    journal, other = MemoryJournal(), KeyPair.generate()
+    first = await load_or_create_secret(tmp_path, journal)
+    assert await load_or_create_secret(tmp_path, journal) == first
+    (tmp_path / "kiosk.key").unlink()
+    write_key(tmp_path / "kiosk.key", other)
+
+    with pytest.raises(MissingFileError, match="has replaced the key"):
+        await load_or_create_secret(tmp_path, journal)
+    (tmp_path / "kiosk.key.gone").touch()
+    assert await load_or_create_secret(tmp_path, journal) == other.seed
+    assert not (tmp_path / "kiosk.key.gone").exists()
+
+
+def test_a_key_needs_its_journal(tmp_path: Path) -> None:
+    require_kiosk_journal(tmp_path)
+    write_key(tmp_path / "kiosk.key", KeyPair.generate())
+    with pytest.raises(MissingFileError, match=r"journal.db is missing"):
+        require_kiosk_journal(tmp_path)
