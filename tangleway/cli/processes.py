@@ -161,9 +161,8 @@ def _run(process: str, module: str, configurations: list[Path], *options: str) -
     find_modules_here()
     shape = settings_class(process)
     for path in configurations:
-        settings = load(path, shape)
-        if process in AGENT_PROGRAMS:
-            settings.ledger.check_node_key()
+        if ledger := getattr(load(path, shape), "ledger", None):  # Only agents have this table.
+            ledger.check_node_key()
     arguments = [word for path in configurations for word in ("--config", str(path))]
     code = import_module(module).main([*arguments, *options])
     return code if isinstance(code, int) else 0
