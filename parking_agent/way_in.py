@@ -14,7 +14,7 @@ from parking_agent.errors import PassbackError
 from parking_agent.stays import ParkedCar, StayBook
 from tangleway.runtime import DevicePorts, DriverError
 
-ENTRY_AGAIN_S = 300
+ENTRY_AGAIN_S = 900
 """How long after the start of a stay its driver can ask for a second opening. [real s]"""
 
 STRANGER_S = 900

@@ -133,7 +133,7 @@ class DeferredPayments:
                 raise
             # The exit may still be closed: then the car park refuses to name a price.
             return sale.may_owe and is_exit_free(error)
-        return shown.place == PAID_LATER
+        return shown.is_paid_later
 
     async def pay(self, live: LiveSale) -> int | None:
         """Pay a car park that has let the car out on its promise.
@@ -234,7 +234,7 @@ class DeferredPayments:
         except TanglewayError:
             return False
         is_due = shown.tariff.cost(Usage()) > 0  # Not if it only waits for a broken exit.
-        return is_due and shown.place != PAID_LATER and shown.place == bay_of(sale)
+        return is_due and shown.place == bay_of(sale)
 
     async def _try_to_pay(self, live: LiveSale) -> None:
         """Pay the debt of a car that has already left the car park.

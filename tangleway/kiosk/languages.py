@@ -23,7 +23,7 @@ from babel.numbers import format_currency, format_decimal, get_currency_symbol
 from markupsafe import Markup, escape
 
 from ledger_core import TOKENS, Currency, TanglewayError
-from ledger_core.units import S_PER_MINUTE
+from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.kiosk.settings import LANGUAGES
 
@@ -202,6 +202,11 @@ class Wording:
 
     def date(self, moment: dt.datetime) -> str:
         return format_date(moment, "long", locale=self._locale)
+
+    def time_of_day(self, at_us: int) -> str:
+        """Return hour and minute in the kiosk's time zone. [µs since the Unix epoch]"""
+        moment = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone()
+        return format_time(moment, "short", locale=self._locale)
 
     def time(self, moment: dt.datetime) -> str:
         """Return the date and the time of day in the moment's own time zone."""

@@ -1,6 +1,8 @@
 """A car park has never more running stays than cars inside, as far as its sensor can tell."""
 
+import asyncio
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 
@@ -48,7 +50,7 @@ async def test_the_stay_of_the_car_in_front_ends_too() -> None:
         await pay_as_second(at, shop, ben)
         await anna.is_over.wait()
         assert not shop.trade.cars
-        assert (await at.kiosk.way_out(anna.sale)).is_presumed_gone
+        assert (await at.kiosk.way_out(anna.sale)).may_have_left_us
 
 
 async def test_no_bill_runs_while_it_is_unknown_whose_car_has_left() -> None:
@@ -96,13 +98,14 @@ async def test_a_visitor_who_is_presumed_gone_pays_only_to_leave(
 
         async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
             await phone.load("/at/square")
-            assert "Pay only if your car is still inside" in await phone.tap(code=code)
-            pay_form, _, left_form = phone.text.partition("</form>")
+            assert "Have you left at " in await phone.tap(code=code)
+            left_form, _, pay_form = phone.text.partition("</form>")
             phone.text = pay_form if is_inside else left_form
             if not is_inside:
                 assert "Nothing is due" in await phone.tap(do="left")
                 assert await at.cards.balance(card) == balance
                 assert await at.kiosk.parked_by(card) is None
+                assert (shop.trade.presumed_gone, shop.trade.faults) == ((), {})
                 return
 
             await phone.tap()
@@ -111,3 +114,35 @@ async def test_a_visitor_who_is_presumed_gone_pays_only_to_leave(
             await pass_exit(shop, 3)
         assert await at.cards.balance(card) < balance
         assert (shop.trade.cars, shop.trade.presumed_gone) == ((), ())
+
+
+async def test_a_driver_whose_early_payment_has_let_out_another_car_gets_out(
+    tmp_path: Path,
+) -> None:
+    """Minutes later, the driver scans the exit's code, because the stay's page is closed."""
+    town = Town(speed=1.0)
+    async with (
+        town.playing(100_000, step_s=0.25),
+        open_shop(town, SQUARE) as shop,
+        town_kiosk(town, "square") as at,
+    ):
+        anna, code = await at.park(await at.card()), await at.cards.issue(GRANT)
+        ben = await at.park(await at.cards.find(code))
+        ben.stop()
+        await ben.is_over.wait()
+        await shop.trade._exit.drive_through()
+        await town.clock.sleep(180)
+        assert await at.kiosk.parked_by(ben.sale.payer) is None
+
+        leaving = asyncio.create_task(shop.trade._exit.drive_through())
+        async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
+            await phone.load(f"/card/{code}")
+            await phone.tap(remember="on")
+            assert f'<a href="/sale/{quote(ben.sale.number)}">You have paid' in await phone.load(
+                "/at/square"
+            )
+            await phone.load(f"/sale/{ben.sale.number}")
+            assert "The exit opens again" in await phone.tap(do="again")
+        await leaving
+        await anna.is_over.wait()
+        assert not shop.trade.cars

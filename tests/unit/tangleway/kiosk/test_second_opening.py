@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from parking_agent import way_out
-from tangleway.kiosk import kiosk, questions
+from tangleway.kiosk import barriers, questions
 from tangleway.kiosk.reasons import Reason
 from tests.market.shops import car_park, open_shop
 from tests.market.town import GRANT, Town
@@ -22,7 +22,7 @@ async def test_an_exit_opens_once_more_for_a_slow_driver(
     """A third time would let out another car."""
     # Here, minutes pass while a phone loads a page.
     monkeypatch.setattr(way_out, "TOO_SLOW_S", LIMIT_S)
-    monkeypatch.setattr(kiosk, "EXIT_AGAIN_US", LIMIT_S * 1_000_000)
+    monkeypatch.setattr(barriers, "EXIT_AGAIN_US", LIMIT_S * 1_000_000)
     monkeypatch.setattr(questions, "ANSWER_S", LIMIT_S)
     async with (
         town.playing(limit_s=LIMIT_S),
@@ -114,7 +114,7 @@ async def test_a_driver_who_has_paid_early_can_ask_for_a_second_opening(
         await phone.until("Pay first, then drive up to the exit")
         await phone.tap(do="stop")
         await phone.until("Your car is still inside")
-        await town.clock.sleep(kiosk.QUOTE_S)  # The page asks no more often.
+        await town.clock.sleep(barriers.QUOTE_S)  # The page asks no more often.
         await shop.trade._exit.drive_through()
         page = await phone.load()
         assert "You have left" in page

@@ -1,0 +1,200 @@
+"""What a kiosk asks a car park about its barriers, between the sales of a stay.
+
+Only the car park's sensors know where a car is. So the kiosk asks the car park whether a car has
+left, and passes on what a driver says: that the car has left, or needs a *second opening* because
+another car has taken the first one.
+
+Each question is a request for an offer. A car park answers with an offer if the car owes
+something or may stay, and otherwise with a refusal whose code (`Ending`) says what happens.
+"""
+
+from contextlib import suppress
+
+import msgspec
+
+from ledger_core import TanglewayError
+from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.buying import CardBuyer, Ending, OfferRefusedError, PurchaseOrder
+from tangleway.kiosk.live_sales import LiveSale, save_changes
+from tangleway.kiosk.parked_cars import ParkedCars
+from tangleway.kiosk.questions import SharedAnswers
+from tangleway.kiosk.quotes import ShownPrice
+from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.sales import VisitorSale, bay_of, load_sale
+from tangleway.kiosk.seller_offers import (
+    QUESTIONS_MAX,
+    QUOTE_S,
+    WAY_OUT_S,
+    SellerOffers,
+    is_exit_free,
+)
+from tangleway.negotiation import Memory, Usage
+
+EXIT_AGAIN_US = 15 * S_PER_MINUTE * US_PER_S
+"""How long after the exit has opened car parks allow a second opening. [µs]"""
+
+ENTRY_AGAIN_US = 15 * S_PER_MINUTE * US_PER_S
+"""How long after the entry has opened car parks allow a second opening. [µs]"""
+
+FOLLOW_PAUSES_S = (15, 30, 60, 120, 240, 480)
+"""The pauses between the questions whether a car that has paid has left. Together they last as long
+as the exit waits for it. [real s]"""
+
+UNKNOWN_STAY = "00" * 16
+"""Named as the stay in a request for a second opening: the car park then finds the car by its
+account."""
+
+
+class CarParkBarriers:
+    """The entries and exits of a kiosk's car parks.
+
+    Args:
+        buyer: The kiosk's account.
+        offers: Asks the car parks.
+        parked: The cars that are still inside.
+    """
+
+    def __init__(self, buyer: CardBuyer, *, offers: SellerOffers, parked: ParkedCars) -> None:
+        self._buyer = buyer
+        self._offers = offers
+        self._parked = parked
+        self._journal = buyer.runtime.journal
+        self._clock = buyer.runtime.clock
+        self._answers = SharedAnswers[tuple[str, str], bool](
+            self._clock, kept_s=QUOTE_S, at_once=QUESTIONS_MAX
+        )
+        """By the question and the sale's number: a button that is tapped again asks only once."""
+        self._paid_exits: dict[tuple[str, str], str] = {}
+        """The number of each sale that `follow_exit` follows, by payer and car park."""
+
+    async def aclose(self) -> None:
+        """Cancel the open questions."""
+        await self._answers.aclose()
+
+    async def way_out(self, sale: VisitorSale) -> ShownPrice | None:
+        """See `Kiosk.way_out`."""
+        if not self._parked.is_inside(sale):
+            return None
+        try:
+            shown = await self._offers.exit_price(sale.quote.seller, sale.stay)
+        except OfferRefusedError as error:
+            if not is_exit_free(error):
+                raise
+        else:
+            # A car park forgets cars that left long ago, and then takes this one for a stranger.
+            if shown.is_paid_later or shown.place == bay_of(sale):
+                is_free = not shown.tariff.cost(Usage())
+                return msgspec.structs.replace(shown, at_most=0) if is_free else shown
+
+        await self._parked.forget(sale.stay)
+        saved = await load_sale(self._journal, sale.number)
+        # The exit was paid before and has opened now, which starts the time for a second opening.
+        if saved is not None and saved.stay and saved.exit_paid_us:
+            changes = {"reason": Reason.LEAVES, "stay": "", "left_us": self._clock.now_us()}
+            await save_changes(self._journal, LiveSale(saved), **changes)
+        return None
+
+    def is_leaving(self, sale: VisitorSale) -> bool:
+        """Return whether a sale has paid for the exit, and its car may still have to get there."""
+        return self.may_open_again(sale) or (sale.exit_paid_us > 0 and self._parked.is_inside(sale))
+
+    async def follow_exit(self, sale: VisitorSale) -> None:
+        """Notice when the car of an ended sale leaves, even if nobody looks at the sale's page.
+
+        Until then, the kiosk keeps money for its way out. Meanwhile, and for as long as a second
+        opening is possible, `just_left` finds the sale.
+        """
+        key = (sale.payer, sale.quote.seller)
+        self._paid_exits[key] = sale.number
+        for pause_s in FOLLOW_PAUSES_S:
+            await self._clock.sleep(pause_s)
+            with suppress(TanglewayError):
+                await self.way_out(sale)
+
+        await self._clock.sleep(EXIT_AGAIN_US / US_PER_S)
+        if self._paid_exits.get(key) == sale.number:
+            del self._paid_exits[key]
+
+    async def just_left(self, payer: str, seller: str) -> VisitorSale | None:
+        """See `Kiosk.just_left`."""
+        number = self._paid_exits.get((payer, seller))
+        sale = None if number is None else await load_sale(self._journal, number)
+        return sale if sale is not None and self.may_open_again(sale) else None
+
+    # --- what drivers say
+
+    async def confirm_left(self, sale: VisitorSale, *, client: str = "") -> None:
+        """See `Kiosk.confirm_left`."""
+        if not self._parked.is_inside(sale):
+            return
+        order = self._order(sale, time_s=WAY_OUT_S, has_left=True)
+        await self._answers.get(
+            ("left", sale.number),
+            lambda: self._is_answered(Ending.EXIT_IS_FREE, order, stay=sale.stay),
+            client=client,
+        )
+        self._offers.forget_exit_price(sale.quote.seller, sale.stay)
+        await self.way_out(sale)
+
+    def may_open_again(self, sale: VisitorSale) -> bool:
+        """Return whether a driver may still ask for a second opening of the exit."""
+        return not sale.stay and self._clock.now_us() < sale.left_us + EXIT_AGAIN_US
+
+    async def open_again(self, sale: VisitorSale, *, client: str = "") -> bool:
+        """See `Kiosk.open_again`."""
+        if not self.may_open_again(sale):
+            return False
+        return await self._answers.get(
+            ("exit", sale.number), lambda: self._request_exit(sale), client=client
+        )
+
+    async def _request_exit(self, sale: VisitorSale) -> bool:
+        # The car park knows the car by its account: that of the way out, or else of the entry.
+        for dialogue in (sale.dialogue, sale.quote.stay):
+            entry = await self._journal.session(dialogue)
+            terms = None if entry is None else Memory.decode(entry.snapshot).terms
+            if terms is None:
+                continue
+            buyer, order = await self._parked.buyer_of(terms.buyer), self._order(sale, time_s=0)
+            if await self._is_answered(Ending.EXIT_IS_FREE, order, stay=UNKNOWN_STAY, buyer=buyer):
+                return True
+        return False
+
+    def may_enter_again(self, sale: VisitorSale) -> bool:
+        """Return whether a driver may still ask for a second opening of the entry."""
+        is_entry = bool(sale.dialogue) and not (sale.quote.stay or sale.exit_paid_us)
+        return is_entry and self._clock.now_us() < sale.began_us + ENTRY_AGAIN_US
+
+    async def enter_again(self, sale: VisitorSale, *, client: str = "") -> bool:
+        """See `Kiosk.enter_again`."""
+        if not self.may_enter_again(sale):
+            return False
+        order = self._order(sale, time_s=WAY_OUT_S, is_at_entry=True)
+        return await self._answers.get(
+            ("entry", sale.number),
+            lambda: self._is_answered(Ending.ENTRY_OPENS, order, stay=sale.dialogue),
+            client=client,
+        )
+
+    def _order(self, sale: VisitorSale, *, time_s: int, **said: bool) -> PurchaseOrder:
+        order = self._offers.order(sale.quote.seller, "", time_s=time_s, at_most=None)
+        return msgspec.structs.replace(order, **said)
+
+    async def _is_answered(
+        self, wanted: Ending, order: PurchaseOrder, *, stay: str, buyer: CardBuyer | None = None
+    ) -> bool:
+        """Ask a car park about a stay; return whether it refuses with the wanted code.
+
+        Args:
+            buyer: The account that asks; None for the kiosk's own.
+
+        Raises:
+            UnavailableError: The car park is offline.
+        """
+        buyer = buyer or self._buyer
+        try:
+            offer = await buyer.price(order, earlier=self._offers.entry_purchase(order, stay))
+        except OfferRefusedError as error:
+            return error.why is wanted
+        await buyer.decline(offer, "the kiosk has only asked")
+        return False
