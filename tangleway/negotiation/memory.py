@@ -26,6 +26,17 @@ class Instant(msgspec.Struct, frozen=True):
         return self.at_us + seconds * US_PER_S
 
 
+class SuspendedDeposit(msgspec.Struct, frozen=True, kw_only=True):
+    """A deposit whose buyer has asked for the start, although no car is at the place yet."""
+
+    chunk: Chunk
+    hold: bytes
+    hold_until_us: int
+    voucher: bytes
+    since_us: int
+    """When the start arrived. [µs since the Unix epoch]"""
+
+
 class _NamedState(msgspec.Struct, kw_only=True):
     """Lets `Memory(state=…)` and saved states pass a name, although `Memory.state` is computed."""
 
@@ -120,6 +131,8 @@ class Memory(_NamedState, kw_only=True):
     one. A seller has it from the start on, to release it."""
     deposit_hold_record: bytes = b""
     """On the buyer's side: that HOLD, as it was signed."""
+    suspended_deposit: SuspendedDeposit | None = None
+    """On the seller's side: the deposit after the start, until a car is seen at the place."""
     may_have_missed_car: bool = False
     """On the seller's side: whether it was offline when the car may have come."""
 
@@ -322,7 +335,10 @@ class Memory(_NamedState, kw_only=True):
         So its size does not depend on how long the delivery lasts. `with_bill` adds the chunks
         again. Without them, `decode` reports damage, so nobody continues with an empty bill.
         """
-        return self._encode_with(bill=len(self.bill.chunks) or self.bill)
+        # A deposit may have replaced chunks that are already saved, so it stays in the state.
+        if self.bill.chunks in ((), (self.deposit,)):
+            return self.encode()
+        return self._encode_with(bill=len(self.bill.chunks))
 
     def _encode_with(self, *, bill: Bill | int) -> bytes:
         self._stored_name = self.state  # Earlier releases read the name.

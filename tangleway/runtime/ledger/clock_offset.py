@@ -46,6 +46,8 @@ class ClockOffset:
         self.ahead_us = 0
         """How far the machine's clock is ahead; 0 if the difference is so small that the ledger
         allows it. [µs]"""
+        self.is_checked = False
+        """Whether `ahead_us` is as certain as it can be: the node has answered, or has no time."""
 
     @property
     def fault(self) -> str:
@@ -61,6 +63,7 @@ class ClockOffset:
     async def look(self, ledger: LedgerPort, clock: Clock) -> None:
         """Ask the node for its time once; if it is unavailable, change nothing."""
         if not isinstance(ledger, TimedLedger):
+            self.is_checked = True
             return
         asked_us = clock.now_us()
         with contextlib.suppress(TanglewayError, TimeoutError):
@@ -70,6 +73,7 @@ class ClockOffset:
                 return  # It runs on a copy, and its clock is not confirmed.
             ahead_us = (asked_us + clock.now_us()) // 2 - info.at_us
             self.ahead_us = ahead_us if abs(ahead_us) > CLOCK_SKEW_MAX_US else 0
+            self.is_checked = True
 
     async def watch(self, ledger: LedgerPort, clock: Clock, log: FilteringBoundLogger) -> None:
         """Check the clock at regular intervals until cancelled.
