@@ -13,11 +13,8 @@ import msgspec
 from ledger_core import InputError, TanglewayError
 from tangleway.cli.network_currency import JOURNAL_FILES
 from tangleway.cli.site_folder import JOURNAL, RECEIPTS, last_start, seller_key, site_folder
+from tangleway.runtime import UTC
 from tangleway.settings import FilePath, load, read_key
-
-
-class _Pricing(msgspec.Struct, frozen=True, kw_only=True):
-    time_zone: str = ""
 
 
 class SellerFile(msgspec.Struct, frozen=True, kw_only=True):
@@ -28,9 +25,15 @@ class SellerFile(msgspec.Struct, frozen=True, kw_only=True):
     key_file: FilePath = ""
     journal: FilePath = JOURNAL
     receipts: FilePath = RECEIPTS
-    pricing: _Pricing = _Pricing()
+    pricing: dict[str, object] = {}
     outlets: object = None
     bays: object = None
+
+    @property
+    def time_zone(self) -> str:
+        """The time zone of its prices; empty if it has only the default."""
+        name = str(self.pricing.get("time_zone", UTC))
+        return "" if name == UTC else name
 
     @property
     def role(self) -> str:
@@ -87,12 +90,11 @@ def sales_files(path: Path) -> list[SalesFiles]:
 
 def own_seller(path: Path) -> SellerFile | None:
     """Return the seller of a settings file or of a site folder; None if it is unknown."""
-    if path.is_dir():
-        if (start := last_start(path)) is None:
-            return None
-        path = Path(start.settings_file)
-    with suppress(InputError):
+    if not path.is_dir():
         return load(path, SellerFile, is_part=True)
+    if (start := last_start(path)) is not None:
+        with suppress(InputError):  # The folder may have been copied without the settings.
+            return load(start.settings_file, SellerFile, is_part=True)
     return None
 
 

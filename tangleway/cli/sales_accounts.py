@@ -258,10 +258,11 @@ def _prices(each: Movement) -> tuple[Cell, Cell, Cell]:
         return Decimal(0), Decimal(0), Decimal(0)
     fee = 0 if about.paid_at_once else terms.tariff.price(ElementKind.FLAT)
     price = terms.tariff.price(about.priced_by)
+    minimum = terms.tariff.minimum if each.sale.minimum is None else each.sale.minimum
     return (
         _money_cell(fee, currency),
         Decimal(currency.price_digits(price)) if currency else _in_units(price, TOKEN),
-        _money_cell(terms.tariff.minimum, currency),
+        _money_cell(minimum, currency),
     )
 
 

@@ -23,7 +23,6 @@ from tangleway.runtime.accounts import (
     SaleOrigin,
     SellerAccounts,
     SellerPeriod,
-    chosen_zone,
     sale_of_receipt,
     zone_named,
 )
@@ -249,7 +248,7 @@ def _assumed_period(files: SalesFiles, terms: Terms) -> SellerPeriod:
 
 def _zone_of(sellers: Sequence[_Seller]) -> dt.tzinfo | None:
     """Return the first time zone that a seller has in its settings, or had at its last start."""
-    names = [chosen_zone(each.files.settings) for each in sellers]
+    names = [each.files.settings.time_zone for each in sellers]
     names += [each.accounts.periods[-1].time_zone for each in sellers if each.accounts.periods]
     try:
         return zone_named(next(filter(None, names), ""))

@@ -3,6 +3,7 @@
 import csv
 import datetime as dt
 import json
+import re
 from pathlib import Path
 from zoneinfo import ZoneInfo
 
@@ -11,13 +12,19 @@ import pytest
 from msgspec.structs import replace
 
 from ledger_core import TOKEN, Currency, parse_records, using_currency
+from tangleway.cli.example import examples_folder
+from tangleway.cli.own_sales import own_seller
 from tangleway.negotiation import Memory, Service
 from tangleway.runtime import ManualClock, SqlJournal
 from tangleway.runtime.accounts import SalesBook, SellerPeriod, save_period
 from tests.integration.running_command import run_here
 from tests.integration.test_session_export import SETTINGS, entry_of
+from tests.market.shops import car_park, open_shop
+from tests.market.town import Town
+from tests.market.town_kiosk import town_kiosk
 from tests.released.stored import put_back
 from tests.released.test_stored import STORED
+from tests.unit.tangleway.kiosk.test_refunds import parked_and_left, refund as refund_latest_stay
 from tests.unit.tangleway.records.sold import PARKED, sold
 
 AMSTERDAM = ZoneInfo("Europe/Amsterdam")
@@ -181,3 +188,39 @@ async def test_receipts_replace_a_lost_journal(tmp_path):
 
         assert rows(site, only=columns) == expected
         assert book.week == (len(expected), entry.paid * len(expected))
+
+
+async def test_a_running_car_park_reports_its_refund_at_once(town: Town):
+    async with (
+        town.playing(limit_s=4_000),
+        open_shop(town, car_park()) as shop,
+        town_kiosk(town, "square") as at_kiosk,
+    ):
+        _, paid = await parked_and_left(at_kiosk)
+        await refund_latest_stay(town, shop.runtime, paid - 1)
+
+        restarted = SalesBook(shop.runtime.journal, town.clock)
+        await restarted.load()
+        assert restarted.news == shop.desk.sales.news
+        assert (restarted.week, restarted.news["refunded"]) == ((1, paid), (paid - 1, paid - 1))
+
+
+@pytest.mark.parametrize(
+    ("example", "role"),
+    [
+        ("ocpp16/charger.toml", "charger"),
+        ("gates/parking.toml", "car_park"),
+        ("gates/toll.toml", ""),
+    ],
+)
+async def test_whole_settings_name_the_seller_and_its_zone(journal, tmp_path, example, role):
+    text = (examples_folder() / example).read_text("utf-8")
+    text = text.replace("[pricing]\n", '[pricing]\ntime_zone = "Asia/Tokyo"\n')
+    (file := tmp_path / "site.toml").write_text(re.sub("(?m)^journal =.*", "", text), "utf-8")
+    await sell(journal, b"a", TOKEN, "2026-12-31 17:00")
+
+    seller = own_seller(file)
+    assert seller.role == role
+    assert rows(file, only="ended,site,network") == [
+        ("2027-01-01 01:00:00", seller.name, seller.network)
+    ]

@@ -1,15 +1,17 @@
 """From the package alone: a first charge is sold, and a station that is switched off is named."""
 
+import csv
 import json
 import subprocess
 from contextlib import ExitStack
+from decimal import Decimal
 from pathlib import Path
 from typing import IO, Any
 
 import pytest
 
 from tangleway.cli.example import EXAMPLES
-from tests.integration.running_command import COMMAND, END_S, run_command
+from tests.integration.running_command import COMMAND, END_S, run_command, run_here
 from tests.integration.servers import free_port
 
 PORTS = (9016, 19016, 19017, 19018)
@@ -70,9 +72,15 @@ def test_an_emulated_station_sells_its_first_charge(
         order = ("site-ocpp16", "--outlet", "1", "--energy", "50 Wh", "--yes", "--card", card)
         bought = run_command("buy", *order)
         assert "tokens for 0.05 kWh at site-ocpp16, outlet 1" in bought.stdout + bought.stderr
-        [seller] = status(data)["agents"]
+        shown = status(data)
+        [seller] = shown["agents"]
         assert seller["sales_today"] == 1
         assert seller["sold_today"] > 0
+        exported = run_here("sessions", "export", "--data", file, "--format", "csv", "--by", "day")
+        day = next(csv.DictReader(exported.stdout.splitlines()))
+        assert [day["seller"]] == shown["earnings"]["sellers"] == ["site-ocpp16"]
+        assert Decimal(day["tokens"]) * 1_000_000 == shown["earnings"]["sold_today"]
+        assert day["network"] == shown["ledger"]["network"]
         station.kill()
         station.wait(END_S)
         reason = "1: station 'CP1' is not connected"

@@ -88,6 +88,8 @@ class BookedSale(NamedTuple):
     paid: int
     """The payment on the ledger, without a returned advance. [base units]"""
     refund: PaidRefund | None = None
+    minimum: int | None = None
+    """The seller's minimum price, if the terms have an advance in its place. [base units]"""
 
 
 class SellerAccounts(NamedTuple):
@@ -145,6 +147,7 @@ class SellerAccounts(NamedTuple):
             quantity=entry.quantity,
             paid=entry.paid - advance,
             refund=refund,
+            minimum=memory.usual_minimum,
         )
 
     def origin(self, ended_us: int, terms: Terms | None = None) -> SaleOrigin:
