@@ -227,6 +227,7 @@ class ParkingTrade(ParkingOffers):
             parked = ParkedCar(
                 stay=terms.dialogue,
                 car=terms.buyer,
+                entry_account=terms.buyer,
                 bay=terms.bay,
                 tariff=terms.tariff,
                 since_us=now_us,

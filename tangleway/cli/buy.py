@@ -22,6 +22,7 @@ from tangleway.buying import (
     follow_seller,
     read_card,
 )
+from tangleway.cli.buy_left import report_left
 from tangleway.cli.buy_lines import result_lines, seller_facts, seller_lines
 from tangleway.cli.buy_steps import Checkout
 from tangleway.cli.lines import say, say_json
@@ -41,6 +42,10 @@ Time = Annotated[str | None, Option(metavar="TEXT", help="How long you park, lik
 AtMost = Annotated[
     str | None,
     Option(metavar="AMOUNT", help="The most to pay, like 6; default: what the card holds."),
+]
+Left = Annotated[
+    bool,
+    Option("--left", help="Buy nothing: your car has left the car park on another's payment."),
 ]
 
 verbs = typer.Typer(rich_markup_mode=None)
@@ -76,6 +81,7 @@ def buy(
     yes: Annotated[
         bool, Option("--yes", help="Don't ask for confirmation: the car at the outlet is yours.")
     ] = False,
+    left: Left = False,
     json: Json = False,
 ) -> int:
     """Buy a charge, parking or a passage, with a prepaid card.
@@ -103,6 +109,8 @@ def buy(
 
     account = paid_by.key_pair.public_key.hex()[:16]
     folder = state_folder(os.environ) / "cards" / account
+    if left:
+        return _say_left(paid_by, seller, folder, json=json)
     result, currency = asyncio.run(_buy(paid_by, order, folder, is_sure=yes, at_most=at_most))
     adopt_currency(currency)
     _print_result(result, folder / "receipts" / f"{result.dialogue}.json", json=json)
@@ -128,6 +136,20 @@ async def _buy(
         with suppress(UnavailableError):  # A parked car can leave while the ledger is offline.
             await follow_seller(buyer.runtime, order.seller)
         return await Checkout(buyer, order, is_sure=is_sure).buy(), currency
+
+
+def _say_left(card: PrepaidCard, seller: str, folder: Path, *, json: bool) -> int:
+    async def report() -> str:
+        async with CardBuyer.open(card, folder=folder) as buyer:
+            adopt_currency(buyer.runtime.currency)
+            return await report_left(buyer, seller, await buyer.interrupted_visit())
+
+    text = asyncio.run(report())
+    if json:
+        say_json({"schema": "tangleway.buy.left/1", "text": text}, indent=2)
+    else:
+        say(text)
+    return 0
 
 
 def _list_sellers(card: PrepaidCard, *, json: bool) -> int:

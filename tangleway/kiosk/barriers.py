@@ -64,8 +64,9 @@ class CarParkBarriers:
             self._clock, kept_s=QUOTE_S, at_once=QUESTIONS_MAX
         )
         """By the question and the sale's number: a button that is tapped again asks only once."""
-        self._paid_exits: dict[tuple[str, str], str] = {}
-        """The number of each sale that `follow_exit` follows, by payer and car park."""
+        self._latest_exits: dict[tuple[str, str], tuple[str, int]] = {}
+        """By payer and car park, the oldest first: the number of the sale with which a car has
+        last paid or left, and when that was. [µs since the Unix epoch]"""
 
     async def aclose(self) -> None:
         """Cancel the open questions."""
@@ -88,10 +89,10 @@ class CarParkBarriers:
 
         await self._parked.forget(sale.stay)
         saved = await load_sale(self._journal, sale.number)
-        # The exit was paid before and has opened now, which starts the time for a second opening.
-        if saved is not None and saved.stay and saved.exit_paid_us:
+        if saved is not None and saved.stay:  # The time for a second opening starts now.
             changes = {"reason": Reason.LEAVES, "stay": "", "left_us": self._clock.now_us()}
             await save_changes(self._journal, LiveSale(saved), **changes)
+            self._note_exit(saved)
         return None
 
     def is_leaving(self, sale: VisitorSale) -> bool:
@@ -101,24 +102,28 @@ class CarParkBarriers:
     async def follow_exit(self, sale: VisitorSale) -> None:
         """Notice when the car of an ended sale leaves, even if nobody looks at the sale's page.
 
-        Until then, the kiosk keeps money for its way out. Meanwhile, and for as long as a second
-        opening is possible, `just_left` finds the sale.
+        Until then, the kiosk keeps money for its way out.
         """
-        key = (sale.payer, sale.quote.seller)
-        self._paid_exits[key] = sale.number
+        self._note_exit(sale)
         for pause_s in FOLLOW_PAUSES_S:
+            if not self._parked.is_inside(sale):
+                return
             await self._clock.sleep(pause_s)
             with suppress(TanglewayError):
                 await self.way_out(sale)
 
-        await self._clock.sleep(EXIT_AGAIN_US / US_PER_S)
-        if self._paid_exits.get(key) == sale.number:
-            del self._paid_exits[key]
+    def _note_exit(self, sale: VisitorSale) -> None:
+        """Let `just_left` find a sale."""
+        exits, now_us = self._latest_exits, self._clock.now_us()
+        exits.pop((sale.payer, sale.quote.seller), None)
+        exits[sale.payer, sale.quote.seller] = (sale.number, now_us)
+        while exits[oldest := next(iter(exits))][1] < now_us - EXIT_AGAIN_US:
+            del exits[oldest]
 
     async def just_left(self, payer: str, seller: str) -> VisitorSale | None:
         """See `Kiosk.just_left`."""
-        number = self._paid_exits.get((payer, seller))
-        sale = None if number is None else await load_sale(self._journal, number)
+        latest = self._latest_exits.get((payer, seller))
+        sale = None if latest is None else await load_sale(self._journal, latest[0])
         return sale if sale is not None and self.may_open_again(sale) else None
 
     # --- what drivers say
@@ -128,13 +133,14 @@ class CarParkBarriers:
         if not self._parked.is_inside(sale):
             return
         order = self._order(sale, time_s=WAY_OUT_S, has_left=True)
-        await self._answers.get(
+        has_left = await self._answers.get(
             ("left", sale.number),
             lambda: self._is_answered(Ending.EXIT_IS_FREE, order, stay=sale.stay),
             client=client,
         )
         self._offers.forget_exit_price(sale.quote.seller, sale.stay)
-        await self.way_out(sale)
+        if has_left:
+            await self._parked.forget(sale.stay)
 
     def may_open_again(self, sale: VisitorSale) -> bool:
         """Return whether a driver may still ask for a second opening of the exit."""

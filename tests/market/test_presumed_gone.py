@@ -1,10 +1,13 @@
-"""Buyers whose car is wrongly presumed gone pay for their whole stay, and get out."""
+"""Buyers whose car may have left say that it has, or pay for their whole stay and get out."""
 
 import asyncio
 
 import pytest
 
-from tangleway.buying import PurchaseOrder
+from ledger_core import InputError
+from tangleway.buying import OfferRefusedError, PurchaseOrder
+from tangleway.cli import buy_steps
+from tangleway.cli.buy_left import report_left
 from tests.market.cars import SQUARE
 from tests.market.shops import HOUR_PRICE, Shop, car_park, open_shop
 from tests.market.town import GRANT
@@ -56,3 +59,47 @@ async def test_the_same_order_lets_a_car_out() -> None:
         assert parked.left_us
         assert parked.has_left
     assert GRANT - town.balance("anna") == pytest.approx(HOUR_PRICE, rel=0.1)
+
+
+@pytest.mark.parametrize("has_left", [True, False])
+async def test_a_driver_at_a_terminal_is_asked(
+    monkeypatch: pytest.MonkeyPatch, *, has_left: bool
+) -> None:
+    """After a no, the command goes on paying until the agreed amount is used up."""
+
+    async def answer(question: str, *, usual: bool) -> bool:
+        assert question.startswith("Have you left at ")
+        await town.clock.sleep_story(600)
+        return has_left
+
+    monkeypatch.setattr(buy_steps, "ask_yes_or_no", answer)
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    town = await town_of("square")
+    order = PurchaseOrder(seller="square", time_s=1_800)
+    async with town.playing(step_s=0.1), open_shop(town, car_park()) as shop, anna(town) as buyer:
+        buyer.go_on_after_restarts()
+        buying = asyncio.create_task(buy_steps.Checkout(buyer, order, is_sure=False).buy())
+        await presume_gone(shop)
+        assert (await buying).is_inside is not has_left
+        assert (len(shop.trade.cars), shop.trade.presumed_gone) == (not has_left, ())
+    paid = GRANT - town.balance("anna")
+    assert paid == pytest.approx(HOUR_PRICE / 6, rel=0.1) if has_left else paid > HOUR_PRICE / 2
+
+
+async def test_a_driver_without_a_terminal_says_that_the_car_has_left() -> None:
+    """The car park believes that only after it has seen a car leave."""
+    town = await town_of("square")
+    order = PurchaseOrder(seller="square", time_s=7_200)
+    async with town.playing(step_s=0.1), open_shop(town, car_park()) as shop, anna(town) as buyer:
+        visit, purchase = await begin(buyer, order)
+        await town.clock.sleep_story(60)
+        await visit.end_booking()
+        await purchase.result()
+        with pytest.raises(OfferRefusedError, match="has not seen your car leave"):
+            await report_left(buyer, "square", visit)
+
+        await presume_gone(shop)
+        with pytest.raises(InputError, match="Add --left if so"):
+            await buy_steps.Checkout(buyer, order, is_sure=False).buy()
+        assert "nothing more is due" in await report_left(buyer, "square", visit)
+        assert (shop.trade.presumed_gone, await buyer.interrupted_visit()) == ((), None)

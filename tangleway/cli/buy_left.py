@@ -1,0 +1,70 @@
+"""Tells a car park that a car has left on another driver's payment: `tangleway buy --left`."""
+
+import datetime as dt
+
+from ledger_core import format_cost
+from ledger_core.units import US_PER_S
+from tangleway.buying import (
+    CardBuyer,
+    Ending,
+    InterruptedPurchase,
+    OfferRefusedError,
+    PurchaseOrder,
+    Visit,
+)
+from tangleway.negotiation import DIALOGUE_SIZE, PAID_LATER
+
+ASKED_S = 60
+"""The parking time that the message asks for. Without one, a car park would open its exit. [s]"""
+
+UNKNOWN_STAY = bytes(DIALOGUE_SIZE)
+"""Named as the stay if the card has saved none: the car park then finds the car by its account."""
+
+
+def left_question(left_us: int) -> str:
+    """Return the question whether a car has left at a given time. [µs since the Unix epoch]"""
+    moment = dt.datetime.fromtimestamp(left_us // US_PER_S, dt.UTC).astimezone()
+    return f"Have you left at {moment:%H:%M on %Y-%m-%d}?"
+
+
+async def report_left(buyer: CardBuyer, seller: str, visit: Visit | None) -> str:
+    """Tell a car park that the car has left, pay its time until then, and return what was due.
+
+    Args:
+        visit: The card's saved visit, which is deleted if it is this stay.
+
+    Raises:
+        OfferRefusedError: The car park has not seen a car leave that may have been this one.
+        UnavailableError: The car park or the node is offline.
+    """
+    is_here = visit is not None and visit.record.order.seller == seller
+    stay = visit.entry if visit is not None and is_here else b""
+    order = PurchaseOrder(seller=seller, time_s=ASKED_S, has_left=True)
+    now_us = buyer.runtime.clock.now_us()
+    earlier = InterruptedPurchase(order=order, began_us=now_us, stay=stay or UNKNOWN_STAY)
+
+    try:
+        paid = await _pay_until_exit(buyer, earlier)
+    except OfferRefusedError as error:
+        if error.why is not Ending.EXIT_IS_FREE:
+            raise
+        paid = 0
+    if visit is not None and stay:
+        await visit.record_exit()
+        await buyer.forget()
+    due = f"the rest of it has cost {format_cost(paid)}" if paid else "nothing more is due"
+    return f"Your stay at {seller} has ended, and {due}."
+
+
+async def _pay_until_exit(buyer: CardBuyer, stay: InterruptedPurchase) -> int:
+    """Pay what a car owed when it left, and return the amount. [base units]"""
+    offer = await buyer.price(stay.order, earlier=stay)
+    await buyer.decline(offer, "the buyer reads first")
+    if offer.terms.place != PAID_LATER:
+        raise OfferRefusedError(
+            f"{stay.order.seller} has not seen your car leave: ask its staff to end the stay"
+        )
+
+    purchase = await buyer.buy(await buyer.ask(stay.order, earlier=stay))
+    await purchase.stop("the car has left")
+    return (await purchase.result()).paid
