@@ -1,9 +1,9 @@
 """The common part of all drivers for chargers with MQTT: limits and their expiry.
 
 A subclass knows its device's topics. It reports the device's state (`_fault`, `_connection_state`,
-`_refresh`, `_read`) and sends commands to the device (`_send_state`). The common class decides
-which state is wanted. It expires the limit, handles one call at a time, and converts errors of
-brokers and devices into those of the drivers' interface. After a lost connection or a restart of
+`_update_values`, `_read`) and sends commands to the device (`_send_state`). The common class
+decides which state is wanted. It expires the limit, handles one call at a time, and converts errors
+of brokers and devices into those of the drivers' interface. After a lost connection or a restart of
 the device, it restores all settings before it answers the next call.
 
 Two rules apply to every device:
@@ -11,8 +11,8 @@ Two rules apply to every device:
 - If a car leaves, its purchase ends. The next car gets no energy from this purchase, even if it was
   plugged in while the device was offline.
 - A device may report that it does not follow a command, for example because a person has paused it
-  (`_external_override`). Then the command is repeated once. If this does not help, the sale ends,
-  because the car also pays for its time. The outlet is then out of service.
+  (`_external_override`). Then the command is repeated once. If this does not help, the driver
+  switches off and reports a fault, because the car also pays for its time.
 """
 
 import math
@@ -92,7 +92,7 @@ class MqttCharger(MqttDevice):
         async with self._lock:
             with self._converting_errors():
                 await self._resend_if_stale()
-                await self._refresh()
+                await self._update_values()
                 is_overridden = await self._is_still_overridden()
         fault = self._sale_obstacle()
         return ChargerStatus(
@@ -175,7 +175,7 @@ class MqttCharger(MqttDevice):
         return None if allowed_wh is None else math.ceil(counted_wh + allowed_wh)
 
     @abstractmethod
-    async def _refresh(self) -> None:
+    async def _update_values(self) -> None:
         """Update the device's values if they may be old."""
 
     @abstractmethod
@@ -228,7 +228,7 @@ class MqttCharger(MqttDevice):
         if override and not override.by_hand and self._overridden_since_s is None:
             self._overridden_since_s = now_s
             await self._resend_state()
-            await self._refresh()
+            await self._update_values()
             override = self._external_override()
 
         if override is None:

@@ -1,4 +1,9 @@
-"""Decides which meter values are plausible, for all drivers and for the site."""
+"""Decides which meter values are plausible, for all drivers and for the site.
+
+A *register* is a counter of energy. A device's own one, its *raw* value, may fall, jump or count in
+coarse steps. `PlausibleRegister` makes a register for billing from it, in two steps: `MeterJudge`
+refuses impossible values, and `_Backlog` passes the rest on no faster than power can flow.
+"""
 
 from charger_agent.errors import DriverImplausibleError
 from ledger_core.units import S_PER_HOUR, ceil_div
@@ -89,12 +94,37 @@ class MeterJudge:
         return flowed_wh
 
 
+class _Backlog:
+    """Energy that a meter has counted, and that waits until it can have flowed.
+
+    Each second in which power may flow lets some of it pass. Seconds in a pause do not, because the
+    buyer's bill does not count them either.
+    """
+
+    def __init__(self, judge: MeterJudge) -> None:
+        self._judge = judge
+        self._used_until_s = 0.0  # by `clock`
+        self.clock = ServiceTime()
+        """Story time without the pauses."""
+        self.energy_wh = 0.0
+
+    def release_wh(self, at_s: float) -> int:
+        """Use the time up to `at_s`, and return the energy that passes in it. [story s, Wh]"""
+        time_s = max(0.0, self.clock.at_s(at_s) - self._used_until_s)
+        self.skip(at_s)
+        passed_wh = self._judge.flowed_wh(self.energy_wh, within_s=time_s)
+        self.energy_wh -= passed_wh
+        return passed_wh
+
+    def skip(self, at_s: float) -> None:
+        """Let no energy pass for the time up to `at_s`. [story s]"""
+        self._used_until_s = self.clock.at_s(at_s)
+
+
 class PlausibleRegister:
     """The plausible value of a device's meter, counted from 0 since the driver's start.
 
-    `take` checks each step of the device's *raw* value, and stores it as *unbilled* energy. From
-    there, energy moves to `energy_wh` no faster than the outlet can deliver it. Time between
-    `pause` and `go_on` does not count for this.
+    Pass each raw value to `take`. Call `pause` and `go_on` when the power is switched off and on.
 
     Args:
         power_w_max: The outlet's rated power. [W]
@@ -104,13 +134,12 @@ class PlausibleRegister:
     def __init__(self, power_w_max: int, *, meter: str = "the meter") -> None:
         self._power_w_max = metered_w_max(power_w_max)
         self._judge = MeterJudge(self._power_w_max, meter=meter)
+        self._backlog = _Backlog(self._judge)
         self._raw_wh: float | None = None
-        self._moved_at_s = 0.0  # when the raw value last changed
-        self._time = ServiceTime()
-        self._billed_until_s = 0.0  # by `_time`, which stops during pauses
-        self._unbilled_wh = 0.0
-        # The value before the latest restart. If it returns, the restart was a wrong value.
+        self._raw_since_s = 0.0  # when the raw value last changed
+        # The raw value before the meter's latest restart. If it returns, that was a wrong value.
         self._fell_from_wh: float | None = None
+
         self.energy_wh = 0
         """The register's value, which never decreases. [Wh]"""
         self.at_s = 0.0
@@ -131,31 +160,24 @@ class PlausibleRegister:
                 [Wh]
             at_s: The current time. [story s]
         """
-        self._raw_wh = raw_wh
-        self._unbilled_wh = 0.0
-        self.power_w = 0
-        self._moved_at_s = self.at_s = at_s
-        self._billed_until_s = self._time.at_s(at_s)
+        self._raw_wh, self.power_w = raw_wh, 0
+        self._raw_since_s = self.at_s = at_s
+        self._backlog.energy_wh = 0.0
+        self._backlog.skip(at_s)
 
     def take_unbilled_wh(self) -> int:
         """Return the energy that has not moved to `energy_wh` yet; it then never does. [Wh]"""
-        unbilled_wh, self._unbilled_wh = int(self._unbilled_wh), 0.0
+        unbilled_wh, self._backlog.energy_wh = int(self._backlog.energy_wh), 0.0
         return unbilled_wh
 
     def pause(self, *, at_s: float) -> None:
         """Start a pause in which no energy should flow."""
-        self._time.pause(at_s)
+        self._backlog.clock.pause(at_s)
 
     def go_on(self, *, at_s: float) -> None:
-        """End a pause; energy that flowed during the pause is not billed.
-
-        The device may report energy from before the pause only now. This energy is added gradually,
-        because the buyer would otherwise see a jump: the session's time has not run during the
-        pause. If `pause` was not called, the pause began with the last device value.
-        """
-        if not self._time.is_paused:
-            self._time.pause(self.at_s)
-        self._time.go_on(at_s)
+        """End a pause; without a call of `pause`, it began with the device's last value."""
+        self._backlog.clock.pause(self.at_s)
+        self._backlog.clock.go_on(at_s)
 
     def take(
         self,
@@ -173,8 +195,7 @@ class PlausibleRegister:
             at_s: When the value arrived. [story s]
             elapsed_s: The time since the last value by the device's own clock, for queued values
                 that arrive together. [story s]
-            counts: Whether new energy may be added at once. It is False during a pause; the energy
-                is then added later, or never.
+            counts: False to only check the value. Its energy then waits for a later call.
             has_restarted: Whether the meter had a reason to restart since the last value: the
                 device has rebooted, or another car is connected.
 
@@ -186,36 +207,37 @@ class PlausibleRegister:
             self.begin(raw_wh, at_s=at_s)
             return self.energy_wh
 
-        within_s = max(at_s - self._moved_at_s, elapsed_s)
-        restarts = has_restarted and raw_wh < self._raw_wh
-        step_wh = raw_wh if restarts else raw_wh - self._raw_wh
-        if restarts:
-            self._fell_from_wh = self._raw_wh
-        elif self._has_old_value_again(raw_wh, step_wh, within_s=within_s):
-            assert self._fell_from_wh is not None
-            step_wh, self._fell_from_wh = raw_wh - self._fell_from_wh, None
-
-        objection = self._judge.objection(raw_wh - step_wh, raw_wh, within_s=within_s)
-        if objection:
-            raise DriverImplausibleError(objection)
-
+        within_s = max(at_s - self._raw_since_s, elapsed_s)
+        is_restart = has_restarted and raw_wh < self._raw_wh
+        step_wh = self._checked_step_wh(raw_wh, within_s=within_s, is_restart=is_restart)
+        if step_wh or is_restart:
+            self.power_w = self._mean_w(step_wh, at_s - self._raw_since_s)
+            self._raw_wh, self._raw_since_s = raw_wh, at_s
         self.at_s = max(self.at_s, at_s)
-        self._unbilled_wh += step_wh
-        if step_wh or restarts:
-            self.power_w = self._mean_w(step_wh, at_s - self._moved_at_s)
-            self._raw_wh, self._moved_at_s = raw_wh, at_s
 
-        # Bill no more than can have flowed during the session's own time.
-        to_s = self._time.at_s(self.at_s)
-        counted_s = max(0.0, to_s - self._billed_until_s)
-        # Time from before a pause is kept, for energy that the device reports only afterwards.
-        if counts or not self._time.is_paused:
-            self._billed_until_s = to_s
+        self._backlog.energy_wh += step_wh
         if counts:
-            flowed_wh = self._judge.flowed_wh(self._unbilled_wh, within_s=counted_s)
-            self._unbilled_wh -= flowed_wh
-            self.energy_wh += flowed_wh
+            self.energy_wh += self._backlog.release_wh(self.at_s)
+        elif not self._backlog.clock.is_paused:  # Time before a pause is kept for late values.
+            self._backlog.skip(self.at_s)
         return self.energy_wh
+
+    def _checked_step_wh(self, raw_wh: float, *, within_s: float, is_restart: bool) -> float:
+        """Return the energy between the last raw value and a new one. [Wh]
+
+        Raises:
+            DriverImplausibleError: The step is impossible.
+        """
+        assert self._raw_wh is not None, "`begin` has set it"
+        from_wh = self._raw_wh
+        if is_restart:
+            from_wh, self._fell_from_wh = 0.0, from_wh
+        elif self._has_old_value_again(raw_wh, raw_wh - from_wh, within_s=within_s):
+            from_wh, self._fell_from_wh = self._fell_from_wh or 0.0, None
+
+        if objection := self._judge.objection(from_wh, raw_wh, within_s=within_s):
+            raise DriverImplausibleError(objection)
+        return raw_wh - from_wh
 
     def take_again(self, raw_wh: float, *, at_s: float, has_restarted: bool = False) -> int:
         """Process a value that was read again because the last one was implausible. [Wh]

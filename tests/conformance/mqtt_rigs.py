@@ -44,7 +44,7 @@ class OpenEvseRig(KindRig):
         await self.fake.publish_changes()
         if self.driver.link.is_up:
             async with self.driver._lock:
-                await self.driver._refresh()
+                await self.driver._update_values()
 
 
 class GoeRig(KindRig):
