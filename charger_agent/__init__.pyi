@@ -7,6 +7,7 @@ from . import (
 from .charging_session import (
     OutletStay as OutletStay,
     Stay as Stay,
+    TimeRegisters as TimeRegisters,
 )
 from .commissioning import (
     Check as Check,

@@ -1,7 +1,7 @@
 """Shares a site's power among its cars.
 
-`ChargingTrade` reports what each car asks for and draws. `SitePower` follows what the site may draw
-from the grid, lets `Site` calculate the shares, and lets `PowerSharing` send them to the devices.
+Each `OutletDelivery` reports what its car asks for and draws. `SitePower` follows what the site may
+draw from the grid, lets `Site` calculate the shares, and lets `PowerSharing` send them.
 
 Two kinds of outlets do not follow their shares. A *switched* one accepts no limits, so it is on
 only while the site has its whole rated power for it. An *unreached* one does not answer and its
@@ -12,9 +12,6 @@ import contextlib
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
-from charger_agent.charging_session import (
-    ChargingVisit,
-)
 from charger_agent.connection import connection_parts
 from charger_agent.drivers import (
     ChargerDriver,
@@ -31,6 +28,7 @@ from charger_agent.policy import (
 from charger_agent.power_sharing import PowerSharing
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import PHASES, Outlet, Site
+from charger_agent.visit import ChargingVisit, Trouble
 from tangleway.capacity import CapacitySource, ImportCapacity
 from tangleway.negotiation import (
     StopReason,
@@ -314,12 +312,12 @@ class SitePower:
         """
         name = visit.outlet.name
         if name in self._sharing.limit_watch.switched and not self._site.could_carry(name):
-            visit.device_reports_ok = True
-            raise DeliveryOverError(
+            sentence = (
                 "the charger accepts no power limits, and its rated power is more than the site"
-                " has: set a lower power_w_max in the device and here",
-                why=StopReason.FAULT,
+                " has: set a lower power_w_max in the device and here"
             )
+            visit.trouble = Trouble(sentence, device_reports_ok=True)
+            raise DeliveryOverError(sentence, why=StopReason.FAULT)
 
     def _detect_more_phases(self, visit: ChargingVisit) -> bool:
         """Detect that a car uses more phases than it has reported; return whether it does.

@@ -133,12 +133,12 @@ def test_a_cable_may_come_after_the_purchase():
 
 @pytest.mark.heavy
 def test_a_car_that_never_plugs_in_pays_nothing():
-    """After a minute the outlet is free again."""
+    """After a minute the outlet is free again, and after ten the sale ends."""
 
     async def never(_bench):
         """Leave the cable where it is."""
 
-    bench = play("openevse", never)
+    bench = play("openevse", never, limit_s=700)
     assert bench.sold.paid == bench.delivered_wh == 0
     assert bench.sold.ends[0][2] == "no cable was plugged in within 60 s"
 

@@ -75,9 +75,9 @@ class Mill:
         await self._until_seen(outlet, has_cable=False)
 
     async def _until_seen(self, outlet: int, *, has_cable: bool) -> None:
-        seen_cars = self.agent.trade._seen_cars
+        places = self.agent.trade._places
         async with asyncio.timeout(PATIENCE_S):
-            while seen_cars.has_car(str(outlet)) is not has_cable:
+            while places.has_car(str(outlet)) is not has_cable:
                 await SystemClock().sleep(LOOK_S)
 
 

@@ -6,8 +6,8 @@ from contextlib import asynccontextmanager
 import pytest
 
 from charger_agent import OutletSettings, Pricing
+from charger_agent.between_bills import UNPLUG_S
 from charger_agent.drivers.simulated import SimulatedCharger
-from charger_agent.unbilled_use import UNPLUG_S
 from tangleway.negotiation import Memory, Needs, Service, State, StopReason
 from tangleway.runtime import Deal, DriverSilentError
 from tangleway.wallet import encode_address
@@ -44,7 +44,7 @@ async def site_with_car(
     mill = charger(
         outlets=(OutletSettings(name="left", driver=f"{__name__}:RealOutlet"),),
         pricing=Pricing(
-            tariff=tariff(energy=ENERGY_PRICE, **prices), load_percent=0, kiosks=kiosks
+            tariff=tariff(**{"energy": ENERGY_PRICE} | prices), load_percent=0, kiosks=kiosks
         ),
     )
     async with (
@@ -126,11 +126,14 @@ async def test_a_full_car_cannot_avoid_the_fee_by_asking_for_power(town: Town) -
         deal = await begin(anna, 5_000)
         await town.clock.sleep(100)
         outlet.plug_in(0)
-        assert (await deal.result()).reason == "the car takes no more power"
-        await town.clock.sleep(UNPLUG_S + 100)
+        await town.clock.sleep(UNPLUG_S + 130)
+        assert not deal.memory.ended
+        assert deal.memory.obstacle == "the car takes no more power"
+
         outlet.unplug()
-        await town.clock.sleep(2)
-        assert await debt_of(anna) == pytest.approx(100, abs=5)
+        assert (await deal.result()).stopped is StopReason.CABLE
+        await town.until_idle(shop.desk)
+        assert await debt_of(anna) == pytest.approx(120, abs=5)  # It is counted in steps of 30 s.
         assert not shop.trade.site.outlets["left"].fault
 
 
@@ -157,9 +160,13 @@ async def test_an_empty_order_does_not_end_the_blocking_fee(town: Town) -> None:
 @pytest.mark.parametrize("replugs", [False, True])
 @pytest.mark.heavy
 async def test_tiny_orders_bring_no_free_energy(town: Town, replugs: bool) -> None:
-    """What flows until the device has stopped is on the next bill."""
-    async with site_with_car(town) as (shop, outlet), shopper(town) as anna:
-        enable, billed_wh = outlet.enable, 0
+    """What flows until the device has stopped is on the next bill, or else becomes a debt."""
+    wh_price = 10  # So high that rounding does not matter.
+    async with (
+        site_with_car(town, energy=1_000 * wh_price) as (shop, outlet),
+        shopper(town) as anna,
+    ):
+        enable = outlet.enable
 
         async def stop_late(on: bool) -> None:
             await town.clock.sleep(0 if on else 1)
@@ -168,15 +175,16 @@ async def test_tiny_orders_bring_no_free_energy(town: Town, replugs: bool) -> No
         outlet.enable = stop_late
         before_wh = (await outlet.meter()).energy_wh
         for _ in range(12):
-            billed_wh += (await charge(town, shop, anna, energy_wh=2)).bill.usage.energy_wh
+            assert (await charge(town, shop, anna, energy_wh=2)).bill.usage.energy_wh == 2
             if replugs:
                 outlet.unplug()
                 await town.clock.sleep(2)
                 outlet.plug_in(POWER_W)
         flowed_wh = (await outlet.meter()).energy_wh - before_wh
 
-    assert billed_wh == 24
-    assert flowed_wh <= billed_wh + 2 * POWER_W * 1.5 / 3_600  # It was 6 Wh more for each order.
+    paid_wh = (GRANT - town.balance("anna")) / wh_price
+    last_order_wh = 2 * POWER_W * 1.5 / 3_600  # It was 6 Wh more for each order.
+    assert abs(flowed_wh - paid_wh) <= last_order_wh
 
 
 async def test_the_next_car_pays_nothing_for_the_last_one(town: Town) -> None:

@@ -47,7 +47,17 @@ SLICE_WH = 250
 
 STATIONS = {"ocpp16": ChargePoint, "ocpp201": ChargingStation}
 
-TELLS_CARS = ("goe", "openevse", "evcc", "everest", *STATIONS, "keba", "vestel", "bender")
+TELLS_CARS = (
+    "goe",
+    "openevse",
+    "evcc",
+    "everest",
+    *STATIONS,
+    "keba",
+    "vestel",
+    "bender",
+    "bender_5_14",
+)
 """Devices at which a charge goes on after a restart of the site: drivers, or Modbus maps."""
 
 SELDOM = (
@@ -68,6 +78,9 @@ class Outlet(VirtualSite):
 
     delivered_wh = None
     """What has really flowed; None if only the site knows it. [Wh]"""
+
+    excused = frozenset()
+    """The names of the checks that a story is known to break."""
 
     def __init__(self, world, device, stack):
         super().__init__(world)
@@ -115,7 +128,7 @@ class Outlet(VirtualSite):
         self.sides = [each for each in await self.end() if each.agreed]
         self.sold = Sold.of(self.sides)
         await end_tasks(*lives)
-        broken = [each for each in self.findings if not each.ok]
+        broken = [each for each in self.findings if not each.ok and each.name not in self.excused]
         assert not broken, f"{broken} {self.told()}"
 
     async def flowed(self, energy_wh):

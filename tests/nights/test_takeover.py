@@ -7,7 +7,7 @@ import pytest
 from charger_agent.drivers.contract import SessionBounds
 from charger_agent.drivers.ocpp.connector import Connector, StationTransaction
 from tangleway.negotiation import State, StopReason
-from tangleway.runtime import ManualClock
+from tangleway.runtime import DriverSilentError, ManualClock
 from tests.nights.outlet import SLICE_WH, play
 from tests.stations.test_links import Replays
 from tests.stations.test_meter_values import FromZero, Minute, WholeKilowattHours, ZeroStop
@@ -32,24 +32,37 @@ def test_an_odd_meter_is_billed_once_across_a_restart(kind):
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("device", ["ocpp16", "ocpp201"])
-def test_a_sale_that_ends_before_its_station_is_back_leaves_no_session(device):
-    """With a session, the outlet would count as paid, and no RFID card could pay there."""
+def test_a_sale_that_ends_before_its_station_is_back(device):
+    """The energy of the outage is counted, and then the session ends.
+
+    With a session, the outlet would count as paid, and no RFID card could pay there.
+    """
 
     async def story(outlet):
         await outlet.flowed(60)
         with mock.patch.object(outlet.street, "open"):
             await outlet.restart_site(3)
             await outlet.clock.sleep(2)
-        connector = outlet.trade._drivers["odd"]._connector
+        trade = outlet.trade
+        connector = trade._drivers["odd"]._connector
         assert connector.is_inherited
 
-        (memory,) = outlet.trade._interrupted_dialogues.values()
-        await outlet.trade.free(memory.terms, State.SETTLED)
-        assert not connector.token
-        await outlet.reconnect()
-        assert await outlet.until(lambda: not connector.may_draw)
+        (delivery,) = trade._deliveries.values()
+        terms, billed_wh = delivery.visit.terms, delivery.visit.meter.delivered_wh
+        with pytest.raises(DriverSilentError):
+            await trade.end(terms)
+        await trade.free(terms, State.SETTLED)
+        await outlet.car.crash()
 
-    play(device, story, wanted_wh=400, limit_s=600.0)
+        await outlet.reconnect()
+        await outlet.clock.sleep(0.1)
+        assert await outlet.until(lambda: not connector.token and not connector.may_draw)
+        unbilled_wh = trade._places.get("odd").last_bill.unbilled_wh
+        assert unbilled_wh > ROUNDING_WH
+        assert billed_wh + unbilled_wh == pytest.approx(outlet.delivered_wh, abs=NEAR_WH)
+        outlet.car.start()
+
+    play(device, story, wanted_wh=400, limit_s=900.0)
 
 
 def test_a_second_transaction_gets_only_the_rest_of_the_energy():

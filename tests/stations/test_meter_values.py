@@ -723,8 +723,8 @@ class BlindStation(ChargePoint):
 @pytest.mark.heavy
 def test_a_car_that_takes_nothing_yet_is_offered_little():
     """Nobody can tell it from one that charges free, so that costs a quarter of full power."""
-    bench = play(BlindStation, limit_s=140)
-    full_wh = BlindStation.car_w * 120 / 3_600
+    bench = play(BlindStation, limit_s=500)
+    full_wh = BlindStation.car_w * (120 + 2 * 30) / 3_600  # Power is offered twice more, briefly.
     assert bench.plug.delivered_wh < full_wh * 0.3
     assert bench.sold["odd"].ends[0][2].startswith("the charger has delivered nothing")
 

@@ -243,9 +243,15 @@ async def test_after_the_cable_was_pulled_nothing_is_sold_until_it_is_in_again(
     """An agent that goes on asking would pay for the next car; after a while it may come again."""
     memory, terms = single.ask(ANNA)
     assert isinstance(terms, Terms)
+    await single.plug("1")
     await single.trade.arrived(memory)
     await single.trade.deliver(terms, 22_000)
-    await single.trade.end(terms, StopReason.CABLE)
+    for _ in range(2):
+        await single.trade.read(terms)
+    await single.plug("1", has_cable=False)
+    with pytest.raises(DeliveryOverError, match="the cable was pulled"):
+        await single.trade.read(terms)
+    await single.trade.end(terms, StopReason.BUYER)  # The device decides, not this code.
     await single.trade.free(terms, State.SETTLED)
     assert (single.place(ANNA), single.place(BEN), single.place(ANNA, "1")) == (
         NOT_PLUGGED_IN,

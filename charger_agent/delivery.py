@@ -1,0 +1,652 @@
+"""Delivers one sale's energy at an outlet: switches the power, reads the meter, ends the session.
+
+The usual order is `opening`; then `deliver`, `read` and `pause` repeatedly; finally `end` and
+`free`. `ChargingVisit` holds the state. A *driver* is always the code for a device, never a person.
+
+An *obstacle* keeps the power from flowing: a silent or faulty device, a missing cable, a car that
+takes nothing. If the buyer `goes_on`, an obstacle only pauses the sale: the buyer is told why, and
+decides itself when to stop. For buyers of earlier releases, the sale ends.
+
+The rare cases follow the usual one, each in its own section: a car that takes no power, blocking
+fees, a missing cable, a failing device, and a restart of the site.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable, Iterator
+from dataclasses import dataclass
+
+import msgspec
+from structlog.typing import FilteringBoundLogger
+
+from charger_agent.between_bills import SAVE_S, BetweenBills
+from charger_agent.charging_session import (
+    PLUG_IN_TIMEOUT_S,
+    begin_session,
+    bounds_of,
+    check_not_complete,
+    finish_session,
+)
+from charger_agent.drivers import (
+    ChargerDriver,
+    ChargerStatus,
+    ConnectionState,
+    LimitExpiry,
+    bounds_keeper_of,
+    cable_of,
+    fail_safe_of,
+    fault_of,
+    session_of,
+    tells_cars,
+)
+from charger_agent.outlet_chores import Chore, OutletChores
+from charger_agent.outlet_readings import OutletReadings
+from charger_agent.site_power import SitePower
+from charger_agent.visit import Car, ChargingVisit, Failure, Stage, Trouble, Withdrawal
+from tangleway.negotiation import Reading, StopReason, Usage, is_fully_charged
+from tangleway.runtime import (
+    Clock,
+    DeliveryOverError,
+    DriverError,
+    DriverFaultedError,
+    DriverRefusedError,
+    DriverSilentError,
+    PlaceAccess,
+    PlaceState,
+)
+
+STAND_BY_S = 600.0
+"""How long after its start a sale waits for a cable, if no other buyer takes the outlet. A car that
+comes later is more likely a stranger's than the buyer's. [story s]"""
+
+OFFER_S = 30.0
+"""How long power is offered again to a car that has taken none. [story s]"""
+
+WITHDRAWAL_MIN_S, WITHDRAWAL_MAX_S = 120.0, 3_600.0
+"""The first and the longest time between two such offers; it doubles each time. [story s]"""
+
+NO_CABLE = f"no cable was plugged in within {PLUG_IN_TIMEOUT_S:.0f} s"
+
+CAR_TAKES_NOTHING = "the car takes no more power"
+
+DEVICE_SILENT = "the device does not answer"
+
+DEVICE_FAULTS = frozenset({StopReason.FAULT, StopReason.METER, StopReason.EMERGENCY})
+"""If a device has ended its session with one of these codes, its outlet does not work."""
+
+
+class ReportedFaultError(DriverFaultedError):
+    """A device's own status shows a fault, so the device gives no power."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SiteParts:
+    """The parts of a site that all its deliveries share."""
+
+    clock: Clock
+    log: FilteringBoundLogger
+    power: SitePower
+    readings: OutletReadings
+    places: PlaceAccess
+    between_bills: BetweenBills
+    chores: OutletChores
+    handle_status: Callable[[str, ChargerStatus], Awaitable[None]]
+    """Records what an outlet's device has reported."""
+
+
+class OutletDelivery:
+    """The delivery of one sale."""
+
+    def __init__(self, visit: ChargingVisit, driver: ChargerDriver, site: SiteParts) -> None:
+        self.visit = visit
+        self._name = visit.outlet.name
+        self._driver = driver
+        self._site = site
+        self._log = site.log
+
+    async def opening(self) -> Reading:
+        """Return the registers before the delivery; see `ChargingTrade.opening`."""
+        with self._recording_trouble():
+            await self._resume_if_interrupted()
+            self.visit.clock.pause(self._now_s())
+            return await self._site.readings.read(self.visit)
+
+    async def deliver(self, demand_w: int) -> None:
+        """Switch power on, unless the visit's stage has none; see `ChargingTrade.deliver`."""
+        visit = self.visit
+        visit.demand_w, visit.awaits_voucher = demand_w, False
+        with self._recording_trouble():
+            await self._resume_if_interrupted()
+            if visit.carried_wh and visit.stage is Stage.NEW:
+                visit.stage = Stage.CATCHING_UP
+
+            if visit.stage in {Stage.CATCHING_UP, Stage.CHARGED}:
+                visit.clock.go_on(self._now_s())
+            elif visit.stage is not Stage.STANDING_BY and not self._is_withdrawn:
+                await self._supply()
+
+    async def _supply(self) -> None:
+        """Begin the device's session if necessary, give the car its share, and switch power on."""
+        visit, power = self.visit, self._site.power
+        was_paused = visit.stage is Stage.OFF and visit.reading is not None
+        if visit.stage not in {Stage.ON, Stage.OFF}:
+            await self._begin_session()
+
+        if cable := cable_of(self._driver):
+            cable.plug_in(visit.demand_w)
+            self._record_cable()
+        power.request(visit.outlet, visit.demand_w)
+        if visit.is_on:
+            await power.renew(self._name)
+            if visit.trouble is not None:  # The device may have switched itself off.
+                await self._driver.enable(True)
+            return
+
+        if was_paused and not await self._may_get_power(await self._driver.status()):
+            return
+        if not await power.send_first_limit(visit):  # The limit must apply before the power is on.
+            visit.clock.pause(self._now_s())
+            return
+
+        now_s, earlier_pauses_s = self._now_s(), visit.clock.paused_s
+        visit.clock.go_on(now_s)
+        visit.meter.go_on(now_s, paused_s=visit.clock.paused_s - earlier_pauses_s)
+        await self._driver.enable(True)
+        visit.stage = Stage.ON
+
+    async def _begin_session(self) -> None:
+        visit = self.visit
+        self._site.chores.add(self._name, Chore.UNLOCK)
+        await begin_session(self._driver, visit.terms.dialogue)
+        if keeper := bounds_keeper_of(self._driver):
+            keeper.keep_within(bounds_of(visit.terms, billed_wh=visit.meter.delivered_wh))
+        visit.stage = Stage.OFF
+
+    async def pause(self) -> None:
+        """Pause the power until the next voucher arrives; see `ChargingTrade.pause`."""
+        visit = self.visit
+        visit.awaits_voucher = True
+        if visit.interrupted is not None:
+            self._check_can_resume()
+        if visit.stage is Stage.CATCHING_UP:
+            visit.clock.pause(self._now_s())
+        if visit.stage in {Stage.ON, Stage.OFF}:
+            with self._recording_trouble():
+                await self._switch_off()
+            if visit.car is Car.KNOWN:
+                visit.car = Car.PAUSED
+
+    async def _switch_off(self) -> None:
+        """Pause the power and the session's clock. The next `deliver` switches both on again."""
+        try:
+            await self._driver.enable(False)
+        except DriverSilentError as error:
+            fail_safe = fail_safe_of(self._driver)
+            if fail_safe is None or fail_safe.dies_by is LimitExpiry.AGENT:
+                raise
+            self._log.warning("could not pause an outlet", outlet=self._name, reason=str(error))
+        self.visit.stage = Stage.OFF
+        self.visit.clock.pause(self._now_s())
+
+    async def read(self) -> Reading:
+        """Return the registers, and check the outlet; see `ChargingTrade.read`."""
+        visit, readings = self.visit, self._site.readings
+        if visit.reading is None:
+            return await readings.read(visit)
+        if readings.is_fresh(visit):
+            return readings.latest(visit)
+
+        with self._recording_trouble(of_other_errors=Failure.PASSING):
+            await self._switch_off_if_failing()
+            visit.trouble = None
+            await self._resume_if_interrupted()
+            status = await self._driver.status()
+            await self._site.handle_status(self._name, status)
+
+            if visit.stage is Stage.STANDING_BY:
+                return await self._read_standing_by(status)
+            if visit.stage in {Stage.CATCHING_UP, Stage.CHARGED}:
+                return await self._read_without_power(status)
+            if await self._may_get_power(status):
+                return await self._read_charge(status)
+            return await readings.read(visit)
+
+    async def _may_get_power(self, status: ChargerStatus) -> bool:
+        """Check a device's status; return False if the visit goes on in a stage without power.
+
+        Raises:
+            DeliveryOverError: The car has left or never came, or the device has ended the session.
+            ReportedFaultError: The device has a fault.
+        """
+        if await self._rest_if_driver_has_ended():
+            return False
+        if self._is_cable_late(status):
+            await self._stand_by()
+            return False
+        self._check_status(status)
+        return True
+
+    def _check_status(self, status: ChargerStatus) -> None:
+        """Check that a device has no fault, has not lost its car, and has not ended the session."""
+        visit = self.visit
+        if status.connection is not ConnectionState.AVAILABLE:
+            self._record_cable()
+        is_pulled = status.connection is ConnectionState.AVAILABLE and visit.car is not Car.AWAITED
+        visit.has_left = is_pulled or status.stopped is StopReason.CABLE
+
+        # A device without sessions of its own has only switched off, and can be switched on again.
+        may_go_on = status.stopped is StopReason.FAULT and not session_of(self._driver)
+        if status.stopped is not None and not (may_go_on and visit.goes_on):
+            sentence = f"the charger has ended the session: {status.stopped}"
+            visit.trouble = Trouble(sentence) if status.stopped in DEVICE_FAULTS else None
+            raise DeliveryOverError(sentence, why=status.stopped)
+        if is_pulled:
+            raise DeliveryOverError("the cable was pulled", why=StopReason.CABLE)
+        if fault := fault_of(status):
+            raise ReportedFaultError(f"outlet {self._name!r} is faulted: {fault}")
+
+    def _record_cable(self) -> None:
+        if self.visit.car is Car.AWAITED:
+            self.visit.car = Car.KNOWN
+
+    async def _read_charge(self, status: ChargerStatus) -> Reading:
+        """Return the reading of a charging car, check its outlet, and keep its power flowing."""
+        visit, site = self.visit, self._site
+        reading = await site.readings.read(visit)
+        if visit.meter.has_delivered:
+            await site.places.note_served(self._name, visit.terms.buyer)
+        if visit.has_all and self._has_charged_for_fee:
+            await self._rest()
+            return reading
+
+        if visit.is_on:
+            site.readings.check_meter_counts(visit, status)
+        elif visit.clock.is_paused:
+            site.power.request(visit.outlet, 0)  # Others get the power of a silent buyer.
+        await self._look_for_obstacle(status)
+        await site.power.keep_supplying(visit)
+
+        if visit.is_on and not site.power.may_stay_on(self._name):
+            self._log.info(
+                "pausing an outlet until more power is free: it does not accept so low a limit",
+                outlet=self._name,
+            )
+            await self._switch_off()
+        return reading
+
+    async def _read_without_power(self, status: ChargerStatus) -> Reading:
+        """Return the reading of a car that is billed for earlier energy, or for blocking."""
+        visit = self.visit
+        # The device has no session of this sale, so its code for the last end means nothing.
+        self._check_status(msgspec.structs.replace(status, stopped=None))
+        reading = await self._site.readings.read(visit)
+        visit.obstacle = ""
+
+        has_caught_up = visit.stage is Stage.CATCHING_UP and not visit.carried_wh
+        if has_caught_up and not visit.has_all and not visit.awaits_voucher:
+            await self._supply()
+        return reading
+
+    # The end.
+
+    async def end(self, why: StopReason) -> Reading:
+        """Stop the power and return the final registers; see `ChargingTrade.end`."""
+        visit, is_seen = self.visit, False
+        try:
+            with self._recording_trouble():
+                await self._check_is_back()
+                if visit.has_outlet and visit.interrupted is None:
+                    await self._finish_session(why)
+                    is_seen = await self._take_final_reading()
+        finally:
+            await self._record_end(is_seen=is_seen)
+        return self._site.readings.latest(visit)
+
+    async def _finish_session(self, why: StopReason) -> None:
+        """End the device's session; if it does not obey, its power limit expires by itself."""
+        visit, site = self.visit, self._site
+        site.chores.add(self._name, Chore.SWITCH_OFF)  # until the device has obeyed
+        try:
+            await finish_session(self._driver, why)
+        except Exception as error:  # noqa: BLE001  (whatever its driver raises: it is read)
+            visit.record_trouble(str(error) or repr(error))
+            self._log.error("could not stop an outlet", outlet=self._name, exc_info=error)
+        else:
+            site.chores.discard(self._name, Chore.SWITCH_OFF)
+            if visit.is_on:
+                visit.stage = Stage.OFF
+
+    async def _take_final_reading(self) -> bool:
+        """Read the meter; return False if that would count what another car may have used."""
+        visit = self.visit
+        if visit.car is Car.PAUSED:
+            visit.car = Car.KNOWN  # Some devices have no register for a session that has ended.
+        try:
+            await self._site.readings.read(visit)
+        except DeliveryOverError:
+            if visit.car is not Car.DOUBTFUL:
+                raise
+        return visit.car is not Car.DOUBTFUL
+
+    async def _record_end(self, *, is_seen: bool) -> None:
+        """Write into the outlet's record whose car is there, and where its bill has ended."""
+        visit, site = self.visit, self._site
+        if visit.car is Car.DOUBTFUL and tells_cars(self._driver):
+            await site.places.see(visit.outlet, has_car=False)  # Forget the earlier car.
+        elif visit.reading is not None and self._was_served:
+            await site.places.note_served(self._name, visit.terms.buyer)
+            await site.between_bills.begin(visit, visit.reading, is_seen=is_seen)
+
+        waited_s = self._now_s() - visit.began_at_s
+        if cable := cable_of(self._driver):
+            cable.unplug()
+        elif visit.has_left or visit.car is Car.DOUBTFUL or self._has_stood_by_in_vain:
+            site.places.note_left(visit.terms.buyer)
+        elif visit.car is Car.AWAITED and waited_s >= PLUG_IN_TIMEOUT_S:
+            site.places.note_left(visit.terms.buyer, awaited_s=waited_s / site.clock.speed)
+        if visit.has_outlet:
+            site.power.release(visit)
+
+    @property
+    def _was_served(self) -> bool:
+        """Whether the car has got energy from this buyer's account, in this sale or before."""
+        visit, car = self.visit, self._site.places.get(self._name)
+        is_payers = car is not None and car.payer == visit.terms.buyer.hex()
+        has_car = visit.stage is not Stage.STANDING_BY
+        return visit.meter.has_delivered or visit.carried_wh > 0 or (has_car and is_payers)
+
+    async def free(self) -> None:
+        """Free the outlet; switch its power off first if that has not happened yet."""
+        visit, site = self.visit, self._site
+        if visit.goes_on and visit.car in {Car.UNSEEN, Car.DOUBTFUL}:
+            # The car counts as newly plugged in, so the buyer does not buy the rest for a stranger.
+            await site.places.update(self._name, since_us=site.clock.now_us())
+        if visit.interrupted is not None and tells_cars(self._driver):
+            site.chores.add(self._name, Chore.END_SESSION)
+        if not visit.has_outlet:
+            return
+
+        site.power.release(visit)
+        try:
+            if visit.is_on:
+                trouble = visit.trouble
+                visit.trouble = trouble or Trouble("could not switch off its power")
+                site.chores.add(self._name, Chore.SWITCH_OFF)
+                await finish_session(self._driver, StopReason.SELLER)
+                site.chores.discard(self._name, Chore.SWITCH_OFF)
+                visit.trouble = trouble
+        finally:
+            visit.outlet.release(visit.terms.dialogue)
+
+    # A car that takes no power.
+
+    async def _look_for_obstacle(self, status: ChargerStatus) -> None:
+        """Set the visit's obstacle if no power has flowed for longer than a normal pause.
+
+        A car that has charged and takes no more is full, or pauses. Otherwise the outlet is faulty.
+
+        Raises:
+            DeliveryOverError: There is such an obstacle, and the buyer does not wait.
+        """
+        visit = self.visit
+        fault = visit.meter.no_power_fault(is_enabled=status.enabled) if visit.is_on else ""
+        if visit.meter.has_delivered:
+            visit.withdrawal = None
+        if not fault and visit.withdrawal is None:
+            visit.obstacle = ""
+            visit.blocking_s = min(visit.blocking_s, int(visit.meter.no_power_s))
+            return
+
+        is_offered = status.enabled or visit.withdrawal is not None
+        is_blocking = is_offered and visit.has_blocking_fee and self._was_served
+        if is_blocking or (is_offered and visit.goes_on and visit.meter.has_delivered):
+            visit.obstacle, why = CAR_TAKES_NOTHING, StopReason.ENERGY
+        else:
+            visit.obstacle, why = visit.obstacle or fault, StopReason.FAULT
+            # Only a car that never began, at an outlet that is on, may itself be the cause.
+            may_be_car = is_offered and not visit.meter.has_delivered
+            visit.trouble = Trouble(
+                visit.obstacle, device_reports_ok=True, may_be_car_fault=may_be_car
+            )
+        if not visit.goes_on:
+            raise DeliveryOverError(visit.obstacle, why=why)
+
+        if is_blocking:
+            await self._count_blocking()
+        elif fault and not visit.meter.has_delivered and bounds_keeper_of(self._driver):
+            await self._withdraw_power()
+
+    async def _withdraw_power(self) -> None:
+        """Switch the power off for a while; the first voucher after that offers it for `OFFER_S`.
+
+        Some OCPP stations conclude from a dead meter that their car takes nothing. An endless offer
+        would then be endless free energy.
+        """
+        visit = self.visit
+        before_s = 0.0 if visit.withdrawal is None else visit.withdrawal.lasts_s
+        lasts_s = min(max(WITHDRAWAL_MIN_S, 2 * before_s), WITHDRAWAL_MAX_S)
+        visit.withdrawal = Withdrawal(lasts_s, until_s=self._now_s() + lasts_s)
+        visit.meter.no_power_s -= OFFER_S
+        await self._switch_off()
+
+    @property
+    def _is_withdrawn(self) -> bool:
+        withdrawal = self.visit.withdrawal
+        return withdrawal is not None and self._now_s() < withdrawal.until_s
+
+    # Blocking fees.
+
+    @property
+    def _has_charged_for_fee(self) -> bool:
+        """Whether the car has its energy, and its buyer pays a blocking fee from now on."""
+        visit = self.visit
+        is_charged = is_fully_charged(visit.terms, visit.meter.delivered_wh)
+        return visit.goes_on and visit.has_blocking_fee and is_charged
+
+    async def _rest_if_driver_has_ended(self) -> bool:
+        """Begin the blocking time if a `BoundsKeeper` has ended the charge; return whether it has.
+
+        Raises:
+            DeliveryOverError: The charge is complete, and no blocking fee follows.
+        """
+        keeper = bounds_keeper_of(self._driver)
+        if keeper is None or (reached := keeper.reached) is None:
+            return False
+        if self.visit.goes_on and self.visit.has_blocking_fee:
+            await self._site.readings.read(self.visit)
+        if not self._has_charged_for_fee:
+            check_not_complete(reached)
+        await self._rest()
+        return True
+
+    async def _rest(self) -> None:
+        """End the device's session and unlock the cable; from now on, only time is counted."""
+        visit = self.visit
+        await finish_session(self._driver, StopReason.ENERGY)
+        visit.stage, visit.car, visit.obstacle = Stage.CHARGED, Car.KNOWN, ""
+        visit.clock.go_on(self._now_s())
+        self._site.power.release(visit)
+
+    async def _count_blocking(self) -> None:
+        """Count the standstill of a full car as blocking time outside of the bill.
+
+        Buyers sign for no idle time while they ask for power, so its price becomes a debt.
+        """
+        visit = self.visit
+        time_s = int(visit.meter.no_power_s) - visit.blocking_s
+        if time_s >= SAVE_S and not visit.is_for_visitor:
+            visit.blocking_s += time_s
+            usage = Usage(energy_wh=visit.meter.delivered_wh, time_s=visit.times.charging_s)
+            await self._site.between_bills.add_blocking(
+                self._name, time_s, tariff=visit.terms.tariff, usage=usage
+            )
+
+    # A missing cable.
+
+    def _is_cable_late(self, status: ChargerStatus) -> bool:
+        """Return whether the time in which the outlet is kept for a cable is over."""
+        is_empty = status.connection is ConnectionState.AVAILABLE and status.stopped is None
+        is_over = self._now_s() - self.visit.began_at_s >= PLUG_IN_TIMEOUT_S
+        return is_empty and is_over and self.visit.car is Car.AWAITED
+
+    async def _stand_by(self) -> None:
+        """Give the outlet back to the site, so that a buyer without a car keeps nobody from it.
+
+        Raises:
+            DeliveryOverError: The buyer does not wait.
+        """
+        visit = self.visit
+        if not visit.goes_on:
+            raise DeliveryOverError(NO_CABLE, why=StopReason.CABLE)
+        await finish_session(self._driver, StopReason.CABLE)
+        visit.stage, visit.obstacle = Stage.STANDING_BY, NO_CABLE
+        visit.clock.pause(self._now_s())
+        self._site.power.release(visit)
+        visit.outlet.release(visit.terms.dialogue)
+
+    async def _read_standing_by(self, status: ChargerStatus) -> Reading:
+        """Return the unchanged registers, and take the outlet again if the cable has come.
+
+        Raises:
+            DeliveryOverError: The outlet is no longer free, or the car has not come at all.
+        """
+        visit = self.visit
+        if visit.outlet.state is not PlaceState.FREE or self._has_stood_by_in_vain:
+            raise DeliveryOverError(NO_CABLE, why=StopReason.CABLE)
+
+        if status.connection in {ConnectionState.CONNECTED, ConnectionState.CHARGING}:
+            self._site.places.occupy(visit.outlet, visit.terms.dialogue, buyer=visit.terms.buyer)
+            visit.stage, visit.car, visit.obstacle = Stage.NEW, Car.KNOWN, ""
+            visit.meter.no_power_s = 0.0
+            if not visit.awaits_voucher:
+                await self._supply()
+        return self._site.readings.latest(visit)
+
+    @property
+    def _has_stood_by_in_vain(self) -> bool:
+        is_over = self._now_s() - self.visit.began_at_s >= STAND_BY_S
+        return is_over and self.visit.stage is Stage.STANDING_BY
+
+    # A failing device.
+
+    @contextlib.contextmanager
+    def _recording_trouble(self, *, of_other_errors: Failure = Failure.LASTING) -> Iterator[None]:
+        """Record a device's failure in a `with` block as the visit's trouble and obstacle.
+
+        Args:
+            of_other_errors: The kind of errors that show neither silence, a fault nor a refusal.
+        """
+        visit = self.visit
+        try:
+            yield
+        except DeliveryOverError:
+            raise
+        except asyncio.CancelledError:  # The call has taken too long.
+            visit.record_trouble("its device ignored a command", Failure.SILENT)
+            visit.obstacle = DEVICE_SILENT
+            raise
+        except Exception as error:
+            kind = of_other_errors
+            if isinstance(error, ReportedFaultError):
+                kind = Failure.PASSING
+            elif isinstance(error, DriverSilentError) or self._site.power.is_silent(self._name):
+                kind = Failure.SILENT
+            elif isinstance(error, DriverFaultedError | DriverRefusedError):
+                kind = Failure.LASTING
+            visit.record_trouble(str(error) or repr(error), kind)
+            # Other errors may name addresses in the site's network.
+            says_why = getattr(error, "says_why", False)
+            visit.obstacle = f"the device has failed: {error}" if says_why else DEVICE_SILENT
+            raise
+
+    def awaits_device(self) -> bool:
+        """Pause the sale after a failed call, if it may go on later; return whether it may."""
+        visit = self.visit
+        if visit.trouble is None or visit.trouble.kind is Failure.LASTING:
+            return False
+        if visit.stage is Stage.STANDING_BY or visit.car is Car.AWAITED:
+            return False  # Without a car, nothing is lost by an end.
+        if not tells_cars(self._driver) and self._site.readings.may_have_missed_change(visit):
+            return False
+
+        visit.car = Car.UNSEEN
+        visit.meter.forget_power()
+        visit.clock.pause(self._now_s() if visit.stage is Stage.CHARGED else visit.meter.at_s)
+        if visit.is_on:
+            visit.stage = Stage.OFF
+        return True
+
+    async def _switch_off_if_failing(self) -> None:
+        """While the sale waits for a device that still answers, make sure that no power flows."""
+        visit = self.visit
+        is_answering = visit.trouble is not None and visit.trouble.kind is Failure.PASSING
+        if visit.car is Car.UNSEEN and is_answering:
+            with contextlib.suppress(DriverError, DriverRefusedError):  # Faulty devices refuse.
+                await self._driver.enable(False)
+
+    async def _check_is_back(self) -> None:
+        """At the end, check that a device answers which the sale was waiting for.
+
+        Raises:
+            DriverError: It does not. Its session then stays open until it is back, so that the
+                energy of the outage can still be read.
+        """
+        visit, chores = self.visit, self._site.chores
+        with contextlib.suppress(DeliveryOverError):
+            await self._resume_if_interrupted()
+        if visit.car is not Car.UNSEEN or visit.interrupted is not None:
+            return
+
+        chores.add(self._name, Chore.END_SESSION)
+        if not session_of(self._driver):
+            await self._driver.enable(False)
+        status = await self._driver.status()
+        chores.discard(self._name, Chore.END_SESSION)
+        if fault_of(status) and not tells_cars(self._driver):
+            visit.car = Car.KNOWN  # A faulty outlet has given nothing to another car.
+        with contextlib.suppress(DeliveryOverError):
+            await self._site.readings.read(visit)  # Some registers end with the device's session.
+
+    # A restart of the site.
+
+    def _check_can_resume(self) -> None:
+        """Check that the device can tell whether its car has stayed during a restart.
+
+        Raises:
+            DeliveryOverError: It cannot, so the session ends.
+        """
+        if not tells_cars(self._driver) and cable_of(self._driver) is None:
+            raise DeliveryOverError("the seller has restarted", why=StopReason.RESTART)
+
+    async def _resume_if_interrupted(self) -> None:
+        """After a restart, check that the same car is still there, and count what it got meanwhile.
+
+        Raises:
+            DriverError: The device does not answer.
+            DeliveryOverError: The car has left, or may have.
+        """
+        visit, memory = self.visit, self.visit.interrupted
+        if memory is None or memory.latest is None:
+            return
+        self._check_can_resume()
+        if visit.outlet.state is PlaceState.FAULTED:  # Its device was offline at the start.
+            raise DriverSilentError(visit.outlet.fault)
+        visit.outlet.occupy(visit.terms.dialogue)
+
+        status = await self._driver.status()
+        await self._site.readings.resume(visit, memory)
+        visit.interrupted = None
+
+        if memory.latest.idle_s > 0 and self._has_charged_for_fee:
+            visit.stage = Stage.CHARGED  # The device's session ended when the car had its energy.
+            visit.clock.go_on(self._now_s())
+        elif cable := cable_of(self._driver):  # A simulated car is connected by its sale.
+            cable.plug_in(memory.demand_w)
+        elif not fault_of(status):
+            self._check_status(status)
+        if visit.car is Car.DOUBTFUL:
+            sentence = "another car may have come while the site was off"
+            raise DeliveryOverError(sentence, why=StopReason.CABLE)
+
+    def _now_s(self) -> float:
+        return self._site.clock.story_s()

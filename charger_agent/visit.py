@@ -1,0 +1,170 @@
+"""The state of one sale at an outlet, from its first reading until the outlet is free again.
+
+A *visit* has three independent parts: its `Stage` says what the device was told, its `Car` says
+whether the connected car is known to be the buyer's, and its `Trouble` what is wrong with the
+outlet.
+"""
+
+import math
+from dataclasses import dataclass, field, replace
+from enum import Enum, auto
+
+from charger_agent.charging_session import OutletMeter, TimeRegisters
+from charger_agent.site import Outlet
+from tangleway.negotiation import Memory, Reading, Terms
+from tangleway.runtime import ServiceTime, SteadyTime
+
+
+class Stage(Enum):
+    """What an outlet's device was told. The usual order is NEW, ON, OFF."""
+
+    NEW = auto()
+    """The device does not know the session yet."""
+    ON = auto()
+    """Power may flow."""
+    OFF = auto()
+    """The device knows the session, but the power is paused or has ended."""
+    CATCHING_UP = auto()
+    """Between NEW and ON: energy from after the car's last bill is billed first."""
+    CHARGED = auto()
+    """The car has its energy, the device's session is over, and only a blocking fee is billed."""
+    STANDING_BY = auto()
+    """No cable has come in time, so the outlet is free for others. The sale waits for its car."""
+
+
+class Car(Enum):
+    """What the site knows about the car at an outlet."""
+
+    AWAITED = auto()
+    """The device has reported no cable yet."""
+    KNOWN = auto()
+    """The buyer's car is connected."""
+    PAUSED = auto()
+    """The same, but the car gets no power. If the device's register falls, it is another car."""
+    UNSEEN = auto()
+    """The site or the device was out of order. The device must show that the car is the same."""
+    DOUBTFUL = auto()
+    """The device could not show that. Nothing more is billed."""
+
+
+class Failure(Enum):
+    """The kinds of trouble, by whether a sale can wait until it is over."""
+
+    SILENT = auto()
+    """The device does not answer. Its limit expires, and the sale can wait."""
+    PASSING = auto()
+    """The device reports a fault, or cannot be read. The sale can wait with the power off."""
+    LASTING = auto()
+    """The power cannot be controlled or counted, so the sale must end."""
+
+
+@dataclass(frozen=True, slots=True)
+class Trouble:
+    """A fault of an outlet. If a visit ends with one, the outlet is taken out of service."""
+
+    sentence: str
+    """The fault, for the operator."""
+    kind: Failure = Failure.LASTING
+    device_reports_ok: bool = False
+    """Whether the site has found the fault, while the device itself reports none."""
+    may_be_car_fault: bool = False
+    """Whether the outlet may work with another car."""
+    is_unmetered: bool = False
+    """Whether energy may have flowed without being counted."""
+
+
+@dataclass(frozen=True, slots=True)
+class Withdrawal:
+    """The latest time in which no power is offered to a car that has taken none."""
+
+    lasts_s: float
+    """[story s]"""
+    until_s: float
+    """[story s]"""
+
+
+@dataclass(slots=True, kw_only=True)
+class ChargingVisit:
+    """The state of a sale at an outlet, which its `OutletDelivery` updates."""
+
+    # What was agreed.
+    terms: Terms
+    outlet: Outlet
+    goes_on: bool
+    """Whether the buyer waits through outages and obstacles, see `Cfp.goes_on`."""
+    has_blocking_fee: bool
+    """Whether the car pays for the time in which it blocks the outlet without charging."""
+    is_for_visitor: bool
+    """Whether the buyer is one of the site's kiosks."""
+    began_at_s: float
+    """When the buyer has started. [story s]"""
+
+    # What the buyer wants now.
+    demand_w: int = 0
+    """The power that the car asks for. [W]"""
+    awaits_voucher: bool = True
+    """Whether no power may flow until the buyer has paid more."""
+
+    # What happens at the outlet.
+    stage: Stage = Stage.NEW
+    car: Car = Car.AWAITED
+    has_left: bool = False
+    """Whether the device has reported that the buyer's car is gone."""
+    trouble: Trouble | None = None
+    obstacle: str = ""
+    """Why no power flows although the sale goes on, for the buyer; empty if nothing is wrong."""
+    withdrawal: Withdrawal | None = None
+    """Set while a car that has never taken power is offered some only now and then."""
+    interrupted: Memory | None = None
+    """The dialogue from before a restart, until the device has answered."""
+
+    # The registers of the bill.
+    meter: OutletMeter
+    times: TimeRegisters
+    clock: ServiceTime = field(default_factory=ServiceTime)
+    """The session's own clock, which stops while the delivery is paused."""
+    steady_time: SteadyTime
+    """The time of day, which does not jump if the clock is set."""
+    carried_wh: int = 0
+    """Energy from after the car's last bill that is not on this one yet. [Wh]"""
+    blocking_s: int = 0
+    """How much of the car's present standstill is in its record as blocking time. [story s]"""
+
+    # The latest meter value.
+    reading: Reading | None = None
+    """All registers; None before the opening reading."""
+    read_at_s: float = -math.inf
+    """When the meter was read. [story s]"""
+    saved_at_s: float = -math.inf
+    """When the register was last saved in the outlet's record. [real s]"""
+    device_wh: float | None = None
+    """The device's own register for its car, see `MeterValue.device_wh`. [Wh]"""
+    power_w: int = 0
+    charge_percent: int | None = None
+    """The car's state of charge, if the device knows it. [%]"""
+    within_phases_at_s: float
+    """When the power was last within the limit for the phases that the car has declared. [story
+    s]"""
+
+    @property
+    def is_on(self) -> bool:
+        """Whether power may flow."""
+        return self.stage is Stage.ON
+
+    @property
+    def agreed_wh(self) -> int:
+        return self.terms.limits.energy_wh_max
+
+    @property
+    def has_all(self) -> bool:
+        """Whether all of the agreed energy was delivered."""
+        return 0 < self.agreed_wh <= self.meter.delivered_wh
+
+    @property
+    def has_outlet(self) -> bool:
+        """Whether this sale may command the device: its outlet is neither free nor another's."""
+        return self.outlet.dialogue == self.terms.dialogue
+
+    def record_trouble(self, sentence: str, kind: Failure = Failure.LASTING) -> None:
+        """Record a failed call to the device, and keep what was found out about its meter."""
+        self.trouble = replace(self.trouble or Trouble(sentence), sentence=sentence, kind=kind)

@@ -1,0 +1,164 @@
+"""A site with one outlet whose device outlives the agent, and a buyer that is played by hand."""
+
+import asyncio
+import random
+from typing import Self
+
+import msgspec
+
+from charger_agent import DriverSilentError, OutletSettings, Pricing
+from charger_agent.drivers import ChargerStatus, ConnectionState, DriverSetup, MeterValue
+from charger_agent.trade import ChargingTrade
+from tangleway.negotiation import Memory, Needs, Reading, Service, State, Terms
+from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal, end_tasks
+from tests.market.dialogues import call_of, memory_of
+from tests.market.shops import charger, tariff
+from tests.market.town import key_of
+
+POWER_W = 36_000
+"""So that a second brings 10 Wh."""
+
+
+class Device:
+    """The hardware: it counts each car's energy, and follows only the switch."""
+
+    def __init__(self, clock: ManualClock, *, tells_cars: bool) -> None:
+        self._clock, self._at_s = clock, 0.0
+        self.tells_cars = tells_cars
+        self.has_car = self.is_on = self.is_silent = self.is_full = False
+        self.fault = ""
+        self.total_wh = self.car_wh = 0.0
+
+    def count(self) -> None:
+        now_s = self._clock.story_s()
+        if self.is_on and self.has_car and not self.fault and not self.is_full:
+            self.total_wh += POWER_W * (now_s - self._at_s) / 3_600
+            self.car_wh += POWER_W * (now_s - self._at_s) / 3_600
+        self._at_s = now_s
+
+    def plug_in(self) -> None:
+        self.has_car, self.car_wh = True, 0.0
+
+
+class Driver:
+    capabilities = frozenset()
+    device: Device
+
+    def __init__(self, setup: DriverSetup) -> None:
+        self._clock = setup.clock
+        self._zero_wh = self.device.total_wh
+        self.tells_cars = self.device.tells_cars
+
+    def _reach(self) -> Device:
+        if self.device.is_silent:
+            raise DriverSilentError("nothing answers at 192.0.2.1")
+        return self.device
+
+    async def open(self) -> None:
+        await self.enable(False)
+
+    async def close(self) -> None:
+        """Do nothing, like a program that is killed."""
+
+    async def enable(self, on: bool) -> None:
+        self._reach().is_on = on
+
+    async def set_limit(self, power_w: int, *, valid_for_s: float) -> None:
+        self._reach()
+
+    async def status(self) -> ChargerStatus:
+        device = self._reach()
+        state = ConnectionState.CONNECTED if device.has_car else ConnectionState.AVAILABLE
+        return ChargerStatus(
+            connection=ConnectionState.FAULTED if device.fault else state,
+            enabled=device.is_on,
+            limit_w=POWER_W,
+            fault=device.fault,
+        )
+
+    async def meter(self) -> MeterValue:
+        device = self._reach()
+        return MeterValue(
+            at_s=self._clock.story_s(),
+            energy_wh=int(device.total_wh - self._zero_wh),
+            power_w=0,
+            device_wh=device.car_wh if device.tells_cars else None,
+        )
+
+
+class Bench:
+    """A watt-hour costs 1, and so does a second of blocking, if it has a price."""
+
+    def __init__(self, *, tells_cars: bool = True, has_blocking_fee: bool = False) -> None:
+        self.clock, self._journal = ManualClock(), MemoryJournal()
+        self.device = Driver.device = Device(self.clock, tells_cars=tells_cars)
+        fees = {"parking_time": 3_600} if has_blocking_fee else {}
+        self._settings = charger(
+            outlets=(OutletSettings(name="1", driver=f"{__name__}:Driver", power_w_max=POWER_W),),
+            site_power_w=POWER_W,
+            pricing=Pricing(tariff=tariff(energy=1_000, **fees), load_percent=0),
+        )
+        self._dialogues = 0
+        self.debt = 0
+
+    async def __aenter__(self) -> Self:
+        ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=self._journal)
+        self.trade = ChargingTrade(self._settings, ports, account=bytes(32))
+        self.trade.report_debts_to(self._add_debt)
+        await self.trade.open()
+        self._watching = asyncio.create_task(self.trade.watch())
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await end_tasks(self._watching)
+        await self.trade.close()
+
+    async def _add_debt(self, _buyer: bytes, amount: int) -> None:
+        self.debt += amount
+
+    async def restart(self, *, off_s: int) -> None:
+        await self.__aexit__()
+        await self.wait(off_s)
+        await self.__aenter__()
+
+    async def wait(self, time_s: int, reading: Memory | None = None) -> None:
+        """Let time pass, and read a sale's meter each second if one is given."""
+        for _ in range(time_s):
+            await self.clock.advance(0.5)
+            self.device.count()
+            await self.clock.advance(0.5)
+            self.device.count()
+            if reading is not None:
+                reading.latest = await self.trade.read(reading.terms)
+
+    def ask(self, who: str, *, energy_wh: int = 10_000, goes_on: bool = True) -> Memory | str:
+        """Return a buyer's agreement, or why it gets none."""
+        self._dialogues += 1
+        memory = memory_of(Service.CHARGE, Needs(energy_wh=energy_wh, place="1"), self._dialogues)
+        memory.partner = key_of(who).public_key
+        memory.call = msgspec.structs.replace(call_of(memory), goes_on=goes_on)
+        terms = self.trade.quote(memory, memory.call, None)
+        if not isinstance(terms, Terms):
+            return terms
+        memory.terms = terms
+        return self.trade.reserve(terms) or memory
+
+    async def start(self, who: str = "anna", **order: object) -> Memory:
+        sale = self.ask(who, **order)
+        assert isinstance(sale, Memory), sale
+        await self.trade.arrived(sale)
+        await self.trade.deliver(sale.terms, POWER_W)
+        sale.first = sale.latest = await self.trade.read(sale.terms)
+        sale.state, sale.demand_w = State.DELIVERING, POWER_W
+        return sale
+
+    async def stop(self, sale: Memory) -> Reading:
+        try:
+            sale.latest = await self.trade.end(sale.terms)
+        finally:
+            await self.trade.free(sale.terms, State.SETTLED)
+        return sale.latest
+
+
+def billed_wh(sale: Memory) -> int:
+    return sale.latest.since(sale.first).energy_wh

@@ -1,0 +1,102 @@
+"""Each bill begins where the last one has ended, also after a restart or an outage."""
+
+import pytest
+
+from charger_agent import DriverSilentError
+from charger_agent.between_bills import SAVE_S, STOPS_WITHIN_S, UNPLUG_S
+from tests.unit.charger_agent.outlet_bench import Bench, billed_wh
+
+
+async def charge_and_stop_late(bench: Bench, *, late_s: int) -> None:
+    """Charge 1,000 Wh, at a device that goes on for a while after the bill."""
+    bench.device.plug_in()
+    sale = await bench.start()
+    await bench.wait(100, sale)
+    await bench.stop(sale)
+    bench.device.is_on = True
+    await bench.wait(late_s)
+    bench.device.is_on = False
+
+
+async def carried_wh(bench: Bench, who: str = "anna") -> int:
+    """Return what a further sale bills beyond the energy that flows in it."""
+    await bench.wait(2)
+    before_wh = bench.device.total_wh
+    sale = await bench.start(who)
+    await bench.wait(200, sale)
+    await bench.stop(sale)
+    return round(billed_wh(sale) - (bench.device.total_wh - before_wh))
+
+
+@pytest.mark.parametrize(("tells_cars", "seen_s"), [(True, 0), (True, SAVE_S), (False, SAVE_S)])
+async def test_late_energy_survives_a_restart(tells_cars: bool, seen_s: int) -> None:
+    async with Bench(tells_cars=tells_cars) as bench:
+        await charge_and_stop_late(bench, late_s=5)
+        await bench.wait(seen_s)
+        await bench.restart(off_s=60)
+        assert await carried_wh(bench) == 50
+        assert await carried_wh(bench) == 0
+
+
+async def test_carried_energy_is_billed_once_across_a_restart() -> None:
+    async with Bench() as bench:
+        await charge_and_stop_late(bench, late_s=20)
+        sale = await bench.start()
+        await bench.wait(8, sale)
+        assert 0 < billed_wh(sale) < 200
+
+        await bench.restart(off_s=20)
+        bench.trade.restore(sale)
+        await bench.trade.deliver(sale.terms, sale.demand_w)
+        await bench.wait(30, sale)
+        await bench.stop(sale)
+        assert 1_000 + billed_wh(sale) == bench.device.total_wh > 1_200
+
+
+async def test_energy_that_nobody_has_ordered_is_not_billed() -> None:
+    async with Bench() as bench:
+        await charge_and_stop_late(bench, late_s=100)
+        assert await carried_wh(bench) == 10 * STOPS_WITHIN_S
+
+
+async def test_nobody_pays_for_a_car_that_came_during_a_restart() -> None:
+    async with Bench(has_blocking_fee=True) as bench:
+        await charge_and_stop_late(bench, late_s=0)
+        bench.device.plug_in()
+        bench.device.is_on = True
+        await bench.restart(off_s=20)
+        await bench.wait(UNPLUG_S + 60)
+        assert (await carried_wh(bench), bench.debt) == (0, 0)
+
+
+@pytest.mark.parametrize("leaves", [False, True])
+async def test_an_outage_is_paid_although_its_sale_has_ended(leaves: bool) -> None:
+    async with Bench() as bench:
+        bench.device.plug_in()
+        sale = await bench.start()
+        await bench.wait(10, sale)
+        bench.device.is_silent = True
+        with pytest.raises(DriverSilentError):
+            await bench.wait(1, sale)
+        assert bench.trade.awaits_device(sale.terms)
+        await bench.wait(99)
+        with pytest.raises(DriverSilentError):
+            await bench.stop(sale)
+
+        bench.device.is_silent, bench.device.has_car = False, not leaves
+        await bench.wait(2)
+        assert not bench.device.is_on
+        paid_later = bench.debt if leaves else await carried_wh(bench)
+        assert paid_later == pytest.approx(1_000, abs=10)
+
+
+async def test_a_blocking_fee_goes_on_after_a_restart() -> None:
+    """The time to unplug is not renewed, and the time in which the site was off is free."""
+    async with Bench(has_blocking_fee=True) as bench:
+        await charge_and_stop_late(bench, late_s=0)
+        await bench.wait(UNPLUG_S + 61)
+        await bench.restart(off_s=100)
+        await bench.wait(100)
+        bench.device.has_car = False
+        await bench.wait(2)
+        assert bench.debt == pytest.approx(160, abs=3)
