@@ -35,7 +35,7 @@ RESERVATION_NOTE = "kiosk reservation/"
 """The prefix of a `Reservation`; the sale's number follows."""
 
 BOOKING_NOTE = "kiosk booking/"
-"""The prefix of a `Booking`; its serial number follows."""
+"""The prefix of a `CardBooking`; its serial number follows."""
 
 BOOK_NOTES = (BALANCE_NOTE, CARD_NOTE, RESERVATION_NOTE, BOOKING_NOTE)
 
@@ -112,7 +112,7 @@ OWED_SIGNS = {
 """Whether a booking's amount raises or lowers what is owed; other kinds leave it as it is."""
 
 
-class Booking(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+class CardBooking(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """One line of the book."""
 
     kind: BookingKind
@@ -170,7 +170,7 @@ class ListedCard(msgspec.Struct, frozen=True, kw_only=True):
     """[base units]"""
     held: int
     """[base units]"""
-    first: Booking
+    first: CardBooking
     """The booking with which it was made or carried over."""
 
 
@@ -179,7 +179,7 @@ class CardBook(NamedTuple):
 
     cards: list[ListedCard]
     """The cards, oldest first."""
-    bookings: list[Booking]
+    bookings: list[CardBooking]
     """The bookings, oldest first."""
     held: dict[str, Reservation]
     """The open reservations, by the number of their sale."""
@@ -194,11 +194,14 @@ class CardBook(NamedTuple):
         stored = decoded(notes, CARD_NOTE, Card)
         held = _open_reservations(notes)
         held_by_card = _sums_by_card(held)
-        bookings = [*decoded(notes, BOOKING_NOTE, Booking).values(), *carry_overs(notes, now_us)]
+        bookings = [
+            *decoded(notes, BOOKING_NOTE, CardBooking).values(),
+            *carry_overs(notes, now_us),
+        ]
 
         beginnings = {BookingKind.MADE, BookingKind.CARRIED_OVER}
         first = {each.card: each for each in bookings if each.kind in beginnings}
-        unbooked = Booking(kind=BookingKind.MADE, at_us=0)  # The sum then shows the damage.
+        unbooked = CardBooking(kind=BookingKind.MADE, at_us=0)  # The sum then shows the damage.
         cards = [
             ListedCard(
                 number=number_of(card),
@@ -232,11 +235,13 @@ def number_of(card: str) -> str:
     return card[:NUMBER_LENGTH]
 
 
-def carry_overs(notes: Mapping[str, bytes], now_us: int) -> list[Booking]:
+def carry_overs(notes: Mapping[str, bytes], now_us: int) -> list[CardBooking]:
     """Return the first booking for each card that a release without this book has made."""
     held = _sums_by_card(_open_reservations(notes))
     return [
-        Booking(kind=BookingKind.CARRIED_OVER, at_us=now_us, card=card, amount=balance + held[card])
+        CardBooking(
+            kind=BookingKind.CARRIED_OVER, at_us=now_us, card=card, amount=balance + held[card]
+        )
         for card, balance in decoded(notes, BALANCE_NOTE, int).items()
         if CARD_NOTE + card not in notes
     ]

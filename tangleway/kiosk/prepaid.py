@@ -22,10 +22,10 @@ from tangleway.kiosk.card_book import (
     CARD_NOTE,
     NUMBER_LENGTH,
     RESERVATION_NOTE,
-    Booking,
     BookingKind,
     Card,
     CardBook,
+    CardBooking,
     CardState,
     Fate,
     Reservation,
@@ -62,14 +62,14 @@ class _Change:
     def __init__(self, now_us: int) -> None:
         self.now_us = now_us
         self.notes: dict[str, bytes | None] = {}
-        self.bookings: list[Booking] = []
+        self.bookings: list[CardBooking] = []
 
     def set(self, name: str, value: Card | Reservation | int) -> None:
         self.notes[name] = msgspec.json.encode(value)
 
     def book(self, kind: BookingKind, card: str, amount: int = 0, **texts: str) -> None:
         self.bookings.append(
-            Booking(kind=kind, at_us=self.now_us, card=card, amount=amount, **texts)
+            CardBooking(kind=kind, at_us=self.now_us, card=card, amount=amount, **texts)
         )
 
 
