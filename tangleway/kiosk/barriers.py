@@ -104,6 +104,7 @@ class CarParkBarriers:
 
         Until then, the kiosk keeps money for its way out.
         """
+        self._offers.add(sale.quote.seller)  # The operator may have removed it.
         self._note_exit(sale)
         for pause_s in FOLLOW_PAUSES_S:
             if not self._parked.is_inside(sale):

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from parking_agent import BarrierSettings
+from parking_agent import BarrierSettings, Position
 from parking_agent.operator_console import ParkingByHand
 from parking_agent.trade import ParkingTrade
 from parking_agent.way_out import DRIVE_OFF_S, MISSED_MAX, NEXT_DRIVER_S, TOO_SLOW_S
@@ -156,6 +156,31 @@ async def test_a_slow_car_that_seems_to_back_off_owes_nothing_once_its_driver_sa
 
     assert await park.says_left(terms, 3) == WAY_IS_FREE
     assert (bays(park.trade), park.trade.status["promised"], park.exit.pulses) == (0, 0, 1)
+
+
+@pytest.mark.parametrize("driver", [LOOP_GATE, RELAY_GATE])
+async def test_a_car_that_lingers_at_the_exit_lets_no_debtor_out(
+    monkeypatch: pytest.MonkeyPatch, driver: str
+) -> None:
+    """Only a barrier that says that it has closed proves that the car has backed off."""
+
+    async def closed(_gate: LoopGate) -> Position:
+        return Position.CLOSED
+
+    monkeypatch.setattr(LoopGate, "position", closed)
+    park = SensedPark(driver=driver)
+    await park.trade.open()
+    await park.trade.free(await park.enter(1), State.FAILED)
+    await park.clock.advance(DAY_S)
+    terms = await park.enter(2)
+    await park.comes()
+    await park.pays(terms)
+    await park.clock.advance(DRIVE_OFF_S + 1)
+    await park.drives_off()
+
+    assert await park.comes(waits_s=NEXT_DRIVER_S + 1) == 1 + (driver == LOOP_GATE)
+    answer = await park.asks_to_leave(terms, 3, stay=terms.dialogue)
+    assert ("call the staff" in str(answer)) is (driver == RELAY_GATE)
 
 
 async def test_a_barrier_that_waits_for_a_slow_car_ends_its_stay() -> None:

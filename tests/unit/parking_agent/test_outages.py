@@ -1,0 +1,88 @@
+"""Each bill of a stay continues the one before, and leaves out the car park's own outages."""
+
+import asyncio
+
+import pytest
+
+from parking_agent import ParkingPricing
+from parking_agent.stays import ONLINE_EVERY_S, OUTAGE_BILLED_S
+from tangleway.negotiation import Cfp, Element, ElementKind, Needs, Service, State, Tariff, Usage
+from tangleway.runtime import MemoryJournal, end_tasks
+from tests.market.dialogues import agreed, memory_of
+from tests.market.shops import HOUR_PRICE
+from tests.unit.parking_agent.test_trade import SPEED, Park
+from tests.unit.parking_agent.test_way_out import SensedPark
+
+HOUR_S = 3_600
+
+
+async def restarted(before: Park, after: Park, *, online_s: float, offline_s: float) -> None:
+    """Run one agent for some time, and start the other one after an outage. [story s]"""
+    watching = asyncio.create_task(before.trade.watch())
+    await before.story(0)
+    await before.story(online_s)
+    await end_tasks(watching)
+    await before.trade.close()
+    await after.story(before.clock.story_s() + offline_s)
+    await after.trade.open()
+
+
+@pytest.mark.parametrize(("online_h", "billed_s"), [(0, OUTAGE_BILLED_S), (3, 0)])
+async def test_an_outage_adds_no_overstay_and_little_booked_time(
+    online_h: int, billed_s: int
+) -> None:
+    journal = MemoryJournal()
+    before, after = Park(journal=journal), Park(journal=journal)
+    await before.trade.open()
+    terms = await before.enter()
+    await before.trade.free(terms, State.FAILED)
+    await restarted(before, after, online_s=online_h * HOUR_S, offline_s=48 * HOUR_S)
+
+    stayed_s = round(online_h * HOUR_S + ONLINE_EVERY_S * SPEED + billed_s)
+    usage = Usage(time_s=min(stayed_s, HOUR_S), idle_s=max(0, stayed_s - HOUR_S))
+    assert after.trade.status["owed"] == pytest.approx(terms.tariff.cost(usage), abs=2)
+
+    again = Park(journal=journal)
+    await restarted(after, again, online_s=0, offline_s=0)
+    assert again.trade.status["owed"] == after.trade.status["owed"]
+
+
+async def test_a_pass_outlasts_an_outage() -> None:
+    journal = MemoryJournal()
+    before, after = SensedPark(journal), SensedPark(journal)
+    await before.trade.open()
+    await before.pays(await before.enter())
+    await restarted(before, after, online_s=60, offline_s=48 * HOUR_S)
+    assert await after.comes(waits_s=30) == 1
+
+
+@pytest.mark.parametrize("step_s", [1, 900, HOUR_S])
+async def test_many_bills_cost_as_much_as_one(step_s: int) -> None:
+    """Agreements end at odd times, and the next ones begin minutes later."""
+    elements = (
+        Element(kind=ElementKind.FLAT, price=100),
+        Element(kind=ElementKind.TIME, price=HOUR_PRICE, step=step_s),
+        Element(kind=ElementKind.PARKING_TIME, price=HOUR_PRICE, step=step_s),
+    )
+    park = Park(pricing=ParkingPricing(tariff=Tariff(elements=elements)))
+    await park.trade.open()
+    terms = first = await park.enter()
+
+    for number, (billed_s, between_s) in enumerate(((700, 130), (45, 1_000), (2_900, 0)), 2):
+        await park.story(billed_s)
+        memory = park.trade._memories[terms.dialogue]
+        memory.leaves, reading = False, await park.trade.end(terms)
+        memory.paid = terms.tariff.cost(Usage(time_s=reading.time_s, idle_s=reading.idle_s))
+        await park.trade.free(terms, State.SETTLED)
+        await park.story(between_s)
+
+        memory = memory_of(Service.PARK, needs := Needs(time_s=HOUR_S), number)
+        memory.call = Cfp(service=Service.PARK, needs=needs, stay=first.dialogue, goes_on=True)
+        terms = agreed(memory, park.trade.quote(memory, memory.call, None))
+        await park.trade.arrived(memory)
+        await park.trade.deliver(terms, 0)
+        await park.trade.read(terms)
+
+    (parked,) = park.trade.cars
+    whole = first.tariff.cost(Usage(time_s=round(park.clock.story_s())))
+    assert parked.paid + terms.tariff.cost(Usage()) == pytest.approx(whole, abs=3)
