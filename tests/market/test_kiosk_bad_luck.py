@@ -1,193 +1,223 @@
 """Random stories: visitors charge and park while kiosk, sites, node, broker and connections fail.
 
-After the last failure, each parked car must get out and each battery must get its energy without
-another tap. In the end, each visitor has paid what the sites got for that visitor.
+Cars queue at barriers with and without sensors, and their drivers tap in any order. Nobody waits
+for energy or at the exit for longer than a failure lasts, plus `NOTICE_S`. In the end, each visitor
+has paid what the sites got for that visitor, and no stay runs without a car.
 """
 
 import asyncio
-import random
-from collections.abc import AsyncIterator, Callable
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, suppress
+from collections.abc import Callable, Iterator
+from itertools import count
 from typing import Any
 
 import msgspec
 import pytest
 
-from charger_agent import OutletSettings, Pricing
-from ledger_core import TanglewayError
+from ledger_core import remembered_signatures
 from parking_agent import ParkingSettings
 from parking_agent.trade import ParkingTrade
-from tangleway.kiosk import SaleStage, VisitorSale
+from tangleway.kiosk import Kiosk, SaleStage, VisitorSale
 from tangleway.kiosk.released_notes import load_sales
-from tangleway.negotiation import Service
-from tangleway.runtime import DevicePorts, end_tasks
+from tangleway.negotiation import Memory, Service
+from tangleway.runtime import DevicePorts, Telemetry, end_tasks, run_until_first_done
+from tangleway.runtime.sessions import meter_polling
 from tests.market import shops
-from tests.market.town import LEDGER, Town
-from tests.market.town_kiosk import SAME_PRICE, town_kiosk
-
-FAULTS_S = 300.0
-"""How long failures begin in a story. [s]"""
-
-RECOVERY_S = 900.0
-"""How long visitors may need after that: it covers the last failure, and the wanted time. [s]"""
+from tests.market.bad_luck import OUTLETS, Story
+from tests.market.queued_gate import Lane
+from tests.market.town import Town
 
 MONEY = 15_000
 """What each card holds. [base units]"""
 
 WANTED_WH = 1_000
 
-OUTLETS = ("left", "right")
+DRIVERS = ("anna", "ben", "carl")
 
-LONG_HOLDS = msgspec.structs.replace(LEDGER, outage_s=2 * 86_400)
+PATIENCE_S = 8.0
+"""How long a driver who has paid stands before a closed barrier before tapping again. [s]"""
 
-MILL = shops.charger(
-    ledger=LONG_HOLDS,
-    outlets=tuple(OutletSettings(name=each) for each in OUTLETS),
-    pricing=Pricing(tariff=shops.tariff(energy=shops.ENERGY_PRICE), load_percent=0),
-)
-
-SQUARE = shops.car_park(bays=4, pricing=SAME_PRICE, ledger=LONG_HOLDS)
+BOOKS_S = 1_200.0
+"""How long the books may take after the last car has left: an unused pass lasts 15 minutes. [s]"""
 
 
-class Program:
-    """A program that is killed now and then, and started again."""
+async def charge(story: Story, card: str, outlet: str) -> None:
+    """Pay, and leave with enough energy. Only a charge that has not begun needs a new tap."""
+    await story.clock.sleep(story.chance.uniform(0, 150))
+    numbers, number, energy_wh = (f"{outlet} {attempt}" for attempt in count()), "", 0
+    while energy_wh < WANTED_WH:
+        with story.waiting(story.mill, f"no energy flows at {outlet} after {energy_wh} Wh"):
+            before_wh = energy_wh
+            while energy_wh == before_wh:
+                async with story.look() as kiosk:
+                    if (live := kiosk.live(number)) is not None:
+                        energy_wh = max(energy_wh, live.progress.energy_wh if live.progress else 0)
+                        continue
+                    assert not energy_wh, (await kiosk.sale(number)).reason
+                    shown = msgspec.structs.replace(
+                        await kiosk.quote("mill", outlet), by_cable=True
+                    )
+                    await kiosk.begin(number := next(numbers), card, shown)
 
-    def __init__(self, town: Town, opens: Callable[[], AbstractAsyncContextManager[Any]]) -> None:
-        self._town, self._opens = town, opens
-        self._is_killed, self._off_s = asyncio.Event(), 0.0
-        self._running: Any = None
-        self.task = asyncio.create_task(self._live())
-
-    async def _live(self) -> None:
-        while True:
-            async with self._opens() as self._running:
-                self._is_killed.clear()
-                await self._is_killed.wait()
-                self._running = None
-            await self._town.clock.sleep(self._off_s)
-
-    def kill(self, *, off_s: float) -> None:
-        self._off_s = off_s
-        self._is_killed.set()
-
-    async def running(self) -> Any:
-        """Return the program as soon as it runs."""
-        while self._running is None:
-            assert not self.task.done(), self.task.result()
-            await self._town.clock.sleep(0.5)
-        return self._running
-
-
-class Story:
-    """The programs, visitors and failures of one seed."""
-
-    def __init__(self, town: Town, seed: int) -> None:
-        self.town, self.clock, self.chance = town, town.clock, random.Random(seed)
-        self.mill = Program(town, lambda: shops.open_shop(town, MILL))
-        self.square = Program(town, lambda: shops.open_shop(town, SQUARE, port=50))
-        self.kiosk = Program(town, lambda: town_kiosk(town, "mill", "square"))
-
-    @asynccontextmanager
-    async def request(self) -> AsyncIterator[Any]:
-        """Yield the kiosk a moment later. As on a phone, a request that fails has no effect."""
-        await self.clock.sleep(1)
-        at = await self.kiosk.running()
-        try:
-            with suppress(TanglewayError):
-                yield at.kiosk
-        except asyncio.CancelledError:  # The kiosk was killed while it answered.
-            if asyncio.current_task().cancelling():
-                raise
-
-    async def fail(self) -> None:
-        """Break something at random times."""
-        town, chance, until_s = self.town, self.chance, self.clock.story_s() + FAULTS_S
-        while self.clock.story_s() < until_s:
-            await self.clock.sleep(chance.uniform(2, 40))
-            lasts_s = chance.choice((1, 8, 45, 90))
-            match chance.choice(("kiosk", "site", "node", "answer", "broker", "network")):
-                case "kiosk":
-                    self.kiosk.kill(off_s=lasts_s)
-                case "site":
-                    chance.choice((self.mill, self.square)).kill(off_s=lasts_s)
-                case "node":
-                    town.ledger.away = 10**9
-                    await self.clock.sleep(lasts_s)
-                    town.ledger.away = 0
-                case "answer":
-                    lost = chance.choice(("lost_hold", "dropped_hold", "lost_transfer"))
-                    setattr(town.ledger, lost, chance.choice((1, 5)))
-                case "broker":
-                    await self._drop(town.broker, "publish", lasts_s)
-                case _:
-                    await self._drop(town.network, "carry", lasts_s)
-
-    async def _drop(self, carrier: object, method: str, lasts_s: float) -> None:
-        with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(carrier, method, lambda *_, **__: None)
-            await self.clock.sleep(lasts_s)
-
-    async def pay(self, number: str, card: str, seller: str, place: str = "") -> None:
-        """Tap until the kiosk has the sale."""
-        while True:
-            async with self.request() as kiosk:
-                shown = await kiosk.quote(seller, place, time_s=3_600)
-                by_cable = shown.service is Service.CHARGE
-                await kiosk.begin(number, card, msgspec.structs.replace(shown, by_cable=by_cable))
+    while True:
+        async with story.look() as kiosk:
+            if (live := kiosk.live(number)) is None:
                 return
+            live.stop()
 
-    async def charge(self, card: str, outlet: str, *, after_s: float) -> None:
-        """Pay, and leave with enough energy. Only a charge that has not begun needs a new tap."""
-        await self.clock.sleep(after_s)
-        for attempt in range(10):
-            await self.pay(number := f"{outlet} {attempt}", card, "mill", outlet)
-            sale = await self.follow(number, lambda live: live.progress.energy_wh >= WANTED_WH)
-            if sale.energy_wh:
-                assert sale.energy_wh >= WANTED_WH, sale.reason
-                return
-        pytest.fail(f"no charge begins: {sale.reason}")
 
-    async def park(self, card: str, *, after_s: float, stays_s: float) -> None:
-        """Enter, stay, and tap until the exit has opened."""
-        await self.clock.sleep(after_s)
-        await self.pay(card, card, "square")
-        until_s = self.clock.story_s() + stays_s
-        sale = await self.follow(card, lambda _: self.clock.story_s() > until_s)
-        await self.clock.sleep(max(0.0, until_s - self.clock.story_s()))
+class Driver:
+    """A visitor of the car park, who does what the pages offer."""
 
-        for attempt in range(10_000):
-            async with self.request() as kiosk:
-                if (shown := await kiosk.way_out(sale)) is None:
+    def __init__(self, story: Story, name: str, card: str) -> None:
+        self._story, self._name, self._card = story, name, card
+        self._numbers = (f"{name} {attempt}" for attempt in count())
+        self._page = ""
+        """The number of the sale whose page the driver has seen last."""
+        self._tapped_s = 0.0
+
+    async def park(self, *, comes_s: float, leaves_s: float) -> None:
+        story, chance = self._story, self._story.chance
+        await story.clock.sleep(comes_s)
+        async with asyncio.TaskGroup() as group:
+            driving = group.create_task(self._drive(story.entry, "enters"))
+            await story.clock.sleep(chance.uniform(0, 15))
+            await self._enter(driving)
+
+        await story.clock.sleep(max(1.0, leaves_s - story.clock.story_s()))
+        if story.has_sensors and chance.random() < 1 / 3:  # It pays in its bay.
+            async with story.look() as kiosk:
+                await self._tap_to_leave(kiosk)
+            await story.clock.sleep(chance.uniform(0, 60))
+        async with asyncio.TaskGroup() as group:
+            driving = group.create_task(self._drive(story.exit, "leaves"))
+            await story.clock.sleep(chance.uniform(0, 15))
+            await self._leave(driving)
+
+        if not story.has_sensors or chance.random() < 1 / 2:  # Otherwise it forgets its phone.
+            await story.clock.sleep(chance.uniform(0, 60))
+            await self._finish_from_the_road()
+
+    async def _drive(self, lane: Lane, verb: str) -> None:
+        await lane.drive_through(self._name)
+        self._story.note(f"{self._name} {verb}")
+
+    async def _enter(self, driving: asyncio.Task[None]) -> None:
+        """Tap until the car is inside and has a stay."""
+        has_stay = False
+        while not (has_stay and driving.done()):
+            async with self._story.look() as kiosk:
+                sale = await self._stay(kiosk)
+                live = kiosk.live(self._page)
+                has_stay = sale is not None and (
+                    live is None or (live.progress is not None and live.progress.has_begun)
+                )
+                if sale is None:
+                    shown = await kiosk.quote("square", "", time_s=3_600)
+                    await kiosk.begin(self._tap("park"), self._card, shown)
+                elif has_stay and self._is_stuck(self._story.entry):
+                    self._tap("enter again")
+                    await kiosk.enter_again(sale)
+
+    async def _leave(self, driving: asyncio.Task[None]) -> None:
+        """Tap until the car is out. Behind other cars, it waits for their drivers."""
+        story = self._story
+        while not driving.done() and story.exit.front != self._name:
+            async with story.look() as kiosk:
+                await self._tap_to_leave(kiosk)
+        with story.waiting(story.square, f"{self._name} is locked in"):
+            while not driving.done():
+                async with story.look() as kiosk:
+                    if not driving.done():
+                        await self._tap_to_leave(kiosk)
+
+    async def _tap_to_leave(self, kiosk: Kiosk) -> None:
+        sale, is_stuck = await self._stay(kiosk), self._is_stuck(self._story.exit)
+        if sale is None:
+            if is_stuck:
+                self._tap("open again")
+                left = await kiosk.just_left(self._card, "square")
+                await kiosk.open_again(left or await kiosk.sale(self._page))
+        elif (live := kiosk.live(sale.number)) is not None:
+            if not sale.quote.stay and not live.is_stopped.is_set():
+                self._tap("pay")
+                live.stop()
+        elif (shown := await kiosk.way_out(sale)) and (is_stuck or not sale.exit_paid_us):
+            self._page = self._tap(f"pay up to {shown.at_most}")
+            await kiosk.begin(self._page, self._card, shown)
+
+    async def _finish_from_the_road(self) -> None:
+        """End a stay that is still open: answer the page's question, or else pay."""
+        while True:
+            async with self._story.look() as kiosk:
+                if (sale := await self._stay(kiosk)) is None:
                     return
-                await kiosk.begin(number := f"{card} {attempt}", card, shown)
-                await self.follow(number, lambda _: False)
+                shown = None if kiosk.live(sale.number) else await kiosk.way_out(sale)
+                if shown is not None and shown.may_have_left_us is not None:
+                    self._tap("I have left")
+                    await kiosk.confirm_left(sale)
+                elif shown is not None and sale.exit_paid_us:
+                    return
+                else:
+                    await self._tap_to_leave(kiosk)
 
-    async def follow(self, number: str, has_enough: Callable[[Any], bool]) -> VisitorSale:
-        """Return a sale when it has ended; stop it when its visitor has enough."""
-        while True:
-            async with self.request() as kiosk:
-                live, sale = kiosk.live(number), await kiosk.sale(number)
-                if sale.stage is SaleStage.ENDED:
-                    return sale
-                if live is not None and live.progress is not None and has_enough(live):
-                    live.stop()
+    async def _stay(self, kiosk: Kiosk) -> VisitorSale | None:
+        """Scan the car park's code, and return the sale to which it leads."""
+        if (sale := await kiosk.parked_by(self._card, "square")) is not None:
+            self._page = sale.number
+        return sale
 
-    async def check_books(self, cards: list[str]) -> None:
-        at = await self.kiosk.running()
-        sales = await load_sales(at.cards._journal)
-        entries = [*await self.town.entries("mill"), *await self.town.entries("square")]
-        memories = [msgspec.msgpack.decode(each.snapshot) for each in entries]
-        got = {each["dialogue"].hex(): each["paid"] - each["credited"] for each in memories}
-        for sale in sales:
-            due = sum(max(0, got.get(each, 0) - sale.debt_in(each)) for each in sale.dialogues)
-            assert (sale.stage, sale.paid) == (SaleStage.ENDED, due), sale
-        for card in cards:
-            paid = sum(sale.paid for sale in sales if sale.payer == card)
-            assert await at.cards.balance(card) == MONEY - paid
+    def _is_stuck(self, lane: Lane) -> bool:
+        has_waited = self._story.clock.story_s() > self._tapped_s + PATIENCE_S
+        return has_waited and lane.front == self._name and not lane.is_open
 
-        billed = {dialogue for sale in sales for dialogue in sale.dialogues}
-        assert {dialogue for dialogue, paid in got.items() if paid} <= billed
-        assert not (await self.square.running()).trade.cars
+    def _tap(self, button: str) -> str:
+        """Return a new number for the sale that a button may start."""
+        self._story.note(f"{self._name} taps: {button}")
+        self._tapped_s = self._story.clock.story_s()
+        return next(self._numbers)
+
+
+async def check_books(story: Story, cards: list[str]) -> None:
+    at, square = await story.kiosk.running(), await story.square.running()
+    until_s = story.clock.story_s() + BOOKS_S
+    while (at.kiosk._live or square.trade.cars) and story.clock.story_s() < until_s:
+        await story.clock.sleep(10)
+    await story.clock.sleep(30)
+    assert not square.trade.cars
+
+    sales = await load_sales(at.cards._journal)
+    entries = [*await story.town.entries("mill"), *await story.town.entries("square")]
+    memories = [Memory.decode(each.snapshot) for each in entries]
+    got = {each.dialogue.hex(): each.paid - each.credited for each in memories}
+    for sale in sales:
+        due = sum(max(0, got.get(each, 0) - sale.debt_in(each)) for each in sale.dialogues)
+        assert (sale.stage, sale.paid) == (SaleStage.ENDED, due), sale
+    for card in cards:
+        paid = sum(sale.paid for sale in sales if sale.payer == card)
+        assert await at.cards.balance(card) == MONEY - paid
+
+    billed = {dialogue for sale in sales for dialogue in sale.dialogues}
+    assert {dialogue for dialogue, paid in got.items() if paid} <= billed
+
+
+async def visit(story: Story) -> None:
+    """Let all visitors come and go while things fail, then check the books."""
+    at, later = await story.kiosk.running(), story.chance.uniform
+    cards = {name: await at.cards.find(await at.cards.issue(MONEY)) for name in OUTLETS + DRIVERS}
+    comes_s = later(0, 100)
+    leaves_s, spread_s = comes_s + later(30, 250), story.chance.choice((5, 5, 80))
+
+    async with asyncio.TaskGroup() as group:
+        group.create_task(story.fail())
+        for outlet in OUTLETS:
+            group.create_task(charge(story, cards[outlet], outlet))
+        for name in DRIVERS:
+            times = {
+                "comes_s": comes_s + later(0, spread_s),
+                "leaves_s": leaves_s + later(0, spread_s),
+            }
+            group.create_task(Driver(story, name, cards[name]).park(**times))
+    await check_books(story, list(cards.values()))
 
 
 @pytest.fixture(autouse=True)
@@ -205,35 +235,37 @@ def car_parks_keep_stays(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(shops, "trade_of", trade_of)
 
 
+@pytest.fixture(autouse=True)
+def no_threads(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Do a thread's work at once: minutes of the story would pass meanwhile."""
+
+    async def call(work: Callable[..., Any], *arguments: object) -> Any:
+        return work(*arguments)
+
+    monkeypatch.setattr(asyncio, "to_thread", call)
+
+
+@pytest.fixture(autouse=True)
+def less_routine_work(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    """Read meters every two seconds, publish no telemetry, and check each signature once."""
+    monkeypatch.setattr(meter_polling, "POLL_MAX_S", 2.0)
+    monkeypatch.setattr(Telemetry, "publish", lambda *_, **__: None)
+    with remembered_signatures():
+        yield
+
+
 @pytest.mark.parametrize(
     "seed",
     [
-        pytest.param(seed, marks=pytest.mark.heavy if seed in {0, 1, 36} else pytest.mark.slow)
+        pytest.param(seed, marks=pytest.mark.heavy if seed < 3 else pytest.mark.slow)
         for seed in range(500)
     ],
 )
 async def test_visitors_get_out_and_pay_what_the_sites_got(seed: int) -> None:
     town = Town(speed=1.0)
-    async with town.playing(10_000, step_s=0.25):
-        story, tasks = Story(town, seed), []
+    async with town.playing(3_000, step_s=1):
+        story = Story(town, seed)
         try:
-            at, later = await story.kiosk.running(), story.chance.uniform
-            cards = [await at.cards.find(await at.cards.issue(MONEY)) for _ in range(4)]
-            visits = [
-                *(
-                    story.charge(card, outlet, after_s=later(0, 150))
-                    for card, outlet in zip(cards, OUTLETS, strict=False)
-                ),
-                *(
-                    story.park(card, after_s=later(0, 100), stays_s=later(1, 250))
-                    for card in cards[2:]
-                ),
-            ]
-            tasks = [asyncio.create_task(each) for each in visits]
-            await story.fail()
-            async with town.clock.timeout(RECOVERY_S):
-                await asyncio.gather(*tasks)
-            await town.clock.sleep(30)
-            await story.check_books(cards)
+            await run_until_first_done(visit(story), story.check_waits())
         finally:
-            await end_tasks(*tasks, story.kiosk.task, story.mill.task, story.square.task)
+            await end_tasks(story.kiosk.task, story.mill.task, story.square.task)
