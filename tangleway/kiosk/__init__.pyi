@@ -41,6 +41,9 @@ from .payments import (
 from .prepaid import (
     PrepaidCards as PrepaidCards,
 )
+from .presented_ids import (
+    PresentedId as PresentedId,
+)
 from .printed import (
     card_svg as card_svg,
     sticker_svg as sticker_svg,
@@ -53,7 +56,6 @@ from .quotes import (
 )
 from .readers import (
     CardReaders as CardReaders,
-    PresentedId as PresentedId,
 )
 from .sales import (
     SaleStage as SaleStage,

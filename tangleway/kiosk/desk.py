@@ -10,7 +10,8 @@ from tangleway.kiosk.card_book import number_of
 from tangleway.kiosk.card_cover import CardCover, cover_of
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.prepaid import PrepaidCards
-from tangleway.kiosk.readers import CardReaders, PresentedId
+from tangleway.kiosk.presented_ids import PresentedId
+from tangleway.kiosk.readers import CardReaders
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.negotiation import Service

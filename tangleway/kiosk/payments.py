@@ -44,15 +44,16 @@ class Payments(Protocol):
 class RefundingPayments(Payments, Protocol):
     """A payment service that can also return money after taking it.
 
-    Car parks need this for refunds.
+    The kiosk needs this to pass on the refunds of sellers.
     """
 
     async def refund(self, sale: str, amount: int) -> None:
-        """Return a part of the cost of a sale, once; a second request changes nothing.
+        """Return a part of the cost of a sale; a repeated request changes nothing.
 
         Args:
             sale: The sale's number.
-            amount: The amount, at most what was captured. [base units]
+            amount: The total to return, at most what was captured. A charge in several parts may
+                ask again with a larger total: then return the difference. [base units]
         """
 
 

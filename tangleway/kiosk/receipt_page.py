@@ -122,17 +122,21 @@ class ReceiptPage:
         )
 
     def _receipt_of(self, sale: VisitorSale, proof: bytes) -> SalesReceipt:
-        """Return a receipt whose total is what the visitor's card has paid in the end."""
+        """Return the receipt of one part, whose total is what the site has kept for it."""
         session = FinishedSession.of_receipt(SessionReceipt.parse(proof))
         if session is None:
             raise web.HTTPNotFound
 
         # The proof has no refunds: neither an advance that came back at once, nor a later one.
-        kept = sale.paid - sale.refunded if sale.refunded else sale.cost
-        credited = max(0, session.paid - sale.old_debt - kept)
-        session = msgspec.structs.replace(session, credited=credited)
-        old_debt = sale.debt_in(session.dialogue.hex())
-        return sales_receipt(session, self._layout.records, self._kiosk.currency, old_debt=old_debt)
+        part = sale.part(session.dialogue.hex())
+        if part.paid is not None:
+            kept = part.paid - part.credited_later
+        else:  # A stay, or a charge of an earlier version: it has no other part.
+            kept = part.own_debt + (sale.paid - sale.refunded if sale.refunded else sale.cost)
+        session = msgspec.structs.replace(session, credited=max(0, session.paid - kept))
+        return sales_receipt(
+            session, self._layout.records, self._kiosk.currency, old_debt=part.own_debt
+        )
 
 
 def line_name(line: ReceiptLine, service: Service, words: Wording) -> str:

@@ -1,15 +1,15 @@
-"""Passes refunds of car parks on to the visitors who have paid.
+"""Passes the refunds of charging sites and car parks on to the visitors who have paid.
 
-A car park refunds a stay with a credit note: a payment to the stay's account that contains the id
-of the visitor's payment. The kiosk looks for new ones in the car park's account, and keeps each of
-them in its book of debts until the visitor has the money.
+A seller refunds with a credit note: a payment back to the paying account that contains the id of
+the refunded payment. One that arrives before a sale has ended simply lowers its cost. The kiosk
+looks for later ones in the seller's account, and keeps each of them in its book of debts until the
+visitor has the money.
 
-A debt is passed on in three steps: wait until the credit note is final, collect the money from the
-stay's account (the debt is then `is_accepted`), and refund it through the payment service. If the
-service cannot do that, the debt stays open with the obstacle `BY_HAND`.
+A debt is passed on in three steps: wait until the credit note is final, collect the money if it
+went to a stay's account (the debt is then `is_accepted`), and refund it through the payment
+service. If the service cannot do that, the debt stays open, and the staff pays it.
 """
 
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 import msgspec
@@ -27,8 +27,11 @@ from ledger_core import (
     parse_records,
 )
 from tangleway.buying import successor_keys
+from tangleway.kiosk.parked_cars import ParkedCars
+from tangleway.kiosk.past_sales import PastSales
 from tangleway.kiosk.payments import Payments, RefundingPayments, ReportingPayments
-from tangleway.kiosk.sales import SALE_NOTE, SaleStage, VisitorSale, load_sale, store_sale
+from tangleway.kiosk.sale_queries import SaleQueries
+from tangleway.kiosk.sales import SaleStage, VisitorSale, load_sale, store_sale
 from tangleway.negotiation import Memory
 from tangleway.runtime import (
     Absent,
@@ -40,8 +43,8 @@ from tangleway.runtime import (
 )
 
 REFUNDS_NOTE = "kiosk refunds/"
-"""Prefix of a journal key; the public key of a car park follows, hexadecimal. The journal entry
-contains a position on the ledger. The car park's credit notes before it were already found."""
+"""Prefix of a journal key; the public key of a seller follows, hexadecimal. The journal entry
+contains a position on the ledger. The seller's credit notes before it were already found."""
 
 RELEASED_DUE_NOTE = "kiosk refund due/"
 """Prefix of the journal keys under which earlier versions have saved a credit note that was not
@@ -56,43 +59,61 @@ CHECK_S = 60.0
 [real s]"""
 
 
-class StayRefunds:
-    """The refunds of all car parks at which visitors have paid.
+class _Refund(msgspec.Struct, frozen=True, kw_only=True):
+    """The `details` of a debt to a visitor."""
+
+    sale: str
+    """The sale's number."""
+    dialogue: str
+    """The refunded agreement."""
+    is_left_to_staff: bool = False
+    """Whether the payment service has refused it."""
+
+
+class SellerRefunds:
+    """The refunds of all sellers at which visitors have paid.
 
     Args:
         runtime: The kiosk's connections, journal and clock.
         payments: The service with which visitors have paid the kiosk.
-        collect: Is called with the account to which a refund was paid, to collect the money.
+        sales: All sales.
+        past: The ended sales, which a refund changes.
+        parked: The accounts of stays.
     """
 
     def __init__(
         self,
         runtime: Runtime,
         payments: Payments,
-        collect: Callable[[bytes], Awaitable[None]],
+        *,
+        sales: SaleQueries,
+        past: PastSales,
+        parked: ParkedCars,
     ) -> None:
         self._runtime = runtime
         self._journal = runtime.journal
         self._debts = runtime.debts
         self._payments = payments
-        self._collect = collect
+        self._sales = sales
+        self._past = past
+        self._parked = parked
 
     async def start_watching(self, seller: bytes) -> None:
-        """Look for refunds of a car park, before the first payment to it.
+        """Look for refunds of a seller, before the first payment to it.
 
         Raises:
             UnavailableError: The ledger is offline.
         """
         name = REFUNDS_NOTE + seller.hex()
         if name not in await self._journal.notes(name):
-            position = -1  # Before all records, if the car park has none yet.
+            position = -1  # Before all records, if the seller has none yet.
             async for transaction in latest_first(self._runtime.ledger, seller):
                 position = transaction.position
                 break
             await self._journal.note(name, b"%d" % position)
 
     async def watch_successors(self) -> None:
-        """Look for refunds from the new keys of car parks, too: these refund the earlier stays."""
+        """Look for refunds from the new keys of sellers, too: these refund the earlier sales."""
         for old, new in (await successor_keys(self._runtime)).items():
             old_name, new_name = REFUNDS_NOTE + old.hex(), REFUNDS_NOTE + new.hex()
             watched = await self._journal.notes(REFUNDS_NOTE)
@@ -126,12 +147,15 @@ class StayRefunds:
                 raise JournalDamagedError(
                     "a refund in the journal cannot be read: restore the journal"
                 )
-            debt = _debt_for(name.removeprefix(RELEASED_DUE_NOTE), parse_records(record)[0])
+            number = name.removeprefix(RELEASED_DUE_NOTE)
+            sale = await load_sale(self._journal, number)
+            refund = _Refund(sale=number, dialogue=sale.dialogue if sale else number)
+            debt = _debt_for(refund, parse_records(record)[0])
             await self._debts.save(debt, write=self._debts.together_with({name: None}))
 
     async def _find_credit_notes(self, seller: bytes, *, after: int) -> None:
-        """Save the credit notes of a car park that are newer than a position on the ledger."""
-        latest, credit_notes = after, list[Records]()
+        """Enter the credit notes of a seller that are newer than a position on the ledger."""
+        latest, credit_notes = after, list[tuple[int, Records]]()
         async for transaction in latest_first(self._runtime.ledger, seller):
             if transaction.position <= after:
                 break
@@ -139,33 +163,67 @@ class StayRefunds:
             is_own = record["kind"] == Kind.TRANSFER and record["issuer"].tobytes() == seller
             # A credit note's digest is the id of the payment that it refunds.
             if is_own and record["digest"].tobytes() != ZERO:
-                credit_notes.append(record)
-        if latest == after:
-            return
+                credit_notes.append((transaction.position, record))
 
-        for record in reversed(credit_notes):
-            account = record["target"].tobytes()
-            sale = await self._sale_paid_by(record["digest"].tobytes(), account=account)
-            if sale is None or sale.refunded:  # A sale is refunded once.
-                continue
-            if await self._debts.get(DebtKind.VISITOR_REFUND, sale.number) is None:
-                await self._debts.save(_debt_for(sale.number, record))
-        await self._journal.note(REFUNDS_NOTE + seller.hex(), b"%d" % latest)
+        for position, record in reversed(credit_notes):
+            if not await self._enter(record):
+                latest = min(latest, position - 1)  # It is found again next time.
+        if latest != after:
+            await self._journal.note(REFUNDS_NOTE + seller.hex(), b"%d" % latest)
+
+    async def _enter(self, credit_note: Records) -> bool:
+        """Enter a credit note as a debt, unless its sale has counted it, or it is for others.
+
+        Returns:
+            Whether that is decided. It is not while the refunded sale has not ended.
+        """
+        account, payment = credit_note["target"].tobytes(), credit_note["digest"].tobytes().hex()
+        if (await self._parked.buyer_of(account)).runtime.wallet.public_key != account:
+            return True
+
+        may_be_unknown = False  # After an outage, a dialogue may not know its payment yet.
+        for sale in self._sales.latest_first():
+            for dialogue in sale.dialogues:
+                if (entry := await self._journal.session(dialogue)) is None:
+                    continue
+                may_be_unknown |= not entry.ended and entry.partner == _issuer_of(credit_note)
+                if payment not in entry.transactions:
+                    continue
+                if sale.stage is not SaleStage.ENDED:
+                    return False
+
+                memory = Memory.decode(entry.snapshot)
+                is_due = memory.terms and memory.terms.buyer == account and not memory.credited
+                is_new = await self._debts.get(DebtKind.VISITOR_REFUND, dialogue) is None
+                if is_due and is_new and not _is_refunded(sale, dialogue):
+                    refund = _Refund(sale=sale.number, dialogue=dialogue)
+                    await self._debts.save(_debt_for(refund, credit_note))
+                return True
+        return not may_be_unknown
 
     async def _pass_on(self, debt: DebtEntry) -> None:
         """Give a refund to the visitor who has paid, once it is final."""
-        sale = await load_sale(self._journal, debt.subject)
-        if sale is not None:
+        refund = debt.read_details(_Refund)
+        sale = await load_sale(self._journal, refund.sale)
+        if sale is not None and not _is_refunded(sale, refund.dialogue):
             if sale.stage is not SaleStage.ENDED:
-                return  # The visitor has not paid for the stay yet.
+                return  # The visitor has not paid yet.
+            if refund.is_left_to_staff:
+                raise RefusedError(BY_HAND)
             if not debt.is_accepted:
-                receipt = await self._runtime.proofs.find_receipt(id_of_record(debt.record))
-                if isinstance(receipt, Absent):  # `Forgotten` is fine: only final ones are pruned.
-                    raise UnavailableError("the node has lost the car park's refund")
-                await self._collect(parse_records(debt.record)[0]["target"].tobytes())
-                debt = await self._debts.save(msgspec.structs.replace(debt, is_accepted=True))
+                debt = await self._collect(debt)
             await self._refund(sale, debt)
         await self._debts.close(debt)
+
+    async def _collect(self, debt: DebtEntry) -> DebtEntry:
+        """Wait until a credit note is final, and have its money moved to the kiosk's account."""
+        receipt = await self._runtime.proofs.find_receipt(id_of_record(debt.record))
+        if isinstance(receipt, Absent):  # `Forgotten` is fine: only final ones are pruned.
+            raise UnavailableError("the node has lost the seller's refund")
+        account = parse_records(debt.record)[0]["target"].tobytes()
+        if account != self._runtime.wallet.public_key:
+            await self._parked.collect(account)
+        return await self._debts.save(msgspec.structs.replace(debt, is_accepted=True))
 
     async def _refund(self, sale: VisitorSale, debt: DebtEntry) -> None:
         """Give money back to a visitor, or tell the operator once that the service cannot do it.
@@ -173,56 +231,59 @@ class StayRefunds:
         Raises:
             RefusedError: The service cannot do it. It is not asked again, since the staff pays.
         """
-        if debt.obstacle == BY_HAND:
-            raise RefusedError(BY_HAND)
+        refund = debt.read_details(_Refund)
+        parts = sale.parts_with(refund.dialogue, credited_later=debt.amount)
+        total = _refund_total(msgspec.structs.replace(sale, parts=parts))
 
-        # Round what the stay still costs, and return what the visitor has paid beyond that.
-        amount = max(0, sale.paid - sale.rounded(max(0, sale.cost - debt.amount)))
         reason = "it has no refunds"  # Why the payment service cannot refund, for the log.
         if sale.payment_id and not isinstance(self._payments, ReportingPayments):
             reason = f"bank cards are turned off, and the payment is {sale.payment_id}"
         elif isinstance(self._payments, RefundingPayments):
             try:
-                await self._payments.refund(sale.number, amount)
+                await self._payments.refund(sale.number, total)
             except RefusedError as error:
                 reason = str(error)
             else:
-                await store_sale(self._journal, msgspec.structs.replace(sale, refunded=amount))
+                sale = await load_sale(self._journal, sale.number) or sale  # A car may have left.
+                sale = msgspec.structs.replace(sale, parts=parts, refunded=total)
+                await store_sale(self._journal, sale)
+                self._past.ended[sale.number] = sale
                 return
 
-        await self._debts.save(msgspec.structs.replace(debt, obstacle=BY_HAND))
+        details = msgspec.json.encode(msgspec.structs.replace(refund, is_left_to_staff=True))
+        await self._debts.save(msgspec.structs.replace(debt, details=details, obstacle=BY_HAND))
+        amount = format_sum(total - sale.refunded)
         self._runtime.log.warning(
-            BY_HAND, dialogue=sale.dialogue[:8], amount=format_sum(amount), reason=reason
+            BY_HAND, dialogue=refund.dialogue[:8], amount=amount, reason=reason
         )
         raise RefusedError(BY_HAND)
 
-    async def _sale_paid_by(self, payment: bytes, *, account: bytes) -> VisitorSale | None:
-        """Return the sale that an account has paid with a payment, or None.
 
-        Args:
-            payment: The payment's id, 32 bytes.
-            account: The account that gets the refund. If a different account has paid, the kiosk
-                did not get the refund, so the result is None.
-        """
-        for entry in await self._journal.sessions():
-            if payment.hex() not in entry.transactions:
-                continue
-            terms = Memory.decode(entry.snapshot).terms
-            if terms is None or terms.buyer != account:
-                continue
-            for text in (await self._journal.notes(SALE_NOTE)).values():
-                sale = msgspec.json.decode(text, type=VisitorSale)
-                if sale.dialogue == entry.dialogue:
-                    return sale
-        return None
+def _is_refunded(sale: VisitorSale, dialogue: str) -> bool:
+    """Return whether a refund for an agreement has reached the visitor; each has at most one."""
+    return bool(sale.part(dialogue).credited_later or (sale.refunded and not sale.parts))
 
 
-def _debt_for(sale_number: str, credit_note: Records) -> DebtEntry:
+def _refund_total(sale: VisitorSale) -> int:
+    """Return what a visitor has paid beyond the rounded cost that remains after all refunds."""
+    credited = 0
+    for part in sale.parts.values():
+        paid = sale.cost + part.own_debt if part.paid is None else part.paid  # None: the only part.
+        credited += part.payers_share(paid) - part.payers_share(paid - part.credited_later)
+    return max(0, sale.paid - sale.rounded(max(0, sale.cost - credited)))
+
+
+def _issuer_of(record: Records) -> str:
+    return bytes(record["issuer"].tobytes()).hex()
+
+
+def _debt_for(refund: _Refund, credit_note: Records) -> DebtEntry:
     """Return the debt to a visitor; it counts as accepted once the kiosk has the money."""
     return DebtEntry(
         kind=DebtKind.VISITOR_REFUND,
-        subject=sale_number,
+        subject=refund.dialogue,
         creditor="a visitor",
         amount=int(credit_note["amount"]),
         record=credit_note.tobytes(),
+        details=msgspec.json.encode(refund),
     )

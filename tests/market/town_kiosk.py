@@ -48,7 +48,9 @@ class TownKiosk:
         return live
 
     @asynccontextmanager
-    async def phones(self, folder: Path, **changes: Any) -> AsyncIterator[KioskSettings]:
+    async def phones(
+        self, folder: Path, *, ids: LinkedIds | None = None, **changes: Any
+    ) -> AsyncIterator[KioskSettings]:
         """Serve the pages for the length of a block, and yield the settings with their address."""
         host = f"127.0.0.1:{free_port()}"
         sellers = self.kiosk._offers.sellers
@@ -56,7 +58,7 @@ class TownKiosk:
             card="", sellers=sellers, address=f"http://{host}", listen=host, **changes
         )
         journal, secret = self.cards._journal, b"s" * 32
-        ids = LinkedIds(journal, clock=self.town.clock, secret=secret)
+        ids = ids or LinkedIds(journal, clock=self.town.clock, secret=secret)
         pages = Pages(
             self.kiosk, self.cards, ids, settings=settings, secret=secret, receipts=folder
         )

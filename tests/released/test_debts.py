@@ -33,7 +33,11 @@ def stories(beginning: str) -> pytest.MarkDecorator:
 
 async def town_after(name: str, outage_s: float = 5) -> Town:
     """Return the town that a story has left, some time later."""
-    left, town = LEFT[name], Town()
+    return await town_of(LEFT[name], Town(), outage_s=outage_s)
+
+
+async def town_of(left: dict, town: Town, *, outage_s: float) -> Town:
+    """Put a ledger and journals that `kill` has written down into a new town."""
     for record, at_us in left["records"][1:]:  # Each town has the same genesis.
         town.ledger._judge(parse_records(b64decode(record)), at=at_us)
     assert len(town.ledger.records) == len(left["records"])

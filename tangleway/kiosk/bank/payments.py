@@ -97,9 +97,11 @@ class BankPayments:
                 await self._cards.refund(sale, amount)
             elif not payment.closed_us:
                 raise PaymentServiceAwayError("the provider has not completed the payment yet")
-            elif not payment.refunded and (amount := min(amount, payment.taken)) > 0:
-                await self.provider.refund(payment.payment_id, amount, purpose="refund")
-                await self._save(replace(payment, refunded=amount))
+            elif (total := min(amount, payment.taken)) > payment.refunded:
+                purpose = f"refund after {payment.refunded}" if payment.refunded else "refund"
+                more = total - payment.refunded
+                await self.provider.refund(payment.payment_id, more, purpose=purpose)
+                await self._save(replace(payment, refunded=total))
 
     async def forget(self, sale: str) -> None:
         """See `ForgettingPayments`. A payment with a cost moves to the archive."""

@@ -2,7 +2,8 @@
 
 from pathlib import Path
 
-from tests.market.shops import car_park, charger, open_shop
+from charger_agent import Pricing
+from tests.market.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import SAME_PRICE, town_kiosk
 from tests.unit.tangleway.kiosk.test_own_debts import OUTLETS
@@ -52,9 +53,10 @@ async def test_a_stranger_stops_no_charge(town: Town, tmp_path: Path) -> None:
 
 async def test_one_phone_steers_two_charges(town: Town, tmp_path: Path) -> None:
     """A couple pays with two cards; for the first charge, the phone asks for its card again."""
+    same_price = Pricing(tariff=tariff(energy=ENERGY_PRICE), load_percent=0)
     async with (
         town.playing(limit_s=100_000),
-        open_shop(town, charger(outlets=OUTLETS)),
+        open_shop(town, charger(outlets=OUTLETS, pricing=same_price)),
         town_kiosk(town, "mill") as at,
         at.phones(tmp_path) as settings,
         phone_of(settings) as phone,

@@ -5,9 +5,10 @@ import asyncio
 import msgspec
 import pytest
 
-from ledger_core.units import US_PER_DAY
+from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.kiosk import LinkedIds
-from tangleway.kiosk.linked_ids import LINK_S
+from tangleway.kiosk.link_requests import LINK_S, TURN_US, TURNS
+from tangleway.kiosk.linked_ids import LINK_KEPT_US
 from tangleway.runtime import ManualClock, MemoryJournal
 
 TAG = "04656B82EB2CDD"
@@ -201,3 +202,72 @@ async def test_copies_of_an_id_share_its_limit(ids, journal, monkeypatch):
     taken = await asyncio.gather(*(ids.reserve(TAG, str(sale), 200) for sale in range(3)))
     assert taken == [200, 100, 0]
     assert await ids.payer_of(TAG) == ("anna", 0)
+
+
+def ask_from_anywhere(ids, *payers):
+    for payer in payers:
+        ids.expect(payer, **OUTLET, daily_limit=300, by_cable=True)
+
+
+def is_proved(ids, payer):
+    request = ids.request_of(payer, **OUTLET)
+    return request is not None and request.is_proved
+
+
+@pytest.mark.parametrize("is_plugged_anew", [False, True])
+async def test_a_driver_who_tries_again_and_again_proves_nothing(ids, clock, *, is_plugged_anew):
+    """A stranger has asked from far away, and asks again whenever his request has ended."""
+    for pause_s in range(3, 120, 4):
+        plugged_us = clock.now_us()
+        ids.cancel("stranger", **OUTLET)
+        for _ in range(12):
+            if ids.request_of("stranger", **OUTLET) is None:
+                ask_from_anywhere(ids, "stranger")
+            plugged_us = clock.now_us() if is_plugged_anew else plugged_us
+            assert ids.note_read(TAG, **AT, cables={"2": plugged_us})
+            assert not is_proved(ids, "stranger")
+            assert not await confirm(ids, "stranger")
+            await clock.advance(pause_s)
+
+
+@pytest.mark.parametrize("strangers", [1, 12])
+@pytest.mark.parametrize("late_us", [0, TURN_US - 1])
+async def test_strangers_neither_spoil_nor_share_a_proof(ids, clock, strangers, late_us):
+    """They have many cards, and some of them ask again in the middle of it."""
+    others = [f"stranger {number}" for number in range(strangers)]
+    ask_from_anywhere(ids, *others, "anna")
+    ids.note_read(TAG, **AT, cables={"2": clock.now_us()})
+    for _ in range(TURNS):
+        assert not is_proved(ids, "anna")
+        turn_us = ids.request_of("anna", **OUTLET).turn_us
+        await clock.advance((turn_us + late_us - clock.now_us()) / US_PER_S)
+        ask_from_anywhere(ids, *others[1::2])
+        ids.note_read(TAG, **AT, cables={"2": turn_us + late_us})
+    assert not any(is_proved(ids, each) for each in others)
+    assert await confirm(ids, "anna")
+
+
+async def test_a_missed_turn_or_another_id_begins_the_proof_again(ids, clock):
+    async def take_turn(token=TAG, *, late_us=0):
+        at_us = ids.request_of("anna", **OUTLET).turn_us + late_us
+        await clock.advance((at_us - clock.now_us()) / US_PER_S)
+        ids.note_read(token, **AT, cables={"2": at_us})
+        return ids.request_of("anna", **OUTLET).turns_left
+
+    ask_from_anywhere(ids, "anna")
+    ids.note_read(TAG, **AT)
+    assert await take_turn() == TURNS - 1
+    assert await take_turn(late_us=TURN_US) == TURNS
+    assert await take_turn() == TURNS - 1
+    assert await take_turn("another") == TURNS
+
+
+async def test_the_buyer_of_a_car_links_it_when_the_old_link_has_expired(ids, clock):
+    await linked(ids, "anna")
+    await clock.advance(LINK_KEPT_US / US_PER_S - 1)
+    assert not await linked(ids, "ben")
+    await clock.advance(1)
+    assert await ids.payer_of(TAG) == ("", 0)
+    assert await linked(ids, "ben")
+    await ids.renew("anna", ids.hash_of(TAG))
+    assert (await ids.payer_of(TAG), await ids.linked_to("anna")) == (("ben", 300), 0)

@@ -1,13 +1,15 @@
-"""Refunds of a car park reach the visitor who has paid for the stay, once."""
+"""Refunds of a seller reach the visitor who has paid, once."""
 
 import pytest
 from structlog.testing import capture_logs
 
+from charger_agent import Pricing
 from ledger_core import UnavailableError, Verdict
 from tangleway.kiosk import PaymentServiceAwayError, PrepaidCards, refunds
 from tangleway.runtime import Refunds, Runtime
 from tangleway.runtime.debts import DEBT_NOTE
-from tests.market.shops import car_park, open_shop
+from tangleway.runtime.sessions import buying
+from tests.market.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.market.town import GRANT, Town, key_of
 from tests.market.town_kiosk import TownKiosk, town_kiosk
 
@@ -105,7 +107,7 @@ async def test_a_service_without_refunds_leaves_them_to_the_operator(
         town_kiosk(town, "square") as at,
     ):
         card, paid = await parked_and_left(at)
-        collect, tries = at.kiosk._refunds._collect, []
+        collect, tries = at.kiosk._parked.collect, []
 
         async def collect_later(account: bytes) -> None:
             tries.append(account)
@@ -113,7 +115,7 @@ async def test_a_service_without_refunds_leaves_them_to_the_operator(
                 raise UnavailableError("the node is away")
             await collect(account)
 
-        monkeypatch.setattr(at.kiosk._refunds, "_collect", collect_later)
+        monkeypatch.setattr(at.kiosk._parked, "collect", collect_later)
         with capture_logs() as lines:
             await refund(town, shop.runtime, None)
             while town.balance("kiosk") != GRANT:
@@ -171,3 +173,48 @@ async def test_a_refund_that_a_released_kiosk_has_found_reaches_the_card(town: T
                 await town.clock.sleep(1)
             await town.clock.sleep(1)
             assert not await at.kiosk._journal.notes("kiosk refund due/", DEBT_NOTE)
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+async def test_a_sites_refund_of_an_unearned_fee_reaches_the_card_once(
+    monkeypatch: pytest.MonkeyPatch, *, is_late: bool
+) -> None:
+    """The charge ends at once, so the site returns most of its start fee."""
+    town, pricing = Town(speed=1.0), Pricing(tariff=tariff(flat=900, energy=ENERGY_PRICE))
+    if is_late:
+
+        async def find_nothing(*_: object) -> None:
+            pass
+
+        monkeypatch.setattr(buying.Deal, "_find_credit_note", find_nothing)
+    async with (
+        town.playing(limit_s=4_000, step_s=0.25),
+        open_shop(town, charger(pricing=pricing)),
+        town_kiosk(town, "mill") as at,
+    ):
+        card = await at.card()
+        live = await at.kiosk.begin("a", card, await at.kiosk.quote("mill", "left"))
+        await live.is_charging.wait()
+        live.stop()
+        await live.is_over.wait()
+        assert (live.sale.paid > town.balance("mill")) is is_late
+        await town.clock.sleep(2 * refunds.CHECK_S)
+        assert 0 < GRANT - await at.cards.balance(card) == town.balance("mill") < 900
+
+
+async def test_an_unexpected_error_ends_no_refunds(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with (
+        town.playing(limit_s=4_000, step_s=0.25),
+        open_shop(town, car_park()) as shop,
+        town_kiosk(town, "square") as at,
+    ):
+        card, _ = await parked_and_left(at)
+        await town.until_idle(shop.desk)
+        monkeypatch.setattr(at.kiosk._refunds, "_enter", None)
+        await refund(town, shop.runtime, None)
+        await town.clock.sleep(refunds.CHECK_S + 1)
+        monkeypatch.undo()
+        await town.clock.sleep(refunds.CHECK_S + 1)
+        assert await at.cards.balance(card) == GRANT

@@ -1,0 +1,136 @@
+"""An id that a station has read, and the cars at the station to which it may belong.
+
+An *id* names an RFID card, or a car that identifies itself. A station reports the id, but not which
+of its cars is meant. So the kiosk looks at the cables. A car there is
+
+- *unpaid* if no sale runs for it, or
+- *taken* if a sale from a web page runs for it. That payer may be a stranger who is far away.
+"""
+
+from typing import Annotated, NamedTuple
+
+import msgspec
+
+from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.buying import OfferRefusedError
+from tangleway.kiosk.kiosk import Kiosk
+from tangleway.kiosk.quotes import ShownPrice
+from tangleway.kiosk.sales import VisitorSale
+
+PLUG_IN_US = 3 * S_PER_MINUTE * US_PER_S
+"""Maximum time between connecting a car and presenting the card that starts charging. A car that
+has been connected for longer may belong to another driver. [µs]"""
+
+LEFT_US = 15 * S_PER_MINUTE * US_PER_S
+"""How long an unpaid car may belong to somebody who still wants to pay. Without a limit, one
+abandoned cable would keep all cards from paying at a station. [µs]"""
+
+CABLE_NEWS_S = 20
+"""How long to wait for a sale that was bought before its cable came, and learns of it only from the
+first energy. Sites wait 30 s for the kiosk's answer. [real s]"""
+
+
+class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field="do"):
+    """A message from a site: a station has read an id that it does not know."""
+
+    token: str
+    """The id, as the station has read it."""
+    seller: str
+    """The site's name."""
+    outlets: tuple[str, ...]
+    """The station's outlets with a connected car for which nobody pays."""
+    served: tuple[str, ...] = ()
+    """The station's outlets whose car has already charged since it was plugged in. Such a car is
+    probably just not unplugged yet, so it soon stops counting as unpaid."""
+    ago_s: Annotated[int, msgspec.Meta(ge=0)] = 0
+    """How long ago the id was read. This may be long, if the station has been offline since. [s]"""
+    station: tuple[str, ...] = ()
+    """All outlets of the station."""
+    is_certain: bool = False
+    """Whether the id can belong to only one car at the station. False if its owner may still plug
+    in, or if somebody may pay for the owner's car in another way."""
+    is_car: bool = False
+    """Whether the station has read the id from a car, not from a card."""
+
+
+class StationCar(NamedTuple):
+    """A car that may belong to the owner of an id."""
+
+    price: ShownPrice
+    """The price at its outlet."""
+    plugged_us: int
+    """When its cable was plugged in. [µs since the Unix epoch]"""
+    is_recent: bool
+    """Whether that was within `PLUG_IN_US` before the id was read."""
+    taken_by: VisitorSale | None
+    """The sale that runs for it; None if it is unpaid."""
+
+    @property
+    def place(self) -> str:
+        return self.price.place
+
+
+class StationCars(NamedTuple):
+    cars: list[StationCar]
+    """The cars, the latest cable first."""
+    refusals: list[str]
+    """Why the site sells nothing at other outlets with a car."""
+
+
+async def cars_at_station(kiosk: Kiosk, presented: PresentedId, payer: str) -> StationCars:
+    """Return the cars to which an id may belong.
+
+    Args:
+        payer: The prepaid card to which the id is linked; empty if there is none.
+    """
+    read_us = kiosk.now_us() - presented.ago_s * US_PER_S
+    unpaid, refusals = await _unpaid_cars(kiosk, presented, payer, read_us=read_us)
+
+    # Without an unpaid car, the id's car may be hidden by a sale that knows no cable yet.
+    for _ in range(CABLE_NEWS_S):
+        sales = _page_sales(kiosk, presented)
+        in_use = {sale.quote.place for sale in sales}
+        unpaid = [car for car in unpaid if car.place not in in_use]
+        if unpaid or all(sale.plugged_us for sale in sales):
+            break
+        await kiosk.clock.sleep(1)
+
+    taken = [
+        StationCar(sale.quote, sale.plugged_us, is_recent=True, taken_by=sale)
+        for sale in sales
+        if sale.plugged_us >= read_us - PLUG_IN_US
+    ]
+    if presented.is_car and not unpaid and not taken:  # It is connected, but takes no energy yet.
+        hiding = [sale for sale in sales if not sale.plugged_us]
+        taken = [StationCar(sale.quote, read_us, is_recent=True, taken_by=sale) for sale in hiding]
+    return StationCars(sorted(unpaid + taken, key=lambda car: -car.plugged_us), refusals)
+
+
+def _page_sales(kiosk: Kiosk, presented: PresentedId) -> list[VisitorSale]:
+    """Return the sales from a web page that use an outlet of the station."""
+    places = dict.fromkeys((*presented.outlets, *presented.station))
+    sales = [kiosk.sale_at(presented.seller, place) for place in places]
+    return [sale for sale in sales if sale is not None and sale.is_from_page]
+
+
+async def _unpaid_cars(
+    kiosk: Kiosk, presented: PresentedId, payer: str, *, read_us: int
+) -> StationCars:
+    """Return the unpaid cars, but none that is long abandoned or known to be somebody else's."""
+    found = StationCars([], [])
+    for place in presented.outlets:
+        if kiosk.sale_at(presented.seller, place) is not None:
+            continue
+        try:
+            price = await kiosk.quote(presented.seller, place, has_cable=True)
+        except OfferRefusedError as error:
+            found.refusals.append(str(error))
+            continue
+
+        since_us = read_us - (PLUG_IN_US if place in presented.served else LEFT_US)
+        if price.plugged_us is None or price.plugged_us < since_us:
+            continue
+        if not await kiosk.is_others_car(price, payer, since_us=price.plugged_us):
+            is_recent = price.plugged_us >= read_us - PLUG_IN_US
+            found.cars.append(StationCar(price, price.plugged_us, is_recent, taken_by=None))
+    return found

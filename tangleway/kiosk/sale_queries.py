@@ -1,0 +1,161 @@
+"""Questions to the kiosk's sales: who uses an outlet, whose car is there, what an id has spent.
+
+Each answer is computed from the sales, so nothing is saved beside them, and a restart changes none.
+The kiosk pays for all visitors from one account, so a site cannot answer these questions.
+
+An *id* names an RFID card or a car that is linked to a prepaid card.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
+from tangleway.kiosk.live_sales import LiveSale
+from tangleway.kiosk.quotes import ShownPrice
+from tangleway.kiosk.sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
+from tangleway.negotiation import PAID_LATER
+from tangleway.runtime import Clock
+
+UNUSED_MAX_US = 50 * US_PER_S
+"""How long visitors can keep an outlet without charging. After that, it is only bought for a car
+that is already plugged in. This is less than a site waits for a cable. [story µs]"""
+
+PLUG_IN_FIRST_US = 10 * S_PER_MINUTE * US_PER_S
+"""How long such a purchase counts. [story µs]"""
+
+
+class Spending(NamedTuple):
+    """What one sale of an id costs."""
+
+    number: str
+    """The sale's number."""
+    day: int
+    """The day on which it began, in UTC. [days since 1970]"""
+    amount: int
+    """Its cost; the most that it can cost while it runs. [base units]"""
+
+
+class SaleQueries:
+    """A view of all sales of a kiosk.
+
+    Args:
+        live: The sales that have not ended, by number.
+        ended: The others, by number, the oldest first.
+        clock: Real time.
+    """
+
+    def __init__(
+        self, live: Mapping[str, LiveSale], ended: Mapping[str, VisitorSale], clock: Clock
+    ) -> None:
+        self._live = live
+        self._ended = ended
+        self._clock = clock
+
+    def latest_first(self) -> Iterator[VisitorSale]:
+        """Yield all sales; those that have not ended come first."""
+        yield from [
+            live.sale for live in self._live.values() if live.sale.number not in self._ended
+        ]
+        yield from reversed(list(self._ended.values()))
+
+    # Outlets and bays.
+
+    def sales_at(self, seller: str, place: str) -> list[LiveSale]:
+        """Return the sales that use an outlet or bay, or wait for a cable there."""
+        if place in {"", PAID_LATER}:
+            return []
+        return [
+            live
+            for live in self._live.values()
+            if (live.sale.quote.seller, live.sale.quote.place) == (seller, place)
+            and live.sale.stage is not SaleStage.OWING  # Its car has left.
+            and not live.is_stuck(self._clock.now_us())  # The seller knows if the place is free.
+        ]
+
+    def user_of(self, seller: str, place: str) -> LiveSale | None:
+        """Return the sale that uses an outlet or bay; one that waits for a cable uses none."""
+        return next((each for each in self.sales_at(seller, place) if not each.is_waiting), None)
+
+    def needs_cable(self, quote: ShownPrice) -> bool:
+        """Return whether an outlet is only bought for a car that is already plugged in.
+
+        Otherwise, visitors who are not there could keep it from others at no cost.
+        """
+        last, speed = self._last_charge(quote), self._clock.speed
+        since_us = self._clock.now_us() - PLUG_IN_FIRST_US / speed
+        since_us = max(since_us, last.charged_until_us if last else 0)
+        unused_us = sum(
+            part.unused_us
+            for sale in self.latest_first()
+            if sale.quote.seller == quote.seller
+            for part in sale.parts.values()
+            if part.place == quote.place and since_us < part.ended_us <= self._clock.now_us()
+        )
+        return unused_us * speed > UNUSED_MAX_US
+
+    def is_others_car(self, quote: ShownPrice, payer: str, *, since_us: int) -> bool:
+        """Return whether the connected car belongs to somebody else, who has paid for it before.
+
+        A cable that was in before that purchase proves nothing about its payer. Neither does a
+        charge that was bought on a page and has ended at once: its payer may be far away.
+
+        Args:
+            quote: The outlet's price.
+            payer: The payer who may own the car.
+            since_us: When the car was connected. [µs since the Unix epoch]
+        """
+        last = self._last_charge(quote)
+        if last is None or (last.quote.by_cable and last.charged_until_us < since_us + CABLE_US):
+            return False
+        came_during_sale = last.began_us + PLUG_SLACK_US < since_us < last.charged_until_us
+        return came_during_sale and last.payer != payer
+
+    def _last_charge(self, quote: ShownPrice) -> VisitorSale | None:
+        """Return the latest sale at an outlet that has charged its payer's own car."""
+        now_us = self._clock.now_us()
+        charges = (
+            sale
+            for sale in self.latest_first()
+            if sale.is_proved
+            and (sale.quote.place, sale.quote.seller) == (quote.place, quote.seller)
+            and 0 < sale.charged_until_us <= now_us  # Otherwise the machine's clock was wrong.
+        )
+        return max(charges, key=lambda sale: sale.charged_until_us, default=None)
+
+    def mix_ups_today(self, seller: str) -> int:
+        """Return how often the kiosk has paid for a wrong car at a site in the last 24 hours."""
+        since_us = self._clock.now_us() - US_PER_DAY
+        return sum(
+            part.at_most is not None and part.ended_us > since_us
+            for sale in self.latest_first()
+            if sale.quote.seller == seller
+            for part in sale.parts.values()
+        )
+
+    # Ids.
+
+    def running_for(self, id_hash: str) -> list[LiveSale]:
+        """Return the sales that an id has begun, unless only their payment is long overdue."""
+        now_us = self._clock.now_us()
+        return [
+            live
+            for live in self._live.values()
+            if live.sale.id_hash == id_hash and not live.is_stuck(now_us)
+        ]
+
+    def spending_of(self, id_hash: str, payer: str) -> list[Spending]:
+        """Return what an id has spent from a prepaid card, as far as sales are kept."""
+        return [
+            Spending(sale.number, sale.began_us // US_PER_DAY, self._cost_max(sale))
+            for sale in self.latest_first()
+            if (sale.id_hash, sale.payer) == (id_hash, payer)
+        ]
+
+    def _cost_max(self, sale: VisitorSale) -> int:
+        if sale.stage in {SaleStage.PAYING, SaleStage.ENDED}:
+            return sale.paid - sale.refunded
+        live = self._live[sale.number]
+        # A site that is offline may need days to end a sale, so its known cost counts until then.
+        if live.is_stuck(self._clock.now_us()) and live.progress is not None:
+            return live.progress.cost
+        return sale.quote.at_most

@@ -1,0 +1,154 @@
+"""What a kiosk has saved, printed and put on a phone, with and without sales in progress.
+
+Copy this file and `debts.py` into the sources of a version, and run
+`python -m tests.released.kiosks FILE` there. Each story stops as if all agents were killed.
+"""
+
+import asyncio
+import json
+import sys
+import tempfile
+from contextlib import aclosing
+from functools import partial
+from pathlib import Path
+from unittest.mock import patch
+
+from ledger_core import UnavailableError
+from tangleway.kiosk import CardReaders, SaleStage
+from tangleway.runtime import SeenCars
+from tests.market.shops import open_shop
+from tests.market.town import GRANT, Town
+from tests.market.town_kiosk import town_kiosk
+from tests.released.debts import KilledError, kill, open_car_park, until
+from tests.unit.tangleway.kiosk.test_readers import TAP, TWO, link, linked_ids
+from tests.visitor_phone import phone_of
+
+
+def cable_since(town, plugged_us):
+    """Let each outlet have a cable for the length of a block."""
+    return patch.object(
+        SeenCars, "present_s", lambda *_: (town.clock.now_us() - plugged_us) // 1_000_000
+    )
+
+
+async def new_card(at, facts):
+    facts["code"] = await at.cards.issue(GRANT)
+    return await at.cards.find(facts["code"])
+
+
+async def charge_by_id(at, readers, facts):
+    ids = readers._ids
+    await link(ids, readers, await new_card(at, facts))
+    await readers.present(TAP)
+    live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
+    facts["sale"] = live.sale.number
+    await live.is_charging.wait()
+    live.is_proved.set()
+    return live
+
+
+async def quiet_day(town, facts):
+    """An RFID card has charged, two cards were joined, and an empty one was refused many times."""
+    async with (
+        open_shop(town, TWO),
+        town_kiosk(town, "mill") as at,
+        aclosing(CardReaders(at.kiosk, linked_ids(at))) as readers,
+    ):
+        live = await charge_by_id(at, readers, facts)
+        await town.clock.sleep(20)
+        live.stop()
+        await until(town, lambda: town.receipts["kiosk"].kept)
+        await live.is_over.wait()
+        facts["receipts"] = {k: v.decode() for k, v in town.receipts["kiosk"].kept.items()}
+
+        facts["joined"] = await at.cards.issue(500)
+        empty = await at.cards.find(facts["joined"])
+        await at.cards.merge(empty, into=live.sale.payer)
+        for number in range(21):
+            shown = await at.kiosk.quote("mill", "right")
+            await (await at.kiosk.begin(f"refused {number}", empty, shown)).is_over.wait()
+            await town.clock.sleep(0.1)
+
+        async with at.phones(Path(tempfile.gettempdir())) as settings, phone_of(settings) as phone:
+            await phone.load(f"/card/{facts['code']}")
+            await phone.tap(remember="on")
+            facts["cookies"] = {each.key: each.value for each in phone.session.cookie_jar}
+        kill(town)
+
+
+async def charging(town, facts):
+    """An RFID card's charge has run for longer than an unconfirmed one may."""
+    async with (
+        open_shop(town, TWO),
+        town_kiosk(town, "mill") as at,
+        aclosing(CardReaders(at.kiosk, linked_ids(at))) as readers,
+    ):
+        await charge_by_id(at, readers, facts)
+        await town.clock.sleep(150)
+        kill(town)
+
+
+async def interrupted(town, facts, *, stage):
+    """A charge has reached a stage, and the payment service's answer is missing."""
+    request = "reserve" if stage is SaleStage.RESERVING else "capture"
+    async with open_shop(town, TWO), town_kiosk(town, "mill") as at:
+        carry_out, done = getattr(at.cards, request), asyncio.Event()
+
+        async def lose_answer(*words):
+            if stage is SaleStage.RESERVING:
+                await carry_out(*words)
+            done.set()
+            await town.clock.sleep(10)
+            raise UnavailableError("the answer is lost")
+
+        setattr(at.cards, request, lose_answer)
+        card, facts["sale"] = await new_card(at, facts), "a"
+        live = await at.kiosk.begin("a", card, await at.kiosk.quote("mill", "left"))
+        if stage is SaleStage.PAYING:
+            await live.is_charging.wait()
+            live.stop()
+        await done.wait()
+        kill(town)
+
+
+async def parked(town, facts, *, is_restarted):
+    """A car is in a car park; after a restart of the kiosk, it has no running sale."""
+    async with open_car_park(town):
+        async with town_kiosk(town, "square") as at:
+            facts["sale"] = (await at.park(await new_card(at, facts))).sale.number
+            await town.clock.sleep(30)
+            if not is_restarted:
+                kill(town)
+        async with town_kiosk(town, "square") as at:
+            await until(town, lambda: at.kiosk.live(facts["sale"]) is None)
+            kill(town)
+
+
+STORIES = {
+    "quiet day": quiet_day,
+    "charging": charging,
+    "reserving": partial(interrupted, stage=SaleStage.RESERVING),
+    "paying": partial(interrupted, stage=SaleStage.PAYING),
+    "parked": partial(parked, is_restarted=False),
+    "parked without a sale": partial(parked, is_restarted=True),
+}
+
+
+async def main(output):
+    """Write down all towns, each with what its visitor knows."""
+    lines = []
+    for name, story in STORIES.items():
+        town = Town(speed=1.0)
+        facts = {"plugged_us": town.clock.now_us()}
+        for each in ("mill", "square"):
+            await town.grant(each)
+        try:
+            with cable_since(town, facts["plugged_us"]):
+                await town.play(story(town, facts))
+        except KilledError as killed:
+            lines.append(json.dumps([name, killed.args[0] | facts]))
+    output.write_text("\n".join(lines) + "\n", "utf-8")
+
+
+if __name__ == "__main__":
+    asyncio.run(main(Path(sys.argv[1])))

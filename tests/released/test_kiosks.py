@@ -1,0 +1,125 @@
+"""Cards, links, sales, receipts and printed codes of a released kiosk stay valid."""
+
+import json
+from contextlib import aclosing
+from pathlib import Path
+
+import pytest
+
+from tangleway.kiosk import CardReaders, SaleStage, VisitorSale
+from tangleway.kiosk.linked_ids import LINK_KEPT_US
+from tangleway.kiosk.visitor_purchases import PROOF_S
+from tests.market.shops import open_shop
+from tests.market.town import GRANT, Town
+from tests.market.town_kiosk import TownKiosk, town_kiosk
+from tests.released.debts import open_car_park, until
+from tests.released.kiosks import cable_since
+from tests.released.test_debts import town_of
+from tests.unit.tangleway.kiosk.test_readers import TAP, TWO, linked_ids
+from tests.visitor_phone import phone_of
+
+LEFT = dict(
+    map(json.loads, Path(__file__).with_name("kiosks_d4799dc2.jsonl").read_bytes().splitlines())
+)
+"""Written by `kiosks.py` in the sources of that version."""
+
+
+async def upgraded(name: str) -> tuple[Town, dict]:
+    """Return the town that a story has left, and what its visitor knows."""
+    return await town_of(LEFT[name], Town(speed=1.0), outage_s=5), LEFT[name]
+
+
+async def paid_exactly(at: TownKiosk, left: dict, seller: str) -> VisitorSale:
+    """Wait for the end of the visitor's sale; the card has paid what the seller got."""
+    await until(at.town, lambda: not at.kiosk._live)
+    sale, card = await at.kiosk.sale(left["sale"]), await at.cards.find(left["code"])
+    assert sale.stage is SaleStage.ENDED
+    assert GRANT - await at.cards.balance(card) == at.town.balance(seller) - GRANT
+    return sale
+
+
+@pytest.mark.heavy
+async def test_cards_links_receipts_and_codes(tmp_path: Path) -> None:
+    town, left = await upgraded("quiet day")
+    for name, text in left["receipts"].items():
+        (tmp_path / name).write_text(text)
+
+    with cable_since(town, left["plugged_us"]):
+        async with town.playing(100_000, step_s=0.1), open_shop(town, TWO):
+            async with town_kiosk(town, "mill"):  # The second start reads what this one writes.
+                expires_us = town.clock.now_us() + LINK_KEPT_US
+            async with (
+                town_kiosk(town, "mill") as at,
+                aclosing(CardReaders(at.kiosk, ids := linked_ids(at))) as readers,
+                at.phones(tmp_path) as settings,
+                phone_of(settings) as phone,
+            ):
+                sale, card = await at.kiosk.sale(left["sale"]), await at.cards.find(left["code"])
+                assert await at.cards.balance(card) == GRANT + 500 - sale.paid
+                assert await at.cards.balance(await at.cards.find(left["joined"])) == 0
+                assert await ids.payer_of(TAP.token) == (card, 2_000 - sale.paid) != (card, 2_000)
+                (link,) = (await ids.links_of(card)).values()
+                assert link.expires_us == pytest.approx(expires_us, abs=1_000_000)
+
+                phone.session.cookie_jar.update_cookies(left["cookies"])
+                assert "Linked card or car" in await phone.load("/at/mill/left")
+                assert "Your card holds" in await phone.load(f"/card/{left['code']}")
+                receipt = await phone.load(f"/sale/{sale.number}/receipt")
+                assert "Signed proof" in receipt
+                assert "Refund" not in receipt
+                proof = await phone.load(f"/sale/{sale.number}/receipt.json")
+                assert [proof] == list(left["receipts"].values())
+
+                with cable_since(town, town.clock.now_us()):
+                    await town.clock.sleep(6)
+                    await readers.present(TAP)
+                    assert at.kiosk.sale_at("mill", "left").quote.at_most == 2_000 - sale.paid
+
+    released = ("kiosk void forms/", "kiosk served/", "kiosk joined/")
+    assert all(each in " ".join(left["journals"]["kiosk"]["notes"]) for each in released)
+    assert not await town.journals["kiosk"].notes(*released)
+
+
+@pytest.mark.heavy
+async def test_a_running_charge_goes_on() -> None:
+    """Nobody has to confirm it again, and it counts for its card's daily limit."""
+    town, left = await upgraded("charging")
+    with cable_since(town, left["plugged_us"]):
+        async with town.playing(step_s=0.25), open_shop(town, TWO), town_kiosk(town, "mill") as at:
+            live, ids = at.kiosk.live(left["sale"]), linked_ids(at)
+            CardReaders(at.kiosk, ids)
+            await town.clock.sleep(PROOF_S + 20)
+            assert not live.is_ending, live.sale.reason
+            assert live.purchases.agreements[1].bill.usage.energy_wh
+
+            live.stop()
+            await live.is_over.wait()
+            assert (await ids.payer_of(TAP.token))[1] == 2_000 - live.sale.paid
+            own_debt = sum(part.own_debt for part in live.sale.parts.values())
+            assert live.sale.paid + own_debt == town.balance("mill") - GRANT
+
+
+@pytest.mark.parametrize("name", ["reserving", "paying"])
+async def test_a_charge_without_an_answer_about_its_money(name: str) -> None:
+    town, left = await upgraded(name)
+    with cable_since(town, left["plugged_us"]):
+        async with town.playing(step_s=0.1), open_shop(town, TWO), town_kiosk(town, "mill") as at:
+            sale = await paid_exactly(at, left, "mill")
+    assert bool(sale.paid) is (name == "paying")
+
+
+@pytest.mark.parametrize("name", ["parked", "parked without a sale"])
+async def test_a_parked_car_leaves(name: str) -> None:
+    town, left = await upgraded(name)
+    async with (
+        town.playing(100_000, step_s=0.1),
+        open_car_park(town) as trade,
+        town_kiosk(town, "square") as at,
+    ):
+        sale = await paid_exactly(at, left, "square")
+        assert await at.kiosk.parked_by(sale.payer) == sale
+        await town.clock.sleep(10)
+        await at.kiosk.begin("out", sale.payer, await at.kiosk.way_out(sale))
+        await paid_exactly(at, left, "square")
+        assert not await at.kiosk.parked_by(sale.payer)
+        assert not len(trade.cars)

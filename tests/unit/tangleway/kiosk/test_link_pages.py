@@ -1,0 +1,119 @@
+"""Only a visitor who is at the outlet links an id; links expire, and show what they spend."""
+
+import re
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pytest
+
+from ledger_core import RefusedError
+from ledger_core.units import US_PER_S
+from tangleway.kiosk import CardReaders, KioskSettings, LinkedIds
+from tangleway.kiosk.linked_ids import LINK_KEPT_US
+from tangleway.runtime import SeenCars
+from tests.market.shops import open_shop
+from tests.market.town import GRANT, Town
+from tests.market.town_kiosk import TownKiosk, town_kiosk
+from tests.unit.tangleway.kiosk.test_readers import TAP, TWO, link, linked_ids
+from tests.visitor_phone import Phone, phone_of
+
+pytestmark = pytest.mark.heavy
+
+
+@dataclass
+class Street:
+    at: TownKiosk
+    ids: LinkedIds
+    readers: CardReaders
+    settings: KioskSettings
+    cables_s: dict[str, float] = field(default_factory=dict)
+
+    async def hold(self, phone: Phone) -> str:
+        """Put a new card on a phone, and return it."""
+        phone.code = await self.at.cards.issue(GRANT)
+        await phone.load(f"/card/{phone.code}")
+        await phone.tap(remember="on")
+        return await self.at.cards.find(phone.code)
+
+    async def plug_in_and_show(self) -> None:
+        self.cables_s["left"] = self.at.town.clock.story_s()
+        await self.readers.present(TAP)
+
+
+@pytest.fixture
+async def street(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Street]:
+    town, cables_s = Town(speed=1.0), dict[str, float]()
+
+    def present_s(_: SeenCars, name: str) -> int | None:
+        return int(town.clock.story_s() - cables_s[name]) if name in cables_s else None
+
+    monkeypatch.setattr(SeenCars, "present_s", present_s)
+    async with (
+        town.playing(10**8, step_s=0.05),
+        open_shop(town, TWO),
+        town_kiosk(town, "mill") as at,
+        at.phones(tmp_path, ids=(ids := linked_ids(at))) as settings,
+    ):
+        yield Street(at, ids, CardReaders(at.kiosk, ids), settings, cables_s)
+
+
+async def ask_to_link(phone: Phone) -> None:
+    await phone.load("/at/mill/left")
+    assert "hold your card to the reader" in await phone.tap(to="/at/mill/left/link", limit="1")
+
+
+async def test_the_visitor_links_while_a_stranger_asks_too(street: Street) -> None:
+    """The stranger is far away, and answers yes whenever he can."""
+    clock = street.at.town.clock
+    async with phone_of(street.settings) as anna, phone_of(street.settings) as stranger:
+        card, _ = await street.hold(anna), await street.hold(stranger)
+        await ask_to_link(anna)
+        await ask_to_link(stranger)
+        await street.plug_in_and_show()
+
+        for step in (1, 2):
+            assert "Was that yours?" not in await stranger.load()
+            (wait_s,) = re.findall(r"Pull out the cable, and wait (\d+) s", await anna.load())
+            assert f"Step {step} of 2" in anna.text
+            await clock.sleep(int(wait_s))
+            assert "Now plug in" in await anna.load()
+            await street.plug_in_and_show()
+
+        assert "Was that yours?" not in await stranger.load()
+        assert "Was that yours?" in await anna.load()
+        assert "It is linked" in await anna.tap(do="mine")
+        assert (await street.ids.payer_of(TAP.token))[0] == card
+
+
+async def test_a_link_shows_its_spending_and_expires(street: Street) -> None:
+    """Its owner renews it at home, with the prepaid card's code; the car's buyer cannot."""
+    at, ids, clock = street.at, street.ids, street.at.town.clock
+    async with phone_of(street.settings) as anna:
+        card = await street.hold(anna)
+        await link(ids, street.readers, card)
+        await street.plug_in_and_show()
+        live = at.kiosk.live(at.kiosk.sale_at("mill", "left").number)
+        await live.is_charging.wait()
+        live.stop()
+        await live.is_over.wait()
+
+        page = await anna.load(f"/card/{anna.code}")
+        spent = re.search(r"Spent today: ([\d.]+) tokens", page)[1]
+        assert float(spent) == pytest.approx(live.sale.paid / 1e6, abs=1e-6) != 0
+        assert f"Spent in the last 90 days: {spent}" in page
+        assert "It pays until" in page
+
+        clock._now_us += LINK_KEPT_US + US_PER_S
+        with pytest.raises(RefusedError, match="linked to no prepaid card"):
+            await street.readers.present(TAP)
+        assert "This link has expired" in await anna.load(f"/card/{anna.code}")
+        (button,) = re.findall('name="renew" value="([^"]+)"', anna.text)
+        async with phone_of(street.settings) as other:
+            other.text = anna.text
+            assert "opened on another phone" in await other.tap(to="/links", renew=button)
+        assert "It pays until" in await anna.tap(to="/links", renew=button)
+        assert (await ids.payer_of(TAP.token))[0] == card
+
+        assert "only your phone pays now" in await anna.tap(to="/links", remove=button)
+        assert not await ids.linked_to(card)
