@@ -13,6 +13,7 @@ import msgspec
 from ledger_core import KeyPair
 from tangleway.negotiation import Body, Envelope, FrameError, seal, unseal
 from tangleway.runtime import Connection, LedgerPort, Listener, Runtime, Transport, Wallet
+from tangleway.runtime.sessions.tickets import attach_ticket, detach_ticket
 
 Tamper = Callable[[Envelope], Body]
 """Returns the content to send for an outgoing message; unless the agent cheats, this is the
@@ -62,16 +63,18 @@ class _FrameTamperer:
 
     def tamper_with(self, frame: bytes) -> bytes:
         """Return the frame to send instead of the original frame."""
-        envelope = unseal(frame)
+        signed, ticket = detach_ticket(frame)
+        envelope = unseal(signed)
         body = self._say(envelope)
         if body is envelope.body or envelope.sender != self._key_pair.public_key:
             return frame
-        return seal(self._key_pair, msgspec.structs.replace(envelope, body=body))
+        changed = seal(self._key_pair, msgspec.structs.replace(envelope, body=body))
+        return attach_ticket(changed, ticket)
 
     def observe(self, frame: bytes) -> bytes:
         """Observe a received frame, and return it unchanged."""
         try:
-            self._hear(unseal(frame))
+            self._hear(unseal(detach_ticket(frame)[0]))
         except FrameError:
             return frame
         return frame

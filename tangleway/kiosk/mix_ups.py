@@ -14,6 +14,7 @@ from tangleway.kiosk.live_sales import LiveSale, save_changes
 from tangleway.kiosk.sale_queries import SaleQueries
 from tangleway.kiosk.sales import CABLE_US
 from tangleway.kiosk.seller_offers import SellerOffers
+from tangleway.limits import KIOSK_MIX_UPS
 from tangleway.negotiation import Memory
 from tangleway.runtime import Runtime
 
@@ -21,7 +22,7 @@ WRONG_CHARGE_MAX_US = 2 * CABLE_US + S_PER_MINUTE * US_PER_S
 """The longest charge of a wrong car: the time in which a sale can move, and a minute to stop. [µs]
 """
 
-MIX_UPS_MAX = 10
+MIX_UPS_MAX = KIOSK_MIX_UPS.most
 """How many mix-ups the kiosk pays for at one site in 24 hours: two drivers could act them out."""
 
 

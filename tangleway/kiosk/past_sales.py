@@ -14,13 +14,14 @@ from tangleway.kiosk.payments import ForgettingPayments, Payments
 from tangleway.kiosk.quotes import FORM_US, ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import SALE_NOTE, SALES_KEPT_US, VisitorSale
+from tangleway.limits import KIOSK_REFUSED_PURCHASES
 from tangleway.runtime import Clock, Journal
 
 REFUSED_KEPT_US = 2 * FORM_US
 """How long the record of a refused purchase is kept: its form must be invalid by then, and the
 visitor can read the reason until then. [µs]"""
 
-REFUSED_MAX = 20
+REFUSED_MAX = KIOSK_REFUSED_PURCHASES.most
 """Maximum number of refused purchases that are kept for a payer. Nobody reads more of their
 reasons, and a thousand cards then fill less than 100 MB."""
 

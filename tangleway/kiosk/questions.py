@@ -12,11 +12,11 @@ from typing import Any, Generic, TypeVar
 
 from ledger_core import UnavailableError
 from tangleway.kiosk.reasons import Reason
-from tangleway.limits import KIOSK_PRICE_QUESTIONS
+from tangleway.limits import KIOSK_KEPT_PRICES, KIOSK_PRICE_QUESTIONS
 from tangleway.runtime import Clock, end_tasks, physics_s
 from tangleway.turns import Turns
 
-ANSWERS_KEPT_MAX = 1_000
+ANSWERS_KEPT_MAX = KIOSK_KEPT_PRICES.most
 """Maximum number of stored answers. Without a limit, questions about invented outlets could fill
 the memory."""
 

@@ -13,10 +13,11 @@ from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.kiosk.live_sales import LiveSale
 from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
+from tangleway.limits import KIOSK_UNPAID_OUTLET_S
 from tangleway.negotiation import PAID_LATER
 from tangleway.runtime import Clock
 
-UNUSED_MAX_US = 50 * US_PER_S
+UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
 """How long visitors can keep an outlet without charging. After that, it is only bought for a car
 that is already plugged in. This is less than a site waits for a cable. [story µs]"""
 

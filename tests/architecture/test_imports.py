@@ -37,8 +37,13 @@ DATABASE = {"sqlmodel", "sqlalchemy"}
 KEEPERS = {"tangleway.runtime", "vehicle_agent.agent", "charger_agent.agent", "parking_agent.agent"}
 """They keep a journal, and so load the database's libraries."""
 
-SHARED = {"tangleway.connections", "tangleway.limits", "tangleway.sparse_log"}
-"""Modules that the project's own agents may import, although other programs are not offered them:
+SHARED = {
+    "tangleway.connections",
+    "tangleway.limits",
+    "tangleway.runtime.sessions.tickets",
+    "tangleway.sparse_log",
+}
+"""Modules that the project's own packages may import, although other programs are not offered them:
 each offered name is a promise forever."""
 
 

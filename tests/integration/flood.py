@@ -19,6 +19,7 @@ from tangleway.negotiation import Accept, Cfp, Envelope, Needs, Propose, Service
 from tangleway.node.protocol import AskAccount, AskHistory, SubmitRecords, encode
 from tangleway.runtime import SystemClock
 from tangleway.runtime.links.zmq_transport import prepare_to_connect
+from tangleway.runtime.sessions.tickets import attach_ticket, detach_ticket
 
 HOST = "127.0.0.1"
 TREASURY = KeyPair.from_seed(bytes([7] * 32)).public_key
@@ -83,16 +84,21 @@ def released_calls(key, _answer, **more):
     return [sealed(key, call, os.urandom(16), 0)]
 
 
+def calls(key, _answer):
+    return released_calls(key, None, returns_offer=True)
+
+
 def agreements(key, answer):
-    offer = answer and unseal(answer[0])
-    if offer and isinstance(offer.body, Propose):
-        return [sealed(key, Accept(terms_digest=offer.body.terms.digest()), offer.dialogue, 1)]
-    return released_calls(key, None)
+    frame, ticket = detach_ticket(answer[0]) if answer else (b"", b"")
+    if not frame or not isinstance((offer := unseal(frame)).body, Propose):
+        return calls(key, None)
+    acceptance = Accept(terms_digest=offer.body.terms.digest())
+    return [attach_ticket(sealed(key, acceptance, offer.dialogue, 1), ticket)]
 
 
 ZMQ_HABITS = {
     each.__name__: each
-    for each in (idle, questions, histories, records, junk, released_calls, agreements)
+    for each in (idle, questions, histories, records, junk, released_calls, calls, agreements)
 }
 
 WAITS_FOR_ANSWERS = {agreements}

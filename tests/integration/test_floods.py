@@ -38,7 +38,7 @@ SLOWED_MAX_S = 2.0
 
 HABITS = {
     "node": ("silent", "idle", "questions", "histories", "records"),
-    "site": ("silent", "idle", "junk", "released_calls", "agreements"),
+    "site": ("silent", "idle", "junk", "released_calls", "calls", "agreements"),
     "ocpp": ("silent", "unknown_stations"),
     "kiosk": ("silent", "unfinished_forms", "pages", "single_pages"),
 }

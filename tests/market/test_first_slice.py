@@ -6,7 +6,7 @@ from copy import deepcopy
 
 import pytest
 
-from charger_agent import Pricing
+from charger_agent import OutletSettings, Pricing
 from charger_agent.drivers import cable_of
 from ledger_core import Verdict
 from tangleway.negotiation import (
@@ -87,14 +87,15 @@ async def test_a_bill_left_unpaid_is_due_with_the_next(
             with signing(3, monkeypatch):
                 first = await buy(anna)
             await town.until_idle(shop.desk)
-        async with open_shop(town, charger()) as shop:
+        two = (OutletSettings(name="left"), OutletSettings(name="right"))
+        async with open_shop(town, charger(outlets=two)) as shop:
             (sale,) = [Memory.decode(each.snapshot) for each in await town.entries("mill")]
             owed = sale.delivered - first.paid
             assert 0 < owed <= first.terms.slice_amount  # type: ignore[union-attr]
-            asked = await anna.offers(Service.CHARGE, CHARGE)
+            agreed = await anna.agree(Service.CHARGE, CHARGE)
             other = await anna.offers(Service.CHARGE, CHARGE)
             assert len(other["mill"].terms.tariff.elements) == 1  # It is due only once.
-            for deal in (asked["mill"], other["mill"]):
+            for deal in (agreed, other["mill"]):
                 await deal.withdraw("it was only a question")
             await town.until_idle(shop.desk)
             second = await buy(anna)

@@ -2,6 +2,7 @@
 
 import asyncio
 import itertools
+from unittest import mock
 
 import msgspec
 import pytest
@@ -28,7 +29,7 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime import Connection, Deal, ManualClock, MemoryJournal, settle
 from tangleway.runtime.errors import JournalDamagedError
-from tangleway.runtime.sessions import seller_sessions
+from tangleway.runtime.sessions import offers, sale, seller_sessions
 from tangleway.runtime.sessions.blocklist import BLOCKED_NOTE, Blocklist
 from tangleway.runtime.sessions.meter_polling import (
     POLL_MAX_S,
@@ -109,32 +110,38 @@ async def test_a_call_that_comes_late_is_not_answered(town: Town) -> None:
     assert await town.entries("mill") == []
 
 
-async def test_an_old_call_does_not_overwrite_the_books(town: Town) -> None:
-    """A call whose dialogue the journal knows is not answered anew, also after a restart."""
-    call = called(town, key_of("anna"), in_s=3_600)
+async def agreed(town: Town, connection: Connection, pair: KeyPair, dialogue: int = 1) -> list[str]:
+    """Call and accept; return the answers to the acceptance."""
+    await connection.send(call := called(town, pair, dialogue))
+    offer = unseal(await connection.receive()).body
+    accept = Accept(terms_digest=offer.terms.digest())
+    await connection.send(seal(pair, msgspec.structs.replace(unseal(call), number=1, body=accept)))
+    return await answers(town, connection)
 
+
+async def test_an_old_call_does_not_overwrite_the_books(town: Town) -> None:
+    """A dialogue that the journal knows is not agreed again, also after a restart."""
     async with town.playing(), shopper(town) as anna:
         async with open_shop(town, charger()) as shop:
-            connection = dial(anna, shop)
-            await connection.send(call)
-            assert await answers(town, connection) == ["propose"]
+            assert await agreed(town, dial(anna, shop), key_of("anna")) == ["confirm"]
             await town.until_idle(shop.desk)
         (before,) = await town.entries("mill")
         async with open_shop(town, charger()) as shop:
-            connection = dial(anna, shop)
-            await connection.send(call)
-            assert await answers(town, connection) == []
+            assert await agreed(town, dial(anna, shop), key_of("anna")) == []
             assert await town.entries("mill") == [before]
 
 
 async def test_one_buyer_can_not_fill_the_desk(town: Town) -> None:
-    """Beyond some dialogues its calls are not answered; those of others are."""
+    """Beyond some agreements it gets no further one; others do."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         connection = dial(anna, shop)
-        for dialogue in range(BUYER_DIALOGUES_MAX + 5):
-            await connection.send(called(town, STRANGER, dialogue))
-        assert await answers(town, connection) == ["propose"] * BUYER_DIALOGUES_MAX
-        assert set(await anna.offers(Service.CHARGE, CHARGE)) == {"mill"}
+        with mock.patch.object(sale, "NEWCOMER_CHECK_PAUSES_S", (10_000.0,)):
+            got = [
+                await agreed(town, connection, STRANGER, dialogue)
+                for dialogue in range(BUYER_DIALOGUES_MAX + 2)
+            ]
+        assert got == [["confirm"]] * BUYER_DIALOGUES_MAX + [["cancel"]] * 2
+        await (await anna.agree(Service.CHARGE, CHARGE)).withdraw("it was only a test")
 
 
 @pytest.mark.parametrize("calls_each", [20, 2, 1])
@@ -142,7 +149,8 @@ async def test_a_flood_of_calls_silences_nobody(
     town: Town, monkeypatch: pytest.MonkeyPatch, calls_each: int
 ) -> None:
     """Ever new keys lose their own offers first, and an honest buyer has time to answer."""
-    monkeypatch.setattr(seller_sessions, "DIALOGUES_MAX", room := 40)
+    pool = offers.OFFERS_TO_RELEASED_BUYERS._replace(most=(room := 40))
+    monkeypatch.setattr(offers, "OFFERS_TO_RELEASED_BUYERS", pool)
     numbers = itertools.count(1)
 
     async def flood(anna: Shopper, shop: Shop, calls: int) -> None:
@@ -155,7 +163,7 @@ async def test_a_flood_of_calls_silences_nobody(
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         await flood(anna, shop, 2 * room)
-        assert len(shop.desk._open) == room
+        assert len(shop.desk._offers.of_released_buyers) == room
         (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
         await flood(anna, shop, room // 2)
         assert await deal.accept()
@@ -365,8 +373,8 @@ async def test_a_place_is_free_even_if_its_device_fails(town: Town) -> None:
 async def test_a_lost_receipt_is_said_again(town: Town) -> None:
     """An ended dialogue still answers who asks."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
-        await deal.reject("it was only a test")
+        deal = await anna.agree(Service.CHARGE, CHARGE)
+        await deal.withdraw("it was only a test")
         await town.until_idle(shop.desk)
         (session,) = shop.desk._ended.values()
         assert session.memory.ended

@@ -314,7 +314,8 @@ async def test_a_journal_that_is_damaged_ends_the_seller(town: Town) -> None:
     town.journals["mill"] = Damaged()
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        assert await anna.offers(Service.CHARGE, CHARGE) == {}
+        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+        assert not await deal.accept()
         with pytest.raises(JournalDamagedError):
             await shop.serving
 

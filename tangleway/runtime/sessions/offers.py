@@ -1,0 +1,326 @@
+"""A seller's offers: everything before a buyer accepts one.
+
+Asking is free, so an offer costs the seller no task, no write to its journal and usually no memory.
+The buyer gets the state of the *negotiation* as a ticket (see `tickets`), and returns it with its
+answer. A `Sale` begins only with an acceptance.
+
+Returning a ticket twice gains nothing. It is valid for one buyer and one dialogue until its offer
+expires, a dialogue is accepted only once, and the buyer's debt and credit are checked again then.
+
+The seller keeps two kinds of negotiations itself, each in a small pool of its own:
+
+- those of released buyers, which know no tickets;
+- those of cars inside a car park, because the answer may open the exit or fix a debt.
+"""
+
+import contextlib
+from collections import Counter as Tally
+from collections.abc import Callable
+from functools import partial
+from typing import NamedTuple
+
+import msgspec
+
+from tangleway.limits import OFFERS_TO_PARKED_CARS, OFFERS_TO_RELEASED_BUYERS
+from tangleway.negotiation import (
+    OFFER_S,
+    STARTS_SMALL,
+    Accept,
+    Cfp,
+    Command,
+    Envelope,
+    IllegalMoveError,
+    Instant,
+    Memory,
+    Quote,
+    Role,
+    SellerDialogue,
+    Send,
+    Service,
+    Terms,
+    is_from_long_ago,
+)
+from tangleway.runtime.clock import physics_s, right_clock
+from tangleway.runtime.journal import Journal, is_sale
+from tangleway.runtime.links import Listener
+from tangleway.runtime.runtime import Runtime
+from tangleway.runtime.sessions.blocklist import Blocklist
+from tangleway.runtime.sessions.customers import CustomerAccounts
+from tangleway.runtime.sessions.session import call_or_default
+from tangleway.runtime.sessions.tickets import Negotiation, TicketSeal, attach_ticket
+from tangleway.runtime.sessions.trade import (
+    CableWatchingTrade,
+    SellerBackend,
+    SupportsExitSensors,
+    SupportsParkedCars,
+)
+from tangleway.sparse_log import SparseLog
+
+REQUEST_SIZE_MAX = 4_096
+"""Maximum size of a buyer's frame before an agreement: several times the usual one, and so small
+that a ticket with all counter-offers fits into a frame. [bytes]"""
+
+
+class _Kept(NamedTuple):
+    negotiation: Negotiation
+    owner: bytes
+    until_s: float
+
+
+class NegotiationPool:
+    """Keeps negotiations for `OFFER_S`. If it is full, the owner with the most loses its oldest.
+
+    Args:
+        room: Maximum number of negotiations.
+        on_lost: Called with the id of each dialogue that expires or makes room.
+    """
+
+    def __init__(self, room: int, on_lost: Callable[[bytes], None] = lambda _: None) -> None:
+        self._room = room
+        self._on_lost = on_lost
+        self._kept: dict[bytes, _Kept] = {}  # by dialogue, the oldest first
+
+    def __len__(self) -> int:
+        return len(self._kept)
+
+    def keep(self, negotiation: Negotiation, *, owner: bytes, now_s: float) -> None:
+        """Keep a negotiation from now on. [real s]"""
+        self.remove(negotiation.memory.dialogue)
+        self._kept[negotiation.memory.dialogue] = _Kept(negotiation, owner, now_s + OFFER_S)
+        if len(self._kept) > self._room:
+            counts = Tally(kept.owner for kept in self._kept.values())
+            self._lose(max(self._kept, key=lambda dialogue: counts[self._kept[dialogue].owner]))
+
+    def find(self, dialogue: bytes, *, now_s: float) -> Negotiation | None:
+        """Return a dialogue's negotiation, unless it has expired by now. [real s]"""
+        while self._kept and self._kept[oldest := next(iter(self._kept))].until_s <= now_s:
+            self._lose(oldest)
+        kept = self._kept.get(dialogue)
+        return kept.negotiation if kept else None
+
+    def remove(self, dialogue: bytes) -> None:
+        """Remove a negotiation, if it is there, without calling `on_lost`."""
+        self._kept.pop(dialogue, None)
+
+    def _lose(self, dialogue: bytes) -> None:
+        del self._kept[dialogue]
+        self._on_lost(dialogue)
+
+
+class OfferDesk:
+    """Answers calls and counter-offers.
+
+    Args:
+        runtime: The agent's connections, journal and clock.
+        trade: The agent's decisions and devices.
+        listener: The socket for the answers.
+        blocklist: The buyers that get no offer.
+        customers: The payments and debts of buyers, on which their terms depend.
+    """
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        trade: SellerBackend,
+        *,
+        listener: Listener,
+        blocklist: Blocklist,
+        customers: CustomerAccounts,
+    ) -> None:
+        self._runtime = runtime
+        self._trade = trade
+        self._listener = listener
+        self._blocklist = blocklist
+        self._customers = customers
+        self._log = SparseLog(runtime.clock.now_us)
+
+        # Checking a protocol is slow, so it is done once.
+        self._cables = trade if isinstance(trade, CableWatchingTrade) else None
+        self._exits = trade if isinstance(trade, SupportsExitSensors) else None
+        self._car_park = trade if isinstance(trade, SupportsParkedCars) else None
+
+        self._seal = TicketSeal(runtime.key_pair.seed)
+        self.of_released_buyers = NegotiationPool(OFFERS_TO_RELEASED_BUYERS.most)
+        self.of_parked_cars = NegotiationPool(OFFERS_TO_PARKED_CARS.most, self._forget_offer)
+
+    async def receive(
+        self, envelope: Envelope, frame: bytes, *, ticket: bytes, peer: bytes
+    ) -> Negotiation | None:
+        """Process a message of a dialogue that has no sale.
+
+        Args:
+            frame: The message's signed bytes.
+            ticket: The ticket that has come with it; empty if there was none.
+            peer: The connection on which it has arrived.
+
+        Returns:
+            The negotiation if the message accepts its offer, otherwise None. Then call `close` or
+            `decline`.
+        """
+        now = self._now()
+        if len(frame) > REQUEST_SIZE_MAX or is_from_long_ago(envelope, now.at_us):
+            return None
+        negotiation = self._negotiation_for(envelope, ticket, now)
+        if negotiation is None or negotiation.memory.partner != envelope.sender:
+            return None
+        if isinstance(envelope.body, Accept) and not negotiation.memory.ended:
+            return negotiation
+
+        await self._answer(negotiation, envelope, frame, peer=peer)
+        return None
+
+    def why_outdated(self, negotiation: Negotiation) -> str:
+        """Return why an offer no longer fits the buyer's other purchases; empty if it does.
+
+        Several offers may each contain a buyer's whole debt, or use all its credit.
+        """
+        memory, usual = negotiation.memory, negotiation.usual_terms
+        assert usual is not None, "a negotiation is accepted after an offer"
+        lacks_credit = negotiation.is_on_credit and not self._customers.gives_credit(memory, usual)
+        if lacks_credit or memory.owed > self._customers.debt_to_collect(memory):
+            return "another purchase of this account has changed the terms: ask again"
+        return ""
+
+    async def decline(
+        self, negotiation: Negotiation, acceptance: Envelope, reason: str, *, peer: bytes
+    ) -> None:
+        """Withdraw an accepted offer, without a sale."""
+        self.close(negotiation, has_sale=False)
+        dialogue = SellerDialogue(self._runtime.key_pair, negotiation.memory)
+        with contextlib.suppress(IllegalMoveError):
+            dialogue.hear(acceptance, self._now())
+            dialogue.declined(reason, self._now())
+        if dialogue.ended:
+            await self._listener.send(peer, negotiation.memory.last_frame)
+
+    def close(self, negotiation: Negotiation, *, has_sale: bool) -> None:
+        """Forget an accepted negotiation, whether a sale continues it or not."""
+        dialogue = negotiation.memory.dialogue
+        self.of_released_buyers.remove(dialogue)
+        self.of_parked_cars.remove(dialogue)
+        if not has_sale:
+            self._forget_offer(dialogue)
+
+    def _negotiation_for(
+        self, envelope: Envelope, ticket: bytes, now: Instant
+    ) -> Negotiation | None:
+        """Return the negotiation that a message continues or begins, if any."""
+        # A kept one comes first: a ticket of the same dialogue is from an earlier offer.
+        for pool in (self.of_parked_cars, self.of_released_buyers):
+            if kept := pool.find(envelope.dialogue, now_s=physics_s(self._runtime.clock)):
+                return kept
+
+        if isinstance(envelope.body, Cfp):
+            memory = Memory(
+                role=Role.SELLER,
+                dialogue=envelope.dialogue,
+                partner=envelope.sender,
+                service=envelope.body.service,
+                network=self._runtime.network_number,
+            )
+            return Negotiation(memory=memory)
+
+        returned = self._seal.read(ticket)
+        if returned is None or returned.memory.dialogue != envelope.dialogue:
+            return None
+        return returned if now.at_us < returned.memory.deadline_us else None
+
+    async def _answer(
+        self, negotiation: Negotiation, envelope: Envelope, frame: bytes, *, peer: bytes
+    ) -> None:
+        """Process any message but an acceptance, and send the answer if it has one."""
+        memory = negotiation.memory
+        dialogue = SellerDialogue(self._runtime.key_pair, memory)
+        heard_before = memory.heard
+        try:
+            commands = dialogue.hear(envelope, self._now())
+        except IllegalMoveError:
+            return
+
+        for request in [command for command in commands if isinstance(command, Quote)]:
+            commands = await self._quote(negotiation, dialogue, request)
+        answers = [command.frame for command in commands if isinstance(command, Send)]
+
+        ticket = b""
+        if memory.heard != heard_before:  # Otherwise a kept negotiation has repeated its answer.
+            negotiation.frames += [frame, *answers]
+            ticket = self._keep_or_write_ticket(negotiation, peer)
+        for answer in answers:
+            await self._listener.send(peer, attach_ticket(answer, ticket))
+
+    def _keep_or_write_ticket(self, negotiation: Negotiation, peer: bytes) -> bytes:
+        """Keep a negotiation if that is necessary; otherwise return its ticket, if it goes on."""
+        memory, now_s = negotiation.memory, physics_s(self._runtime.clock)
+        stay = self._car_park.stay_of_request(memory) if self._car_park else None
+        self.of_released_buyers.remove(memory.dialogue)
+        if stay is not None:
+            self.of_parked_cars.keep(negotiation, owner=stay, now_s=now_s)
+        elif memory.ended:
+            pass  # A repeated call gets a new answer.
+        elif memory.call is not None and memory.call.returns_offer:
+            return self._seal.write(negotiation)
+        else:
+            self.of_released_buyers.keep(negotiation, owner=peer, now_s=now_s)
+        return b""
+
+    async def _quote(
+        self, negotiation: Negotiation, dialogue: SellerDialogue, request: Quote
+    ) -> list[Command]:
+        """Make an offer, or refuse one."""
+        memory, log = negotiation.memory, self._runtime.log
+        answer: Terms | str = self._blocklist.why(memory.partner)
+        if not answer or await is_inside(request.call, self._runtime.journal):
+            no_offer: Terms | str = "the seller can make no offer now"
+            decide = partial(self._terms_or_refusal, negotiation, request)
+            answer = call_or_default(decide, otherwise=no_offer, log=log, what="an offer")
+
+        if isinstance(answer, str):
+            short_id = memory.dialogue.hex()[:8]
+            self._log.write(log.info, "state", dialogue=short_id, state="refused", reason=answer)
+            return dialogue.declined(answer, self._now())
+        return dialogue.quoted(
+            answer,
+            self._now(),
+            plugged_in_s=self._cables.plugged_in_s(answer) if self._cables else None,
+            may_have_left_s=self._exits.may_have_left_s(answer) if self._exits else None,
+        )
+
+    def _terms_or_refusal(self, negotiation: Negotiation, request: Quote) -> Terms | str:
+        # The trade negotiates its own terms, without the additions for this buyer.
+        memory = msgspec.structs.replace(negotiation.memory, terms=negotiation.usual_terms)
+        try:
+            answer = self._trade.quote(memory, request.call, request.counter)
+            if isinstance(answer, str):
+                return answer
+
+            # Each counter-offer lowers the prices of the first offer; otherwise discounts add up.
+            first = negotiation.usual_terms or answer
+            negotiation.usual_terms = msgspec.structs.replace(answer, tariff=first.tariff)
+            terms = self._customers.terms(negotiation.memory, answer)
+            has_credit = self._customers.gives_credit(negotiation.memory, answer)
+            negotiation.is_on_credit = has_credit and answer.service in STARTS_SMALL
+        except (ValueError, OverflowError) as error:
+            return f"no offer fits this request: {error}"
+        return terms
+
+    def _forget_offer(self, dialogue: bytes) -> None:
+        if self._car_park is not None:
+            self._car_park.forget_offer(dialogue)
+
+    def _now(self) -> Instant:
+        clock = self._runtime.clock
+        return Instant(right_clock(clock, self._runtime.clock_offset).now_us(), clock.story_s())
+
+
+async def is_inside(call: Cfp | None, journal: Journal) -> bool:
+    """Return whether a buyer's car is in the car park, and may therefore always pay to leave.
+
+    The seller's own journal decides, not the buyer. But a car that only wants to leave is believed,
+    because the journal may have been lost: it is sold the exit, and no bay.
+    """
+    if call is None or call.stay is None or call.service is not Service.PARK:
+        return False
+    if call.needs.time_s <= 0:
+        return True
+    entry = await journal.session(call.stay.hex())
+    return entry is not None and entry.service == Service.PARK and is_sale(entry)

@@ -1,0 +1,178 @@
+"""Whatever strangers repeat at a kiosk, a visitor is served."""
+
+import asyncio
+from contextlib import AsyncExitStack, aclosing, asynccontextmanager
+from functools import partial
+
+import pytest
+
+from charger_agent.drivers.simulated import SimulatedCharger
+from ledger_core import UnavailableError
+from tangleway import limits
+from tangleway.connections import allow_many_files
+from tangleway.kiosk import mix_ups, page_server, past_sales, questions
+from tangleway.kiosk.bank import sales
+from tangleway.runtime import ManualClock, PlaceState
+from tests.bank_cards.conftest import localstripe as localstripe
+from tests.bank_cards.street import MILL, open_street
+from tests.integration.servers import free_port
+from tests.market.shops import car_park, open_shop
+from tests.market.town_kiosk import town_kiosk
+from tests.patience import until
+from tests.scarcity.repeating import repeated
+from tests.scarcity.test_sellers import lower
+from tests.unit.tangleway.kiosk import test_cables as cables
+from tests.unit.tangleway.kiosk.test_page_server import VISITOR, OnePage, answer_to, form
+from tests.unit.tangleway.kiosk.test_past_sales import empty_card, records, refused
+
+
+def address(owner: int) -> str:
+    return f"10.0.{owner // 250}.{owner % 250}"
+
+
+@pytest.mark.parametrize("is_complete", [False, True], ids=["unfinished", "slow"])
+@repeated(limits.KIOSK_CONNECTIONS, limits.KIOSK_REQUESTS, short=100)
+async def test_forms(flood, monkeypatch, is_complete) -> None:
+    """They never end, or wait for an answer; a web server in front names their address."""
+    allow_many_files()
+    monkeypatch.setattr(page_server, "CONNECTIONS_MAX", 40)
+    lower(monkeypatch, page_server, "KIOSK_REQUESTS", 10)
+    page, port, readers = OnePage(), free_port(), []
+    page.may_answer.clear()
+
+    async with page_server.serve_pages(page, f"127.0.0.1:{port}"), AsyncExitStack() as stack:
+        for owner in flood.owners():
+            reader, writer = await asyncio.open_connection("127.0.0.1", port)
+            stack.callback(writer.close)
+            writer.write(form(address(owner))[: None if is_complete else -1])
+            readers.append(reader)
+
+        def open_ones() -> int:
+            return sum(not each.at_eof() and each.exception() is None for each in readers)
+
+        await until(lambda: is_complete or open_ones() <= 40, "the end of the oldest connections")
+        page.may_answer.set()
+        assert await answer_to(port, headers={"X-Forwarded-For": VISITOR}) == "a page"
+
+
+@repeated(limits.KIOSK_PRICE_QUESTIONS, limits.KIOSK_KEPT_PRICES)
+async def test_questions_about_invented_outlets(flood, monkeypatch) -> None:
+    lower(monkeypatch, questions, "KIOSK_PRICE_QUESTIONS", 100)
+    monkeypatch.setattr(questions, "ANSWERS_KEPT_MAX", 50)
+    asked = []
+
+    async def ask(outlet):
+        asked.append(outlet)
+        return outlet
+
+    async with aclosing(questions.SharedAnswers(ManualClock(), kept_s=5, at_once=4)) as answers:
+        flooding = asyncio.gather(
+            *(
+                answers.get(outlet, partial(ask, outlet), client=address(owner))
+                for outlet, owner in enumerate(flood.owners())
+            ),
+            return_exceptions=True,
+        )
+        await until(lambda: len(asked) > 4, "the first answers")
+        assert await answers.get("real", partial(ask, "real"), client=VISITOR) == "real"
+
+        failed = [each for each in await flooding if isinstance(each, UnavailableError)]
+        assert len(failed) == flood.times - 100 - 4
+        assert len(answers._asked) <= 50 + 4
+
+
+@pytest.mark.heavy
+@repeated(limits.KIOSK_REFUSED_PURCHASES, short=10)
+async def test_purchases_with_empty_cards(flood, town, monkeypatch) -> None:
+    monkeypatch.setattr(past_sales, "REFUSED_MAX", 3)
+    playing = town.playing(limit_s=10**5)
+    async with playing, open_shop(town, car_park()), town_kiosk(town, "square") as at:
+        cards = [await empty_card(at) for _ in range(flood.keys)]
+        for number, owner in enumerate(flood.owners()):
+            await refused(at, str(number), cards[owner])
+            await town.clock.sleep(6 if flood.keys == 1 else 0)  # until the price is new
+        assert all(len(each) <= 3 * flood.keys for each in await records(at))
+
+        shown = await at.kiosk.quote("square", "", time_s=3_600)
+        live = await at.kiosk.begin("visitor", await at.card(), shown)
+        while not (live.progress and live.progress.has_begun):
+            await town.clock.sleep(0.1)
+
+
+@asynccontextmanager
+async def kiosk_at_cables(town, monkeypatch):
+    """Yield a site whose two outlets report their cables, and its kiosk."""
+    monkeypatch.setattr(SimulatedCharger, "capabilities", frozenset())
+    playing = town.playing(limit_s=10**7, step_s=2)
+    async with playing, open_shop(town, cables.MILL) as shop, town_kiosk(town, "mill") as at:
+        yield shop, at
+
+
+@pytest.mark.heavy
+@repeated(limits.KIOSK_UNPAID_OUTLET_S, short=4)
+async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
+    async with kiosk_at_cables(town, monkeypatch) as (shop, at):
+        cards = [await at.card() for _ in range(flood.keys)]
+        taken_s, start_s = 0, town.clock.story_s()
+        for number, owner in enumerate(flood.owners()):
+            shown = await at.kiosk.quote("mill", "left")
+            live = await at.kiosk.begin(str(number), cards[owner], shown)
+            while not live.is_over.is_set():
+                taken_s += 2 * (shop.trade.site.outlets["left"].state is not PlaceState.FREE)
+                await town.clock.sleep(2)
+        assert 0 < taken_s < (town.clock.story_s() - start_s) / 4
+
+        live = await cables.pay(at, "driver")
+        await cables.plug(shop)
+        await cables.until_charging(at, live)
+
+
+@pytest.mark.heavy
+@repeated(limits.KIOSK_MIX_UPS, short=2)
+async def test_mix_ups_that_are_acted_out(flood, town, monkeypatch) -> None:
+    """Each of these visitors still gets the charge at the other outlet."""
+    monkeypatch.setattr(mix_ups, "MIX_UPS_MAX", 1)
+    async with kiosk_at_cables(town, monkeypatch) as (shop, at):
+        cards, paid_by_kiosk = [await at.cards.issue(10**6) for _ in range(flood.keys)], 0
+        for number, owner in enumerate(flood.owners()):
+            live = await cables.pay(at, str(number), await at.cards.find(cards[owner]))
+            await cables.plug(shop)
+            await cables.until_charging(at, live)
+            live.move_to("right", now_us=town.clock.now_us())
+            await cables.plug(shop, "right")
+            await town.clock.sleep(20)
+            live.stop()
+            await live.is_over.wait()
+
+            assert live.purchases.agreements[-1].bill.usage.energy_wh
+            paid_by_kiosk += any(part.at_most is not None for part in live.sale.parts.values())
+            for outlet in cables.OUTLETS:
+                await cables.plug(shop, outlet, is_in=False)
+
+        assert paid_by_kiosk <= 1 + town.clock.story_s() // 86_400
+        assert paid_by_kiosk
+
+
+@pytest.mark.heavy
+@repeated(limits.BANK_PAGES, limits.BANK_PAGES_OF_ADDRESS, limits.BANK_CHECKS, short=8)
+async def test_bank_pages_that_nobody_pays(flood, localstripe, tmp_path, monkeypatch) -> None:
+    """Each is opened on a new phone, which then asks whether it is paid."""
+    monkeypatch.setattr(sales, "PAGES_MAX", 4)
+    monkeypatch.setattr(sales, "CLIENT_PAGES_MAX", 2)
+    monkeypatch.setattr(sales, "MINUTE_US", 10**15)
+
+    async with open_street(localstripe, tmp_path, MILL) as street:
+        for owner in flood.owners():
+            stranger = await street.visitor()
+            stranger._session.headers["X-Forwarded-For"] = address(owner)
+            if "Checkout" in await stranger.choose_bank():
+                *_, latest = street.stripe.sessions.values()
+                await stranger._open("GET", latest.order["success_url"])
+            await stranger._session.close()
+        statuses = [each.status for each in street.stripe.sessions.values()]
+        assert statuses.count("open") == (2 if flood.keys == 1 else 4)
+
+        visitor = await street.visitor()
+        await visitor.choose_bank()
+        await visitor.pay()
+        await street.until(lambda: street.kiosk._live)

@@ -1,0 +1,189 @@
+"""Whatever strangers repeat at a node, an honest client is served."""
+
+import asyncio
+import socket
+from contextlib import ExitStack
+
+import zmq
+
+from ledger_core import Verdict
+from tangleway import limits
+from tangleway.connections import ZmqConnectionLimit, allow_many_files
+from tangleway.node.errors import RequestRefusedError
+from tangleway.node.protocol import bind, client_socket, connect, server_socket
+from tangleway.node.server import AdmissionQueue, queries, server
+from tests.patience import until
+from tests.scarcity.repeating import key, repeated
+from tests.unit.tangleway.node.server.test_queries import asking
+from tests.unit.tangleway.node.server.test_stakes import EVE, held, metered
+from tests.unit.tangleway.node.street import ANN, BEN, pay, submission, submit
+
+
+@repeated(limits.LANE_RECORDS, limits.ROOM_RECORDS)
+def test_waiting_records(flood) -> None:
+    """A thousand connections that each send once fill the room, but only for one batch."""
+    queue, record = AdmissionQueue(lane_max=50, room_max=400), pay(ANN, BEN)
+    for owner in flood.owners():
+        queue.admit(submission([record]), (b"%d" % owner, b"eve"))
+    assert queue.cost == (50 if flood.keys == 1 else 400)
+
+    honest = submission([record])
+    if not queue.admit(honest, (b"car", b"ann")):
+        assert honest.retry_after_s < 0.1
+        queue.take()
+        honest = submission([record])
+        assert queue.admit(honest, (b"car", b"ann"))
+    assert honest in [piece.submission for piece in queue.take()]
+
+
+@repeated(limits.CONNECTION_QUESTIONS, limits.ROOM_QUESTIONS)
+def test_waiting_questions(flood, monkeypatch) -> None:
+    """The flood's connections have asked before, and each question takes a whole round."""
+    monkeypatch.setattr(queries, "ASKER_MAX", 100)
+    monkeypatch.setattr(queries, "ROOM_MAX", 4_096)
+    waiting, ask = asking()
+    ask(b"first", queries.ROUND_US)
+    for owner in 5 * flood.owners():
+        try:
+            ask(b"%d" % owner, queries.ROUND_US)
+        except RequestRefusedError:
+            assert waiting.waiting == 100
+    assert waiting.waiting == (100 if flood.keys == 1 else 4_096)
+    for _ in range(3 * flood.keys):  # until each connection has had its first turn
+        waiting.answer(spent_us=0)
+
+    ask(b"car", 1)
+    assert [b"car", b"1"] in [answer for _ in range(3) for answer in waiting.answer(spent_us=0)]
+
+
+class Unread:
+    """A ROUTER socket on which only the car reads its replies."""
+
+    def __init__(self):
+        self.sent = []
+
+    def send(self, frame, flags):
+        if flags & zmq.SNDMORE and frame != b"car":
+            raise zmq.Again
+        self.sent.append(frame)
+
+
+@repeated(limits.UNREAD_REPLIES)
+def test_replies_that_nobody_reads(flood, monkeypatch) -> None:
+    monkeypatch.setattr(server, "HELD_MAX", 100)
+    replies = server.ReplyQueue(router := Unread())
+    replies.send([b"%d" % owner, b"verdicts"] for owner in flood.owners())
+    replies.send([[b"car", b"verdicts"]])
+
+    assert (len(replies), router.sent) == (100, [b"car", b"verdicts"])
+
+
+@repeated(limits.NODE_CONNECTIONS, limits.AGENT_CONNECTIONS, short=100)
+async def test_connections(flood) -> None:
+    """A client from before the flood and a newcomer from the flood's own address are served."""
+    allow_many_files()
+    limit = ZmqConnectionLimit(40)
+    with zmq.Context() as context, ExitStack() as stack:
+        router = stack.enter_context(server_socket(context, zmq.ROUTER, key_pair=ANN))
+        endpoint = bind(router, "tcp://127.0.0.1:*")
+        limit.watch(router)
+        stack.callback(limit.release, router)
+
+        async def served_client():
+            client = stack.enter_context(
+                client_socket(context, zmq.DEALER, node_key=ANN.public_key)
+            )
+            connect(client, endpoint)
+            await is_served(client)
+            return client
+
+        async def is_served(client):
+            name = b"%d" % id(client)
+
+            def has_arrived():
+                client.send(name)  # Like agents, it repeats its request.
+                return any(router.recv_multipart()[1] == name for _ in iter(waiting, 0))
+
+            await until(has_arrived, "the client's request")
+
+        def waiting():
+            return router.poll(0)
+
+        early = await served_client()
+        port, silent = int(endpoint.rpartition(":")[2]), []
+        for owner in flood.owners():
+            source = (f"127.0.{owner // 250}.{1 + owner % 250}", 0)
+            opening = asyncio.to_thread(socket.create_connection, ("127.0.0.1", port), None, source)
+            silent.append(stack.enter_context(await opening))
+
+        await until(lambda: sum(map(is_open, silent)) <= 40, "the end of the oldest connections")
+        await served_client()
+        await is_served(early)
+
+
+def is_open(connection: socket.socket) -> bool:
+    try:
+        while connection.recv(1_000, socket.MSG_DONTWAIT):
+            pass
+    except BlockingIOError:
+        return True
+    except OSError:
+        pass
+    return False
+
+
+async def fund(door, flood) -> None:
+    """Give each of the flood's keys some base units: far less than a stake."""
+    payments = [pay(EVE, key(each), sequence=each, amount=100) for each in range(flood.keys)]
+    assert set((await submit(door.node, payments)).verdicts) == {Verdict.ACCEPTED}
+
+
+async def accepted_of(flood, send) -> int:
+    """Let each key call `send` with its next sequence number; return how often it was accepted."""
+    sequences = [0] * flood.keys
+    for owner in flood.owners():
+        verdict = await send(key(owner), sequences[owner])
+        assert verdict in {Verdict.ACCEPTED, Verdict.BUSY}
+        sequences[owner] += verdict is Verdict.ACCEPTED
+    return sum(sequences)
+
+
+@repeated(limits.FREE_ACCOUNTS, limits.STAKE, short=50)
+async def test_new_accounts(flood, tmp_path) -> None:
+    fresh = map(key, range(-1, -2 * flood.times, -1))
+    async with metered(tmp_path, accounts_per_day=2 + flood.keys + 10) as door:
+        await fund(door, flood)
+
+        async def open_account(payer, sequence):
+            return await door.send(pay(payer, next(fresh), sequence=sequence))
+
+        assert await accepted_of(flood, open_account) == 10
+        assert await open_account(BEN, 0) is Verdict.ACCEPTED
+
+
+@repeated(limits.FREE_HOLDS, short=50)
+async def test_small_holds(flood, tmp_path) -> None:
+    async with metered(tmp_path, open_holds=10) as door:
+        await fund(door, flood)
+
+        assert await accepted_of(flood, lambda *signer: door.send(held(*signer))) == 10
+        assert await door.send(held(BEN, 0)) is Verdict.ACCEPTED
+
+
+@repeated(limits.FREE_PAYLOAD_BYTES, short=50)
+async def test_payloads(flood, tmp_path) -> None:
+    async with metered(tmp_path, payload_bytes_per_day=10_000) as door:
+        await fund(door, flood)
+
+        assert await accepted_of(flood, door.store) == 10
+        assert await door.store(BEN, 0) is Verdict.ACCEPTED
+
+
+@repeated(limits.DISK_KEPT_FREE, short=50)
+async def test_payloads_on_a_small_disk(flood, tmp_path) -> None:
+    async with metered(tmp_path) as door:
+        door.spare_bytes = 10_000
+        await fund(door, flood)
+
+        assert 0 < await accepted_of(flood, door.store) <= 10
+        assert await door.send(pay(BEN, ANN)) is Verdict.ACCEPTED

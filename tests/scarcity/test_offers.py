@@ -1,0 +1,146 @@
+"""A returned offer gains nothing, and free minutes come back to buyers that use their place."""
+
+import msgspec
+import pytest
+from hypothesis import given, strategies as st
+
+from charger_agent import Pricing
+from tangleway.limits import ACCOUNT_PLACE_MINUTES
+from tangleway.negotiation import Cancel, Confirm, Counter, Propose, Service
+from tangleway.runtime import PlaceState
+from tangleway.runtime.sessions.customers import CustomerNote
+from tangleway.runtime.sessions.tickets import TICKET_MARK, TicketSeal, attach_ticket, detach_ticket
+from tests.market.shops import charger, open_shop, tariff
+from tests.market.town import key_of
+from tests.scarcity.strangers import Strangers
+from tests.scarcity.test_sellers import CALL, OUTLETS, SMALL_CHARGE, charges, street
+
+BEN, EVE = key_of("ben"), key_of("eve")
+
+
+@given(st.binary(max_size=300), st.binary(min_size=1, max_size=300))
+def test_a_ticket_comes_off_its_frame_and_no_other_bytes_are_one(frame, ticket) -> None:
+    assert detach_ticket(attach_ticket(frame, ticket)) == (frame, ticket)
+    assert TicketSeal(bytes(32)).read(detach_ticket(TICKET_MARK + frame)[1]) is None
+
+
+async def test_a_ticket_is_for_its_own_buyer_dialogue_and_time(town) -> None:
+    async with street(town, charger()) as (shop, _, strangers):
+        talk = await strangers.offered(BEN, CALL)
+        flipped = talk.ticket[:-1] + bytes([talk.ticket[-1] ^ 1])
+        for changes in (
+            {"pair": EVE},
+            {"dialogue": bytes(16)},
+            {"ticket": flipped},
+            {"ticket": b""},
+        ):
+            assert await talk.copy(**changes).accept() is None
+
+        await town.clock.sleep(10)
+        assert await talk.accept() is None
+        assert not shop.desk._open
+    assert await town.entries("mill") == []
+
+
+async def test_another_seller_takes_no_ticket(town) -> None:
+    async with street(town, charger()) as (_, anna, strangers):
+        talk = await strangers.offered(BEN, CALL)
+        async with open_shop(town, charger("far")) as other:
+            connection = Strangers(anna, other).talk(BEN).connection
+            assert await talk.copy(connection=connection).accept() is None
+
+
+async def test_an_offer_is_accepted_once(town) -> None:
+    """The sale is over, and the seller no longer has it in memory."""
+    async with street(town, charger()) as (shop, _, strangers):
+        talk = await strangers.offered(BEN, CALL)
+        again = talk.copy()
+        assert isinstance(await talk.accept(), Confirm)
+        await talk.send(Cancel(reason="not now"))
+        await town.until_idle(shop.desk)
+        before = await town.entries("mill")
+        shop.desk._ended.clear()
+
+        assert await again.accept() is None
+        assert await town.entries("mill") == before
+
+
+async def test_returned_tickets_do_not_add_up_discounts(town) -> None:
+    site = charger(pricing=Pricing(tariff=tariff(energy=1_000), load_percent=0, floor_percent=90))
+    async with street(town, site) as (_, _, strangers):
+        talk = await strangers.offered(BEN, CALL)
+        prices = []
+        while isinstance(await talk.ask(Counter(tariff=tariff(energy=1))), Propose):
+            prices.append(talk.offer.terms.tariff.elements[0].price)
+
+    assert len(prices) == 5
+    assert min(prices) >= 900
+
+
+async def test_the_journal_has_the_whole_negotiation(town) -> None:
+    async with street(town, charger()) as (shop, _, strangers):
+        talk = await strangers.offered(BEN, CALL)
+        await talk.ask(Counter(tariff=tariff(energy=390)))
+        await talk.accept()
+        messages = await shop.runtime.journal.messages(talk.dialogue.hex())
+
+    assert [(each.way, each.performative) for each in messages] == [
+        ("heard", "cfp"),
+        ("sent", "propose"),
+        ("heard", "counter"),
+        ("sent", "propose"),
+        ("heard", "accept"),
+        ("sent", "confirm"),
+    ]
+
+
+@pytest.mark.parametrize("has", ["credit", "a debt"])
+async def test_two_offers_do_not_share_one_credit_or_debt(town, has) -> None:
+    async with street(town, charger(outlets=OUTLETS)) as (shop, _, strangers):
+        known = shop.desk._customers._known
+        known[BEN.public_key.hex()] = CustomerNote(paid=10**9)
+        one_slice = (await strangers.offered(BEN, CALL)).offer.terms.slice_amount
+        note = CustomerNote(paid=10 * one_slice) if has == "credit" else CustomerNote(owed=5)
+        known[BEN.public_key.hex()] = note
+        first, second = [await strangers.offered(BEN, CALL) for _ in range(2)]
+
+        assert isinstance(await first.accept(), Confirm)
+        assert "ask again" in (await second.accept()).reason
+        assert isinstance(await strangers.agree(BEN, CALL), Confirm)
+
+
+def is_reserved(shop) -> bool:
+    return shop.trade.site.outlets["left"].state is PlaceState.RESERVED
+
+
+async def test_a_place_is_kept_only_for_the_last_hour_before_a_late_start(town) -> None:
+    async with street(town, charger(), step_s=5) as (shop, anna, _):
+        arrival_us = town.clock.now_us() + 7_000_000_000
+        needs = msgspec.structs.replace(SMALL_CHARGE, arrival_us=arrival_us)
+        deal = await anna.agree(Service.CHARGE, needs)
+        left_s = (deal.terms.start_by_us - town.clock.now_us()) / 1e6
+
+        await town.clock.sleep(left_s - 60 * ACCOUNT_PLACE_MINUTES.most - 120)
+        assert not is_reserved(shop)
+        await town.clock.sleep(180)
+        assert is_reserved(shop)
+        await deal.withdraw("it was only a test")
+
+
+async def test_a_purchase_refills_the_minutes(town) -> None:
+    """Without minutes, the car that comes still gets its charge."""
+    async with street(town, charger(), step_s=2) as (shop, anna, _):
+
+        async def is_kept_for(wait_s: float) -> bool:
+            deal = await anna.agree(Service.CHARGE, SMALL_CHARGE)
+            was_kept = is_reserved(shop)
+            await town.clock.sleep(wait_s)
+            await deal.withdraw("it was only a test")
+            await town.until_idle(shop.desk)
+            return was_kept
+
+        assert [await is_kept_for(12 * 60) for _ in range(4)] == [True] * 4
+        assert not await is_kept_for(0)
+        assert await charges(anna)
+        await town.until_idle(shop.desk)
+        assert await is_kept_for(0)

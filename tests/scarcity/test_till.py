@@ -1,0 +1,46 @@
+"""Whatever strangers repeat at a till, a car gets its trip tokens."""
+
+import msgspec
+
+from ledger_core import transfer
+from tangleway import limits
+from tangleway.till import till as tills
+from tangleway.till.key_epochs import issue_at
+from tangleway.till.messages import Purchase, digest_of
+from tests.market.test_till import VALUE, open_till, purse
+from tests.market.test_till_thieves import bare_token
+from tests.market.town import key_of
+from tests.scarcity.repeating import key, repeated
+from tests.unit.tangleway.runtime.memory_ledger import NETWORK
+
+
+@repeated(limits.TILL_CONNECTION_REQUESTS, limits.TILL_PURCHASES, limits.TILL_REQUESTS, short=100)
+async def test_purchases_that_cannot_be_paid(flood, town) -> None:
+    """They arrive while the till is busy."""
+    _, number = bare_token()
+    fields = {"network": NETWORK, "amount": VALUE, "digest": digest_of((number,)), "valid_for": 300}
+    await town.grant("till")
+
+    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+        await tokens.value()
+        (advert,) = await anna.discovery.find(tills.TILL_ROLE, 10)
+        fields |= {"parents": await town.ledger.tips(), "issued_at": town.clock.now_us()}
+        lines = [
+            anna.transport.connect(advert.endpoint, advert.public_key) for _ in range(flood.keys)
+        ]
+        async with till._lock:
+            for sequence, owner in enumerate(flood.owners()):
+                payment = transfer(
+                    key(owner), target=key_of("till").public_key, sequence=sequence, **fields
+                )
+                purchase = Purchase(payment.tobytes(), (number,), issue_at(town.clock.now_us()))
+                await lines[owner].send(msgspec.msgpack.encode(purchase))
+            await town.clock.sleep(1)
+            waiting = len(till._waiting_peers)
+
+        began_us = town.clock.now_us()
+        await tokens.buy(anna.wallet, 1)
+        assert town.clock.now_us() - began_us < 2_000_000
+
+    most = limits.TILL_PURCHASES.most + 1  # One has its turn.
+    assert waiting == (limits.TILL_CONNECTION_REQUESTS.most if flood.keys == 1 else most)
