@@ -42,7 +42,14 @@ from charger_agent.drivers import (
 from charger_agent.outlet_chores import Chore, OutletChores
 from charger_agent.outlet_readings import OutletReadings
 from charger_agent.site_power import SitePower
-from charger_agent.visit import Car, ChargingVisit, Failure, Stage, Trouble, Withdrawal
+from charger_agent.visit import (
+    CarState,
+    ChargingVisit,
+    OutletTrouble,
+    Stage,
+    TroubleKind,
+    Withdrawal,
+)
 from tangleway.negotiation import Reading, StopReason, Usage, is_fully_charged
 from tangleway.runtime import (
     Clock,
@@ -173,8 +180,8 @@ class OutletDelivery:
         if visit.stage in {Stage.ON, Stage.OFF}:
             with self._recording_trouble():
                 await self._switch_off()
-            if visit.car is Car.KNOWN:
-                visit.car = Car.PAUSED
+            if visit.car is CarState.KNOWN:
+                visit.car = CarState.PAUSED
 
     async def _switch_off(self) -> None:
         """Pause the power and the session's clock. The next `deliver` switches both on again."""
@@ -196,7 +203,7 @@ class OutletDelivery:
         if readings.is_fresh(visit):
             return readings.latest(visit)
 
-        with self._recording_trouble(of_other_errors=Failure.PASSING):
+        with self._recording_trouble(of_other_errors=TroubleKind.PASSING):
             await self._switch_off_if_failing()
             visit.trouble = None
             await self._resume_if_interrupted()
@@ -231,14 +238,16 @@ class OutletDelivery:
         visit = self.visit
         if status.connection is not ConnectionState.AVAILABLE:
             self._record_cable()
-        is_pulled = status.connection is ConnectionState.AVAILABLE and visit.car is not Car.AWAITED
+        is_pulled = (
+            status.connection is ConnectionState.AVAILABLE and visit.car is not CarState.AWAITED
+        )
         visit.has_left = is_pulled or status.stopped is StopReason.CABLE
 
         # A device without sessions of its own has only switched off, and can be switched on again.
         may_go_on = status.stopped is StopReason.FAULT and not session_of(self._driver)
         if status.stopped is not None and not (may_go_on and visit.goes_on):
             sentence = f"the charger has ended the session: {status.stopped}"
-            visit.trouble = Trouble(sentence) if status.stopped in DEVICE_FAULTS else None
+            visit.trouble = OutletTrouble(sentence) if status.stopped in DEVICE_FAULTS else None
             raise DeliveryOverError(sentence, why=status.stopped)
         if is_pulled:
             raise DeliveryOverError("the cable was pulled", why=StopReason.CABLE)
@@ -246,8 +255,8 @@ class OutletDelivery:
             raise ReportedFaultError(f"outlet {self._name!r} is faulted: {fault}")
 
     def _record_cable(self) -> None:
-        if self.visit.car is Car.AWAITED:
-            self.visit.car = Car.KNOWN
+        if self.visit.car is CarState.AWAITED:
+            self.visit.car = CarState.KNOWN
 
     async def _read_charge(self, status: ChargerStatus) -> Reading:
         """Return the reading of a charging car, check its outlet, and keep its power flowing."""
@@ -319,19 +328,21 @@ class OutletDelivery:
     async def _take_final_reading(self) -> bool:
         """Read the meter; return False if that would count what another car may have used."""
         visit = self.visit
-        if visit.car is Car.PAUSED:
-            visit.car = Car.KNOWN  # Some devices have no register for a session that has ended.
+        if visit.car is CarState.PAUSED:
+            visit.car = (
+                CarState.KNOWN
+            )  # Some devices have no register for a session that has ended.
         try:
             await self._site.readings.read(visit)
         except DeliveryOverError:
-            if visit.car is not Car.DOUBTFUL:
+            if visit.car is not CarState.DOUBTFUL:
                 raise
-        return visit.car is not Car.DOUBTFUL
+        return visit.car is not CarState.DOUBTFUL
 
     async def _record_end(self, *, is_seen: bool) -> None:
         """Write into the outlet's record whose car is there, and where its bill has ended."""
         visit, site = self.visit, self._site
-        if visit.car is Car.DOUBTFUL and tells_cars(self._driver):
+        if visit.car is CarState.DOUBTFUL and tells_cars(self._driver):
             await site.places.see(visit.outlet, has_car=False)  # Forget the earlier car.
         elif visit.reading is not None and self._was_served:
             await site.places.note_served(self._name, visit.terms.buyer)
@@ -339,10 +350,11 @@ class OutletDelivery:
 
         waited_s = self._now_s() - visit.began_at_s
         if cable := cable_of(self._driver):
-            cable.unplug()
-        elif visit.has_left or visit.car is Car.DOUBTFUL or self._has_stood_by_in_vain:
+            if is_seen:  # A simulated device that does not answer keeps its car.
+                cable.unplug()
+        elif visit.has_left or visit.car is CarState.DOUBTFUL or self._has_stood_by_in_vain:
             site.places.note_left(visit.terms.buyer)
-        elif visit.car is Car.AWAITED and waited_s >= PLUG_IN_TIMEOUT_S:
+        elif visit.car is CarState.AWAITED and waited_s >= PLUG_IN_TIMEOUT_S:
             site.places.note_left(visit.terms.buyer, awaited_s=waited_s / site.clock.speed)
         if visit.has_outlet:
             site.power.release(visit)
@@ -358,7 +370,7 @@ class OutletDelivery:
     async def free(self) -> None:
         """Free the outlet; switch its power off first if that has not happened yet."""
         visit, site = self.visit, self._site
-        if visit.goes_on and visit.car in {Car.UNSEEN, Car.DOUBTFUL}:
+        if visit.goes_on and visit.car in {CarState.UNSEEN, CarState.DOUBTFUL}:
             # The car counts as newly plugged in, so the buyer does not buy the rest for a stranger.
             await site.places.update(self._name, since_us=site.clock.now_us())
         if visit.interrupted is not None and tells_cars(self._driver):
@@ -370,7 +382,7 @@ class OutletDelivery:
         try:
             if visit.is_on:
                 trouble = visit.trouble
-                visit.trouble = trouble or Trouble("could not switch off its power")
+                visit.trouble = trouble or OutletTrouble("could not switch off its power")
                 site.chores.add(self._name, Chore.SWITCH_OFF)
                 await finish_session(self._driver, StopReason.SELLER)
                 site.chores.discard(self._name, Chore.SWITCH_OFF)
@@ -405,7 +417,7 @@ class OutletDelivery:
             visit.obstacle, why = visit.obstacle or fault, StopReason.FAULT
             # Only a car that never began, at an outlet that is on, may itself be the cause.
             may_be_car = is_offered and not visit.meter.has_delivered
-            visit.trouble = Trouble(
+            visit.trouble = OutletTrouble(
                 visit.obstacle, device_reports_ok=True, may_be_car_fault=may_be_car
             )
         if not visit.goes_on:
@@ -463,7 +475,7 @@ class OutletDelivery:
         """End the device's session and unlock the cable; from now on, only time is counted."""
         visit = self.visit
         await finish_session(self._driver, StopReason.ENERGY)
-        visit.stage, visit.car, visit.obstacle = Stage.CHARGED, Car.KNOWN, ""
+        visit.stage, visit.car, visit.obstacle = Stage.CHARGED, CarState.KNOWN, ""
         visit.clock.go_on(self._now_s())
         self._site.power.release(visit)
 
@@ -487,7 +499,7 @@ class OutletDelivery:
         """Return whether the time in which the outlet is kept for a cable is over."""
         is_empty = status.connection is ConnectionState.AVAILABLE and status.stopped is None
         is_over = self._now_s() - self.visit.began_at_s >= PLUG_IN_TIMEOUT_S
-        return is_empty and is_over and self.visit.car is Car.AWAITED
+        return is_empty and is_over and self.visit.car is CarState.AWAITED
 
     async def _stand_by(self) -> None:
         """Give the outlet back to the site, so that a buyer without a car keeps nobody from it.
@@ -516,7 +528,7 @@ class OutletDelivery:
 
         if status.connection in {ConnectionState.CONNECTED, ConnectionState.CHARGING}:
             self._site.places.occupy(visit.outlet, visit.terms.dialogue, buyer=visit.terms.buyer)
-            visit.stage, visit.car, visit.obstacle = Stage.NEW, Car.KNOWN, ""
+            visit.stage, visit.car, visit.obstacle = Stage.NEW, CarState.KNOWN, ""
             visit.meter.no_power_s = 0.0
             if not visit.awaits_voucher:
                 await self._supply()
@@ -530,7 +542,9 @@ class OutletDelivery:
     # A failing device.
 
     @contextlib.contextmanager
-    def _recording_trouble(self, *, of_other_errors: Failure = Failure.LASTING) -> Iterator[None]:
+    def _recording_trouble(
+        self, *, of_other_errors: TroubleKind = TroubleKind.LASTING
+    ) -> Iterator[None]:
         """Record a device's failure in a `with` block as the visit's trouble and obstacle.
 
         Args:
@@ -542,17 +556,17 @@ class OutletDelivery:
         except DeliveryOverError:
             raise
         except asyncio.CancelledError:  # The call has taken too long.
-            visit.record_trouble("its device ignored a command", Failure.SILENT)
+            visit.record_trouble("its device ignored a command", TroubleKind.SILENT)
             visit.obstacle = DEVICE_SILENT
             raise
         except Exception as error:
             kind = of_other_errors
             if isinstance(error, ReportedFaultError):
-                kind = Failure.PASSING
+                kind = TroubleKind.PASSING
             elif isinstance(error, DriverSilentError) or self._site.power.is_silent(self._name):
-                kind = Failure.SILENT
+                kind = TroubleKind.SILENT
             elif isinstance(error, DriverFaultedError | DriverRefusedError):
-                kind = Failure.LASTING
+                kind = TroubleKind.LASTING
             visit.record_trouble(str(error) or repr(error), kind)
             # Other errors may name addresses in the site's network.
             says_why = getattr(error, "says_why", False)
@@ -562,14 +576,14 @@ class OutletDelivery:
     def awaits_device(self) -> bool:
         """Pause the sale after a failed call, if it may go on later; return whether it may."""
         visit = self.visit
-        if visit.trouble is None or visit.trouble.kind is Failure.LASTING:
+        if visit.trouble is None or visit.trouble.kind is TroubleKind.LASTING:
             return False
-        if visit.stage is Stage.STANDING_BY or visit.car is Car.AWAITED:
+        if visit.stage is Stage.STANDING_BY or visit.car is CarState.AWAITED:
             return False  # Without a car, nothing is lost by an end.
         if not tells_cars(self._driver) and self._site.readings.may_have_missed_change(visit):
             return False
 
-        visit.car = Car.UNSEEN
+        visit.car = CarState.UNSEEN
         visit.meter.forget_power()
         visit.clock.pause(self._now_s() if visit.stage is Stage.CHARGED else visit.meter.at_s)
         if visit.is_on:
@@ -579,8 +593,8 @@ class OutletDelivery:
     async def _switch_off_if_failing(self) -> None:
         """While the sale waits for a device that still answers, make sure that no power flows."""
         visit = self.visit
-        is_answering = visit.trouble is not None and visit.trouble.kind is Failure.PASSING
-        if visit.car is Car.UNSEEN and is_answering:
+        is_answering = visit.trouble is not None and visit.trouble.kind is TroubleKind.PASSING
+        if visit.car is CarState.UNSEEN and is_answering:
             with contextlib.suppress(DriverError, DriverRefusedError):  # Faulty devices refuse.
                 await self._driver.enable(False)
 
@@ -594,7 +608,7 @@ class OutletDelivery:
         visit, chores = self.visit, self._site.chores
         with contextlib.suppress(DeliveryOverError):
             await self._resume_if_interrupted()
-        if visit.car is not Car.UNSEEN or visit.interrupted is not None:
+        if visit.car is not CarState.UNSEEN or visit.interrupted is not None:
             return
 
         chores.add(self._name, Chore.END_SESSION)
@@ -603,7 +617,7 @@ class OutletDelivery:
         status = await self._driver.status()
         chores.discard(self._name, Chore.END_SESSION)
         if fault_of(status) and not tells_cars(self._driver):
-            visit.car = Car.KNOWN  # A faulty outlet has given nothing to another car.
+            visit.car = CarState.KNOWN  # A faulty outlet has given nothing to another car.
         with contextlib.suppress(DeliveryOverError):
             await self._site.readings.read(visit)  # Some registers end with the device's session.
 
@@ -644,7 +658,7 @@ class OutletDelivery:
             cable.plug_in(memory.demand_w)
         elif not fault_of(status):
             self._check_status(status)
-        if visit.car is Car.DOUBTFUL:
+        if visit.car is CarState.DOUBTFUL:
             sentence = "another car may have come while the site was off"
             raise DeliveryOverError(sentence, why=StopReason.CABLE)
 

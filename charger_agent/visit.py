@@ -1,7 +1,7 @@
 """The state of one sale at an outlet, from its first reading until the outlet is free again.
 
-A *visit* has three independent parts: its `Stage` says what the device was told, its `Car` says
-whether the connected car is known to be the buyer's, and its `Trouble` what is wrong with the
+A *visit* has three independent parts: its `Stage` says what the device was told, its `CarState`
+whether the connected car is known to be the buyer's, and its `OutletTrouble` what is wrong with the
 outlet.
 """
 
@@ -32,7 +32,7 @@ class Stage(Enum):
     """No cable has come in time, so the outlet is free for others. The sale waits for its car."""
 
 
-class Car(Enum):
+class CarState(Enum):
     """What the site knows about the car at an outlet."""
 
     AWAITED = auto()
@@ -47,7 +47,7 @@ class Car(Enum):
     """The device could not show that. Nothing more is billed."""
 
 
-class Failure(Enum):
+class TroubleKind(Enum):
     """The kinds of trouble, by whether a sale can wait until it is over."""
 
     SILENT = auto()
@@ -59,12 +59,12 @@ class Failure(Enum):
 
 
 @dataclass(frozen=True, slots=True)
-class Trouble:
+class OutletTrouble:
     """A fault of an outlet. If a visit ends with one, the outlet is taken out of service."""
 
     sentence: str
     """The fault, for the operator."""
-    kind: Failure = Failure.LASTING
+    kind: TroubleKind = TroubleKind.LASTING
     device_reports_ok: bool = False
     """Whether the site has found the fault, while the device itself reports none."""
     may_be_car_fault: bool = False
@@ -107,10 +107,10 @@ class ChargingVisit:
 
     # What happens at the outlet.
     stage: Stage = Stage.NEW
-    car: Car = Car.AWAITED
+    car: CarState = CarState.AWAITED
     has_left: bool = False
     """Whether the device has reported that the buyer's car is gone."""
-    trouble: Trouble | None = None
+    trouble: OutletTrouble | None = None
     obstacle: str = ""
     """Why no power flows although the sale goes on, for the buyer; empty if nothing is wrong."""
     withdrawal: Withdrawal | None = None
@@ -165,6 +165,11 @@ class ChargingVisit:
         """Whether this sale may command the device: its outlet is neither free nor another's."""
         return self.outlet.dialogue == self.terms.dialogue
 
-    def record_trouble(self, sentence: str, kind: Failure = Failure.LASTING) -> None:
+    def record_trouble(self, sentence: str, kind: TroubleKind = TroubleKind.LASTING) -> None:
         """Record a failed call to the device, and keep what was found out about its meter."""
-        self.trouble = replace(self.trouble or Trouble(sentence), sentence=sentence, kind=kind)
+        self.trouble = replace(
+            self.trouble or OutletTrouble(sentence), sentence=sentence, kind=kind
+        )
+
+
+Car, Trouble = CarState, OutletTrouble
