@@ -1,6 +1,6 @@
 """A kiosk's payments by bank card for accountants: a row links payout, receipt and ledger.
 
-In each row, `ledger` + `rounding` - `lost` = `paid`.
+In each row, `ledger` + `rounding` - `lost` = `paid`. A refund has a row of its own, on its own day.
 """
 
 import datetime as dt
@@ -25,24 +25,28 @@ CENTS = Decimal("0.01")
 def bank_payments_table(
     settings: KioskSettings, *, since: dt.date | None, until: dt.date | None
 ) -> SalesTable:
-    """Return a row for each bank payment that has ended on some days, in the seller's time zone."""
+    """Return a row for each bank payment and refund of some days, in the seller's time zone."""
     zone = load(settings.records, RecordSettings).zone if settings.records else None
-    rows: list[tuple[Cell, ...]] = []
+    rows: list[tuple[int, tuple[Cell, ...]]] = []
     for payment in stored_bank_payments(Path(settings.data)):
-        ended = dt.datetime.fromtimestamp(payment.closed_us // US_PER_S, dt.UTC).astimezone(zone)
-        if not (since or dt.date.min) <= ended.date() <= (until or dt.date.max):
-            continue
-
         quote, lost = payment.quote, payment.due - payment.taken
         receipt = "".join(payment.dialogues[-1:])[:RECEIPT_NUMBER_DIGITS] if payment.taken else ""
-        sums = (payment.taken, payment.refunded, lost)
-        rows.append(
-            (
-                *(ended.replace(tzinfo=None), payment.payment_id, receipt),
-                *(quote.seller, quote.place, quote.service, payment.order.currency),
-                *((Decimal(each) / TOKEN).quantize(CENTS) for each in sums),
-                *(Decimal(each) / TOKEN for each in (payment.due - payment.cost, payment.cost)),
-                " ".join(payment.dialogues),
-            )
-        )
-    return SalesTable("bank payments", HEAD, rows)
+        about = (payment.payment_id, receipt, quote.seller, quote.place, quote.service)
+        sessions = " ".join(payment.dialogues)
+
+        paid = _sums(paid=payment.taken, lost=lost, ledger=payment.cost)
+        refunds = [(at_us, _sums(refunded=amount)) for at_us, amount in payment.refunds]
+        for at_us, sums in ((payment.closed_us, paid), *refunds):
+            ended = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone(zone)
+            if (since or dt.date.min) <= ended.date() <= (until or dt.date.max):
+                cells: list[Cell] = [*about, payment.order.currency, *sums]
+                rows.append((at_us, (ended.replace(tzinfo=None), *cells, sessions)))
+
+    rows.sort(key=lambda each: each[0])
+    return SalesTable("bank payments", HEAD, [row for _, row in rows])
+
+
+def _sums(*, paid: int = 0, refunded: int = 0, lost: int = 0, ledger: int = 0) -> list[Decimal]:
+    """Return the cells from "paid" to "ledger", for amounts in base units."""
+    cents = [(Decimal(each) / TOKEN).quantize(CENTS) for each in (paid, refunded, lost)]
+    return [*cents, Decimal(paid + lost - ledger) / TOKEN, Decimal(ledger) / TOKEN]

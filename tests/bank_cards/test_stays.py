@@ -8,6 +8,7 @@ import pytest
 
 from ledger_core import TOKEN
 from parking_agent import ParkingPricing
+from tangleway.cli import bank_accounts
 from tangleway.kiosk import refunds
 from tangleway.kiosk.bank import sales
 from tests.bank_cards.street import CENT, SQUARE, Street, Visitor, open_street
@@ -128,6 +129,13 @@ async def test_a_refund_reaches_the_bank_once(
     await visitor.until("back.")
     assert (await street.sale()).refunded == 20 * CENT
     assert await street.stripe.money() == [("succeeded", paid - 20)]
+
+    # The accounts have it once, in a row of its own.
+    stored = await street.kiosk._payments.records.all()
+    monkeypatch.setattr(bank_accounts, "stored_bank_payments", lambda _: stored.values())
+    table = bank_accounts.bank_payments_table(street.settings, since=None, until=None)
+    rows = [dict(zip(table.head, row, strict=True)) for row in table.rows]
+    assert [(row["paid"] * 100, row["refunded"] * 100) for row in rows] == [(paid, 0), (0, 20)]
 
 
 async def test_a_stay_that_outlasts_its_authorisation_pays_its_cost(street: Street) -> None:

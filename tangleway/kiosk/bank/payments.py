@@ -101,7 +101,8 @@ class BankPayments:
                 purpose = f"refund after {payment.refunded}" if payment.refunded else "refund"
                 more = total - payment.refunded
                 await self.provider.refund(payment.payment_id, more, purpose=purpose)
-                await self._save(replace(payment, refunded=total))
+                refunds = (*payment.refunds, (self._clock.now_us(), more))
+                await self._save(replace(payment, refunded=total, refunds=refunds))
 
     async def forget(self, sale: str) -> None:
         """See `ForgettingPayments`. A payment with a cost moves to the archive."""

@@ -54,6 +54,8 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
     than `due` if the bank has not paid, or the sum is below the provider's minimum."""
     refunded: int = 0
     """What the visitor has got back since."""
+    refunds: tuple[tuple[int, int], ...] = ()
+    """The time and the sum of each part of `refunded`, for the accounts."""
     dialogues: tuple[str, ...] = ()
     """The dialogues with the seller that the payment was for."""
 
