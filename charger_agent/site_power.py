@@ -28,7 +28,7 @@ from charger_agent.policy import (
 from charger_agent.power_sharing import PowerSharing
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import PHASES, Outlet, Site
-from charger_agent.visit import ChargingVisit, Trouble
+from charger_agent.visit import ChargingVisit, OutletTrouble
 from tangleway.capacity import CapacitySource, ImportCapacity
 from tangleway.negotiation import (
     StopReason,
@@ -316,7 +316,7 @@ class SitePower:
                 "the charger accepts no power limits, and its rated power is more than the site"
                 " has: set a lower power_w_max in the device and here"
             )
-            visit.trouble = Trouble(sentence, device_reports_ok=True)
+            visit.trouble = OutletTrouble(sentence, device_reports_ok=True)
             raise DeliveryOverError(sentence, why=StopReason.FAULT)
 
     def _detect_more_phases(self, visit: ChargingVisit) -> bool:

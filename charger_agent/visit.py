@@ -170,6 +170,3 @@ class ChargingVisit:
         self.trouble = replace(
             self.trouble or OutletTrouble(sentence), sentence=sentence, kind=kind
         )
-
-
-Car, Trouble = CarState, OutletTrouble

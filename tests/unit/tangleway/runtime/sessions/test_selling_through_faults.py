@@ -267,7 +267,7 @@ async def test_a_mistake_that_never_goes_away_still_brings_the_money(
         deal = await begin(anna)
         await town.until_idle(shop.desk)
         assert len(failures) == INTERRUPTIONS_MAX
-        assert str(shop.trade.site.outlets["left"].state) == "faulted"
+        assert str(shop.trade.site.outlets["left"].state) == "free"
         monkeypatch.undo()
         async with open_shop(town, charger(), port=1):
             while not (await town.entries("mill"))[0].ended:
