@@ -114,8 +114,5 @@ async def test_a_driver_who_has_paid_early_can_ask_for_a_second_opening(
         await phone.until("Pay first, then drive up to the exit")
         await phone.tap(do="stop")
         await phone.until("Your car is still inside")
-        await town.clock.sleep(barriers.QUOTE_S)  # The page asks no more often.
         await shop.trade._exit.drive_through()
-        page = await phone.load()
-        assert "You have left" in page
-        assert "Open it again" in page
+        assert "Open it again" in await phone.until("You have left")
