@@ -185,7 +185,7 @@ async def check_books(story: Story, cards: list[str]) -> None:
     await story.clock.sleep(30)
     assert not square.trade.cars
 
-    sales = await load_sales(at.cards._journal)
+    sales = await load_sales(at.kiosk._buyer.runtime)
     entries = [*await story.town.entries("mill"), *await story.town.entries("square")]
     memories = [Memory.decode(each.snapshot) for each in entries]
     got = {each.dialogue.hex(): each.paid - each.credited for each in memories}
