@@ -7,8 +7,8 @@ reconnect by themselves, and repeat their requests.
 
 import asyncio
 import errno
-import resource
 import socket
+import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -22,6 +22,9 @@ from zmq.utils.monitor import parse_monitor_message
 FILES_MAX = 65_536
 """How many files and sockets a process may open, if the system lets it: as many as the shipped
 service allows. Each connection needs one."""
+
+FILES_ON_WINDOWS = 512
+"""Windows has no such limit, but its `select` watches no more sockets."""
 
 PREFIX_LENGTHS = {4: 32, 6: 64}
 """The length of the network prefix that belongs to one client, by IP version. [bits]"""
@@ -45,17 +48,25 @@ def allow_many_files() -> None:
 
     Most shells start programs with a limit of 1,024.
     """
-    soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
-    wanted = FILES_MAX if hard_limit == resource.RLIM_INFINITY else min(hard_limit, FILES_MAX)
-    if soft_limit != resource.RLIM_INFINITY and soft_limit < wanted:
-        with suppress(ValueError, OSError):  # macOS allows fewer than it reports
-            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard_limit))
+    if sys.platform != "win32":
+        with suppress(ImportError, ValueError, OSError):  # macOS allows fewer than it reports
+            import resource
+
+            soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+            wanted = FILES_MAX if hard == resource.RLIM_INFINITY else min(hard, FILES_MAX)
+            if soft != resource.RLIM_INFINITY and soft < wanted:
+                resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
 
 
 def allowed_files() -> int:
     """Return how many files and sockets this process may open."""
-    files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-    return FILES_MAX if files == resource.RLIM_INFINITY else files
+    if sys.platform != "win32":
+        with suppress(ImportError):
+            import resource
+
+            files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+            return FILES_MAX if files == resource.RLIM_INFINITY else files
+    return FILES_ON_WINDOWS
 
 
 @lru_cache(maxsize=1_024)

@@ -11,6 +11,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from tangleway.platforms import is_open_to
+
 PRIVATE_MODE = 0o600
 """File mode: only the owner reads and writes."""
 
@@ -105,7 +107,7 @@ def is_exposed(path: Path) -> bool:
         status = path.stat()
     except OSError:
         return False
-    return stat.S_ISREG(status.st_mode) and bool(status.st_mode & OTHERS)
+    return is_open_to(OTHERS, status)
 
 
 @contextmanager

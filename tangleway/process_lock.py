@@ -1,7 +1,9 @@
 """A lock file that only one process can hold; it contains the number of that process."""
 
-import fcntl
+import errno
 import os
+import sys
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 PROCESS_ID_SIZE_MAX = 32
@@ -37,19 +39,42 @@ class ProcessLock:
     """
 
     def __init__(self, path: Path) -> None:
-        self._file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
-        try:
-            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            os.ftruncate(self._file, 0)
-            os.write(self._file, f"{os.getpid()}\n".encode())
-        except BlockingIOError as error:
-            holder = os.read(self._file, PROCESS_ID_SIZE_MAX).decode(errors="replace").strip()
-            os.close(self._file)
-            raise LockHeldError(holder or "unknown") from error
-        except OSError:
-            os.close(self._file)
-            raise
+        with ExitStack() as stack:
+            file = os.open(path, os.O_RDWR | os.O_CREAT, 0o644)
+            stack.callback(os.close, file)
+            try:
+                _lock(file, path, stack)
+            except BlockingIOError as error:
+                holder = os.read(file, PROCESS_ID_SIZE_MAX).decode(errors="replace").strip()
+                raise LockHeldError(holder or "unknown") from error
+
+            os.ftruncate(file, 0)
+            os.write(file, f"{os.getpid()}\n".encode())
+            self._held = stack.pop_all()
 
     def close(self) -> None:
         """Release the lock."""
-        os.close(self._file)
+        self._held.close()
+
+
+def _lock(file: int, path: Path, stack: ExitStack) -> None:
+    """Lock an open file until the stack is closed, or raise `BlockingIOError`."""
+    if sys.platform != "win32":
+        with suppress(ImportError):
+            import fcntl
+
+            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return
+
+    # Without `flock`, SQLite knows how to lock. It gets a file of its own, because Windows lets
+    # nobody read the process's number from a locked one.
+    import sqlite3
+
+    try:
+        database = sqlite3.connect(f"{path}.held", timeout=0, check_same_thread=False)
+        stack.enter_context(closing(database)).executescript(
+            "PRAGMA journal_mode = OFF; BEGIN EXCLUSIVE"
+        )
+    except sqlite3.Error as error:
+        is_held = error.sqlite_errorcode == sqlite3.SQLITE_BUSY
+        raise OSError(errno.EAGAIN if is_held else errno.EIO, str(error)) from error

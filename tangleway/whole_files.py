@@ -57,12 +57,15 @@ def write_whole(path: Path, content: bytes) -> None:
 
 
 def settle_folder(folder: Path) -> None:
-    """Wait until the names of a folder's files are on the disk.
+    """Wait until the names of a folder's files are on the disk; Windows offers no way to.
 
     Raises:
         OSError: The folder cannot be opened.
     """
-    handle = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+    as_folder = getattr(os, "O_DIRECTORY", None)
+    if as_folder is None:
+        return
+    handle = os.open(folder, os.O_RDONLY | as_folder)
     try:
         os.fsync(handle)
     finally:

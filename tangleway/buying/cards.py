@@ -4,13 +4,13 @@ A card's file is like a banknote: everybody who has it can spend the money. So t
 if no other user can read it, and its key is never shown.
 """
 
-import stat
 from pathlib import Path
 from typing import Annotated
 
 import msgspec
 
 from ledger_core import KeyPair
+from tangleway.platforms import GROUP_AND_OTHERS, is_open_to
 from tangleway.private_files import write_new_private
 from tangleway.runtime import BrokerSettings, Name, PublicKey
 from tangleway.settings import CurrencyCode, KeyFileError, dump, load
@@ -64,7 +64,7 @@ def read_card(path: str | Path) -> PrepaidCard:
         KeyFileError: Other users can read it.
     """
     file = Path(path)
-    if file.exists() and stat.S_IMODE(file.stat().st_mode) & 0o077:
+    if file.exists() and is_open_to(GROUP_AND_OTHERS, file.stat()):
         raise KeyFileError(
             f"{path}: other users can read this card, and spend its money: run chmod 600 {path}"
         )

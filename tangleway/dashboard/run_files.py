@@ -125,18 +125,3 @@ def _run_folder_error(sentence: str) -> "RunFolderError":
     from tangleway.dashboard.errors import RunFolderError
 
     return RunFolderError(sentence)
-
-
-def is_running(process_id: int) -> bool:
-    """Return whether a process exists.
-
-    Args:
-        process_id: The process's id.
-    """
-    try:
-        os.kill(process_id, 0)
-    except ProcessLookupError:
-        return False
-    except PermissionError:
-        return True  # it belongs to another user
-    return True

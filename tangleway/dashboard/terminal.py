@@ -17,6 +17,7 @@ from tangleway.dashboard.recording import Recorder, Recording, recording_of_run
 from tangleway.dashboard.run_files import state_folder
 from tangleway.dashboard.terminal_check import check_terminal
 from tangleway.dashboard.viewer import OpeningViewer, Viewer
+from tangleway.platforms import HANGUP_SIGNALS
 
 __all__ = [
     "SIGNALLED",
@@ -34,7 +35,7 @@ __all__ = [
 SIGNALLED = 128
 """After a signal, the exit code is the signal's number plus this number, as in shells."""
 
-SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+SIGNALS = (signal.SIGINT, signal.SIGTERM, *HANGUP_SIGNALS)
 """Signals that end the program: a request to stop, or the end of its terminal. Ctrl+C does not send
 one here, because the dashboard reads it as a key."""
 

@@ -13,7 +13,8 @@ def terminal_trouble() -> str:
             "The dashboard needs a terminal: without one, use `tangleway watch --jsonl` or"
             " `tangleway status --json`."
         )
-    if os.environ.get("TERM", "dumb") == "dumb":
+    without_name = "console" if sys.platform == "win32" else "dumb"  # Windows does not set TERM.
+    if os.environ.get("TERM", without_name) == "dumb":
         return "This terminal only shows lines (TERM=dumb): use `tangleway watch --plain`."
     return ""
 

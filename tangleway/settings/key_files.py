@@ -5,10 +5,10 @@ files with other permissions are refused, and no error shows the content.
 """
 
 import os
-import stat
 from pathlib import Path
 
 from ledger_core import KeyPair
+from tangleway.platforms import GROUP_AND_OTHERS, is_open_to
 from tangleway.private_files import write_new_private
 from tangleway.settings.errors import KeyFileError
 
@@ -64,8 +64,7 @@ def _read_private(path: Path) -> bytes:
     """Return the content of a key file, after checking that no other user can read it."""
     try:
         with path.open("rb") as file:
-            mode = os.fstat(file.fileno()).st_mode
-            if stat.S_IMODE(mode) & 0o077:
+            if is_open_to(GROUP_AND_OTHERS, os.fstat(file.fileno())):
                 raise KeyFileError(
                     f"{path}: other users can read this key file: run chmod 600 {path}"
                 )

@@ -5,9 +5,9 @@ it is refused, so that the owner notices the mistake.
 """
 
 import os
-import stat
 from pathlib import Path
 
+from tangleway.platforms import GROUP_AND_OTHERS, is_open_to
 from tangleway.private_files import write_new_private
 from tangleway.wallet.errors import (
     SecretFileError,
@@ -65,8 +65,7 @@ def read_secret(path: Path) -> bytes:
     """
     try:
         with path.open("rb") as file:
-            status = os.fstat(file.fileno())
-            if stat.S_ISREG(status.st_mode) and stat.S_IMODE(status.st_mode) & 0o077:
+            if is_open_to(GROUP_AND_OTHERS, os.fstat(file.fileno())):
                 raise SecretFileExposedError(
                     f"{path}: other users can read or change this file: run chmod 600 {path}"
                 )

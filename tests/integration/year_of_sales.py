@@ -56,12 +56,12 @@ tariff.elements = [{{ kind = "energy", price = "0.40" }}, {{ kind = "time", pric
 
 
 @contextmanager
-def running_site(folder: Path) -> Iterator["subprocess.Popen[str]"]:
+def running_site(folder: Path, *, speed: int = SPEED) -> Iterator["subprocess.Popen[str]"]:
     """Run the site in a folder with its own ledger, from the moment at which it is ready."""
     file = folder / "site.toml"
     if not file.exists():
         ports = [free_port() for _ in range(2)]
-        file.write_text(SITE.format(ports=ports, no_key="0" * 64, speed=SPEED), "utf-8")
+        file.write_text(SITE.format(ports=ports, no_key="0" * 64, speed=speed), "utf-8")
     words = ["charger", str(file), "--with-ledger", "--data", str(folder / "data")]
     site = subprocess.Popen(
         [COMMAND, *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True

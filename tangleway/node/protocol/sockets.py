@@ -9,6 +9,7 @@ which takes a third of the time that a future for each message would take.
 """
 
 import asyncio
+import sys
 from random import SystemRandom
 from typing import Self
 
@@ -156,7 +157,8 @@ def client_socket(
     socket.setsockopt(zmq.RECONNECT_IVL, _with_jitter(RECONNECT_FIRST_MS))
     socket.setsockopt(zmq.RECONNECT_IVL_MAX, _with_jitter(RECONNECT_LAST_MS))
     socket.setsockopt(zmq.CONNECT_TIMEOUT, CONNECT_MS)
-    socket.setsockopt(zmq.TCP_MAXRT, LOST_NODE_MS)
+    if sys.platform != "win32":  # Windows gives up early by itself, and Wine refuses the option.
+        socket.setsockopt(zmq.TCP_MAXRT, LOST_NODE_MS)
     return socket
 
 

@@ -8,10 +8,10 @@ this same module: `_read_separately` starts it, and everything from `_main` on r
 import csv
 import gc
 import io
-import resource
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import suppress
 from datetime import date, datetime, time, timedelta
 
 import msgspec
@@ -79,11 +79,21 @@ def _read_separately(content: bytes, *, name: str, form: str) -> bytes:
     return reading.stdout
 
 
+def _limit_resources() -> None:
+    """Limit this process as far as the system can: Windows not at all, macOS not its memory."""
+    if sys.platform != "win32":
+        with suppress(ImportError):
+            import resource
+
+            resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+            resource.setrlimit(resource.RLIMIT_CPU, (PROCESSOR_S, PROCESSOR_S))
+            if sys.platform == "linux":
+                resource.setrlimit(resource.RLIMIT_AS, (MEMORY_MAX, MEMORY_MAX))
+
+
 def _main() -> int:
     """Convert a workbook from standard input, with limited memory and time."""
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    resource.setrlimit(resource.RLIMIT_AS, (MEMORY_MAX, MEMORY_MAX))
-    resource.setrlimit(resource.RLIMIT_CPU, (PROCESSOR_S, PROCESSOR_S))
+    _limit_resources()
     gc.disable()  # Millions of cells are no garbage, and the process ends after them.
 
     name, form = sys.argv[1:]

@@ -1,0 +1,140 @@
+"""The commands for buyers and owners work without Unix, against a site that runs on Linux.
+
+Usually they run in a Python from which Unix is taken away. With `-m slow`, they also run in the
+command that `WINDOWS_PYTHON` names: a Python for Windows under Wine, with the packages installed.
+"""
+
+import json
+import os
+import pty
+import select
+import shlex
+import subprocess
+import sys
+import termios
+import time
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from tangleway.cli.command import run_command
+from tangleway.process_lock import LockHeldError, ProcessLock
+from tests.integration.running_command import RUN_S, run_here
+from tests.integration.year_of_sales import running_site
+
+ROOT = Path(__file__).parents[2]
+
+WINDOWS_PYTHON = shlex.split(os.environ.get("WINDOWS_PYTHON", ""))
+
+SYSTEMS = [
+    pytest.param(
+        [sys.executable, "-m", "tests.integration.without_unix"],
+        id="without Unix",
+        marks=pytest.mark.heavy,
+    ),
+    pytest.param(
+        [*WINDOWS_PYTHON, "-m", "tangleway"],
+        id="Windows",
+        marks=[
+            pytest.mark.slow,
+            pytest.mark.skipif(
+                not WINDOWS_PYTHON, reason="set WINDOWS_PYTHON: see docs/platforms.md"
+            ),
+        ],
+    ),
+]
+
+
+def output(command: list[str], *words: object) -> str:
+    """Run a command that must succeed, and return what it has printed."""
+    done = subprocess.run(
+        [*command, *map(str, words)],
+        input=b"",
+        capture_output=True,
+        timeout=RUN_S,
+        cwd=ROOT,
+        check=False,
+    )
+    assert done.returncode == 0, done.stderr.decode(errors="replace")
+    assert b"\r\r" not in done.stdout
+    return done.stdout.decode()
+
+
+def show_dashboard(command: list[str], data: Path) -> int:
+    """Run the dashboard in a terminal until it shows the site, press q, return the exit code."""
+    ours, theirs = pty.openpty()
+    termios.tcsetwinsize(theirs, (40, 120))
+    streams = {"stdin": theirs, "stdout": theirs, "stderr": theirs}
+    words, variables = [*command, "dashboard", "--config", data], os.environ | {"TERM": "xterm"}
+    with (
+        os.fdopen(ours, "r+b", buffering=0) as terminal,
+        subprocess.Popen(words, cwd=ROOT, env=variables, **streams) as dashboard,
+    ):
+        os.close(theirs)
+        shown, is_quit, until_s = b"", False, time.monotonic() + RUN_S / 2
+        try:
+            while time.monotonic() < until_s:
+                if select.select([terminal], [], [], 1)[0]:
+                    shown += terminal.read(65_536)
+                if not is_quit and b"mill" in shown:
+                    is_quit = bool(terminal.write(b"q"))
+        except OSError:  # The terminal is closed.
+            dashboard.wait(RUN_S)
+        finally:
+            dashboard.kill()
+    assert is_quit, shown.decode(errors="replace")[-3_000:]
+    return dashboard.returncode
+
+
+@pytest.mark.parametrize("command", SYSTEMS)
+def test_a_driver_buys_and_an_owner_watches(command, tmp_path, monkeypatch):
+    folder = tmp_path / "Müller's 充电"
+    folder.mkdir()
+    data, card = folder / "data", folder / "card.toml"
+    monkeypatch.setenv("XDG_STATE_HOME", str(folder / "state"))
+
+    with running_site(folder, speed=1):
+        assert run_here("ledger", "card", data, "10", "-o", card).returncode == 0
+        order = ("mill", "--outlet", "1", "--energy", "5 Wh", "--yes", "--card", card)
+        assert "at mill, outlet 1" in output(command, "buy", *order)
+
+        (site,) = json.loads(output(command, "status", "--config", data, "--json"))["agents"]
+        assert site["sales_today"] == 1
+        assert show_dashboard(command, data) == 0
+
+        (receipt,) = (data / "receipts").iterdir()
+        verify = ("receipt", "verify", receipt, "--policy", data / "policy.toml", "--data", data)
+        assert output(command, *verify).startswith("valid: ")
+        export = ("sessions", "export", "--data", data, "--format", "csv")
+        assert output(command, *export).splitlines() == run_here(*export).stdout.splitlines()
+
+        password = folder / "password"
+        password.touch(0o600)
+        password.write_text("correct horse battery staple\n", "utf-8")
+        wallet = ("--wallet", folder / "wallet.json")
+        locked = (*wallet, "--password-file", password)
+        output(
+            command, "wallet", "new", *locked, "--network", "pilot", "--words-file", folder / "w"
+        )
+        address = json.loads(output(command, "wallet", "address", *locked, "--json"))["address"]
+        assert address in run_here("wallet", "address", *locked).stdout, "Linux opens it, too"
+        output(command, "wallet", "send", address, "1", "--card", card)
+        assert address in output(command, "wallet", "history", "--card", card, "--json")
+
+
+@pytest.mark.parametrize(
+    ("system", "verb"), [("win32", "node"), ("win32", "charger"), ("darwin", "bench")]
+)
+def test_a_program_that_needs_linux_says_so(system, verb, monkeypatch, capsys):
+    monkeypatch.setattr(sys, "platform", system)
+    assert run_command([verb]) == 2
+    assert capsys.readouterr().err.startswith(f"tangleway: `tangleway {verb}` needs Linux: run it")
+
+
+def test_a_lock_works_without_flock(tmp_path, monkeypatch):
+    monkeypatch.setitem(sys.modules, "fcntl", None)
+    with closing(ProcessLock(tmp_path / "lock")), pytest.raises(LockHeldError) as held:
+        ProcessLock(tmp_path / "lock")
+    assert held.value.process_id == str(os.getpid())
+    ProcessLock(tmp_path / "lock").close()
