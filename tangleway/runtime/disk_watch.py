@@ -42,14 +42,14 @@ REPORT_EVERY_S = 1.0
 BYTES_PER_MB = 1_000_000
 
 
-class Sample(NamedTuple):
+class DiskSample(NamedTuple):
     """The free space at one moment."""
 
     at_us: int
     free_bytes: int
 
 
-def days_left(samples: Sequence[Sample], free_bytes: int) -> int | None:
+def days_left(samples: Sequence[DiskSample], free_bytes: int) -> int | None:
     """Return in how many days a disk is full; None if it is not filling up, or that is unknown."""
     if len(samples) < SAMPLES_MIN:
         return None
@@ -65,12 +65,12 @@ async def watch_disk(runtime: Runtime, telemetry: Telemetry) -> None:
     if runtime.folder is None or runtime.settings.clock.epoch_us:
         await asyncio.Event().wait()  # Simulations have no disk, and stories end soon.
         return
-    notes = JournalNotes(runtime.journal, SAMPLES_NOTE, list[Sample])
+    notes = JournalNotes(runtime.journal, SAMPLES_NOTE, list[DiskSample])
     samples = await notes.get() or []
     next_warning_us = 0
 
     while True:
-        now = Sample(runtime.clock.now_us(), shutil.disk_usage(runtime.folder).free)
+        now = DiskSample(runtime.clock.now_us(), shutil.disk_usage(runtime.folder).free)
         # If the clock was set back, the samples from its future are dropped.
         samples = [each for each in samples if each.at_us <= now.at_us]
         if not samples or now.at_us - samples[-1].at_us >= DAY_US:

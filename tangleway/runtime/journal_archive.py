@@ -60,7 +60,7 @@ class _Billed(msgspec.Struct):
     bill: Bill = Bill()
 
 
-class Archive(msgspec.Struct, frozen=True, array_like=True):
+class DialogueArchive(msgspec.Struct, frozen=True, array_like=True):
     """All that a journal keeps of a dialogue, apart from the plain columns of its row."""
 
     state: bytes
@@ -132,7 +132,7 @@ def state_in_column(stored: bytes) -> bytes:
     Raises:
         msgspec.MsgspecError: The archive is damaged.
     """
-    archive = Archive.in_column(stored)
+    archive = DialogueArchive.in_column(stored)
     return stored if archive is None else archive.state
 
 

@@ -2,8 +2,8 @@
 
 A dialogue has one row in `dialogue`. Its *parts* (messages, chunks of the bill, vouchers) each have
 a row in their own table, until the dialogue is *archived*: then its row contains all that is kept,
-as an `Archive`. *Notes* are small values with a name. *Sales* are the dialogues in which this agent
-sold something (`IS_SOLD`).
+as a `DialogueArchive`. *Notes* are small values with a name. *Sales* are the dialogues in which
+this agent sold something (`IS_SOLD`).
 """
 
 import functools
@@ -43,7 +43,7 @@ from tangleway.runtime.journal import (
     kept_since_us,
     snapshot_with_bill,
 )
-from tangleway.runtime.journal_archive import Archive, state_in_column
+from tangleway.runtime.journal_archive import DialogueArchive, state_in_column
 
 LAST_LETTER = "\U0010ffff"
 """A character that is sorted after all others."""
@@ -90,7 +90,7 @@ class DialogueRow(_Row, table=True):
     latency_us: str
     """How long the dialogue's steps took, a JSON object. [µs]"""
     snapshot: bytes
-    """The dialogue's state, without the chunks of its bill; later its `Archive`."""
+    """The dialogue's state, without the chunks of its bill; later its `DialogueArchive`."""
     opened_at_us: int
     """When the dialogue began. [µs since 1970]"""
     changed_at_us: int
@@ -238,7 +238,7 @@ def entry_of(row: Mapping[Any, Any]) -> Entry:
     stored = values["snapshot"]
     if bill is None:
         values["snapshot"] = state_in_column(stored)
-    elif archive := Archive.in_column(stored):
+    elif archive := DialogueArchive.in_column(stored):
         values["snapshot"] = archive.snapshot
     else:
         values["snapshot"] = snapshot_with_bill(stored, chunks)
@@ -298,7 +298,9 @@ class DialogueParts(NamedTuple):
     vouchers: Sequence[JournalVoucher]
 
 
-def add_parts(connection: Connection, dialogue: str, parts: DialogueParts | Archive) -> None:
+def add_parts(
+    connection: Connection, dialogue: str, parts: DialogueParts | DialogueArchive
+) -> None:
     """Save messages, chunks and vouchers, each in a row of its own."""
     insert_new(connection, MessageRow, [row_values(dialogue, each) for each in parts.messages])
     upsert(connection, ChunkRow, [chunk_values(dialogue, each) for each in parts.chunks])
@@ -328,11 +330,11 @@ def vouchers_of(connection: Connection, dialogue: str) -> list[JournalVoucher]:
     return msgspec.convert(rows, list[JournalVoucher])
 
 
-def archive_of(connection: Connection, dialogue: str) -> Archive | None:
+def archive_of(connection: Connection, dialogue: str) -> DialogueArchive | None:
     """Return a dialogue's archive, None if it is not archived."""
     chosen = "SELECT snapshot FROM dialogue WHERE dialogue = ?"
     stored = connection.exec_driver_sql(chosen, (dialogue,)).scalar()
-    return None if stored is None else Archive.in_column(stored)
+    return None if stored is None else DialogueArchive.in_column(stored)
 
 
 def archivable_dialogues(connection: Connection) -> list[str]:
@@ -351,7 +353,7 @@ def archive_dialogue(connection: Connection, dialogue: str) -> None:
     try:
         (entry,) = entries(connection, table.c.dialogue == dialogue, table.c.ended.is_(True))
         messages, vouchers = messages_of(connection, dialogue), vouchers_of(connection, dialogue)
-        archive = Archive.of(entry.snapshot, messages, vouchers)
+        archive = DialogueArchive.of(entry.snapshot, messages, vouchers)
     except (ValueError, msgspec.MsgspecError):
         return
 

@@ -14,7 +14,7 @@ from tangleway.process_lock import LockHeldError, ProcessLock
 from tangleway.runtime.errors import JournalInUseError, JournalUnavailableError
 from tangleway.runtime.journal import Journal
 from tangleway.runtime.journal_archive import ArchivingJournal
-from tangleway.runtime.ledger.proofs import ReceiptFolder, ReceiptStore
+from tangleway.runtime.ledger import ReceiptFolder, ReceiptStore
 
 
 async def shrink_session(journal: Journal, receipts: ReceiptStore, dialogue: str) -> None:

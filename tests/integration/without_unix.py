@@ -27,10 +27,6 @@ NAMES = {
 }
 
 
-def refuse(*_: object) -> None:
-    raise NotImplementedError
-
-
 def refuse_proc(event: str, arguments: tuple[object, ...]) -> None:
     if event == "open" and str(arguments[0]).startswith("/proc/"):
         raise FileNotFoundError(arguments[0])
@@ -47,7 +43,7 @@ def take_unix_away() -> None:
     for module in (os, socket, time):
         for name in NAMES[module].split():
             delattr(module, name)
-    asyncio.SelectorEventLoop.add_signal_handler = refuse
+    del asyncio.SelectorEventLoop.add_signal_handler  # That of its base class only raises an error.
     sys.addaudithook(refuse_proc)
 
 

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 
 from tangleway.dashboard.model import take
 from tangleway.runtime import disk_watch
-from tangleway.runtime.disk_watch import DAY_US, Sample, days_left, watch_disk
+from tangleway.runtime.disk_watch import DAY_US, DiskSample, days_left, watch_disk
 from tests.market.shops import charger
 from tests.market.town import Town
 from tests.patience import beside
@@ -16,7 +16,7 @@ GB = 1_000_000_000
 
 
 def daily(*free_gb):
-    return [Sample(day * DAY_US, free * GB) for day, free in enumerate(free_gb)]
+    return [DiskSample(day * DAY_US, free * GB) for day, free in enumerate(free_gb)]
 
 
 def test_the_forecast_follows_the_usual_day():
