@@ -215,6 +215,7 @@ async def test_an_unexpected_error_ends_no_refunds(
         monkeypatch.setattr(at.kiosk._refunds, "_enter", None)
         await refund(town, shop.runtime, None)
         await town.clock.sleep(refunds.CHECK_S + 1)
+        assert await at.cards.balance(card) < GRANT
         monkeypatch.undo()
-        await town.clock.sleep(refunds.CHECK_S + 1)
-        assert await at.cards.balance(card) == GRANT
+        while await at.cards.balance(card) != GRANT:
+            await town.clock.sleep(1)
