@@ -9,7 +9,7 @@ import asyncio
 import os
 import shutil
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Annotated
 
@@ -35,9 +35,9 @@ from tangleway.cli.program_files import (
     Item,
     ItemKind,
     Program,
+    has_had_key,
     program_of,
     search,
-    succeeds,
     unique,
 )
 from tangleway.node.exports import back_up
@@ -201,7 +201,7 @@ def _copy_item(item: Item, new: Path, earlier: Path) -> None:
     source = Path(item.path)
     advice = "restore it, or name a new folder for the backup"
     match item.kind:
-        case ItemKind.KEY if earlier.exists() and not succeeds(source, earlier.read_bytes()):
+        case ItemKind.KEY if earlier.exists() and not has_had_key(source, earlier.read_bytes()):
             raise RefusedError(f"{source} is not the key in the earlier backup: {advice}")
         case ItemKind.KEY | ItemKind.FILE:
             copy_file(source, new)
@@ -211,6 +211,7 @@ def _copy_item(item: Item, new: Path, earlier: Path) -> None:
             if earlier.exists() and starts < checked_starts(earlier, name=earlier):
                 raise RefusedError(f"{source} is older than in the earlier backup: {advice}")
         case ItemKind.RECEIPTS:
+            earlier.mkdir(parents=True, exist_ok=True)
             for file in source.glob("[!.]*"):
                 copy = earlier / file.name
                 if not copy.exists() or copy.stat().st_size != file.stat().st_size:
@@ -244,6 +245,7 @@ def _left_out(manifest: Manifest) -> Iterator[str]:
             yield f"the settings of {program.site_folder}: name their file, too"
     folders = {Path(each.settings_file).parent for each in programs if each.settings_file}
     for folder in sorted(folders):
-        for other in search(folder, depth=0):
-            if isinstance(other, Program) and not paths.issuperset(map(str, other.data_paths())):
-                yield f"{other.label}: name it, too"
+        with suppress(InputError):  # The settings of another program may be invalid.
+            for other in search(folder, depth=0):
+                if isinstance(other, Program) and paths.isdisjoint(map(str, other.data_paths())):
+                    yield f"{other.label}: name it, too"

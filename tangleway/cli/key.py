@@ -27,7 +27,7 @@ from tangleway.cli.lines import say
 from tangleway.cli.local_ledger import running_node
 from tangleway.cli.network_currency import adopt_currency
 from tangleway.cli.network_folder import TREASURY, KnownNetwork
-from tangleway.cli.program_files import is_journal_in_use, is_ledger_in_use, succeeds
+from tangleway.cli.program_files import has_had_key, is_journal_in_use, is_ledger_in_use
 from tangleway.cli.site_folder import (
     JOURNAL,
     LEDGER,
@@ -93,7 +93,7 @@ class _KeyChange:
                 f"an interrupted change has left {self._next_file}, which may have the money:"
                 " finish it without --new-key"
             )
-        if succeeds(file, self.new.seed.hex().encode()):
+        if has_had_key(file, self.new.seed.hex().encode()):
             raise InputError(f"{file} has or has had this key: name another one")
 
     async def hand_over(self, client: LedgerClient, teller: Teller) -> bool:

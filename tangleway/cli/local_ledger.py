@@ -41,6 +41,7 @@ from tangleway.cli.site_folder import (
 )
 from tangleway.negotiation import SELLERS
 from tangleway.node import FollowedNode, LedgerClient, NodeSettings, write_genesis, write_policy
+from tangleway.node.client import successions
 from tangleway.node.store import has_ledger
 from tangleway.pricing import CustomerPricing
 from tangleway.runtime import (
@@ -238,7 +239,7 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], key_file: Path) ->
     _write_node_files(settings, folder, node_key)
     own = _prepare_site_settings(settings, key_file, node_key)
     async with running_node(folder):
-        await _check_ledger_against_sales(own)
+        await _check_against_ledger(own)
         if warning := broker_limit():
             structlog.get_logger().info("broker", message=warning)
         async with local_broker(settings.broker.port) as broker:
@@ -255,16 +256,22 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], key_file: Path) ->
             return await run_all([own], kind)
 
 
-async def _check_ledger_against_sales(site: AgentSettings) -> None:
-    """Check that a running site's ledger and its journal both have its sales.
+async def _check_against_ledger(site: AgentSettings) -> None:
+    """Check that a site's key, journal and receipts belong to the present state of its ledger.
 
     Raises:
-        MissingFileError: The journal is missing, or the ledger lacks the latest receipt's record.
+        MissingFileError: The latest key, the journal or the latest ledger is missing.
     """
     journal, node_key = Path(site.journal), bytes.fromhex(site.ledger.node_key)
     ledger = journal.parent / LEDGER
     async with LedgerClient(site.ledger.endpoint, node_key=node_key) as client:
         size = (await client.info()).size
+        is_replaced = await successions(client, read_key(site.key_file).public_key)
+    if is_replaced:
+        raise MissingFileError(
+            f"{site.key_file} was replaced by a newer key: bring that one back, or run tangleway"
+            f" key site {shlex.quote(str(journal.parent))}"
+        )
     if size > RECORDS_BEFORE_SALES:
         require_journal(journal, although=f"{ledger} has payments")
 

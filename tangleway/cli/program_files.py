@@ -35,8 +35,11 @@ OWNERS_FILES = re.compile(
 )
 """Matches the names of the files that are copied from a folder even if no settings name them."""
 
-FILE_SETTING = re.compile(r"(?!customers_file$)(.*file|card|records|logo|certificate)")
+FILE_SETTING = re.compile(r"(?!customers_file$)((.*_)?file|card|records|logo|certificate)")
 """Matches the settings whose files must exist."""
+
+DEVICE_FOLDERS = ("/dev/", "/proc/", "/sys/")
+"""Folders whose files belong to the machine, even if settings name them."""
 
 
 class ItemKind(StrEnum):
@@ -160,7 +163,7 @@ def search(folder: Path, *, depth: int = DEPTH_MAX) -> Iterator[Program | Item]:
 
     for inner in sorted(folder.iterdir()) if depth else ():
         is_plain = inner.is_dir() and not inner.is_symlink() and not inner.name.startswith(".")
-        if is_plain and inner.name != site.RECEIPTS:
+        if is_plain and inner.name not in {site.RECEIPTS, "lost+found"}:
             yield from search(inner, depth=depth - 1)
 
 
@@ -184,10 +187,15 @@ def is_ledger_in_use(data: Path) -> bool:
     return _is_locked(data / "lock")
 
 
-def succeeds(key_file: Path, earlier: bytes) -> bool:
-    """Return whether a key file has some content, or has replaced it by a change of its key."""
-    files = (key_file, *key_file.parent.glob(f"{key_file.name}.until-*"))
-    return any(file.read_bytes().strip() == earlier.strip() for file in files)
+def has_had_key(key_file: Path, key: bytes) -> bool:
+    """Return whether a key, as the content of a file, is in a key file or was replaced there."""
+    return key_file.read_bytes().strip() == key.strip() or is_replaced_key(key_file, key)
+
+
+def is_replaced_key(key_file: Path, key: bytes) -> bool:
+    """Return whether a key, as the content of a file, is kept beside the key that replaced it."""
+    kept = key_file.parent.glob(f"{key_file.name}.until-*")
+    return any(file.read_bytes().strip() == key.strip() for file in kept)
 
 
 def _site_with_ledger(folder: Path, settings_file: Path | None) -> Program:
@@ -298,6 +306,8 @@ def _settings_items(file: Path, *, unused: str = "") -> Iterator[Item]:
     yield from _existing([site.folder_note(file), file.with_name("records.toml")])
     for setting, text in _texts(read_table(file)):
         path = _normal(file.parent / os.path.expanduser(text))  # noqa: PTH111 (never raises)
+        if str(path).startswith(DEVICE_FOLDERS):
+            continue
         if setting != unused and FILE_SETTING.fullmatch(setting):
             yield Item(str(path))
         elif setting != "journal":

@@ -22,7 +22,7 @@ from tangleway.cli.backup_folder import FILES, Manifest, checked_starts, copy_fi
 from tangleway.cli.check_output import AuditProgress, log_to_stderr
 from tangleway.cli.lines import remark, say
 from tangleway.cli.other_copy import later_payments, later_records, sign_of_life
-from tangleway.cli.program_files import Item, ItemKind, Program, succeeds
+from tangleway.cli.program_files import Item, ItemKind, Program, has_had_key, is_replaced_key
 from tangleway.cli.site_folder import RECEIPTS
 from tangleway.node.exports import restore as restore_ledger
 from tangleway.private_files import private_files
@@ -97,14 +97,10 @@ class _Restore:
             copy, target = self._copy_of(item.path), self._target_of(item.path)
             if not Item(str(copy), item.kind).exists():
                 raise DamagedError(f"the backup has lost {copy}: use another backup")
-            if item in self._missing:
-                if item.kind is ItemKind.JOURNAL:
-                    checked_starts(copy, name=copy)
-            elif item.kind is ItemKind.KEY and not succeeds(target, copy.read_bytes()):
-                raise RefusedError(
-                    f"nothing was restored, because {target} is not the key in the backup: move it"
-                    " away, or name another folder with --to"
-                )
+            if item.kind is ItemKind.JOURNAL and item in self._missing:
+                checked_starts(copy, name=copy)
+            elif item.kind is ItemKind.KEY:
+                _check_key(copy.read_bytes(), target)
 
     def programs_with_restored_data(self) -> list[Program]:
         """Return the programs whose journal or ledger is restored."""
@@ -236,6 +232,20 @@ class _Restore:
 
 _ORDER = (ItemKind.RECEIPTS, ItemKind.JOURNAL, ItemKind.LEDGER, ItemKind.KEY, ItemKind.FILE)
 """The order of a restore. Keys and settings come last, so that nothing starts on a part of it."""
+
+
+def _check_key(copy: bytes, target: Path) -> None:
+    """Refuse to mix a backup with another program's key, or to bring back a replaced key."""
+    if target.exists() and not has_had_key(target, copy):
+        raise RefusedError(
+            f"nothing was restored, because {target} is not the key in the backup: move it away,"
+            " or name another folder with --to"
+        )
+    if not target.exists() and is_replaced_key(target, copy):
+        raise RefusedError(
+            f"nothing was restored, because {target} was replaced since this backup: use a newer"
+            " one"
+        )
 
 
 def _lacking_names(target: Path, copy: Path) -> set[str]:

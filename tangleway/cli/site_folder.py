@@ -11,9 +11,12 @@ from pathlib import Path
 
 import msgspec
 
+from ledger_core import TanglewayError
 from tangleway.agent_programs import AGENT_PROGRAMS
+from tangleway.cli.network_currency import AGENTS
 from tangleway.dashboard import state_folder
-from tangleway.settings import FilePath, SettingsError, dump, load
+from tangleway.runtime import LedgerSettings
+from tangleway.settings import FilePath, SettingsError, dump, load, read_key
 from tangleway.whole_files import write_whole
 
 NODE_KEY, NODE_SETTINGS, GENESIS = "node.key", "node.toml", "genesis.bin"
@@ -41,6 +44,7 @@ class _SellerFiles(msgspec.Struct, frozen=True, kw_only=True):
     name: str = ""
     key_file: FilePath = ""
     journal: FilePath = JOURNAL
+    ledger: LedgerSettings | None = None
 
 
 def default_folder(verb: str, name: str) -> Path:
@@ -63,20 +67,47 @@ def site_folder(settings_file: Path) -> Path | None:
     journal = Path(seller.journal)
     has_own_files = Path(seller.key_file).is_file() and journal.exists()
     if (noted := noted_folder(settings_file)) is not None:
-        # A seller that has run in both ways counts by the later one.
-        is_outdated = has_own_files and journal_changed_ns(journal) > journal_changed_ns(
-            noted / JOURNAL
-        )
-        return None if is_outdated else noted
+        return None if has_own_files and _has_sold_since(seller, noted) else noted
     if has_own_files or not seller.name:
         return None
 
     # Earlier releases saved no note.
     usual = [default_folder(verb, seller.name) for verb in AGENT_PROGRAMS]
-    beside = settings_file.absolute().parent / "data"
-    if not (journal.exists() or Path(seller.key_file).is_file() or (beside / START_NOTE).exists()):
-        usual.append(beside)
-    return next(filter(is_site_folder, usual), None)
+    if found := next(filter(is_site_folder, usual), None):
+        return found
+    if Path(seller.key_file).is_file():
+        return None
+    beside = sorted(settings_file.absolute().parent.glob(f"*/{GENESIS}"))
+    return next((each.parent for each in beside if _has_started(seller, each.parent)), None)
+
+
+def _has_sold_since(seller: _SellerFiles, folder: Path) -> bool:
+    """Return whether a seller has used its own key and journal since it last ran in a site folder.
+
+    Another seller may have its journal at the same default path.
+    """
+    from tangleway.runtime import JournalReader  # Importing it takes half a second.
+
+    if journal_changed_ns(Path(seller.journal)) < journal_changed_ns(folder / JOURNAL):
+        return False
+    with suppress(TanglewayError), JournalReader(Path(seller.journal)) as journal:
+        offer = journal.latest_offer()
+        return offer is not None and offer.seller == read_key(seller.key_file).public_key
+    return False
+
+
+def _has_started(seller: _SellerFiles, folder: Path) -> bool:
+    """Return whether a seller without a key of its own has started a site folder that has no note.
+
+    The folder's node then has the seller's address. A seller that only shares this node has that
+    address too, but it also names the node's key and has a journal.
+    """
+    if (folder / START_NOTE).exists() or not (folder / AGENTS).exists():
+        return False
+    own, node = seller.ledger, load(folder / AGENTS, _SellerFiles, environment={}).ledger
+    if own is None or node is None or own.endpoint != node.endpoint:
+        return False
+    return own.node_key != node.node_key or not Path(seller.journal).exists()
 
 
 def noted_folder(settings_file: Path) -> Path | None:
@@ -123,8 +154,6 @@ def seller_key(folder: Path) -> Path:
 
 def journal_changed_ns(journal: Path) -> int:
     """Return when a journal or a file of SQLite beside it was last written. [ns since 1970]"""
-    files = (journal, journal.with_name(f"{journal.name}-wal"))
-    return max(
-        (file.stat().st_mtime_ns for file in files if file.exists() and file.stat().st_size),
-        default=0,
-    )
+    files = filter(Path.exists, (journal, journal.with_name(f"{journal.name}-wal")))
+    # A program that only reads may have created an empty write-ahead log.
+    return max((each.st_mtime_ns for each in map(Path.stat, files) if each.st_size), default=0)

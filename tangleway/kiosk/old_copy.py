@@ -14,7 +14,7 @@ from pathlib import Path
 
 import msgspec
 
-from ledger_core import Kind, Records, UnavailableError, format_sum, record_ids
+from ledger_core import Kind, Records, TanglewayError, format_money, record_ids
 from ledger_core.units import US_PER_S
 from tangleway.kiosk.errors import SecondKioskError
 from tangleway.runtime import (
@@ -23,6 +23,7 @@ from tangleway.runtime import (
     JournalReader,
     Runtime,
     SignedPayments,
+    Wallet,
     latest_first,
     reclaim_lost_holds,
     search_holds_again,
@@ -55,11 +56,12 @@ class JournalGap(msgspec.Struct, frozen=True, kw_only=True):
             f"{datetime.fromtimestamp(at_us / US_PER_S, UTC):%Y-%m-%d %H:%M} UTC"
             for at_us in (self.first_us, self.last_us)
         )
+        when = f"at {first}" if first == last else f"between {first} and {last}"
         pruned = "" if self.is_complete else ", and perhaps earlier ones that the node has pruned"
         return (
             f"the kiosk was restored from an older copy that lacks {self.payments}"
-            f" payment{'s' * (self.payments != 1)} between {first} and {last}{pruned}: up to"
-            f" {format_sum(self.spent)} may have been spent since the copy, and is on the cards"
+            f" payment{'s' * (self.payments != 1)} {when}{pruned}: up to"
+            f" {format_money(self.spent)} may have been spent since the copy, and is on the cards"
             " again; cards that were made, blocked or paid out since are not recorded"
         )
 
@@ -92,15 +94,18 @@ async def watch_for_second_kiosk(runtime: Runtime) -> None:
     Raises:
         SecondKioskError: That has happened.
     """
-    signed = runtime.wallet.payments
-    while True:
+    while not await _has_other_copy_paid(runtime.wallet):
         await runtime.clock.sleep(CHECK_INTERVAL_S)
-        with suppress(UnavailableError):
+    raise SecondKioskError
+
+
+async def _has_other_copy_paid(wallet: Wallet) -> bool:
+    with suppress(TanglewayError):  # Sales report a node that does not answer properly.
+        if wallet.payments is not None and await wallet.payments.are_lost():
             # An own payment during the first check looks unknown, but not during the second.
-            if signed is not None and await signed.are_lost():
-                async with runtime.wallet.turn():
-                    if await signed.are_lost():
-                        raise SecondKioskError
+            async with wallet.turn():
+                return await wallet.payments.are_lost()
+    return False
 
 
 def stored_gaps(folder: Path) -> list[JournalGap]:

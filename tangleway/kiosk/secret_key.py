@@ -19,13 +19,13 @@ FINGERPRINT_NOTE = "kiosk key"
 
 
 def require_kiosk_journal(folder: Path) -> None:
-    """Refuse to create a journal beside a key: the first start creates the key last.
+    """Refuse to create a journal beside a key or receipts: the first start creates it first.
 
     Raises:
         MissingFileError: The journal is missing.
     """
-    if (folder / KEY_FILE).exists():
-        require_journal(folder / "journal.db", although=f"{folder / KEY_FILE} exists")
+    for other in filter(Path.exists, (folder / KEY_FILE, folder / "receipts")):
+        require_journal(folder / "journal.db", although=f"{other} exists")
 
 
 async def load_or_create_secret(folder: Path, journal: Journal) -> bytes:

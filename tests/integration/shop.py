@@ -7,8 +7,8 @@ import shlex
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
-from contextlib import chdir, contextmanager
+from collections.abc import AsyncIterator, Iterator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, chdir, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +18,7 @@ from tests.forked_process import ForkedProcess, template
 from tests.integration.running_command import END_S, run_here
 from tests.integration.servers import free_port
 from tests.patience import until
-from tests.visitor_phone import phone_of
+from tests.visitor_phone import Phone, phone_of
 
 SITE = """
 name = "mill"
@@ -53,8 +53,9 @@ class Shop:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
+        self._logs = folder.parent
         self.sources: Path | None = None
-        """The sources of an earlier version, for the programs that are started next."""
+        """The sources of an earlier version, to be used from now on; None for today's."""
         self.ports = {name: free_port() for name in ("node", "broker", "page")}
         self.running: dict[str, Process] = {}
 
@@ -63,7 +64,7 @@ class Shop:
 
     def add_kiosk(self, *others: str) -> None:
         """Set up a kiosk. It names the site's key, and so need not wait for namesakes."""
-        self.do("tangleway ledger card data 100 -o kiosk-money.toml --kiosk")
+        self.do("tangleway ledger card data 100 -o kiosk-money.toml")
         sellers = json.dumps([f"mill@{self.key('data/charger.key').hex()[:12]}", *others])
         (self.folder / "kiosk.toml").write_text(KIOSK.format(sellers=sellers, **self.ports))
 
@@ -72,8 +73,22 @@ class Shop:
 
     def attempt(self, command: str) -> subprocess.CompletedProcess[str]:
         """Run a command that ends by itself."""
+        words = shlex.split(command)[1:]
         with chdir(self.folder):
-            return run_here(*shlex.split(command)[1:])
+            if self.sources is None:
+                return run_here(*words)
+            earlier = self._earlier_version(words, errors=subprocess.PIPE)
+        output, errors = earlier.communicate(timeout=END_S)
+        return subprocess.CompletedProcess(words, earlier.returncode, output, errors)
+
+    def _earlier_version(self, words: list[str], *, errors: Any) -> subprocess.Popen[str]:
+        return subprocess.Popen(
+            [sys.executable, "-m", "tangleway", *words],
+            env=os.environ | {"PYTHONPATH": str(self.sources)},
+            stdout=subprocess.PIPE,
+            stderr=errors,
+            text=True,
+        )
 
     def do(self, command: str) -> str:
         """Run a command that must succeed, and return its output."""
@@ -85,19 +100,13 @@ class Shop:
         return json.loads(self.do(f"{command} --json"))
 
     def launch(self, command: str) -> Process:
-        """Start a program; its log is in the folder above."""
+        """Start a program; its log is beside the shop's first folder."""
         words = shlex.split(command)[1:]
         with self._log_file(words[0]).open("w") as log, chdir(self.folder):
             if self.sources is None:
                 self.running[words[0]] = template().fork(FORKED, *words, errors=log)
             else:
-                self.running[words[0]] = subprocess.Popen(
-                    [sys.executable, "-m", "tangleway", *words],
-                    env=os.environ | {"PYTHONPATH": str(self.sources)},
-                    stdout=subprocess.PIPE,
-                    stderr=log,
-                    text=True,
-                )
+                self.running[words[0]] = self._earlier_version(words, errors=log)
         return self.running[words[0]]
 
     def start(self, command: str) -> None:
@@ -124,26 +133,44 @@ class Shop:
         return self._log_file(verb).read_text()
 
     def _log_file(self, verb: str) -> Path:
-        return self.folder.parent / f"{verb}.log"
+        return self._logs / f"{verb}.log"
 
     def new_card(self, amount: int) -> str:
         return self.ask(f"tangleway kiosk card kiosk.toml {amount}")["code"]
 
-    async def charge(self, code: str) -> None:
-        """Charge with a phone until it has cost something, and wait until that is paid."""
-        async with phone_of(load(self.folder / "kiosk.toml", KioskSettings)) as phone:
+    @asynccontextmanager
+    async def charging(self, code: str) -> AsyncIterator[None]:
+        """Charge with a phone during a block, which begins with the first energy; then pay."""
+        async with self._phone() as phone:
             await phone.load("/at/mill/1")
             await phone.until('name="code"')
             await phone.tap(code=code)
 
             async def has_energy() -> bool:
-                page = await phone.load()
-                assert 'value="stop"' in page or "Receipt" not in page, page
-                return bool(re.search(r"0\.0*[1-9]\d* kWh", page))
+                return bool(re.search(r"0\.0*[1-9]\d* kWh", await phone.load()))
 
             await until(has_energy, "a charge")
+            yield
+            if 'value="stop"' in await phone.load():
+                await phone.tap(do="stop")
+            await phone.until("Receipt")
+
+    async def charge(self, code: str) -> None:
+        async with self.charging(code):
+            pass
+
+    async def park(self, code: str) -> None:
+        """Enter the car park `square` with a phone, and leave it."""
+        async with self._phone() as phone:
+            await phone.load("/at/square")
+            await phone.until('name="code"')
+            await phone.tap(code=code)
+            await phone.until("I am at the exit")
             await phone.tap(do="stop")
             await phone.until("Receipt")
+
+    def _phone(self) -> AbstractAsyncContextManager[Phone]:
+        return phone_of(load(self.folder / "kiosk.toml", KioskSettings))
 
 
 @contextmanager

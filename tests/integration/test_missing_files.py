@@ -133,3 +133,14 @@ def test_no_new_key_is_advised_beside_data(tmp_path: Path) -> None:
     with pytest.raises(KeyFileError, match="bring it back from your backup") as caught:
         read_key(tmp_path / "site.key", needed_by=tmp_path)
     assert "openssl" not in str(caught.value)
+
+
+def test_the_folder_of_an_earlier_release_is_found(site: Path) -> None:
+    """It has no notes. A car park beside it shares its node, and has lost its key."""
+    folder, park = site.parent / "data", site.with_name("park.toml")
+    for file in (folder / "started.toml", site.with_name("charger.toml.data")):
+        file.unlink()
+    park.write_text('name = "park"\nkey_file = "park.key"\n' + (folder / "agents.toml").read_text())
+    (site.parent / "journal.db").touch()
+
+    assert (site_folder(site), site_folder(park)) == (folder, None)
