@@ -20,7 +20,7 @@ from typer import Argument, Option
 from ledger_core import CheckFailedError, InputError, RefusedError, UnavailableError
 from tangleway.cli.backup_folder import (
     FILES,
-    Manifest,
+    BackupManifest,
     checked_starts,
     copy_file,
     copy_journal,
@@ -34,7 +34,7 @@ from tangleway.cli.program_files import (
     MANIFEST,
     Item,
     ItemKind,
-    Program,
+    OwnedProgram,
     has_had_key,
     program_of,
     search,
@@ -94,30 +94,30 @@ def backup(
         raise CheckFailedError(f"this machine lacks {names}: restore that, or correct the settings")
 
 
-def _find(paths: Sequence[Path]) -> tuple[list[Program], tuple[Item, ...]]:
+def _find(paths: Sequence[Path]) -> tuple[list[OwnedProgram], tuple[Item, ...]]:
     """Return the programs behind some paths, and all items to copy.
 
     Raises:
         InputError: A path leads to no program.
     """
-    found: list[Program | Item] = []
+    found: list[OwnedProgram | Item] = []
     for path in paths:
         of_path = list(search(path.resolve())) if path.is_dir() else [program_of(path)]
-        if not any(isinstance(each, Program) for each in of_path):
+        if not any(isinstance(each, OwnedProgram) for each in of_path):
             raise InputError(
                 f"{path} leads to no site, kiosk or node that has run: name its settings file"
             )
         found += filter(None, of_path)
 
     # A site folder may be found twice, the second time with its settings.
-    programs = sorted((each for each in found if isinstance(each, Program)), key=_has_settings)
+    programs = sorted((each for each in found if isinstance(each, OwnedProgram)), key=_has_settings)
     programs = list({each.site_folder or each.label: each for each in programs}.values())
     loose = [each for each in found if isinstance(each, Item)]
     items = [*(item for program in programs for item in program.items), *loose]
     return programs, unique(sorted(items, key=lambda item: item.kind is ItemKind.FILE))
 
 
-def _has_settings(program: Program) -> bool:
+def _has_settings(program: OwnedProgram) -> bool:
     return bool(program.settings_file)
 
 
@@ -141,10 +141,12 @@ def _locked(output: Path) -> Iterator[None]:
         lock.close()
 
 
-def _write_backup(programs: list[Program], items: tuple[Item, ...], output: Path) -> Manifest:
+def _write_backup(
+    programs: list[OwnedProgram], items: tuple[Item, ...], output: Path
+) -> BackupManifest:
     """Copy the items that exist; of missing ones, the copy of an earlier backup is kept."""
     files, new_files = output / FILES, output / NEW_FILES
-    manifest = Manifest(
+    manifest = BackupManifest(
         made_at_us=SystemClock().now_us(),
         root=os.path.commonpath([Path(item.path).parent for item in items]),
         programs=tuple(programs),
@@ -170,7 +172,7 @@ def _write_backup(programs: list[Program], items: tuple[Item, ...], output: Path
     return manifest
 
 
-def _check_same_programs(manifest: Manifest, output: Path) -> None:
+def _check_same_programs(manifest: BackupManifest, output: Path) -> None:
     """Refuse to update a backup that has a program which the new one lacks."""
     earlier = read_manifest(output)
     labels = {
@@ -220,7 +222,7 @@ def _copy_item(item: Item, new: Path, earlier: Path) -> None:
             asyncio.run(back_up(source, earlier, progress=AuditProgress("copied")))
 
 
-def _report(manifest: Manifest, missing: Sequence[Item]) -> Iterator[str]:
+def _report(manifest: BackupManifest, missing: Sequence[Item]) -> Iterator[str]:
     """Yield a line for each item, by its path below the root."""
     yield f"from {manifest.root}:"
     for item in sorted({*manifest.items, *missing}, key=lambda item: item.path):
@@ -230,7 +232,7 @@ def _report(manifest: Manifest, missing: Sequence[Item]) -> Iterator[str]:
         yield f"  {state:<8} {manifest.place(item.path, Path())}{remark}"
 
 
-def _left_out(manifest: Manifest) -> Iterator[str]:
+def _left_out(manifest: BackupManifest) -> Iterator[str]:
     """Yield what the programs of a backup rely on, but the backup does not contain."""
     programs, paths = manifest.programs, {item.path for item in manifest.items}
     own_nodes = {each.node_key for each in programs if each.paths(ItemKind.LEDGER)}
@@ -247,5 +249,7 @@ def _left_out(manifest: Manifest) -> Iterator[str]:
     for folder in sorted(folders):
         with suppress(InputError):  # The settings of another program may be invalid.
             for other in search(folder, depth=0):
-                if isinstance(other, Program) and paths.isdisjoint(map(str, other.data_paths())):
+                if isinstance(other, OwnedProgram) and paths.isdisjoint(
+                    map(str, other.data_paths())
+                ):
                     yield f"{other.label}: name it, too"

@@ -21,7 +21,7 @@ import msgspec
 
 from ledger_core import DamagedError, InputError, UnavailableError
 from ledger_core.units import US_PER_S
-from tangleway.cli.program_files import MANIFEST, Item, Program
+from tangleway.cli.program_files import MANIFEST, Item, OwnedProgram
 from tangleway.cli.site_folder import journal_changed_ns
 from tangleway.whole_files import whole_file
 
@@ -31,14 +31,14 @@ DAMAGE = {sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB}
 """SQLite's codes for a damaged file."""
 
 
-class Manifest(msgspec.Struct, frozen=True, kw_only=True):
+class BackupManifest(msgspec.Struct, frozen=True, kw_only=True):
     """The description of a backup. Its paths are those of the machine on which it was made."""
 
     schema: Literal["tangleway.backup/1"] = "tangleway.backup/1"
     made_at_us: int
     """When the copying began. [µs since 1970]"""
     root: str
-    programs: tuple[Program, ...]
+    programs: tuple[OwnedProgram, ...]
     items: tuple[Item, ...]
     """The items that the backup has."""
 
@@ -60,7 +60,7 @@ class Manifest(msgspec.Struct, frozen=True, kw_only=True):
         return f"{datetime.fromtimestamp(self.made_at_us // US_PER_S, UTC):%Y-%m-%d %H:%M:%S} UTC"
 
 
-def read_manifest(backup: Path) -> Manifest:
+def read_manifest(backup: Path) -> BackupManifest:
     """Return the manifest of a backup.
 
     Raises:
@@ -69,7 +69,7 @@ def read_manifest(backup: Path) -> Manifest:
     """
     file = backup / MANIFEST
     try:
-        return msgspec.json.decode(file.read_bytes(), type=Manifest)
+        return msgspec.json.decode(file.read_bytes(), type=BackupManifest)
     except OSError as error:
         raise InputError(
             f"cannot read {file} ({error.strerror}): name a folder of tangleway backup; for one of"

@@ -14,7 +14,7 @@ from pathlib import Path
 from urllib.error import HTTPError
 
 from ledger_core import ZERO, Kind, Records, TanglewayError, UnavailableError, log_key
-from tangleway.cli.program_files import ItemKind, Program, is_journal_in_use, is_ledger_in_use
+from tangleway.cli.program_files import ItemKind, OwnedProgram, is_journal_in_use, is_ledger_in_use
 from tangleway.node import LedgerClient, Transaction
 from tangleway.node.audit import open_log
 from tangleway.node.store import has_ledger
@@ -28,7 +28,7 @@ KIOSK_HEADER = "Content-Security-Policy", "form-action 'self'; frame-ancestors '
 kiosk answers without it."""
 
 
-async def sign_of_life(program: Program) -> str:
+async def sign_of_life(program: OwnedProgram) -> str:
     """Return what shows that a program is running; empty if nothing does."""
     for journal in filter(is_journal_in_use, program.paths(ItemKind.JOURNAL)):
         return f"{journal} is in use"
@@ -44,7 +44,7 @@ async def sign_of_life(program: Program) -> str:
     return ""
 
 
-def later_records(program: Program, copy: Path, *, receipts: Iterable[Path]) -> int:
+def later_records(program: OwnedProgram, copy: Path, *, receipts: Iterable[Path]) -> int:
     """Return how many records a program's ledger is known to have beyond its copy.
 
     Args:
@@ -68,7 +68,7 @@ def later_records(program: Program, copy: Path, *, receipts: Iterable[Path]) -> 
     return max(sizes) - copied
 
 
-async def later_payments(program: Program, *, since_us: int) -> int:
+async def later_payments(program: OwnedProgram, *, since_us: int) -> int:
     """Return how many sales and own records of an agent the ledger has since a given time.
 
     Raises:
@@ -95,11 +95,11 @@ def _is_agents_work(record: Records, account: bytes) -> bool:
     return bool(record["kind"] == Kind.SETTLE or record["issuer"].tobytes() == account)
 
 
-def _client(program: Program) -> LedgerClient:
+def _client(program: OwnedProgram) -> LedgerClient:
     return LedgerClient(program.node, node_key=bytes.fromhex(program.node_key), timeout_s=ANSWER_S)
 
 
-async def _is_node_online(program: Program) -> bool:
+async def _is_node_online(program: OwnedProgram) -> bool:
     with suppress(UnavailableError):
         if program.node_key:
             async with _client(program) as client:
@@ -107,7 +107,7 @@ async def _is_node_online(program: Program) -> bool:
     return False
 
 
-async def _is_advertised(program: Program) -> bool:
+async def _is_advertised(program: OwnedProgram) -> bool:
     """Return whether a broker has an agent's advert and says that it is online.
 
     The advert of a crashed agent stays, but its last will says that it is offline.

@@ -66,7 +66,7 @@ class Item(msgspec.Struct, frozen=True):
         return not is_journal_missing(path) if self.kind is ItemKind.JOURNAL else path.exists()
 
 
-class Program(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+class OwnedProgram(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A program, with its items and what is needed to find a running copy of it."""
 
     verb: str = ""
@@ -124,7 +124,7 @@ class _NodeFiles(msgspec.Struct, frozen=True, kw_only=True):
     bind: str = ""
 
 
-def program_of(path: Path) -> Program | None:
+def program_of(path: Path) -> OwnedProgram | None:
     """Return the program of a settings file or a site folder; None for any other file or folder.
 
     Raises:
@@ -147,7 +147,7 @@ def program_of(path: Path) -> Program | None:
     return None
 
 
-def search(folder: Path, *, depth: int = DEPTH_MAX) -> Iterator[Program | Item]:
+def search(folder: Path, *, depth: int = DEPTH_MAX) -> Iterator[OwnedProgram | Item]:
     """Yield the owner's files in and below a folder, and the programs that have run there.
 
     Raises:
@@ -167,7 +167,7 @@ def search(folder: Path, *, depth: int = DEPTH_MAX) -> Iterator[Program | Item]:
             yield from search(inner, depth=depth - 1)
 
 
-def _has_run(program: Program) -> bool:
+def _has_run(program: OwnedProgram) -> bool:
     """Return whether a program has been started, even if a part of its data is lost."""
     data = (ItemKind.JOURNAL, ItemKind.LEDGER, ItemKind.RECEIPTS)
     if any(item.exists() for item in program.items if item.kind in data):
@@ -198,7 +198,7 @@ def is_replaced_key(key_file: Path, key: bytes) -> bool:
     return any(file.read_bytes().strip() == key.strip() for file in kept)
 
 
-def _site_with_ledger(folder: Path, settings_file: Path | None) -> Program:
+def _site_with_ledger(folder: Path, settings_file: Path | None) -> OwnedProgram:
     key = site.seller_key(folder)
     items = [
         Item(str(key), ItemKind.KEY),
@@ -214,7 +214,7 @@ def _site_with_ledger(folder: Path, settings_file: Path | None) -> Program:
     if settings_file is not None:
         items += _settings_items(settings_file, unused="key_file")
 
-    program = Program(
+    program = OwnedProgram(
         verb=next(verb for verb, name in site.SELLER_KEYS.items() if name == key.name),
         settings_file=str(settings_file or ""),
         site_folder=str(folder),
@@ -239,7 +239,7 @@ def _settings_of(folder: Path) -> Path | None:
     return None
 
 
-def _agent(file: Path) -> Program:
+def _agent(file: Path) -> OwnedProgram:
     agent = load(file, _AgentFiles, is_part=True)
     journal = _normal(agent.journal)
     items = [
@@ -249,7 +249,7 @@ def _agent(file: Path) -> Program:
         *_existing(journal.parent.glob(f"{agent.name}.operator.jsonl")),
         *_settings_items(file),
     ]
-    return Program(
+    return OwnedProgram(
         settings_file=str(file),
         items=unique(items),
         network=agent.network,
@@ -260,7 +260,7 @@ def _agent(file: Path) -> Program:
     )
 
 
-def _kiosk(file: Path) -> Program:
+def _kiosk(file: Path) -> OwnedProgram:
     settings = load(file, KioskSettings)
     folder = _normal(settings.data)
     items = [
@@ -269,10 +269,12 @@ def _kiosk(file: Path) -> Program:
         *_receipts(folder / site.RECEIPTS),
         *_settings_items(file),
     ]
-    return Program(verb="kiosk", settings_file=str(file), items=unique(items), page=settings.origin)
+    return OwnedProgram(
+        verb="kiosk", settings_file=str(file), items=unique(items), page=settings.origin
+    )
 
 
-def _node(file: Path, *, verb: str) -> Program:
+def _node(file: Path, *, verb: str) -> OwnedProgram:
     node = load(file, _NodeFiles, is_part=True)
     items = [
         *_key_items(_normal(node.key_file)),
@@ -283,7 +285,7 @@ def _node(file: Path, *, verb: str) -> Program:
     address = node.bind.replace("//*:", "//127.0.0.1:")
     with suppress(TanglewayError):  # This file has the address that other machines use.
         address = KnownNetwork.read(file.parent).node.endpoint
-    return Program(
+    return OwnedProgram(
         verb=verb,
         settings_file=str(file),
         items=unique(items),

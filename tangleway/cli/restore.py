@@ -18,11 +18,17 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import DamagedError, RefusedError, UnavailableError
-from tangleway.cli.backup_folder import FILES, Manifest, checked_starts, copy_file, read_manifest
+from tangleway.cli.backup_folder import (
+    FILES,
+    BackupManifest,
+    checked_starts,
+    copy_file,
+    read_manifest,
+)
 from tangleway.cli.check_output import AuditProgress, log_to_stderr
 from tangleway.cli.lines import remark, say
 from tangleway.cli.other_copy import later_payments, later_records, sign_of_life
-from tangleway.cli.program_files import Item, ItemKind, Program, has_had_key, is_replaced_key
+from tangleway.cli.program_files import Item, ItemKind, OwnedProgram, has_had_key, is_replaced_key
 from tangleway.cli.site_folder import RECEIPTS
 from tangleway.node.exports import restore as restore_ledger
 from tangleway.private_files import private_files
@@ -75,7 +81,7 @@ class _Restore:
         target: The folder that replaces the backup's root.
     """
 
-    def __init__(self, manifest: Manifest, files: Path, target: Path) -> None:
+    def __init__(self, manifest: BackupManifest, files: Path, target: Path) -> None:
         self._manifest = manifest
         self._files = files
         self._target = target
@@ -102,12 +108,12 @@ class _Restore:
             elif item.kind is ItemKind.KEY:
                 _check_key(copy.read_bytes(), target)
 
-    def programs_with_restored_data(self) -> list[Program]:
+    def programs_with_restored_data(self) -> list[OwnedProgram]:
         """Return the programs whose journal or ledger is restored."""
         missing = {Path(item.path) for item in self._missing}
         return [each for each in self._manifest.programs if missing & set(each.data_paths())]
 
-    async def check_original(self, program: Program, *, may_be_older: bool) -> None:
+    async def check_original(self, program: OwnedProgram, *, may_be_older: bool) -> None:
         """Check that a program's original does not run, and has no later payments.
 
         Raises:
@@ -128,7 +134,7 @@ class _Restore:
         if later:
             remark(f"tangleway: {problem}: the restored copy lacks these")
 
-    async def _later_than_backup(self, program: Program) -> str:
+    async def _later_than_backup(self, program: OwnedProgram) -> str:
         """Return what the original has beyond the backup; empty if nothing is known.
 
         A kiosk is not checked: at its start, it states what may have been spent since.
@@ -193,7 +199,7 @@ class _Restore:
         for program in sorted(programs, key=lambda each: not each.paths(ItemKind.LEDGER)):
             yield from self._next_steps(program)
 
-    def _next_steps(self, program: Program) -> Iterator[str]:
+    def _next_steps(self, program: OwnedProgram) -> Iterator[str]:
         settings = str(self._target_of(program.settings_file)) if program.settings_file else "FILE"
         if program.site_folder:
             folder = str(self._target_of(program.site_folder))
