@@ -85,13 +85,17 @@ class PastSales:
         return sorted(own, key=lambda each: each.quote.shown_us)[::-1]
 
     async def _forget_all(self, sales: list[VisitorSale], *, needed: Collection[str]) -> None:
-        """Delete sales, or keep them for now if a service does not answer.
+        for sale in sales:
+            if sale.number not in needed:
+                await self.forget(sale.number)
+
+    async def forget(self, number: str) -> None:
+        """Delete a sale, or keep it for now if a service does not answer.
 
         The payment service deletes its own record first, so that none is left alone.
         """
-        for number in [sale.number for sale in sales if sale.number not in needed]:
-            with suppress(UnavailableError):
-                if isinstance(self._payments, ForgettingPayments):
-                    await self._payments.forget(number)
-                await self._journal.note(SALE_NOTE + number, None)
-                self.ended.pop(number, None)
+        with suppress(UnavailableError):
+            if isinstance(self._payments, ForgettingPayments):
+                await self._payments.forget(number)
+            await self._journal.note(SALE_NOTE + number, None)
+            self.ended.pop(number, None)
