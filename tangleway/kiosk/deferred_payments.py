@@ -64,6 +64,12 @@ unless their settings say otherwise. After that, its stay goes on. [µs]"""
 _ResultT = TypeVar("_ResultT")
 
 
+class _Promise(msgspec.Struct, frozen=True, kw_only=True):
+    """The `details` of a promise in the book of debts. Most promises have none."""
+
+    is_left_to_staff: bool = False
+
+
 class DeferredPayments:
     """Pays car parks for cars that have left on the promise to pay later.
 
@@ -156,7 +162,7 @@ class DeferredPayments:
         """
         self._refusals.pop(sale.number, None)
         debt = await self._debts.get(DebtKind.PROMISE, sale.number)
-        if debt is not None and (sale.cost or debt.obstacle != BY_HAND):
+        if debt is not None and (sale.cost or not _is_left_to_staff(debt)):
             await self._debts.close(debt)
         await self._forget_old()
 
@@ -164,7 +170,7 @@ class DeferredPayments:
         """Delete the old promises that were left to the staff."""
         before_us = self._clock.now_us() - SALES_KEPT_US
         for debt in await self._debts.open(DebtKind.PROMISE):
-            if debt.obstacle == BY_HAND and debt.since_us < before_us:
+            if _is_left_to_staff(debt) and debt.since_us < before_us:
                 await self._debts.close(debt)
 
     async def _enter(self, sale: VisitorSale) -> DebtEntry:
@@ -221,7 +227,8 @@ class DeferredPayments:
             return False
 
         debt = await self._enter(live.sale)
-        await self._debts.save(msgspec.structs.replace(debt, obstacle=BY_HAND))
+        details = msgspec.json.encode(_Promise(is_left_to_staff=True))
+        await self._debts.save(msgspec.structs.replace(debt, details=details, obstacle=BY_HAND))
         self._report_unpaid(live.sale, str(error))
         return True
 
@@ -274,6 +281,10 @@ class DeferredPayments:
             at_most=format_sum(sale.quote.at_most),
             reason=reason,
         )
+
+
+def _is_left_to_staff(debt: DebtEntry) -> bool:
+    return bool(debt.details) and debt.read_details(_Promise).is_left_to_staff
 
 
 def _debt_of(sale: VisitorSale) -> DebtEntry:
