@@ -14,6 +14,7 @@ from tangleway.negotiation.bill import deposit_for
 from tangleway.negotiation.dialogue import ANSWERS_PER_S_MAX
 from tangleway.negotiation.vouchers import DEPOSIT_HOLD_S
 from tangleway.runtime import Deal, end_tasks
+from tangleway.runtime.sessions.payment_collector import PaymentCollector
 from tests.market.cars import MILL as MILL_M, car
 from tests.market.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
 from tests.market.shopper import CHARGE, Shopper, shopper
@@ -195,3 +196,60 @@ async def test_words_alone_do_not_void_a_deposit(town: Town, trick: str) -> None
         await town.until_idle(shop.desk)
 
     assert GRANT - town.balance("anna") == small.amount
+
+
+@pytest.mark.parametrize("goes_on", [False, True])
+@pytest.mark.parametrize("then", ["cancels", "stops", "waits"])
+async def test_a_start_without_a_car_does_not_void_a_deposit(
+    town: Town, then: str, goes_on: bool
+) -> None:
+    """The hold is real, but it is sent from far away."""
+    async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
+        anna.desk.goes_on = goes_on
+        deal = await reserve(anna)
+        await town.clock.sleep(DRIVE_S)
+        with mock.patch("charger_agent.delivery.cable_of", return_value=None):  # Nobody plugs in.
+            if then == "cancels":  # Right behind the start, before the seller has seen the hold.
+                with mock.patch.object(PaymentCollector, "look_up", mock.AsyncMock()):
+                    assert await deal.begin(22_000)
+                    await deal.do(lambda now: deal._dialogue.cancel("it was a trick", now))
+                    await town.clock.sleep(1)
+            else:
+                assert await deal.begin(22_000)
+            if then == "stops":
+                await town.clock.sleep(5)
+                await deal.stop("it was a trick")
+            memory = await deal.result()
+        await town.until_idle(shop.desk)
+
+    assert GRANT - town.balance("anna") == memory.paid == memory.deposit.cost
+    await town.check_books("anna", "mill")
+
+
+@pytest.mark.parametrize("fails", [False, True])
+async def test_a_car_that_comes_after_its_drive_owes_no_deposit(town: Town, fails: bool) -> None:
+    """It pays for its charge, or nothing if the device does not start."""
+    async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
+        deal = await reserve(anna)
+        await town.clock.sleep(DRIVE_S)
+        if fails:
+            shop.trade.drivers["left"].enable = mock.AsyncMock(side_effect=OSError("it is off"))
+        assert await deal.begin(22_000)
+        memory = await deal.result()
+        await town.until_idle(shop.desk)
+
+    assert memory.bill.usage.energy_wh == (0 if fails else 1_000)
+    assert GRANT - town.balance("anna") == (0 if fails else memory.bill.total)
+    await town.check_books("anna", "mill")
+
+
+async def test_a_reservation_outlasts_an_update_of_its_site(town: Town) -> None:
+    async with town.playing(step_s=0.25), shopper(town) as anna:
+        anna.desk.goes_on = True
+        async with open_shop(town, MILL) as shop:
+            deal = await reserve(anna)
+            await shop.desk.wind_up()
+        async with open_shop(town, MILL):
+            await town.clock.sleep(5)
+            assert await deal.begin(22_000)
+            assert (await deal.result()).bill.usage.energy_wh == 1_000

@@ -151,7 +151,9 @@ def test_other_devices_end_with_an_exact_bill(device):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize(("whose", "by_s"), [("site", -S_PER_HOUR), ("car", S_PER_HOUR)])
+@pytest.mark.parametrize(
+    ("whose", "by_s"), [("site", -S_PER_HOUR), ("site", S_PER_HOUR), ("car", S_PER_HOUR)]
+)
 def test_a_charge_goes_on_after_restarts_with_a_clock_that_was_set(whose, by_s):
     """The site has a new address then, and its adverts seem expired."""
 
@@ -159,5 +161,22 @@ def test_a_charge_goes_on_after_restarts_with_a_clock_that_was_set(whose, by_s):
         await outlet.clock.sleep(30)
         await set_clock(outlet, whose, by_s)
         await night_of(restarts(20), seed=0, between_s=30)(outlet)
+
+    check_undisturbed_price(play("simulated", story, wanted_wh=1_000), 1_000)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("by_s", [S_PER_HOUR, -S_PER_HOUR])
+def test_a_site_that_returns_before_the_node_with_a_wrong_clock_charges_on(by_s):
+    """After a power cut, nobody can tell the site the time at first."""
+
+    async def story(outlet):
+        await outlet.clock.sleep(30)
+        await outlet.world.ledger.crash()
+        await set_clock(outlet, "site", by_s)
+        await restart_site(outlet, 10)
+        await outlet.clock.sleep(40)
+        await outlet.world.ledger.start()
+        outlet.has_seen_all = True
 
     check_undisturbed_price(play("simulated", story, wanted_wh=1_000), 1_000)

@@ -35,7 +35,7 @@ from tangleway.negotiation import (
     unpaid_window,
 )
 from tangleway.negotiation.states import sends
-from tangleway.negotiation.transitions import BUYER, Move
+from tangleway.negotiation.transitions import BUYER, Transition
 from tests.properties.dialogue_invariants import World, check, check_exposure
 from tests.properties.dialogue_world import (
     RATED_W,
@@ -160,7 +160,7 @@ def forget_deadlines(patch: pytest.MonkeyPatch) -> None:
 
 def forget_the_hold(patch: pytest.MonkeyPatch) -> None:
     """Let a buyer cancel a signed HOLD without asking what became of it."""
-    gives_up = Move(sends(Performative.CANCEL, Performative.FAILURE), Phase.ENDED)
+    gives_up = Transition(sends(Performative.CANCEL, Performative.FAILURE), Phase.ENDED)
     patch.setitem(BUYER, Phase.AGREED, [gives_up, *BUYER[Phase.AGREED]])
 
 
