@@ -43,7 +43,7 @@ from charger_agent.outlet_chores import Chore, OutletChores
 from charger_agent.outlet_readings import OutletReadings
 from charger_agent.site_power import SitePower
 from charger_agent.visit import (
-    CarState,
+    CarIdentity,
     ChargingVisit,
     OutletTrouble,
     Stage,
@@ -180,8 +180,8 @@ class OutletDelivery:
         if visit.stage in {Stage.ON, Stage.OFF}:
             with self._recording_trouble():
                 await self._switch_off()
-            if visit.car is CarState.KNOWN:
-                visit.car = CarState.PAUSED
+            if visit.car is CarIdentity.KNOWN:
+                visit.car = CarIdentity.PAUSED
 
     async def _switch_off(self) -> None:
         """Pause the power and the session's clock. The next `deliver` switches both on again."""
@@ -239,7 +239,7 @@ class OutletDelivery:
         if status.connection is not ConnectionState.AVAILABLE:
             self._record_cable()
         is_pulled = (
-            status.connection is ConnectionState.AVAILABLE and visit.car is not CarState.AWAITED
+            status.connection is ConnectionState.AVAILABLE and visit.car is not CarIdentity.AWAITED
         )
         visit.has_left = is_pulled or status.stopped is StopReason.CABLE
 
@@ -255,8 +255,8 @@ class OutletDelivery:
             raise ReportedFaultError(f"outlet {self._name!r} is faulted: {fault}")
 
     def _record_cable(self) -> None:
-        if self.visit.car is CarState.AWAITED:
-            self.visit.car = CarState.KNOWN
+        if self.visit.car is CarIdentity.AWAITED:
+            self.visit.car = CarIdentity.KNOWN
 
     async def _read_charge(self, status: ChargerStatus) -> Reading:
         """Return the reading of a charging car, check its outlet, and keep its power flowing."""
@@ -328,21 +328,21 @@ class OutletDelivery:
     async def _take_final_reading(self) -> bool:
         """Read the meter; return False if that would count what another car may have used."""
         visit = self.visit
-        if visit.car is CarState.PAUSED:
+        if visit.car is CarIdentity.PAUSED:
             visit.car = (
-                CarState.KNOWN
+                CarIdentity.KNOWN
             )  # Some devices have no register for a session that has ended.
         try:
             await self._site.readings.read(visit)
         except DeliveryOverError:
-            if visit.car is not CarState.DOUBTFUL:
+            if visit.car is not CarIdentity.DOUBTFUL:
                 raise
-        return visit.car is not CarState.DOUBTFUL
+        return visit.car is not CarIdentity.DOUBTFUL
 
     async def _record_end(self, *, is_seen: bool) -> None:
         """Write into the outlet's record whose car is there, and where its bill has ended."""
         visit, site = self.visit, self._site
-        if visit.car is CarState.DOUBTFUL and tells_cars(self._driver):
+        if visit.car is CarIdentity.DOUBTFUL and tells_cars(self._driver):
             await site.places.see(visit.outlet, has_car=False)  # Forget the earlier car.
         elif visit.reading is not None and self._was_served:
             await site.places.note_served(self._name, visit.terms.buyer)
@@ -352,9 +352,9 @@ class OutletDelivery:
         if cable := cable_of(self._driver):
             if is_seen:  # A simulated device that does not answer keeps its car.
                 cable.unplug()
-        elif visit.has_left or visit.car is CarState.DOUBTFUL or self._has_stood_by_in_vain:
+        elif visit.has_left or visit.car is CarIdentity.DOUBTFUL or self._has_stood_by_in_vain:
             site.places.note_left(visit.terms.buyer)
-        elif visit.car is CarState.AWAITED and waited_s >= PLUG_IN_TIMEOUT_S:
+        elif visit.car is CarIdentity.AWAITED and waited_s >= PLUG_IN_TIMEOUT_S:
             site.places.note_left(visit.terms.buyer, awaited_s=waited_s / site.clock.speed)
         if visit.has_outlet:
             site.power.release(visit)
@@ -370,7 +370,7 @@ class OutletDelivery:
     async def free(self) -> None:
         """Free the outlet; switch its power off first if that has not happened yet."""
         visit, site = self.visit, self._site
-        if visit.goes_on and visit.car in {CarState.UNSEEN, CarState.DOUBTFUL}:
+        if visit.goes_on and visit.car in {CarIdentity.UNSEEN, CarIdentity.DOUBTFUL}:
             # The car counts as newly plugged in, so the buyer does not buy the rest for a stranger.
             await site.places.update(self._name, since_us=site.clock.now_us())
         if visit.interrupted is not None and tells_cars(self._driver):
@@ -475,7 +475,7 @@ class OutletDelivery:
         """End the device's session and unlock the cable; from now on, only time is counted."""
         visit = self.visit
         await finish_session(self._driver, StopReason.ENERGY)
-        visit.stage, visit.car, visit.obstacle = Stage.CHARGED, CarState.KNOWN, ""
+        visit.stage, visit.car, visit.obstacle = Stage.CHARGED, CarIdentity.KNOWN, ""
         visit.clock.go_on(self._now_s())
         self._site.power.release(visit)
 
@@ -499,7 +499,7 @@ class OutletDelivery:
         """Return whether the time in which the outlet is kept for a cable is over."""
         is_empty = status.connection is ConnectionState.AVAILABLE and status.stopped is None
         is_over = self._now_s() - self.visit.began_at_s >= PLUG_IN_TIMEOUT_S
-        return is_empty and is_over and self.visit.car is CarState.AWAITED
+        return is_empty and is_over and self.visit.car is CarIdentity.AWAITED
 
     async def _stand_by(self) -> None:
         """Give the outlet back to the site, so that a buyer without a car keeps nobody from it.
@@ -528,7 +528,7 @@ class OutletDelivery:
 
         if status.connection in {ConnectionState.CONNECTED, ConnectionState.CHARGING}:
             self._site.places.occupy(visit.outlet, visit.terms.dialogue, buyer=visit.terms.buyer)
-            visit.stage, visit.car, visit.obstacle = Stage.NEW, CarState.KNOWN, ""
+            visit.stage, visit.car, visit.obstacle = Stage.NEW, CarIdentity.KNOWN, ""
             visit.meter.no_power_s = 0.0
             if not visit.awaits_voucher:
                 await self._supply()
@@ -578,12 +578,12 @@ class OutletDelivery:
         visit = self.visit
         if visit.trouble is None or visit.trouble.kind is TroubleKind.LASTING:
             return False
-        if visit.stage is Stage.STANDING_BY or visit.car is CarState.AWAITED:
+        if visit.stage is Stage.STANDING_BY or visit.car is CarIdentity.AWAITED:
             return False  # Without a car, nothing is lost by an end.
         if not tells_cars(self._driver) and self._site.readings.may_have_missed_change(visit):
             return False
 
-        visit.car = CarState.UNSEEN
+        visit.car = CarIdentity.UNSEEN
         visit.meter.forget_power()
         visit.clock.pause(self._now_s() if visit.stage is Stage.CHARGED else visit.meter.at_s)
         if visit.is_on:
@@ -594,7 +594,7 @@ class OutletDelivery:
         """While the sale waits for a device that still answers, make sure that no power flows."""
         visit = self.visit
         is_answering = visit.trouble is not None and visit.trouble.kind is TroubleKind.PASSING
-        if visit.car is CarState.UNSEEN and is_answering:
+        if visit.car is CarIdentity.UNSEEN and is_answering:
             with contextlib.suppress(DriverError, DriverRefusedError):  # Faulty devices refuse.
                 await self._driver.enable(False)
 
@@ -608,7 +608,7 @@ class OutletDelivery:
         visit, chores = self.visit, self._site.chores
         with contextlib.suppress(DeliveryOverError):
             await self._resume_if_interrupted()
-        if visit.car is not CarState.UNSEEN or visit.interrupted is not None:
+        if visit.car is not CarIdentity.UNSEEN or visit.interrupted is not None:
             return
 
         chores.add(self._name, Chore.END_SESSION)
@@ -617,7 +617,7 @@ class OutletDelivery:
         status = await self._driver.status()
         chores.discard(self._name, Chore.END_SESSION)
         if fault_of(status) and not tells_cars(self._driver):
-            visit.car = CarState.KNOWN  # A faulty outlet has given nothing to another car.
+            visit.car = CarIdentity.KNOWN  # A faulty outlet has given nothing to another car.
         with contextlib.suppress(DeliveryOverError):
             await self._site.readings.read(visit)  # Some registers end with the device's session.
 
@@ -658,7 +658,7 @@ class OutletDelivery:
             cable.plug_in(memory.demand_w)
         elif not fault_of(status):
             self._check_status(status)
-        if visit.car is CarState.DOUBTFUL:
+        if visit.car is CarIdentity.DOUBTFUL:
             sentence = "another car may have come while the site was off"
             raise DeliveryOverError(sentence, why=StopReason.CABLE)
 

@@ -1,6 +1,6 @@
 """The state of one sale at an outlet, from its first reading until the outlet is free again.
 
-A *visit* has three independent parts: its `Stage` says what the device was told, its `CarState`
+A *visit* has three independent parts: its `Stage` says what the device was told, its `CarIdentity`
 whether the connected car is known to be the buyer's, and its `OutletTrouble` what is wrong with the
 outlet.
 """
@@ -32,7 +32,7 @@ class Stage(Enum):
     """No cable has come in time, so the outlet is free for others. The sale waits for its car."""
 
 
-class CarState(Enum):
+class CarIdentity(Enum):
     """What the site knows about the car at an outlet."""
 
     AWAITED = auto()
@@ -107,7 +107,7 @@ class ChargingVisit:
 
     # What happens at the outlet.
     stage: Stage = Stage.NEW
-    car: CarState = CarState.AWAITED
+    car: CarIdentity = CarIdentity.AWAITED
     has_left: bool = False
     """Whether the device has reported that the buyer's car is gone."""
     trouble: OutletTrouble | None = None
