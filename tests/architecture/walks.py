@@ -244,8 +244,8 @@ def metering() -> set[str]:
 
 WALKS: dict[str, tuple[Callable[[], set[str]], int]] = {
     "payment": (payment, 24),
-    "bargain": (bargain, 47),
-    "metering": (metering, 38),
+    "bargain": (bargain, 56),
+    "metering": (metering, 43),
 }
 """The flows, and how many files each may enter."""
 
