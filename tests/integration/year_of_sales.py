@@ -125,6 +125,10 @@ def copy_sales(data: Path, count: int) -> None:
             receipt.write_bytes((data / "receipts" / f"{sale['dialogue']}.json").read_bytes())
             os.utime(receipt, ns=(at_us * 1_000, at_us * 1_000))
 
+    # As on a real site, the folder has last changed with the latest sale's receipt.
+    latest = max(sales, key=lambda sale: sale["changed_at_us"])["dialogue"]
+    (data / "receipts" / f"{latest}.json").touch()
+
 
 def size_on_disk(folder: Path) -> int:
     """Return the blocks that an agent's journal and receipts take. [bytes]"""
