@@ -119,8 +119,8 @@ def card(
     else:
         _say_new_card(code, request)
         say(f"to scan: {address}", f"its number in the book of cards: {number}")
-    if answer.cover is not None and answer.cover.account is None:
-        remark("tangleway: the ledger is offline, so it is unknown whether the account covers this")
+    if answer.cover is not None:
+        _warn_if_uncovered(answer.cover, new_amount=balance)
 
     if qr is not None:
         write_qr_code(qr, address)
@@ -295,6 +295,16 @@ def _say_new_card(code: str, request: NewCard) -> None:
     say(f"{code} holds {held}: whoever has this code can spend {them}")
     if request.group:
         say(f"it pays the prices of the group {request.group}")
+
+
+def _warn_if_uncovered(before: CardCover, *, new_amount: int) -> None:
+    if before.spare is None:
+        remark("tangleway: the ledger is offline, so it is unknown whether the account covers this")
+    elif new_amount > before.spare:
+        remark(
+            f"tangleway: the kiosk's account lacks {format_money(new_amount - before.spare)} to"
+            " cover its cards now: fill it with tangleway ledger credit"
+        )
 
 
 def _card_lines(listed: Sequence[ListedCard], zone: dt.tzinfo | None) -> Iterator[str]:

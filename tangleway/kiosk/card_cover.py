@@ -5,7 +5,7 @@ from contextlib import suppress
 import msgspec
 
 from ledger_core import TanglewayError, format_sum
-from tangleway.kiosk.card_book import CardTotals
+from tangleway.kiosk.card_book import BookingKind, CardTotals
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.prepaid import PrepaidCards
 from tangleway.runtime import Runtime
@@ -22,6 +22,8 @@ class CardCover(msgspec.Struct, frozen=True, kw_only=True):
     """The balance of the kiosk's account; None while the ledger is offline. [base units]"""
     in_purchases: int
     """The held money of running purchases, which has left that account already. [base units]"""
+    is_upgraded: bool = False
+    """Whether an earlier release has made some of the cards."""
 
     @property
     def spare(self) -> int | None:
@@ -29,6 +31,17 @@ class CardCover(msgspec.Struct, frozen=True, kw_only=True):
         if self.account is None:
             return None
         return self.account + self.in_purchases - self.totals.owed
+
+    @property
+    def new_card_max(self) -> int | None:
+        """The most money that a new card may have; None if unknown. [base units]
+
+        Earlier releases told owners to keep only enough for the next purchases in the account. Such
+        a kiosk must go on selling cards, so there only the new card itself has to be covered.
+        """
+        if self.account is None or not self.is_upgraded:
+            return self.spare
+        return self.account + self.in_purchases
 
 
 async def cover_of(cards: PrepaidCards, kiosk: Kiosk) -> CardCover:
@@ -39,7 +52,10 @@ async def cover_of(cards: PrepaidCards, kiosk: Kiosk) -> CardCover:
         for number, held in book.held.items()
         if (live := kiosk.live(number)) is not None and live.sale.dialogue
     )
-    return CardCover(totals=book.totals, account=account, in_purchases=in_purchases)
+    is_upgraded = any(each.first.kind is BookingKind.CARRIED_OVER for each in book.cards)
+    return CardCover(
+        totals=book.totals, account=account, in_purchases=in_purchases, is_upgraded=is_upgraded
+    )
 
 
 async def watch_cover(cards: PrepaidCards, kiosk: Kiosk, runtime: Runtime) -> None:

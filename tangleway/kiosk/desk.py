@@ -113,7 +113,7 @@ class DeskAnswer(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     amount: int = 0
     """The money to pay out, the balance after joining, or the correction. [base units]"""
     cover: CardCover | None = None
-    """The book's sum and the kiosk's account, after a check or for a new card."""
+    """The book's sum and the kiosk's account, after a check or before a new card."""
 
 
 def desk_socket(settings: KioskSettings) -> Path:
@@ -191,13 +191,10 @@ class Desk:
             )
 
         cover = await cover_of(self._cards, self._kiosk)
-        if (
-            cover.spare is not None
-            and cover.spare < request.amount
-            and not request.may_be_uncovered
-        ):
+        limit = cover.new_card_max
+        if limit is not None and request.amount > limit and not request.may_be_uncovered:
             raise InputError(
-                f"the kiosk's account covers only {format_money(max(0, cover.spare))} more on"
+                f"the kiosk's account covers only {format_money(max(0, limit))} more on"
                 " cards: check the amount, fill the account with tangleway ledger credit, or add"
                 " --uncovered"
             )

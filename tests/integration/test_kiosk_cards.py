@@ -39,7 +39,7 @@ async def test_a_lost_card_is_replaced_and_paid_out(mill: Mill, tmp_path: Path) 
         assert lost["number"] not in listed
 
         assert "pay 2.5 tokens" in await kiosk("close", new["code"])
-        await kiosk("card", 1_000_000, "--uncovered")
+        assert "account lacks" in await kiosk("card", 1_000_000, "--uncovered")
         assert "DOES NOT COVER" in await kiosk("cards", code=6)
 
     book = json.loads(await kiosk("cards", "--all", "--json"))

@@ -4,9 +4,11 @@ import json
 from contextlib import aclosing
 from pathlib import Path
 
+import msgspec
 import pytest
 
-from tangleway.kiosk import CardReaders, SaleStage, VisitorSale
+from tangleway.kiosk import CardReaders, DeskAnswer, NewCard, SaleStage, VisitorSale
+from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.linked_ids import LINK_KEPT_US
 from tangleway.kiosk.visitor_purchases import PROOF_S
 from tests.market.shops import open_shop
@@ -35,7 +37,15 @@ async def paid_exactly(at: TownKiosk, left: dict, seller: str) -> VisitorSale:
     sale, card = await at.kiosk.sale(left["sale"]), await at.cards.find(left["code"])
     assert sale.stage is SaleStage.ENDED
     assert GRANT - await at.cards.balance(card) == at.town.balance(seller) - GRANT
+    await check_the_book(at)
     return sale
+
+
+async def check_the_book(at: TownKiosk) -> None:
+    """The sum of the book of cards holds, and each card is in it once."""
+    book = await at.cards.book()
+    assert book.totals.difference == 0
+    assert sum(each.kind == "carried over" for each in book.bookings) == len(book.cards) > 0
 
 
 @pytest.mark.heavy
@@ -57,6 +67,7 @@ async def test_cards_links_receipts_and_codes(tmp_path: Path) -> None:
                 sale, card = await at.kiosk.sale(left["sale"]), await at.cards.find(left["code"])
                 assert await at.cards.balance(card) == GRANT + 500 - sale.paid
                 assert await at.cards.balance(await at.cards.find(left["joined"])) == 0
+                await check_the_book(at)
                 assert await ids.payer_of(TAP.token) == (card, 2_000 - sale.paid) != (card, 2_000)
                 (link,) = (await ids.links_of(card)).values()
                 assert link.expires_us == pytest.approx(expires_us, abs=1_000_000)
@@ -97,6 +108,26 @@ async def test_a_running_charge_goes_on() -> None:
             assert (await ids.payer_of(TAP.token))[1] == 2_000 - live.sale.paid
             own_debt = sum(part.own_debt for part in live.sale.parts.values())
             assert live.sale.paid + own_debt == town.balance("mill") - GRANT
+
+
+async def test_a_kiosk_whose_cards_exceed_its_account_goes_on_selling_cards() -> None:
+    """That release asked only for the money of the next purchases. A typing error is refused."""
+    town, _ = await upgraded("quiet day")
+    async with (
+        town.playing(100_000, step_s=0.1),
+        town_kiosk(town, "mill") as at,
+        aclosing(CardReaders(at.kiosk, linked_ids(at))) as readers,
+    ):
+        desk = Desk(at.cards, readers, at.kiosk)
+
+        async def new_card(amount: int) -> DeskAnswer:
+            answer = await desk.answer(msgspec.json.encode(NewCard(amount=amount)), 0)
+            return msgspec.json.decode(answer, type=DeskAnswer)
+
+        made = await new_card(GRANT // 10)
+        assert made.code
+        assert made.cover.spare < 0
+        assert "covers only" in (await new_card(10 * GRANT)).error
 
 
 @pytest.mark.parametrize("name", ["reserving", "paying"])
