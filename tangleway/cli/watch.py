@@ -22,7 +22,7 @@ from tangleway.cli.watch_targets import (
     PolicyFile,
     ReplayFile,
     RunFolder,
-    SiteFile,
+    SiteFiles,
     SourceOptions,
 )
 from tangleway.dashboard.headless import (
@@ -70,7 +70,7 @@ verbs = typer.Typer(rich_markup_mode=None)
 @verbs.command(epilog="Example: tangleway watch --jsonl --type 'ledger.*' --count 10")
 def watch(
     *,
-    config: SiteFile = None,
+    config: SiteFiles = None,
     run: RunFolder = None,
     ledger: Ledger = None,
     node_key: NodeKey = None,
@@ -133,7 +133,7 @@ def watch(
 @verbs.command(epilog="Example: tangleway status --json")
 def status(
     *,
-    config: SiteFile = None,
+    config: SiteFiles = None,
     run: RunFolder = None,
     ledger: Ledger = None,
     node_key: NodeKey = None,

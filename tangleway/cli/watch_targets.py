@@ -36,12 +36,12 @@ Network = Annotated[str | None, Option(metavar="NAME", help="The ledger's networ
 PolicyFile = Annotated[
     Path | None, Option(metavar="FILE", help="The policy with the signers that you trust (TOML).")
 ]
-SiteFile = Annotated[
-    Path | None,
+SiteFiles = Annotated[
+    list[Path] | None,
     Option(
         "--config",
         metavar="FILE",
-        help="Settings file or --data folder of a site.",
+        help="Settings file or --data folder of a site; repeat it for each of your sellers.",
     ),
 ]
 ReplayFile = Annotated[Path | None, Option(metavar="FILE", help="Show this recording.")]
@@ -63,19 +63,20 @@ class SourceOptions:
     """The ledger's network."""
     policy: Path | None
     """The trust policy."""
-    config: Path | None = None
-    """A site's settings file, from which all other values are read."""
+    config: list[Path] | None = None
+    """The settings files of an owner's sellers; the first one gives all other values."""
     owner: "Owner | None" = None
-    """The seller in that file, once it is read."""
+    """The sellers in those files, once they are read."""
 
     @property
     def resolved(self) -> "SourceOptions":
         """These options; if they name a site's settings file, its values are used.
 
         Raises:
-            InputError: Other options were given as well, or the named file is not a settings file.
+            InputError: Other options were given as well, a named file is not a settings file, or
+                the files are of different networks.
         """
-        if self.config is None:
+        if not self.config:
             return self
         others = (self.run, self.ledger, self.node_key, self.mqtt, self.network)
         if any(each is not None for each in others):
@@ -84,9 +85,17 @@ class SourceOptions:
             )
         from tangleway.cli.own_sales import own_seller
         from tangleway.cli.watched_site import watched_site
-        from tangleway.dashboard.headless import Owner
+        from tangleway.dashboard.headless import Owner, OwnSeller
 
-        site, seller = watched_site(self.config), own_seller(self.config)
+        site, *other_sites = map(watched_site, self.config)
+        if any(each.network != site.network for each in other_sites):
+            raise InputError("these sellers are in different networks: name those of one")
+        sellers = tuple(
+            OwnSeller(name=each.name, role=each.role)
+            for each in map(own_seller, self.config)
+            if each and each.name
+        )
+
         policy = site.ledger.policy_file
         return SourceOptions(
             run=None,
@@ -95,7 +104,7 @@ class SourceOptions:
             mqtt=site.broker.url,
             network=site.network,
             policy=self.policy or (None if policy is None else Path(policy)),
-            owner=Owner(name=seller.name, role=seller.role) if seller and seller.name else None,
+            owner=Owner(sellers) if sellers else None,
         )
 
     def check_nothing_named(self) -> None:

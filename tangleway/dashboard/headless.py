@@ -8,7 +8,15 @@ from tangleway.dashboard.errors import RecordingError
 from tangleway.dashboard.feeds import BrokerTarget, LedgerTarget, Targets, targets_of
 from tangleway.dashboard.listening import Heard, Wanted, collect, listen, relate
 from tangleway.dashboard.live_viewer import LiveViewer
-from tangleway.dashboard.model import Model, Owner, ShownSession, count, deal_words, quantity
+from tangleway.dashboard.model import (
+    Model,
+    Owner,
+    OwnSeller,
+    ShownSession,
+    count,
+    deal_words,
+    quantity,
+)
 from tangleway.dashboard.observed import AgentNews, Observation, write_line
 from tangleway.dashboard.plain_lines import line_of
 from tangleway.dashboard.recording import Recorder, Recording
@@ -25,6 +33,7 @@ __all__ = [
     "LiveViewer",
     "Model",
     "Observation",
+    "OwnSeller",
     "Owner",
     "Recorder",
     "Recording",

@@ -28,6 +28,7 @@ from .deal_words import (
 from .earnings import (
     Earnings as Earnings,
     Owner as Owner,
+    OwnSeller as OwnSeller,
 )
 from .ledger import (
     ShownLedger as ShownLedger,

@@ -8,17 +8,26 @@ import msgspec
 from tangleway.dashboard.model.agents import ShownAgent
 
 
-class Owner(msgspec.Struct, frozen=True, kw_only=True):
-    """The seller whose settings the viewer was given."""
+class OwnSeller(msgspec.Struct, frozen=True, kw_only=True):
+    """A seller whose settings the viewer was given."""
 
     name: str
     role: str = ""
     """Empty if the settings do not show it."""
 
-    def has(self, agent: ShownAgent) -> bool:
+    def is_shown_as(self, agent: ShownAgent) -> bool:
         """Return whether an agent is this seller. The model adds the role to a name in use."""
         has_name = agent.name in {self.name, f"{self.name} ({agent.role})"}
         return has_name and self.role in {"", agent.role}
+
+
+class Owner(msgspec.Struct, frozen=True):
+    """The person whose earnings are shown."""
+
+    sellers: tuple[OwnSeller, ...]
+
+    def has(self, agent: ShownAgent) -> bool:
+        return any(each.is_shown_as(agent) for each in self.sellers)
 
 
 class Earnings(msgspec.Struct, frozen=True, kw_only=True):

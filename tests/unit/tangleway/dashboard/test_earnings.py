@@ -2,7 +2,7 @@
 
 import pytest
 
-from tangleway.dashboard.model import Owner
+from tangleway.dashboard.model import Owner, OwnSeller
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
 from tests.unit.tangleway.dashboard.heard import model_of, news
@@ -23,13 +23,21 @@ def model():
 
 
 def test_only_the_owners_seller_counts(model):
-    model.owner = Owner(name="mill", role="car_park")
+    model.owner = Owner((OwnSeller(name="mill", role="car_park"),))
 
     assert [line for line in summary(model) if line.startswith(("earned", "refunded"))] == [
         "earned    today 0.02 tokens in 1 sale, this week 0.02",
         "refunded  today 0.00 tokens, this week 0.01",
     ]
     assert status_of(model).earnings.sold_today == 20_000
+
+
+def test_an_owners_sellers_are_added_up(model):
+    model.owner = Owner(
+        tuple(OwnSeller(name="mill", role=role) for role in ("charger", "car_park"))
+    )
+
+    assert status_of(model).earnings.sold_today == 420_000
 
 
 def test_without_an_owner_the_sum_says_that_it_is_of_several_sellers(model):
