@@ -13,7 +13,6 @@ import msgspec
 from ledger_core import InputError, TanglewayError
 from tangleway.cli.network_currency import JOURNAL_FILES
 from tangleway.cli.site_folder import JOURNAL, RECEIPTS, last_start, seller_key, site_folder
-from tangleway.runtime import UTC
 from tangleway.settings import FilePath, load, read_key
 
 
@@ -31,9 +30,8 @@ class SellerFile(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def time_zone(self) -> str:
-        """The time zone of its prices; empty if it has only the default."""
-        name = str(self.pricing.get("time_zone", UTC))
-        return "" if name == UTC else name
+        """The time zone of its prices; empty if the file names none."""
+        return str(self.pricing.get("time_zone", ""))
 
     @property
     def role(self) -> str:

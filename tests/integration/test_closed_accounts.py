@@ -11,13 +11,22 @@ import openpyxl
 import pytest
 from msgspec.structs import replace
 
+from charger_agent import ChargerSettings
 from ledger_core import TOKEN, Currency, parse_records, using_currency
 from tangleway.cli.example import examples_folder
 from tangleway.cli.own_sales import own_seller
 from tangleway.negotiation import Memory, Service
 from tangleway.runtime import ManualClock, SqlJournal
-from tangleway.runtime.accounts import SalesBook, SellerPeriod, save_period
+from tangleway.runtime.accounts import (
+    SalesBook,
+    SellerPeriod,
+    chosen_zone,
+    save_period,
+    with_chosen_utc,
+)
+from tangleway.settings import load
 from tests.integration.running_command import run_here
+from tests.integration.shop import SITE
 from tests.integration.test_session_export import SETTINGS, entry_of
 from tests.market.shops import car_park, open_shop
 from tests.market.town import Town
@@ -203,6 +212,21 @@ async def test_a_running_car_park_reports_its_refund_at_once(town: Town):
         await restarted.load()
         assert restarted.news == shop.desk.sales.news
         assert (restarted.week, restarted.news["refunded"]) == ((1, paid), (paid - 1, paid - 1))
+
+
+@pytest.mark.parametrize(
+    ("line", "zone", "ended"),
+    [('time_zone = "UTC"', "Etc/UTC", "2026-12-31 23:05:00"), ("", "", "2027-01-01 00:05:00")],
+)
+async def test_a_written_utc_counts_before_the_machines_zone(journal, tmp_path, line, zone, ended):
+    text = SITE.format(node=5600, broker=1883, no_key="ab" * 32)
+    text = text.replace("published = true,", f"published = true, {line}{line and ','}")
+    (file := tmp_path / "site.toml").write_text(text)
+    await save_period(journal, SQUARE)
+    await sell(journal, b"a", TOKEN, "2027-01-01 00:05")
+
+    assert rows(file, only="ended") == [(ended,)]
+    assert chosen_zone(with_chosen_utc(load(file, ChargerSettings), file)) == zone
 
 
 @pytest.mark.parametrize(

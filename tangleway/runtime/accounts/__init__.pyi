@@ -17,5 +17,6 @@ from .sales_book import (
 from .zones import (
     chosen_zone as chosen_zone,
     machine_zone as machine_zone,
+    with_chosen_utc as with_chosen_utc,
     zone_named as zone_named,
 )

@@ -5,8 +5,29 @@ It is the zone of its prices, or else that of the machine on which the site runs
 
 import datetime as dt
 import os
+from pathlib import Path
+from typing import TypeVar
+
+import msgspec
 
 from tangleway.runtime.clock import UTC, check_zone, place_time
+from tangleway.settings import read_table
+
+SettingsT = TypeVar("SettingsT", bound=msgspec.Struct)
+
+CHOSEN_UTC = "Etc/UTC"
+"""UTC's other name. It stands for a UTC that the owner has written, because `UTC` is the default."""
+
+
+def with_chosen_utc(settings: SettingsT, file: Path | str) -> SettingsT:
+    """Return the settings from a file, with `CHOSEN_UTC` if the file itself gives its prices UTC."""
+    pricing = getattr(settings, "pricing", None)
+    if pricing is None or getattr(pricing, "time_zone", "") != UTC:
+        return settings
+    if "time_zone" not in read_table(file).get("pricing", {}):
+        return settings
+    chosen = msgspec.structs.replace(pricing, time_zone=CHOSEN_UTC)
+    return msgspec.structs.replace(settings, pricing=chosen)
 
 
 def chosen_zone(settings: object) -> str:
