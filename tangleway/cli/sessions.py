@@ -44,7 +44,7 @@ DAY = "%Y-%m-%d"
 """Format of a day."""
 
 LACKS = {
-    "from_receipts": "no longer in the journal; refunds are not in their receipts",
+    "from_receipts": "no longer in the journal; refunds by earlier releases are missing",
     "missing": "deleted after sales_kept_years, and without a receipt",
 }
 """Reasons why sales are no longer in the journals, printed after the number of such sales."""

@@ -23,7 +23,7 @@ from tangleway.runtime.accounts import (
     SaleOrigin,
     SellerAccounts,
     SellerPeriod,
-    sale_of_receipt,
+    proved_sales,
     zone_named,
 )
 
@@ -82,12 +82,13 @@ class StoredSale(NamedTuple):
             session = FinishedSession.of(
                 self.memory, closed_at_us=self.sale.ended_us, signed=signed
             )
-            refunded = self.sale.refund.amount if self.sale.refund else 0
-            advance = max(0, self.memory.paid - self.sale.paid) if self.sale.paid else 0
-            return session and msgspec.structs.replace(session, credited=advance + refunded)
-        with suppress(ReceiptError, SessionReceiptError):
-            return FinishedSession.of_receipt(receipt) if receipt else None
-        return None
+        else:
+            session = None
+            with suppress(ReceiptError, SessionReceiptError):
+                session = FinishedSession.of_receipt(receipt) if receipt else None
+
+        refunded = self.sale.refund.amount if self.sale.refund else 0
+        return session and msgspec.structs.replace(session, credited=self.sale.advance + refunded)
 
 
 class _Seller(NamedTuple):
@@ -162,9 +163,12 @@ class SoldSessions:
 
             if sale.refund and sale.refund.at_us >= self._times_us.stop:
                 sale = sale._replace(refund=None)
-            is_refunded = sale.refund is not None and sale.refund.at_us in self._times_us
-            if is_refunded or sale.ended_us in self._times_us:
+            if self._is_of_these_days(sale):
                 yield StoredSale(sale, _origin(seller, sale), seller.files, memory)
+
+    def _is_of_these_days(self, sale: BookedSale) -> bool:
+        is_refunded = sale.refund is not None and sale.refund.at_us in self._times_us
+        return is_refunded or sale.ended_us in self._times_us
 
     def _index(self, sellers: Sequence[_Seller]) -> list[_IndexedSale]:
         """Find the sales. If two journals contain one, its later state counts."""
@@ -201,13 +205,11 @@ class SoldSessions:
             forgotten = seller.journal.forgotten()
             deleted = forgotten.count if forgotten.until_us >= self._times_us.start else 0
 
-        for file in seller.files.receipts.glob("*.json") if keys else ():
-            if file.stem in without or (sale := sale_of_receipt(file)) is None:
-                continue
-            if sale.terms is None or sale.terms.seller not in keys:
-                continue  # A purchase, or the sale of another agent with the same folder.
+        folder = seller.files.receipts
+        names = {file.stem for file in folder.glob("*.json")} - without if keys else ()
+        for sale in proved_sales(folder, names, sellers=keys):
             deleted -= 1
-            if sale.ended_us in self._times_us and sale.service in self._services:
+            if self._is_of_these_days(sale) and sale.service in self._services:
                 yield _IndexedSale(sale.began_us, sale.dialogue, sale.ended_us, seller, sale)
         self.missing += max(0, deleted)
 

@@ -30,6 +30,9 @@ ARCHIVE_MARK = b"\xc1"
 class ArchivingJournal(Protocol):
     """What a journal in a file offers in addition to `Journal`."""
 
+    async def dialogues(self) -> set[str]:
+        """Return the ids of all dialogues, without reading them."""
+
     async def archivable(self) -> list[str]:
         """Return the ids of the dialogues that have their receipt, but are not archived yet."""
 

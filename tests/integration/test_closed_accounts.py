@@ -34,7 +34,7 @@ from tests.market.town_kiosk import town_kiosk
 from tests.released.stored import put_back
 from tests.released.test_stored import STORED
 from tests.unit.tangleway.kiosk.test_refunds import parked_and_left, refund as refund_latest_stay
-from tests.unit.tangleway.records.sold import PARKED, sold
+from tests.unit.tangleway.records.sold import PARKED, reading, sold
 
 AMSTERDAM = ZoneInfo("Europe/Amsterdam")
 
@@ -199,14 +199,72 @@ async def test_receipts_replace_a_lost_journal(tmp_path):
         assert book.week == (len(expected), entry.paid * len(expected))
 
 
-async def test_a_running_car_park_reports_its_refund_at_once(town: Town):
+@pytest.mark.parametrize("is_advance", [False, True])
+async def test_what_was_given_back_survives_with_the_receipts(tmp_path, monkeypatch, is_advance):
+    """Here the journal is replaced by a backup from before the sale."""
+    for name, text in STORED:
+        put_back(text, tmp_path / name)
+    (records := tmp_path / "records.toml").write_text(SETTINGS.replace("mill-1", "left"))
+    site = tmp_path / "mill-charger"
+    journal = await SqlJournal.open(site / "journal.db")
+    [entry] = await journal.sales(0)
+    memory, clock = Memory.decode(entry.snapshot), ManualClock(now_us=entry.changed_at_us + 1)
+    period = replace(SQUARE, key=memory.terms.seller, network_number=memory.terms.network)
+    await save_period(journal, period)
+
+    memory.credited = 1_000
+    if is_advance:  # The stored sale has earned its whole payment.
+        for module in ("rules", "sales_book"):
+            monkeypatch.setattr(f"tangleway.runtime.accounts.{module}.unearned", lambda _: 1_000)
+    book = SalesBook(journal, clock, receipts=site / "receipts")
+    changed = replace(entry, snapshot=memory.encode())
+    await journal.save(changed, notes=book.refund_notes(memory))
+    (site / "receipts" / "given-back.jsonl").write_text('{"dialogue": "cut sh')
+    await book.note_beside_receipt(entry.dialogue)
+
+    async def accounts(journal) -> object:
+        book = SalesBook(journal, clock, receipts=site / "receipts")
+        await book.load()
+        await journal.close()
+        cdrs = json.loads(export(site, "--settings", records, form="ocpi"))
+        table = rows(site, only="kind,tokens,given back")
+        return book.news, table, [each["total_cost"] for each in cdrs]
+
+    whole = await accounts(journal)
+    assert whole[0]["week"] == (1, entry.paid - (1_000 if is_advance else 0))
+    assert len(whole[1]) == (1 if is_advance else 2)
+
+    for file in site.glob("journal.db*"):
+        file.unlink()
+    restored = await SqlJournal.open(site / "journal.db")
+    await save_period(restored, period)
+    assert await accounts(restored) == whole
+
+
+async def test_partners_are_not_billed_an_advance_that_came_back_whole(journal, tmp_path):
+    (records := tmp_path / "records.toml").write_text(SETTINGS)
+    entry = entry_of(sold(readings=(reading(0), reading(30, time_s=30)), paid=TOKEN))
+    memory = Memory.decode(entry.snapshot)
+    memory.credited = TOKEN
+    await journal.save(replace(entry, paid=TOKEN, snapshot=memory.encode()))
+
+    cdrs = json.loads(export(tmp_path, "--settings", records, form="ocpi"))
+    assert [each["total_cost"]["before_taxes"] for each in cdrs] == [0.5, -0.5]
+
+
+async def test_a_running_car_park_reports_its_refund_at_once(town: Town, tmp_path):
     async with (
         town.playing(limit_s=4_000),
         open_shop(town, car_park()) as shop,
         town_kiosk(town, "square") as at_kiosk,
     ):
         _, paid = await parked_and_left(at_kiosk)
+        shop.runtime.sales._receipts = tmp_path  # A simulated agent has no folder.
         await refund_latest_stay(town, shop.runtime, paid - 1)
+        while await shop.runtime.journal.notes("debt/refund/"):
+            await town.clock.sleep(1)
+        noted = json.loads((tmp_path / "given-back.jsonl").read_text().splitlines()[-1])
+        assert noted["refund"]["amount"] == paid - 1
 
         restarted = SalesBook(shop.runtime.journal, town.clock)
         await restarted.load()

@@ -104,7 +104,7 @@ def test_a_driver_buys_and_an_owner_watches(command, tmp_path, monkeypatch):
         if sys.executable in command:  # Wine shows no console in a pseudo-terminal.
             assert show_dashboard(command, data) == 0
 
-        (receipt,) = (data / "receipts").iterdir()
+        (receipt,) = (data / "receipts").glob("*.json")
         verify = ("receipt", "verify", receipt, "--policy", data / "policy.toml", "--data", data)
         assert output(command, *verify).startswith("valid: ")
         export = ("sessions", "export", "--data", data, "--format", "csv")

@@ -1,5 +1,5 @@
 from .proved import (
-    sale_of_receipt as sale_of_receipt,
+    proved_sales as proved_sales,
 )
 from .rules import (
     ACCOUNT_NOTES as ACCOUNT_NOTES,

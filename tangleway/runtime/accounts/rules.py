@@ -90,6 +90,8 @@ class BookedSale(NamedTuple):
     refund: PaidRefund | None = None
     minimum: int | None = None
     """The seller's minimum price, if the terms have an advance in its place. [base units]"""
+    advance: int = 0
+    """The returned advance. [base units]"""
 
 
 class SellerAccounts(NamedTuple):
@@ -146,6 +148,7 @@ class SellerAccounts(NamedTuple):
             ended_us=entry.changed_at_us,
             quantity=entry.quantity,
             paid=entry.paid - advance,
+            advance=advance,
             refund=refund,
             minimum=memory.usual_minimum,
         )

@@ -5,7 +5,8 @@ They are counted by the `rules`, so the dashboard shows the same sums as the exp
 
 import asyncio
 import datetime as dt
-from collections.abc import Collection, Iterable
+import os
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -15,7 +16,7 @@ import msgspec
 from ledger_core import currency_in_use
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import VIA, DamagedMemoryError, Memory, unearned
-from tangleway.runtime.accounts.proved import sale_of_receipt
+from tangleway.runtime.accounts.proved import proved_sales, write_given_back
 from tangleway.runtime.accounts.rules import (
     ACCOUNT_NOTES,
     PAID_REFUND_NOTE,
@@ -25,7 +26,7 @@ from tangleway.runtime.accounts.rules import (
 )
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.journal import Entry, Journal
-from tangleway.runtime.journal_archive import sales_without_bills
+from tangleway.runtime.journal_archive import ArchivingJournal, sales_without_bills
 
 PLACES_LISTED_MAX = 50
 """Maximum number of places that are listed separately; a larger site only has a total."""
@@ -55,7 +56,7 @@ class SalesBook:
         journal: The agent's journal.
         clock: Real time.
         zone: The site's time zone, in which days begin; None for the machine's.
-        receipts: The folder of the receipts, which replace a journal that was lost this week.
+        receipts: The folder of the receipts, which have the sales that a restored journal lacks.
     """
 
     def __init__(
@@ -97,8 +98,7 @@ class SalesBook:
                 with suppress(DamagedMemoryError):  # A figure is no reason not to start.
                     self._add_booked(accounts.booked(found, Memory.decode(found.snapshot)))
 
-        if accounts.periods and accounts.periods[0].since_us >= monday_us:  # It may be new.
-            await self._load_receipts(accounts, since_us=monday_us, known=entries)
+        await self._load_receipts(accounts, since_us=monday_us)
 
     def add(self, sale: Memory) -> None:
         """Add a sale that has just ended, if something was paid."""
@@ -117,6 +117,18 @@ class SalesBook:
         refund = PaidRefund(at_us=self._clock.now_us(), amount=sale.credited - advance)
         self._add_refund(name, sale.paid - advance, refund)
         return {PAID_REFUND_NOTE + name: msgspec.json.encode(refund)}
+
+    async def note_beside_receipt(self, dialogue: str) -> None:
+        """Copy what was given back for a sale to the receipts, in case the journal is lost.
+
+        Raises:
+            OSError: It cannot be written.
+        """
+        if self._receipts is None or (entry := await self._journal.session(dialogue)) is None:
+            return
+        accounts = SellerAccounts.of(await self._journal.notes(PAID_REFUND_NOTE + dialogue))
+        sale = accounts.booked(entry, Memory.decode(entry.snapshot))
+        await asyncio.to_thread(write_given_back, self._receipts, sale)
 
     @property
     def week(self) -> tuple[int, int]:
@@ -147,24 +159,26 @@ class SalesBook:
             news["refunded"] = _count_and_sum(refunds, midnight_us)[1], _count_and_sum(refunds)[1]
         return news
 
-    async def _load_receipts(
-        self, accounts: SellerAccounts, *, since_us: int, known: Collection[str]
-    ) -> None:
+    async def _load_receipts(self, accounts: SellerAccounts, *, since_us: int) -> None:
         """Add the sales that only receipts prove."""
-        if (folder := self._receipts) is None:
+        if (folder := self._receipts) is None or not isinstance(self._journal, ArchivingJournal):
             return
+        known, keys = await self._journal.dialogues(), {each.key for each in accounts.periods}
 
-        def read_new_receipts() -> list[BookedSale | None]:
-            with suppress(OSError):
-                files = (each for each in folder.glob("*.json") if each.stem not in known)
-                new = (each for each in files if each.stat().st_mtime * US_PER_S >= since_us)
-                return [*map(sale_of_receipt, new)]
+        def read_new_receipts() -> list[BookedSale]:
+            with suppress(OSError), os.scandir(folder) as files:  # A year has tens of thousands.
+                new = [
+                    name
+                    for file in files
+                    if file.name.endswith(".json")
+                    and (name := file.name.removesuffix(".json")) not in known
+                    and file.stat().st_mtime * US_PER_S >= since_us
+                ]
+                return [*proved_sales(folder, new, sellers=keys)] if new else []
             return []
 
-        keys = {each.key for each in accounts.periods}
-        for sale in filter(None, await asyncio.to_thread(read_new_receipts)):
-            is_own = sale.terms is not None and sale.terms.seller in keys
-            if is_own and accounts.is_current(sale.ended_us, sale.terms):
+        for sale in await asyncio.to_thread(read_new_receipts):
+            if accounts.is_current(sale.ended_us, sale.terms):
                 self._add_booked(sale)
 
     def _add_booked(self, sale: BookedSale) -> None:

@@ -16,11 +16,11 @@ from tangleway.settings import read_table
 SettingsT = TypeVar("SettingsT", bound=msgspec.Struct)
 
 CHOSEN_UTC = "Etc/UTC"
-"""UTC's other name. It stands for a UTC that the owner has written, because `UTC` is the default."""
+"""UTC's other name. It means that the owner has chosen UTC, which is also the default."""
 
 
 def with_chosen_utc(settings: SettingsT, file: Path | str) -> SettingsT:
-    """Return the settings from a file, with `CHOSEN_UTC` if the file itself gives its prices UTC."""
+    """Return a file's settings, with `CHOSEN_UTC` if the file itself gives its prices UTC."""
     pricing = getattr(settings, "pricing", None)
     if pricing is None or getattr(pricing, "time_zone", "") != UTC:
         return settings
