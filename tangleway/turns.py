@@ -12,12 +12,26 @@ import asyncio
 from collections import OrderedDict, deque
 from collections.abc import AsyncIterator, Hashable
 from contextlib import asynccontextmanager
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 from ledger_core import UnavailableError
 
 CONNECTIONS_COUNTED_MAX = 65_536
 """Maximum number of connections whose requests are counted: as many as a process can have open."""
+
+RANKED_TURNS = 3
+"""Extra turns for the first of ranked lanes. When a flood begins, all its connections are new, and
+a customer's first request waits for theirs; their later ones must not delay it further."""
+
+YOUNG_GROUP_MAX = 3
+"""The last group of connections that may be in an ordinary purchase: up to seven requests."""
+
+CROWD = 32
+"""With more waiting requests than this, a program rests after each one of an older connection."""
+
+REST_FACTOR = 2
+"""How long it rests, as a multiple of the time that a request took. So a flood gets a third of the
+time, and running sales never wait long for the processor."""
 
 _ItemT = TypeVar("_ItemT")
 
@@ -31,12 +45,16 @@ class Lanes(Generic[_ItemT]):
 
     Args:
         room: Maximum number of items in all lanes together.
+        is_ranked: Whether the lane with the lowest name also gets `RANKED_TURNS` extra turns after
+            each usual one. The names must then be comparable.
     """
 
-    def __init__(self, room: int) -> None:
+    def __init__(self, room: int, *, is_ranked: bool = False) -> None:
         self._room = room
+        self._is_ranked = is_ranked
+        self._taken = 0
         self._count = 0
-        self._lanes: OrderedDict[Hashable, deque[_ItemT]] = OrderedDict()  # the next one first
+        self._lanes: OrderedDict[Any, deque[_ItemT]] = OrderedDict()  # the next one first
 
     def __len__(self) -> int:
         return self._count
@@ -56,10 +74,13 @@ class Lanes(Generic[_ItemT]):
 
     def take(self) -> _ItemT:
         """Remove and return the oldest item of the lane whose turn it is; there must be one."""
-        lane, items = self._lanes.popitem(last=False)
+        is_extra_turn = self._is_ranked and self._taken % (RANKED_TURNS + 1)
+        lane = min(self._lanes) if is_extra_turn else next(iter(self._lanes))
+        items = self._lanes.pop(lane)
         item = items.popleft()
         if items:
             self._lanes[lane] = items
+        self._taken += 1
         self._count -= 1
         return item
 
@@ -90,11 +111,17 @@ class Turns:
     Args:
         at_once: Maximum number of tasks that work at the same time.
         room: Maximum number of tasks that wait.
+        is_ranked: See `Lanes`.
     """
 
-    def __init__(self, at_once: int, *, room: int) -> None:
+    def __init__(self, at_once: int, *, room: int, is_ranked: bool = False) -> None:
         self._free = at_once
-        self._waiting: Lanes[asyncio.Future[None]] = Lanes(room)
+        self._waiting: Lanes[asyncio.Future[None]] = Lanes(room, is_ranked=is_ranked)
+
+    @property
+    def waiting(self) -> int:
+        """The number of tasks that wait for a turn."""
+        return len(self._waiting)
 
     @asynccontextmanager
     async def turn(self, lane: Hashable) -> AsyncIterator[None]:

@@ -109,7 +109,7 @@ async def kiosk_at_cables(town, monkeypatch):
 
 
 @pytest.mark.heavy
-@repeated(limits.KIOSK_UNPAID_OUTLET_S, short=4)
+@repeated(limits.KIOSK_UNPAID_OUTLET_S, short=2)
 async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
     async with kiosk_at_cables(town, monkeypatch) as (shop, at):
         cards = [await at.card() for _ in range(flood.keys)]
@@ -120,7 +120,7 @@ async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
             while not live.is_over.is_set():
                 taken_s += 2 * (shop.trade.site.outlets["left"].state is not PlaceState.FREE)
                 await town.clock.sleep(2)
-        assert 0 < taken_s < (town.clock.story_s() - start_s) / 4
+        assert 0 < taken_s < (town.clock.story_s() - start_s) / 3
 
         live = await cables.pay(at, "driver")
         await cables.plug(shop)

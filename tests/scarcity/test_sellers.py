@@ -18,7 +18,7 @@ from tangleway import limits
 from tangleway.connections import allow_many_files
 from tangleway.negotiation import Cancel, Cfp, Confirm, Needs, Service, State
 from tangleway.runtime import PlaceState, SystemClock, places
-from tangleway.runtime.sessions import offers, seller_sessions, unused_holds
+from tangleway.runtime.sessions import offers, seller_sessions, unused_holds, waiting_frames
 from tests.market.shopper import PARK, shopper
 from tests.market.shops import car_park, charger, gate, open_shop, tariff
 from tests.market.town import key_of
@@ -54,7 +54,7 @@ async def charges(anna) -> bool:
 @repeated(limits.WAITING_FRAMES, short=100)
 async def test_calls_leave_nothing_behind(flood, town, monkeypatch) -> None:
     """An offer from before the flood can still be accepted."""
-    lower(monkeypatch, seller_sessions, "WAITING_FRAMES", 40)
+    lower(monkeypatch, waiting_frames, "WAITING_FRAMES", 40)
     call = msgspec.structs.replace(CALL, returns_offer=True)
     async with street(town, charger()) as (shop, anna, strangers):
         (deal,) = (await anna.offers(Service.CHARGE, SMALL_CHARGE)).values()
@@ -73,14 +73,14 @@ async def test_calls_leave_nothing_behind(flood, town, monkeypatch) -> None:
 @repeated(limits.OFFERS_TO_RELEASED_BUYERS, short=100)
 async def test_calls_of_released_buyers(flood, town, monkeypatch) -> None:
     """They share one pool; new buyers need no room in it, and a released one finds some."""
-    lower(monkeypatch, offers, "OFFERS_TO_RELEASED_BUYERS", 40)
+    lower(monkeypatch, offers, "OFFERS_TO_RELEASED_BUYERS", 20)
     async with street(town, charger()) as (shop, anna, strangers):
         (deal,) = (await anna.offers(Service.CHARGE, SMALL_CHARGE)).values()
         for owner in flood.owners():
             await strangers.talk(key(owner)).send(CALL)
         await town.clock.sleep(3)
 
-        assert len(shop.desk._offers.of_released_buyers) == 40
+        assert len(shop.desk._offers.of_released_buyers) == 20
         assert await town.entries("mill") == []
         assert await deal.accept()
         await deal.withdraw("the next one may have it")
@@ -92,7 +92,7 @@ async def test_calls_of_released_buyers(flood, town, monkeypatch) -> None:
 @repeated(limits.OFFERS_TO_PARKED_CARS, short=100)
 async def test_calls_of_cars_that_claim_to_be_inside(flood, town, monkeypatch) -> None:
     """They displace no offer to a car that is really inside, and leave no debt in memory."""
-    lower(monkeypatch, offers, "OFFERS_TO_PARKED_CARS", 40)
+    lower(monkeypatch, offers, "OFFERS_TO_PARKED_CARS", 20)
     claim = Cfp(service=Service.PARK, needs=PARK, stay=b"", returns_offer=True)
     async with street(town, car_park()) as (shop, anna, strangers):
         entry = await anna.agree(Service.PARK, PARK)
@@ -108,7 +108,7 @@ async def test_calls_of_cars_that_claim_to_be_inside(flood, town, monkeypatch) -
             await strangers.talk(key(owner)).send(claim)
         await town.clock.sleep(3)
 
-        assert len(shop.trade._quoted_debts) == 40
+        assert len(shop.trade._quoted_debts) == 20
         assert isinstance(await inside.accept(), Confirm)
 
 
