@@ -73,7 +73,7 @@ class Plant:
     repeats_start: bool = False
     """A seller treats a repeated start message as a new one, and delivers again."""
     forgets_deadline: bool = False
-    """A seller waits forever for an answer to its offer."""
+    """A seller waits forever for a car or a voucher."""
     submits_second_best: bool = False
     """A seller submits its second-latest voucher instead of the latest one, and so gets less
     money."""
@@ -179,9 +179,9 @@ def _hear_start_again(
     return hear(self, envelope, now)
 
 
-def _omit_offer_deadline(self: Dialogue, wake_at_us: property) -> object:
+def _omit_sellers_deadline(self: Dialogue, wake_at_us: property) -> object:
     memory = self.memory
-    if memory.role is Role.SELLER and memory.state is State.OFFERED:
+    if memory.role is Role.SELLER:
         return memory.resend_at_us
     return wake_at_us.__get__(self)
 
@@ -359,7 +359,7 @@ def _return_none(*_: object) -> None:
 
 MISTAKES: tuple[tuple[str, type | ModuleType, object, Callable[..., object]], ...] = (
     ("repeats_start", SellerDialogue, SellerDialogue.hear, _hear_start_again),
-    ("forgets_deadline", Dialogue, Dialogue.wake_at_us, _omit_offer_deadline),
+    ("forgets_deadline", Dialogue, Dialogue.wake_at_us, _omit_sellers_deadline),
     ("submits_second_best", SellerDialogue, SellerDialogue.hear, _submit_second_best),
     ("submits_second_best", SellerDialogue, SellerDialogue.woken, _submit_second_best),
     ("submits_second_best", SellerDialogue, SellerDialogue.resume, _submit_second_best),
