@@ -16,7 +16,7 @@ from pathlib import Path
 from random import Random
 
 from tangleway.lab.benchmarks.report import Document, Result, encode, summarize, this_machine
-from tangleway.runtime import SqlJournal
+from tangleway.runtime import SqlJournal, sql_journal
 from tests.integration.test_session_export import SETTINGS
 from tests.released.stored import put_back
 from tests.released.test_stored import STORED
@@ -81,6 +81,7 @@ async def measured(file: Path) -> list[Result]:
         file: The journal.
     """
     await (await SqlJournal.open(file)).close()  # an old journal gets its new indexes once
+    sql_journal.CHECK_DELAY_MAX_S = 0.0
     opening, selling = [], []
     for _ in range(RUNS):
         began_s = time.process_time()
