@@ -198,6 +198,7 @@ async def check_books(story: Story, cards: list[str]) -> None:
 
     billed = {dialogue for sale in sales for dialogue in sale.dialogues}
     assert {dialogue for dialogue, paid in got.items() if paid} <= billed
+    assert story.town.balance("mill") + story.town.balance("square") == sum(got.values())
 
 
 async def visit(story: Story) -> None:
