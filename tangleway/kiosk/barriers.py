@@ -1,8 +1,8 @@
 """What a kiosk asks a car park about its barriers, between the sales of a stay.
 
 Only the car park's sensors know where a car is. So the kiosk asks the car park whether a car has
-left, and passes on what a driver says: that the car has left, or needs a *second opening* because
-another car has taken the first one.
+left, and passes on what a driver says: that the car has left, is inside after all, or needs a
+*second opening* because another car has taken the first one.
 
 Each question is a request for an offer. A car park answers with an offer if the car owes
 something or may stay, and otherwise with a refusal whose code (`Ending`) says what happens.
@@ -139,9 +139,32 @@ class CarParkBarriers:
             lambda: self._is_answered(Ending.EXIT_IS_FREE, order, stay=sale.stay),
             client=client,
         )
+        self._answers.forget(("inside", sale.number))
         self._offers.forget_exit_price(sale.quote.seller, sale.stay)
+        await self._save_changes(sale, is_said_left=True)
         if has_left:
             await self._parked.forget(sale.stay)
+
+    async def take_back_left(self, sale: VisitorSale, *, client: str = "") -> None:
+        """See `Kiosk.take_back_left`."""
+        if not (sale.is_said_left and sale.stay):
+            return
+        order = self._order(sale, time_s=WAY_OUT_S, is_inside=True)
+        is_gone = await self._answers.get(
+            ("inside", sale.number),
+            lambda: self._is_answered(Ending.EXIT_IS_FREE, order, stay=sale.stay),
+            client=client,
+        )
+        self._answers.forget(("left", sale.number))
+        self._offers.forget_exit_price(sale.quote.seller, sale.stay)
+        if is_gone:  # It has gone through the exit since.
+            await self._save_changes(sale, is_said_left=False)
+        else:
+            await self._parked.save_inside_again(sale)
+
+    async def _save_changes(self, sale: VisitorSale, **changes: object) -> None:
+        if (saved := await load_sale(self._journal, sale.number)) is not None:
+            await save_changes(self._journal, LiveSale(saved), **changes)
 
     def may_open_again(self, sale: VisitorSale) -> bool:
         """Return whether a driver may still ask for a second opening of the exit."""

@@ -207,6 +207,12 @@ class ParkedCars:
         """Return whether the car of an ended sale still has to pay for its way out."""
         return sale.stay in self._inside
 
+    async def save_inside_again(self, sale: VisitorSale) -> None:
+        """Save that the car of an ended sale has not left after all."""
+        sale = msgspec.structs.replace(sale, is_inside=True, is_said_left=False)
+        await self._journal.note_all(self._sales.change(sale.number, sale))
+        self._add(sale)
+
     async def forget(self, stay: str) -> None:
         """Save that a car has left."""
         if changes := await self._changes_after_exit(stay):

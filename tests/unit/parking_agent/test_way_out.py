@@ -559,6 +559,13 @@ async def test_a_car_that_has_left_still_owes_its_time_until_then() -> None:
     assert due.place == PAID_LATER
     assert due.tariff.cost(Usage()) == pytest.approx(owed, abs=20)
 
+    # If it was inside after all, it does not pay for that time again.
+    await park.trade.deliver(due, 0)
+    park.trade._memories[due.dialogue].paid = due.tariff.cost(Usage())
+    await park.trade.free(due, State.SETTLED)
+    rest = await park.asks(debtor, 4, Needs(time_s=60, is_inside=True), stay=debtor.dialogue)
+    assert rest.tariff.cost(Usage()) == pytest.approx(24 * 2 * HOUR_PRICE, abs=100)
+
 
 async def test_a_car_that_comes_back_has_left(park: SensedPark) -> None:
     """It asks for a new stay, and is not offered the debt of the one that is in doubt."""
@@ -577,6 +584,47 @@ async def test_a_debt_within_the_booked_time_locks_no_other_driver_in(park: Sens
     await park.trade.free(first, State.FAILED)
     await park.story(1_000)
     assert await leaves_twice(park, second, 3) == WAY_IS_FREE
+
+
+async def test_days_of_unpaid_booked_time_get_no_second_opening(park: SensedPark) -> None:
+    """A thief books five days, ends the agreement at once, and lets a friend open the exit."""
+    memory = memory_of(Service.PARK, needs := Needs(time_s=5 * 86_400), 1)
+    offer = agreed(memory, park.trade.quote(memory, Cfp(service=Service.PARK, needs=needs), None))
+    park.trade.reserve(offer)
+    await park.trade.arrived(memory)
+    await park.trade.deliver(offer, 0)
+    await park.trade.free(offer, State.FAILED)
+    await park.clock.advance(4 * DAY_S)
+    assert "call the staff" in str(await leaves_twice(park, await park.enter(3), 4))
+
+
+async def test_an_unsigned_agreement_hides_no_debtor(park: SensedPark) -> None:
+    debtor = await park.enter(1)
+    await park.trade.free(debtor, State.FAILED)
+    await park.clock.advance(DAY_S)
+    await park.trade.deliver(await park.asks(debtor, 2, Needs(time_s=60), stay=debtor.dialogue), 0)
+    assert "call the staff" in str(await leaves_twice(park, await park.enter(3), 4))
+
+
+async def test_a_driver_takes_back_that_the_car_has_left(park: SensedPark) -> None:
+    """The stay costs as much as without the mistake, and ends at the exit for good."""
+    terms = await park.enter(1)
+    await park.trade.free(terms, State.FAILED)
+    await leaves_twice(park, await park.enter(2), 3)
+    assert await park.says_left(terms, 4) == WAY_IS_FREE
+    await park.clock.advance(DAY_S)
+
+    inside = Needs(time_s=60, is_inside=True)
+    offer = await park.asks(terms, 5, inside, stay=terms.dialogue)
+    whole = Usage(time_s=3_600, idle_s=round(park.clock.story_s()) - 3_600)
+    assert offer.tariff.cost(Usage()) == pytest.approx(terms.tariff.cost(whole), abs=3)
+
+    await park.trade.deliver(offer, 0)
+    await park.comes()
+    await park.pays(offer)
+    await park.drives_off()
+    assert await park.asks(terms, 6, inside, stay=terms.dialogue) == WAY_IS_FREE
+    assert (park.exit.pulses, park.trade.cars, park.trade.faults) == (3, (), {})
 
 
 async def test_staff_confirm_that_a_car_is_gone(park: SensedPark) -> None:

@@ -77,9 +77,9 @@ async def test_no_bill_runs_while_it_is_unknown_whose_car_has_left() -> None:
         assert "presumed gone: 1" in shop.trade.faults["books"]
 
 
-@pytest.mark.parametrize("is_inside", [True, False])
+@pytest.mark.parametrize(("says_left", "is_inside"), [(False, True), (True, False), (True, True)])
 async def test_a_visitor_who_is_presumed_gone_pays_only_to_leave(
-    tmp_path: Path, *, is_inside: bool
+    tmp_path: Path, *, says_left: bool, is_inside: bool
 ) -> None:
     """The sensor sees the same whether the other driver has backed off, or was second."""
     town = Town(speed=1.0)
@@ -100,13 +100,17 @@ async def test_a_visitor_who_is_presumed_gone_pays_only_to_leave(
             await phone.load("/at/square")
             assert "Have you left at " in await phone.tap(code=code)
             left_form, _, pay_form = phone.text.partition("</form>")
-            phone.text = pay_form if is_inside else left_form
-            if not is_inside:
+            phone.text = left_form if says_left else pay_form
+            if says_left:
                 assert "Nothing is due" in await phone.tap(do="left")
                 assert await at.cards.balance(card) == balance
                 assert await at.kiosk.parked_by(card) is None
                 assert (shop.trade.presumed_gone, shop.trade.faults) == ((), {})
-                return
+                if not is_inside:
+                    return
+                assert (await at.kiosk.just_left(card, "square")).number == anna.sale.number
+                assert "Pay only if your car is still inside" in await phone.tap(do="inside")
+                phone.text = phone.text.partition("</form>")[2]
 
             await phone.tap()
             await phone.until("the exit opens when you drive up to it")
