@@ -224,7 +224,7 @@ class Status(msgspec.Struct, frozen=True, kw_only=True):
     sessions: tuple[SessionStatus, ...]
     """The observed sessions."""
     earnings: Earnings = Earnings()
-    """The sums of the seller in `--config`; without that option, of all sellers."""
+    """The sums of the sellers in `--config`; without that option, of all sellers."""
     debts: tuple[DebtStatus, ...] = ()
     """Open debts, at most the oldest 20 of each agent."""
     alerts: tuple[AlertStatus, ...]
