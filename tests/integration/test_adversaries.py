@@ -4,6 +4,7 @@ The town's physics, not the adversary's journal, says what was delivered. Each b
 to break where the honest side leaves out the check that holds it.
 """
 
+from collections import Counter
 from contextlib import AsyncExitStack
 from pathlib import Path
 
@@ -193,7 +194,7 @@ async def test_a_car_that_settles_first_is_caught(town: Town) -> None:
     proof = Shortfall.parse(town.receipts["mill"].kept[f"{entry.dialogue}.shortfall.json"])
     assert proof.buyer == key_of("mallory").public_key
     assert proof.amount == memory.vouched_amount - entry.paid > 0
-    again = [each for each in await town.entries("mill") if not each.agreed]
+    again = [each for each in await town.entries("mallory") if not each.agreed]
     assert again
     assert all("because you closed a hold for less" in each.reason for each in again)
     await unpaid(town, "mill")
@@ -297,8 +298,23 @@ async def test_a_gate_that_denies_is_paid_once(town: Town) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_flood_of_calls_keeps_nobody_from_charging(town: Town) -> None:
-    """An honest car is served in the middle of a flood, and nothing of the flood stays open."""
+def messages_by_buyer(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
+    """Count the messages that sellers process from now on; their journals omit mere calls."""
+    counts, hear = Counter[bytes](), SellerDialogue.hear
+
+    def counted(dialogue, *arguments, **named):
+        counts[dialogue.memory.partner] += 1
+        return hear(dialogue, *arguments, **named)
+
+    monkeypatch.setattr(SellerDialogue, "hear", counted)
+    return counts
+
+
+async def test_a_flood_of_calls_keeps_nobody_from_charging(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """An honest car is served in the middle of a flood, and nothing of the flood is saved."""
+    callers = messages_by_buyer(monkeypatch)
     await play(
         town,
         (charger("mill", position_m=MILL), "charger", "honest"),
@@ -307,17 +323,19 @@ async def test_a_flood_of_calls_keeps_nobody_from_charging(town: Town) -> None:
     )
     ((entry, _),) = await memories(town, "anna")
     assert entry.state == State.SETTLED
-    flood = [each for each in await town.entries("mill") if not each.agreed]
-    assert flood
-    assert all(each.ended for each in flood)
+    assert set(callers) > {key_of("anna").public_key}
+    assert len(await town.entries("mill")) == 1
     await town.check_books("anna", "mill")
 
 
-async def test_a_stranger_costs_nobody_anything(town: Town) -> None:
+async def test_a_stranger_costs_nobody_anything(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Whatever it sends to whom, an honest car charges and passes, and all books agree."""
     stranger = StrangerSettings(
         name="mallory", network="town", key_file="unused", ledger=LEDGER, lasts_s=30, rate_hz=50
     )
+    callers = messages_by_buyer(monkeypatch)
     await play(
         town,
         (charger("mill", position_m=MILL), "charger", "honest"),
@@ -328,8 +346,7 @@ async def test_a_stranger_costs_nobody_anything(town: Town) -> None:
     ends = [entry.state for entry, _ in await memories(town, "anna")]
     assert ends == [State.SETTLED, State.SETTLED]
     assert town.balance("mallory") == GRANT
-    disturbed = [each for each in await town.entries("mill") if not each.agreed]
-    assert disturbed
+    assert callers[key_of("mallory").public_key]
     await town.check_books("anna", "mill", "gate")
 
 

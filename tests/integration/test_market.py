@@ -107,7 +107,8 @@ async def test_two_sellers_compete(town: Town) -> None:
         await town.until_idle(port.desk)
         assert port.trade.site.occupancy == 0
 
-    (lost,) = await town.entries("port")
+    assert await town.entries("port") == []
+    (lost,) = [each for each in await town.entries("anna") if each.state != "settled"]
     assert (lost.state, lost.agreed, lost.reason) == ("rejected", {}, "mill is nearer")
     await town.check_books("anna", "mill", "port")
 
