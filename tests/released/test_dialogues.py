@@ -1,4 +1,4 @@
-"""Today's agents open what the released version has left in its journal, and go on from it."""
+"""Today's agents open what released versions have left in their journals, and go on from it."""
 
 import base64
 import json
@@ -12,11 +12,12 @@ from tests.released.dialogues import resumed
 from tests.transcripts.cast import BUYER, SELLER, toll_transfer
 from tests.transcripts.transcript import Play
 
-LEFT = [
-    json.loads(line)
-    for line in Path(__file__).with_name("dialogues_440eed2.jsonl").read_text("utf-8").splitlines()
-]
-"""Made by main at 440eed2."""
+LEFT = {
+    f"{file.stem.removeprefix('dialogues_')} {row[0]}": row
+    for file in sorted(Path(__file__).parent.glob("dialogues_*.jsonl"))
+    for row in map(json.loads, file.read_text("utf-8").splitlines())
+}
+"""What `dialogues.py` wrote in the sources of each release, by commit and scene."""
 
 OPEN = ["Deliver", {"demand_w": 0, "after_voucher": False}]
 SUBMIT = ["Submit", {"record": base64.b64encode(toll_transfer()).decode()}]
@@ -31,9 +32,7 @@ BETTER = {
 """What has changed since: a parked car stays where it is, and a gate that is paid opens."""
 
 
-@pytest.mark.parametrize(
-    ("name", "snapshot", "at_us", "follows", "state"), LEFT, ids=[each[0] for each in LEFT]
-)
+@pytest.mark.parametrize(("name", "snapshot", "at_us", "follows", "state"), LEFT.values(), ids=LEFT)
 def test_a_dialogue_goes_on(name, snapshot, at_us, follows, state):
     """Nothing that was written is lost, and what is said and done next is what it was."""
     written = base64.b64decode(snapshot)
