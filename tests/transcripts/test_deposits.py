@@ -9,6 +9,7 @@ from ledger_core import Hold
 from tangleway.negotiation import (
     AskLedger,
     Bill,
+    BuyerDialogue,
     Cancel,
     Confirm,
     Confirmed,
@@ -26,7 +27,7 @@ from tangleway.negotiation import (
     Voucher,
 )
 from tangleway.negotiation.bill import deposit_bill
-from tests.transcripts.cast import HOLD, HOLD_ID, HOLD_UNTIL_US, SPEED, STRANGER, voucher
+from tests.transcripts.cast import BUYER, HOLD, HOLD_ID, HOLD_UNTIL_US, SPEED, STRANGER, voucher
 from tests.transcripts.scenes import A, accepted_buyer, accepted_seller
 from tests.transcripts.transcript import (
     Crashes,
@@ -236,6 +237,22 @@ def test_a_deposit_survives_a_crash() -> None:
     waiting = (asked_seller() >> Hears(DEPOSIT, reply_s=60)).played()
     assert waiting >> Crashes() << LookUpHold(hold=HOLD_ID)
     assert secured_seller() >> Crashes() << State.CONFIRMED >> Waits(70) << Submit(record=pays())
+
+
+@pytest.mark.parametrize("has_large_hold", [False, True])
+def test_a_restarted_buyer_signs_the_deposit_on_one_hold_only(*, has_large_hold: bool) -> None:
+    scene = secured_buyer()
+    scene.memory.deposit_hold = HOLD_ID
+    if has_large_hold:
+        scene = (scene >> Does("prepared", b"L" * 32, HOLD_UNTIL_US) >> Does("held")).played()
+    restarted = BuyerDialogue(BUYER, scene.memory)
+    restarted.keeps_reservations = True
+
+    commands = restarted.resume(scene.play.now)
+
+    again = SignVoucher(index=0, amount=60_000, digest=BILL.digest())
+    assert commands == ([] if has_large_hold else [again])
+    assert restarted.memory.awaits_car
 
 
 def test_a_seller_can_not_take_it_from_who_has_paid_nothing() -> None:
