@@ -93,6 +93,11 @@ def ending_in(sentence: str, code: StopReason | None = None) -> Ending:
     return BY_SENTENCE.get(sentence, Ending.OTHER)
 
 
+def means_complete(code: StopReason | None) -> bool:
+    """Return whether a seller that ends a charge with this code says that no energy is missing."""
+    return code is StopReason.ENERGY
+
+
 def means_leaving(sentence: str) -> bool:
     """Return whether a car wants out whose buyer ends a stay with this reason, and no `stays`."""
     return sentence not in STAYS_ALL_THE_SAME
