@@ -4,14 +4,7 @@ import datetime as dt
 
 from ledger_core import format_cost
 from ledger_core.units import US_PER_S
-from tangleway.buying import (
-    CardBuyer,
-    Ending,
-    InterruptedPurchase,
-    OfferRefusedError,
-    PurchaseOrder,
-    Visit,
-)
+from tangleway.buying import CardBuyer, Ending, OfferRefusedError, PurchaseOrder, Visit
 from tangleway.negotiation import DIALOGUE_SIZE, PAID_LATER
 
 ASKED_S = 60
@@ -40,11 +33,9 @@ async def report_left(buyer: CardBuyer, seller: str, visit: Visit | None) -> str
     is_here = visit is not None and visit.record.order.seller == seller
     stay = visit.entry if visit is not None and is_here else b""
     order = PurchaseOrder(seller=seller, time_s=ASKED_S, has_left=True)
-    now_us = buyer.runtime.clock.now_us()
-    earlier = InterruptedPurchase(order=order, began_us=now_us, stay=stay or UNKNOWN_STAY)
 
     try:
-        paid = await _pay_until_exit(buyer, earlier)
+        paid = await _pay_until_exit(buyer, order, stay=stay or UNKNOWN_STAY)
     except OfferRefusedError as error:
         if error.why is not Ending.EXIT_IS_FREE:
             raise
@@ -56,15 +47,15 @@ async def report_left(buyer: CardBuyer, seller: str, visit: Visit | None) -> str
     return f"Your stay at {seller} has ended, and {due}."
 
 
-async def _pay_until_exit(buyer: CardBuyer, stay: InterruptedPurchase) -> int:
+async def _pay_until_exit(buyer: CardBuyer, order: PurchaseOrder, *, stay: bytes) -> int:
     """Pay what a car owed when it left, and return the amount. [base units]"""
-    offer = await buyer.price(stay.order, earlier=stay)
+    offer = await buyer.price(order, stay=stay)
     await buyer.decline(offer, "the buyer reads first")
     if offer.terms.place != PAID_LATER:
         raise OfferRefusedError(
-            f"{stay.order.seller} has not seen your car leave: ask its staff to end the stay"
+            f"{order.seller} has not seen your car leave: ask its staff to end the stay"
         )
 
-    purchase = await buyer.buy(await buyer.ask(stay.order, earlier=stay))
+    purchase = await buyer.buy(await buyer.ask(order, stay=stay))
     await purchase.stop("the car has left")
     return (await purchase.result()).paid

@@ -223,7 +223,7 @@ class CarParkBarriers:
         """
         buyer = buyer or self._buyer
         try:
-            offer = await buyer.price(order, earlier=self._offers.entry_purchase(order, stay))
+            offer = await buyer.price(order, stay=bytes.fromhex(stay))
         except OfferRefusedError as error:
             return error.why is wanted
         await buyer.decline(offer, "the kiosk has only asked")
