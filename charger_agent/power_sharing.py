@@ -31,6 +31,9 @@ passes through these stages:
 An outlet's *reserved* power is the most that it may draw, whichever of these limits its device
 follows. It is subtracted from each limit that the outlet shares with others (`_GroupLimit`). What
 remains there is *free*, and a limit only rises by power that is free in all of them.
+
+A limit outlives a crash of the agent. So it is saved in the journal before it is sent, and counts
+as unanswered after a restart (`PowerSharing.restore_limits`).
 """
 
 import asyncio
@@ -314,11 +317,8 @@ class LimitWatch:
         draw.exceeds = draw.excess_s > EXCEEDS_S and (
             not draw.is_on or self._confirms_excess(name, energy_wh)
         )
-        if (
-            draw.is_on
-            and draw.excess_s > IGNORES_S
-            and self._confirms_excess(name, energy_wh, STEP_WH)
-        ):
+        exceeds_for_long = draw.is_on and draw.excess_s > IGNORES_S
+        if exceeds_for_long and self._confirms_excess(name, energy_wh, STEP_WH):
             self._record_ignored_limit(name, power_w)
         return draw.exceeds != did_exceed
 
@@ -447,8 +447,8 @@ class PowerSharing:
         self._tasks: set[asyncio.Task[None]] = set()
         self._reservations_updated = asyncio.Event()
         self._next_update_s = math.inf  # when reserved power may next become free
-        # Whether an answer awaits `_send_changed_limits`; whether stuck outlets reduce the others.
-        self._is_update_due = self._is_reducing = False
+        self._is_update_due = False  # whether an answer still awaits `_send_changed_limits`
+        self._is_reducing = False  # whether outlets get less than planned, because others are stuck
 
         self._silent_since_s: dict[str, float] = {}
         self.faults: dict[str, str] = {}
@@ -665,16 +665,7 @@ class PowerSharing:
         stuck_w = {
             name: share.reserved_w
             for name, share in self._shares.items()
-            if share.reserved_w > share.planned_w
-            and (
-                name in self.faults
-                or name in self.unreached_w
-                # No lower limit can free the fallback power, or power that flows despite a limit.
-                or share.reserved_w == share.fallback_w
-                or (share.sending is None and share.reserved_w == share.unconfirmed_w)
-                # The device takes too long to confirm its new limit.
-                or (share.sending and share.pending_since_s <= overdue_s)
-            )
+            if share.reserved_w > share.planned_w and self._is_stuck(name, overdue_s=overdue_s)
         }
         demands_w = {name: share.planned_w for name, share in self._shares.items()} | stuck_w
 
@@ -685,6 +676,22 @@ class PowerSharing:
                 share.wanted_w = shares_w.get(name, 0)
         shares = self._shares.values()
         self._is_reducing = any(share.wanted_w != share.planned_w for share in shares)
+
+    def _is_stuck(self, name: str, *, overdue_s: float) -> bool:
+        """Return whether it is useless to wait for an outlet to give up its reserved power.
+
+        Args:
+            overdue_s: A limit that was sent until then should be confirmed by now. [story s]
+        """
+        share = self._shares[name]
+        if name in self.faults or name in self.unreached_w:
+            return True
+        # No lower limit can free the fallback power, or power that flows despite a limit.
+        if share.reserved_w == share.fallback_w:
+            return True
+        if share.sending is None:
+            return share.reserved_w == share.unconfirmed_w
+        return share.pending_since_s <= overdue_s
 
     def _send_changed_limits(self) -> None:
         """Send changed limits to all devices, first lower ones, then higher ones."""
@@ -720,21 +727,27 @@ class PowerSharing:
                 share.reserved_w = max(device_limit_w, share.fallback_w)
                 reserved_w += share.reserved_w
 
-                # The outlet blocks power that it should give up: find when to look at it again.
                 if device_limit_w > share.wanted_w:
-                    if share.never_expires and (name in self.faults or share.is_unreached(now_s)):
-                        self.unreached_w[name] = share.reserved_w
-                    expiries_s = (share.expires_at_s, share.unanswered_until_s, self._next_update_s)
-                    self._next_update_s = min(
-                        (expiry_s for expiry_s in expiries_s if expiry_s > now_s), default=math.inf
-                    )
-                    if share.unconfirmed_w > share.wanted_w:
-                        check_at_s = now_s + UNCONFIRMED_S * self._clock.speed
-                        self._next_update_s = min(self._next_update_s, check_at_s)
+                    self._watch_blocked_power(name, now_s)
                 elif not share.wanted_w and share.sending is None:
                     self.faults.pop(name, None)  # It no longer has a limit, and needs none.
             for load in loads:
                 load.subtract(reserved_w)
+
+    def _watch_blocked_power(self, name: str, now_s: float) -> None:
+        """Plan the next update for an outlet that may still use more than its wanted power.
+
+        If its limit does not expire and its device cannot be reached, add it to `unreached_w`.
+        """
+        share = self._shares[name]
+        if share.never_expires and (name in self.faults or share.is_unreached(now_s)):
+            self.unreached_w[name] = share.reserved_w
+
+        updates_s = (share.expires_at_s, share.unanswered_until_s, self._next_update_s)
+        self._next_update_s = min((at_s for at_s in updates_s if at_s > now_s), default=math.inf)
+        if share.unconfirmed_w > share.wanted_w:  # This has no expiry, so it is polled.
+            check_at_s = now_s + UNCONFIRMED_S * self._clock.speed
+            self._next_update_s = min(self._next_update_s, check_at_s)
 
     def _sendable_w(self, share: _Share) -> int:
         """Return the power that an outlet may have without taking it from others. [W]
@@ -801,12 +814,8 @@ class PowerSharing:
         try:
             await share.calls.call(lambda: driver.set_limit(power_w, valid_for_s=valid_for_s))
         except DEVICE_ERRORS as error:
-            self.faults[name] = str(error)
-            if isinstance(error.__cause__, DriverSilentError):
-                self._silent_since_s.setdefault(name, sent_at_s)
-            else:
-                self._silent_since_s.pop(name, None)
-            # A device that refuses keeps its old limit.
+            self._record_fault(name, error, sent_at_s=sent_at_s)
+            # A device that refuses keeps its old limit; any other may have accepted the new one.
             if not isinstance(error.__cause__, RefusedError):
                 now_s = self._clock.story_s()
                 share.add_unanswered(power_w, now_s=now_s, expires_at_s=now_s + valid_for_s)
@@ -824,6 +833,14 @@ class PowerSharing:
         if not self._is_update_due:  # Several answers at the same time are processed together.
             self._is_update_due = True
             asyncio.get_running_loop().call_soon(self._send_changed_limits_if_due)
+
+    def _record_fault(self, name: str, error: Exception, *, sent_at_s: float) -> None:
+        """Record why a limit has failed, and since when the device is silent, if it is."""
+        self.faults[name] = str(error)
+        if isinstance(error.__cause__, DriverSilentError):
+            self._silent_since_s.setdefault(name, sent_at_s)
+        else:
+            self._silent_since_s.pop(name, None)
 
     def _booked_duration_s(self, driver: ChargerDriver) -> float:
         """Return how long a limit may last because of the booked capacity. [story s]

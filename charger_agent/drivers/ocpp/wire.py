@@ -1,5 +1,8 @@
 """The connection to a station, over which both sides send requests and answers.
 
+There are three layers. A `Wire` is the WebSocket. A `StationLink` matches requests and answers on
+one wire, and ends with it. A `StationConnection` lasts across reconnects, and uses the newest link.
+
 The agent sends one request at a time, and the next one after the answer or the time limit. Requests
 from the station are answered one after another, in the order of their arrival; answers to the
 agent's own requests are processed meanwhile. So code that answers a request must not send one
@@ -169,13 +172,13 @@ class StationLink:
             self.is_open, self.ended_at_us = False, self._clock.now_us()
 
     async def _request(
-        self, message: str, action: str, payload: Payload, *, within_s: float
+        self, message_id: str, action: str, payload: Payload, *, within_s: float
     ) -> CallResult | CallError:
         waiting: asyncio.Future[CallResult | CallError] = asyncio.get_running_loop().create_future()
-        self._pending[message] = waiting
+        self._pending[message_id] = waiting
         try:
             async with self._clock.timeout(within_s):
-                await self._wire.send(call_frame(message, action, payload))
+                await self._wire.send(call_frame(message_id, action, payload))
                 await asyncio.wait({waiting})
         except TimeoutError as error:
             self._ignored_actions.add(action)
@@ -187,7 +190,7 @@ class StationLink:
                 f"the station disconnected before it received {action}"
             ) from error
         finally:
-            del self._pending[message]
+            del self._pending[message_id]
 
         if waiting.cancelled():
             raise DriverSilentError(f"the station disconnected before it answered {action}")
@@ -242,11 +245,11 @@ class StationLink:
         return await answer(call)
 
     async def _refuse(
-        self, message: str | int, fault: Fault, text: str, *, action: str = ""
+        self, message_id: str | int, fault: Fault, text: str, *, action: str = ""
     ) -> None:
         code = self.dialect.codes[fault]
         self._log.warning("frame refused", code=code, reason=text, action=action[:50])
-        await self._send(error_frame(message, code, text))
+        await self._send(error_frame(message_id, code, text))
 
     async def _send(self, frame: str) -> None:
         async with self._clock.timeout(SEND_S):
