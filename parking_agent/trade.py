@@ -9,7 +9,14 @@ debt grows (`parking_agent.stays`) that the car can pay to leave. The exit opens
 has asked to leave and has paid, or has signed a promise to pay while the ledger is offline.
 
 For each dialogue, the seller calls `arrived`, `deliver`, `read` (repeatedly), `end` and `free`, in
-this order. A dialogue in `_quoted_debts` is that of a car that has entered earlier.
+this order. From `deliver` to `free`, a *visit* counts the time that this dialogue bills. There are
+three kinds of dialogues:
+
+- A new stay: `deliver` opens the entry, unless the car is a *stranger* that has slipped in before
+  (`parking_agent.way_in`).
+- A continued stay: the car has entered in an earlier dialogue, and buys more time or pays its debt.
+  The dialogue is in `_quoted_debts`.
+- A late payment: the same, but the car has left on a promise. Its place is `PAID_LATER`.
 """
 
 from parking_agent.barriers import simulate_arrival, simulate_departure
@@ -71,8 +78,7 @@ class ParkingTrade(ParkingOffers):
 
     def _restore_payment(self, memory: Memory, terms: Terms) -> None:
         """Continue the payment of a car that has left after promising to pay."""
-        stay = memory.call.stay if memory.call is not None else None
-        parked = None if stay is None else self._stays.find(stay)
+        parked = self._car_named_in_call(memory)
         if parked is not None:
             self._quoted_debts[memory.dialogue] = (parked, self._debt(parked))
             if memory.first is not None:
@@ -85,8 +91,7 @@ class ParkingTrade(ParkingOffers):
         """
         if terms.place == NO_BAY:
             return self._new_car_without_entry(memory)
-        stay = memory.call.stay if memory.call is not None else None
-        parked = None if stay is None else self._stays.find(stay)
+        parked = self._car_named_in_call(memory)
         if parked is None:  # Old releases cannot name their stay; such a car keeps its bay.
             same_bay = (
                 other
@@ -95,6 +100,11 @@ class ParkingTrade(ParkingOffers):
             )
             parked = next(same_bay, None)
         return parked if parked is not None and parked.is_in and not parked.has_left else None
+
+    def _car_named_in_call(self, memory: Memory) -> ParkedCar | None:
+        """Return the car of the earlier stay that the buyer's call for offers names, if any."""
+        stay = memory.call.stay if memory.call is not None else None
+        return None if stay is None else self._stays.find(stay)
 
     def _parked_from_memory(self, memory: Memory, terms: Terms) -> ParkedCar:
         """Create the record of a car that entered before agents saved stays in their journals."""
@@ -185,17 +195,7 @@ class ParkingTrade(ParkingOffers):
         memory = self._memories.get(terms.dialogue)
         if terms.dialogue in self._quoted_debts:
             parked, debt = self._quoted_debts[terms.dialogue]
-            self._resume_if_presumed_gone(parked)
-            if not parked.is_out and parked.car != terms.buyer:
-                # It pays from a new account, but is the same car.
-                self.inside.leave(parked.car, parked.stay)
-                self.inside.enter(terms.buyer, parked.stay)
-            parked.car = terms.buyer
-            parked.counts_from_us = self._next_billing_us(debt)
-            billed_until_us = max(debt.paid_until_us, parked.paid_until_us)
-            parked.unbilled_us = max(0, parked.counts_from_us - billed_until_us)
-            parked.note(terms.dialogue)
-            self._way_out.revoke_exit(parked)
+            self._take_over_billing(parked, debt, terms)
             if memory is not None and memory.call is not None and memory.call.needs.time_s > 0:
                 parked.may_have_left_us = None  # A car that books more time is inside.
         else:
@@ -209,8 +209,25 @@ class ParkingTrade(ParkingOffers):
             reserved_s=reserved_s,
         )
         self._visits[terms.dialogue] = ParkingVisit(parked=parked, memory=memory, stay=stay)
-        if parked.stay != terms.dialogue and parked.may_have_left_us is None:
-            await self._match_unknown_exits()  # One car less may be in doubt.
+        is_continued = parked.stay != terms.dialogue
+        if is_continued and parked.may_have_left_us is None:
+            # This car is known to be inside, so an unidentified car at the exit was another one.
+            await self._match_unknown_exits()
+
+    def _take_over_billing(self, parked: ParkedCar, debt: Debt, terms: Terms) -> None:
+        """Let a new dialogue take over the billing of a car that has entered earlier."""
+        self._resume_if_presumed_gone(parked)
+        if not parked.is_out and parked.car != terms.buyer:
+            # It pays from a new account, but is the same car.
+            self.inside.leave(parked.car, parked.stay)
+            self.inside.enter(terms.buyer, parked.stay)
+        parked.car = terms.buyer
+
+        parked.counts_from_us = self._next_billing_us(debt)
+        billed_until_us = max(debt.paid_until_us, parked.paid_until_us)
+        parked.unbilled_us = max(0, parked.counts_from_us - billed_until_us)
+        parked.note(terms.dialogue)
+        self._way_out.revoke_exit(parked)
 
     def _next_billing_us(self, debt: Debt) -> int:
         """Return when the paid time ends, or the current time if it has ended. [µs since 1970]
@@ -342,7 +359,8 @@ class ParkingTrade(ParkingOffers):
             return
 
         self._record_paid_time(visit, terms, state)
-        if state not in ENDS or not _wants_out(memory):
+        stays_inside = state not in ENDS or not _is_leaving(memory)
+        if stays_inside:
             self._way_out.revoke_exit(parked)
             await self._save(parked)
             if parked.may_have_left_us is None:
@@ -378,7 +396,7 @@ class ParkingTrade(ParkingOffers):
             self._log.warning(complaint, dialogue=dialogue.hex()[:8])
 
 
-def _wants_out(memory: Memory | None) -> bool:
+def _is_leaving(memory: Memory | None) -> bool:
     """Return whether a car wants to leave.
 
     This is assumed if its dialogue has broken off before the final bill, and the car has not said
