@@ -1,5 +1,7 @@
 """Multiplication by fused multiply-add on doubles, for processors without `vpmadd52`.
 
+`ledger_core.engines.lanes.field` explains limbs, elements, factors, bounds and offsets.
+
 A fused operation rounds only once, so it can split a product of two integers exactly, at any bit.
 With a and b of at most 51 bits, as doubles, and the constant C = 1.5·2¹⁰³,
 
@@ -136,16 +138,16 @@ class FusedField(Field):
         wrapped = self.scaled(carries[-1], WRAP)
         reals = []
         for index, (word, carry) in enumerate(zip(words, [wrapped, *carries[:-1]], strict=True)):
-            scale = 1 if index else WRAP
+            carry_scale = WRAP if index == 0 else 1  # Limb 0 gets the highest limb's carry.
             low_bits = self.any_bit(self.masked(word, LIMB_MASK), splat(real_bits(_UNIT)))
-            # The offsets in this sum: one came with the carry from the limb below (for limb 0, from
-            # the highest limb), and one is the limb's own half.
-            below, half = new_offsets[index - 1] >> LIMB_BITS, new_offsets[index] & LIMB_MASK
-            carry_bound = (element.bounds[index - 1] + _HALF_LIMB >> LIMB_BITS) + 1
+            # The sum below has two offsets: one came with the carry, one is the limb's own half.
+            carried_offset = carry_scale * (new_offsets[index - 1] >> LIMB_BITS)
+            half = new_offsets[index] & LIMB_MASK
+            carry_bound = ((element.bounds[index - 1] + _HALF_LIMB) >> LIMB_BITS) + 1
             low_bound = max(half, LIMB_MASK + 1 - half)
-            assert low_bound + scale * carry_bound <= _FACTOR_BOUND, "a small limb"
+            assert low_bound + carry_scale * carry_bound <= _FACTOR_BOUND, "a small limb"
             real = self.as_reals(self.sum(low_bits, carry))
-            reals.append(self.builder.fsub(real, splat_real(_UNIT + half + scale * below)))
+            reals.append(self.builder.fsub(real, splat_real(_UNIT + half + carried_offset)))
         return Factor(tuple(reals), (_FACTOR_BOUND,) * LIMBS)
 
     def _positive_offsets(self, element: FieldElement) -> tuple[int, ...]:
@@ -368,6 +370,8 @@ class _Columns:
         share = _HALF_SHARE if self._has_halves and is_first and column >= LIMBS - 1 else 0
         assert size + share <= _PRODUCT_MAX, "the upper half leaves its power of two"
         splitter = _SPLITTER + share
+        # `before` is the C in the formula for l. At first it includes `_LIFTED`, so that the sum of
+        # the lower halves gets this constant exactly once.
         upper, before, lower = splat_real(splitter), splat_real(splitter + _LIFTED), None
         for (a, i), (b, j) in products:
             # `upper` is t in the module's formula, and `rest` is l.
@@ -376,7 +380,7 @@ class _Columns:
             lower = rest if lower is None else field.builder.fadd(lower, rest)
             before = upper
         self._add(column + 1, upper, offset=splitter, bound=(size >> LIMB_BITS) + 1)
-        self._add(column, lower, offset=_LIFTED, bound=len(products) << LIMB_BITS - 1)
+        self._add(column, lower, offset=_LIFTED, bound=len(products) * _HALF_LIMB)
 
     def _add(self, column: int, half: Value, *, offset: float, bound: int) -> None:
         word = self._field.as_words(half)
