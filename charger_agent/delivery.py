@@ -22,6 +22,7 @@ from structlog.typing import FilteringBoundLogger
 from charger_agent.between_bills import SAVE_S, BetweenBills
 from charger_agent.charging_session import (
     PLUG_IN_TIMEOUT_S,
+    USABLE_W,
     begin_session,
     bounds_of,
     check_not_complete,
@@ -175,7 +176,7 @@ class OutletDelivery:
         visit.awaits_voucher = True
         if visit.interrupted is not None:
             self._check_can_resume()
-        if visit.stage is Stage.CATCHING_UP:
+        if visit.stage in {Stage.CATCHING_UP, Stage.CHARGED}:
             visit.clock.pause(self._now_s())
         if visit.stage in {Stage.ON, Stage.OFF}:
             with self._recording_trouble():
@@ -329,9 +330,8 @@ class OutletDelivery:
         """Read the meter; return False if that would count what another car may have used."""
         visit = self.visit
         if visit.car is CarIdentity.PAUSED:
-            visit.car = (
-                CarIdentity.KNOWN
-            )  # Some devices have no register for a session that has ended.
+            # Some devices have no register for a session that has ended.
+            visit.car = CarIdentity.KNOWN
         try:
             await self._site.readings.read(visit)
         except DeliveryOverError:
@@ -475,9 +475,15 @@ class OutletDelivery:
         """End the device's session and unlock the cable; from now on, only time is counted."""
         visit = self.visit
         await finish_session(self._driver, StopReason.ENERGY)
-        visit.stage, visit.car, visit.obstacle = Stage.CHARGED, CarIdentity.KNOWN, ""
-        visit.clock.go_on(self._now_s())
+        visit.car, visit.obstacle = CarIdentity.KNOWN, ""
+        self._begin_idle_time()
         self._site.power.release(visit)
+
+    def _begin_idle_time(self) -> None:
+        """Bill the time from now on as idle, as long as the buyer pays for it."""
+        self.visit.stage = Stage.CHARGED
+        if not self.visit.awaits_voucher:
+            self.visit.clock.go_on(self._now_s())
 
     async def _count_blocking(self) -> None:
         """Count the standstill of a full car as blocking time outside of the bill.
@@ -486,8 +492,26 @@ class OutletDelivery:
         """
         visit = self.visit
         time_s = int(visit.meter.no_power_s) - visit.blocking_s
-        if time_s >= SAVE_S and not visit.is_for_visitor:
+        if time_s >= SAVE_S:
             visit.blocking_s += time_s
+            await self.add_blocking(time_s)
+
+    @property
+    def is_stalled_by_buyer(self) -> bool:
+        """Whether a served car blocks its outlet, and its buyer keeps both power and fee away.
+
+        Such a buyer sends no voucher, or asks for so little power that its car cannot charge.
+        """
+        visit = self.visit
+        if not (visit.has_blocking_fee and self._was_served) or visit.trouble is not None:
+            return False
+        asks_too_little = 0 < visit.demand_w < USABLE_W and not self._site.power.has_to_wait(visit)
+        return visit.awaits_voucher or (asks_too_little and visit.stage is not Stage.CHARGED)
+
+    async def add_blocking(self, time_s: int) -> None:
+        """Add time that is on no bill to the car's blocking time. [story s]"""
+        visit = self.visit
+        if not visit.is_for_visitor:
             usage = Usage(energy_wh=visit.meter.delivered_wh, time_s=visit.times.charging_s)
             await self._site.between_bills.add_blocking(
                 self._name, time_s, tariff=visit.terms.tariff, usage=usage
@@ -652,8 +676,7 @@ class OutletDelivery:
         visit.interrupted = None
 
         if memory.latest.idle_s > 0 and self._has_charged_for_fee:
-            visit.stage = Stage.CHARGED  # The device's session ended when the car had its energy.
-            visit.clock.go_on(self._now_s())
+            self._begin_idle_time()  # The device's session ended when the car had its energy.
         elif cable := cable_of(self._driver):  # A simulated car is connected by its sale.
             cable.plug_in(memory.demand_w)
         elif not fault_of(status):

@@ -239,3 +239,23 @@ async def test_nobody_pays_for_blocking_by_a_car_that_came_unseen(
             await town.clock.sleep(30)
         await town.clock.sleep(UNPLUG_S + 100)
         assert await debt_of(anna) == 0
+
+
+@pytest.mark.heavy
+async def test_a_car_cannot_avoid_the_fee_by_asking_for_one_watt(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("tangleway.runtime.sessions.sale.STALL_FREE_S", 30)
+    async with (
+        site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
+        shopper(town) as anna,
+    ):
+        anna.desk.goes_on = True
+        deal = await begin(anna, 5_000)
+        await town.clock.sleep(70)
+        deal.demand(1)
+        await town.clock.sleep(UNPLUG_S + 180)
+        outlet.unplug()
+        await deal.result()
+        await town.until_idle(shop.desk)
+        assert await debt_of(anna) == pytest.approx(120, abs=30)

@@ -256,7 +256,7 @@ def kind_of(device):
     return MqttOutlet if device in mqtt_site.NAMES else OcppOutlet
 
 
-def play(device, story, *, wanted_wh, limit_s=3_600.0, **outlet):
+def play(device, story, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, **outlet):
     """Play a story at one outlet, and return the `Outlet` as it was at the end.
 
     Args:
@@ -264,6 +264,7 @@ def play(device, story, *, wanted_wh, limit_s=3_600.0, **outlet):
         story: A coroutine function of the `Outlet`; it begins when the car is plugged in.
         wanted_wh: What the car buys. [Wh]
         limit_s: How long the car may take after the story. [virtual s]
+        pricing: The site's table of prices.
         outlet: Further settings of the outlet.
     """
     kind = kind_of(device)
@@ -273,7 +274,7 @@ def play(device, story, *, wanted_wh, limit_s=3_600.0, **outlet):
         [("car", wanted_wh, 0)],
         slice_wh=SLICE_WH,
         limit_s=limit_s,
-        pricing=PRICING,
+        pricing=pricing,
         budget=18_000_000,
     )
     with virtual_loop() as loop, ExitStack() as stack:
