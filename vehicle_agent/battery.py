@@ -79,7 +79,7 @@ class BatteryModel(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
         percent = max(0.0, 100 * energy_wh / self.capacity_wh)
         pairs = pairwise(self.curve)
         low, high = next(pairs)
-        while percent >= high.percent < FULL_PERCENT:
+        while high.percent <= percent and high.percent < FULL_PERCENT:
             low, high = next(pairs)
         share = (percent - low.percent) / (high.percent - low.percent)
         return low.power_w + share * (high.power_w - low.power_w)
@@ -121,10 +121,11 @@ def _charging_hours(powers_w: tuple[float, float], energy_wh: float, *, limit_w:
         limit_w: The charger's highest power. [W]
     """
     low_w, high_w = sorted(powers_w)
-    if high_w - low_w < FLAT_W or limit_w <= low_w:
+    if high_w - low_w < FLAT_W or limit_w <= low_w:  # The power is constant.
         return energy_wh / min(low_w, limit_w)
-    if limit_w >= high_w:
+    if limit_w >= high_w:  # The power follows the curve.
         return energy_wh * math.log(high_w / low_w) / (high_w - low_w)
+    # The power follows the curve where that is below the charger's limit, and is constant above.
     below_wh = energy_wh * (limit_w - low_w) / (high_w - low_w)
     below_hours = below_wh * math.log(limit_w / low_w) / (limit_w - low_w)
     return below_hours + (energy_wh - below_wh) / limit_w

@@ -1,4 +1,9 @@
-"""The money that a car with a wish may spend in a day, within its owner's limits."""
+"""The money that a car with a wish may spend in a day, within its owner's limits.
+
+A *wish* (`HomeWish`) lets a car charge at home by itself. Two limits apply, and the lower one wins:
+the wish's `at_most`, for a day that begins at its time `by`; and the limits of the car's purse,
+which `Budget` checks. After a restart, both are computed again from the charges in the journal.
+"""
 
 from collections.abc import Collection
 from datetime import datetime, time, timedelta

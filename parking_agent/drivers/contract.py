@@ -142,7 +142,10 @@ def outage_of(driver: GateDriver) -> str:
     Drivers that monitor their device have a property `outage`.
     """
     outage = getattr(driver, "outage", "")
-    return outage.rpartition(": ")[0] or outage if isinstance(outage, str) else ""
+    if not isinstance(outage, str):
+        return ""
+    problem, _, _remedy = outage.rpartition(": ")
+    return problem or outage
 
 
 def lane_of(driver: GateDriver) -> SimulatedLane | None:

@@ -174,10 +174,10 @@ def _gate_position_m(
     gate: Gate, positions: dict[str, tuple[float, float]], length_m: float | None
 ) -> tuple[float, float]:
     """Return the position of a gate. [m]"""
-    (west_m, south_m), (east_m, north_m) = (positions[end] for end in gate.ends)
-    straight_m = ((east_m - west_m) ** 2 + (north_m - south_m) ** 2) ** 0.5
+    (from_x_m, from_y_m), (to_x_m, to_y_m) = (positions[end] for end in gate.ends)
+    straight_m = ((to_x_m - from_x_m) ** 2 + (to_y_m - from_y_m) ** 2) ** 0.5
     part = gate.at_m / (length_m or straight_m or 1.0)
-    return west_m + part * (east_m - west_m), south_m + part * (north_m - south_m)
+    return from_x_m + part * (to_x_m - from_x_m), from_y_m + part * (to_y_m - from_y_m)
 
 
 def _process_event(

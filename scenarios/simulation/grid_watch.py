@@ -2,6 +2,11 @@
 
 The checks do not trust the feeder's agent: they read limits from the story's control room, and the
 power of all consumers directly from the simulation instead of from a meter.
+
+Three sums must stay within a feeder's limit, each together with the power of homes and firms (the
+*others*): what the sites' agents may draw, the limits in their devices, and what really flows. A
+lowered limit only counts after `obeys_s`, because sites need time to learn of it. Besides, no
+quarter hour may be overbooked, and every site must keep its minimum.
 """
 
 from collections.abc import Iterator, Sequence

@@ -200,7 +200,7 @@ def _verify_and_print(
     adopt_currency(
         stored_ledger_currency(policy.parent) or folder_currency(file.absolute().parent.parent)
     )
-    repaired, sale = "" if content == saved else CHANGED, ""
+    repaired = "" if content == saved else CHANGED
 
     try:
         if is_session_receipt(content):
@@ -213,14 +213,14 @@ def _verify_and_print(
             proves = (
                 f"the payment for a session of {session.terms.service}{_signed_meter_text(content)}"
             )
+            ledger_receipt = SessionReceipt.parse(content).ledger.encode()
         else:
             found = check_by_terms(
                 terms,
                 lambda policy: verify_receipt(content, policy),
                 size_of=lambda found: found.cosigned.checkpoint.size,
             )
-            proves = "the record"
-        ledger_receipt = SessionReceipt.parse(content).ledger.encode() if sale else content
+            sale, proves, ledger_receipt = "", "the record", content
         refund = _refund_text(found.record, refunded(Receipt.parse(ledger_receipt)))
     except CheckFailedError as error:
         reason = f"{error}{repaired}"

@@ -82,9 +82,9 @@ class Feeder:
         reserved_w = 0
         if quarter > now and self._sites:
             share_w = bookable_w * self._late_percent // PERCENT // len(self._sites)
-            others = [other for other in self._sites if other != site]
+            other_sites = [other for other in self._sites if other != site]
             reserved_w = sum(
-                [max(0, share_w - self.booked_w(quarter, site=other)) for other in others]
+                [max(0, share_w - self.booked_w(quarter, site=other)) for other in other_sites]
             )
         return max(0, bookable_w - reserved_w - self.booked_w(quarter))
 

@@ -112,16 +112,15 @@ class _Author:
         return np.stack(records)
 
     def _record(self, earlier: list[Records], sequences: dict[bytes, int], at: int) -> Records:
-        random_below, keys = self._random_below, self._keys
+        """Return the next record of a batch. Each `one_in` below is a rare, deliberate mistake."""
+        random_below, one_in, keys = self._random_below, self._one_in, self._keys
         record = np.zeros((), RECORD)
         issuer = keys[min(random_below(len(keys)), random_below(len(keys)))]
         kind = _KINDS[random_below(len(_KINDS))]
-        record["version"], record["network"] = VERSION, _NETWORK + (random_below(60) == 0)
-        record["kind"] = kind if random_below(60) else random_below(9)
+        record["version"], record["network"] = VERSION, _NETWORK + one_in(60)
+        record["kind"] = random_below(9) if one_in(60) else kind
         record["valid_for"] = 3 + random_below(9)
-        record["issued_at"] = (
-            at - random_below(4) * US_PER_S + 70 * (random_below(60) == 0) * US_PER_S
-        )
+        record["issued_at"] = at - random_below(4) * US_PER_S + 70 * one_in(60) * US_PER_S
 
         record["issuer"] = _as_array(issuer)
         is_closing = kind in (Kind.SETTLE, Kind.RELEASE, Kind.RECLAIM)
@@ -129,28 +128,30 @@ class _Author:
             self._random_id(earlier) if is_closing else keys[random_below(len(keys))]
         )
 
-        if not random_below(40):
+        if one_in(40):
             record["target"] = _as_array(bytes([1]) + bytes(31))
         if kind in (Kind.TRANSFER, Kind.HOLD, Kind.SETTLE):
-            record["amount"] = random_below(40) + 100 * (random_below(30) == 0)
+            record["amount"] = random_below(40) + 100 * one_in(30)
         if not is_closing:
             record["sequence"] = sequences[issuer]
-            sequences[issuer] += random_below(30) > 0
+            sequences[issuer] += not one_in(30)
 
         record["parent_a"] = _as_array(self._random_id(earlier))
         record["parent_b"] = _as_array(self.ids[-1 - random_below(min(len(self.ids), 4))])
 
-        return (
-            earlier[-1 - random_below(9) % len(earlier)]
-            if earlier and not random_below(25)
-            else record
-        )
+        if earlier and one_in(25):  # a duplicate
+            return earlier[-1 - random_below(9) % len(earlier)]
+        return record
 
     def _random_id(self, earlier: list[Records]) -> bytes:
         """Return the id of a random earlier record: an accepted one, or one of this batch."""
-        if earlier and not self._random_below(6):
+        if earlier and self._one_in(6):
             return record_ids(earlier[-1 - self._random_below(len(earlier))]).tobytes()
         return self.ids[-1 - self._random_below(min(len(self.ids), 30))]
+
+    def _one_in(self, count: int) -> bool:
+        """Return True in about one of `count` calls."""
+        return self._random_below(count) == 0
 
     def _random_below(self, count: int) -> int:
         """Return a pseudo-random number from 0 to `count` - 1."""

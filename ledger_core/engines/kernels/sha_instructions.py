@@ -106,9 +106,12 @@ class _Hash:
 def _hash_row(builder: Value, digests: Array, rows: Array, *operands: Value) -> None:
     """Hash a prefix byte and a row of complete blocks.
 
+    The prefix shifts the row by one byte. So each block ends one byte before a block of the row,
+    and the row's last byte needs one more block, which also contains the padding.
+
     Args:
         builder: Generates the code.
-        digests: Receives the hash, shape (n, 8).
+        digests: Receives the hash, shape (n, 4).
         rows: The rows, shape (n, 8·blocks).
         operands: The index of the row, and the prefix byte.
     """
@@ -122,21 +125,27 @@ def _hash_row(builder: Value, digests: Array, rows: Array, *operands: Value) -> 
         address = builder.gep(place, [ir.Constant(_WORD, offset)])
         return builder.load(builder.bitcast(address, _BYTES.as_pointer()), align=1)
 
+    # The first block: the prefix, and bytes 0 to 62 of the row.
     lowest, byte = ir.Constant(_HALF, 0), builder.trunc(prefix, _BYTE)
     head = builder.insert_element(none, byte, lowest)
     head = code.chosen(head, load(start, 0), [0, *range(16, 31)])
     further = [load(start, offset) for offset in (15, 31, 47)]
     code.add_block([code.swapped(part) for part in (head, *further)])
+
+    # The blocks in between: bytes 63 to 126, and so on.
     blocks = builder.udiv(size, ir.Constant(_WORD, _BLOCK_BYTES))
     with cgutils.for_range(builder, builder.sub(blocks, ir.Constant(_WORD, 1))) as loop:
         behind = builder.gep(start, [builder.mul(loop.index, ir.Constant(_WORD, _BLOCK_BYTES))])
         code.add_block([code.swapped(load(behind, offset)) for offset in (63, 79, 95, 111)])
+
+    # The last block: the row's last byte, the 1 bit, zeros, and the message's length in bits.
     last = builder.load(builder.gep(start, [builder.sub(size, ir.Constant(_WORD, 1))]))
     marked = builder.or_(builder.shl(builder.zext(last, _HALF), ir.Constant(_HALF, 24)), _END)
     bits = builder.mul(builder.add(size, ir.Constant(_WORD, 1)), ir.Constant(_WORD, 8))
     zeros = _vector((0, 0, 0, 0))
     end = builder.insert_element(zeros, builder.trunc(bits, _HALF), ir.Constant(_HALF, 3))
     code.add_block([builder.insert_element(zeros, marked, lowest), zeros, zeros, end])
+
     target = builder.bitcast(digests.at(row, 4), _HALF.as_pointer())
     for index, word in enumerate(code.digest()):
         builder.store(word, builder.gep(target, [ir.Constant(_WORD, index)]))

@@ -2,7 +2,11 @@
 
 For a key with combs (precomputed tables), the computed point is encoded and compared with R. For
 any other key, R is decompressed too, and subtracted; the difference must be the identity. This
-allows scalars of half the length (`halving`).
+allows scalars of half the length (`halving`). All keys of a chunk are of the same kind: they have
+combs if `tables.combs > 1`.
+
+B is the base point and L its order, A the public key, (R, S) the signature, and k the hash of R, A
+and the message. A *group* is one signature for each vector lane; they are computed together.
 
 docs/signatures.md explains why this gives libsodium's verdict for every input.
 """

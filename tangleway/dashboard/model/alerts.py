@@ -1,8 +1,11 @@
 """Alerts about problems that need attention; users acknowledge an alert by its id.
 
 An alert is active as long as its cause exists. When the cause is gone, the alert stays in the list
-until it is acknowledged or displaced by newer ones. While the ledger's rules are violated, the
-alert about it cannot be acknowledged.
+until it is acknowledged or displaced by newer ones. A *sticky* alert, such as one about a violated
+rule of the ledger, stays open while its cause exists, even after it was acknowledged.
+
+A lasting condition is reported with `Alerts.set` and ended with `clear`. Single events, which have
+no end, are reported with `count`.
 """
 
 import msgspec
@@ -81,10 +84,10 @@ class Alerts(msgspec.Struct, kw_only=True):
             subject: The agent, source or session that it concerns.
             text: A sentence on the problem.
             level: The alert's severity.
-            sticky: Whether the alert cannot be acknowledged while its cause exists.
+            sticky: Whether the alert stays open while its cause exists, even if acknowledged.
 
         Returns:
-            Whether a new alert was raised.
+            Whether a new alert was raised, or an earlier one was reopened.
         """
         active = self.kept.get(self.active.get(key, ""))
         if active is not None:

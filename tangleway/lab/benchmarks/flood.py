@@ -144,7 +144,7 @@ def _send_flood(
             _discard_answers(sockets)
 
         due = (time.perf_counter() - begin) * order.rate
-        progress = False
+        has_sent = False
         while sent < due and (message := next(messages, None)) is not None:
             number += 1
             header = encoder.encode({**message.header, "request": number})
@@ -153,13 +153,10 @@ def _send_flood(
                     [header, *message.frames], zmq.NOBLOCK
                 )
             except zmq.Again:
-                pass  # the node accepts no more on this connection
-            else:
-                sent, progress = sent + message.records, True
-                continue
-            break
+                break  # the node accepts no more on this connection
+            sent, has_sent = sent + message.records, True
 
-        if not progress:
+        if not has_sent:
             time.sleep(_PAUSE_S)
     return sent
 

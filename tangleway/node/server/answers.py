@@ -56,9 +56,13 @@ class Answers:
         self._summed_state = (-1, -1)
         self._balances = 0
         self.network = ""
+        """The network's name. The server sets it, and the next two, for the answer `Info`."""
         self.currency: str | None = None
+        """The code of the network's currency; None for plain tokens."""
         self.publish = ""
+        """The node's address for events."""
         self.is_sure: Callable[[], bool] = lambda: True
+        """Returns False while the node runs on a copy that its validators have not confirmed."""
 
     def answer(self, question: LedgerQuery) -> list[bytes]:
         """Return the frames that answer a question.
@@ -182,7 +186,7 @@ class Answers:
 
     def _history_reply(self, question: AskHistory) -> list[bytes]:
         key, after, limit = question.public_key, question.after, question.limit
-        is_last = question.before is not None
+        is_from_end = question.before is not None
         if question.before is None:
             found = self._lookups.history(key, after=after, limit=limit)
         else:
@@ -190,13 +194,13 @@ class Answers:
                 key, after=after, before=question.before, limit=limit
             )
         # If the latest transactions fill the page, pruned ones would not be on it.
-        is_page_full = is_last and len(found) == limit
+        is_page_full = is_from_end and len(found) == limit
         if after + 1 < self._lookups.first and not is_page_full:
             raise PrunedError(first=self._lookups.first)
         header = History(
             request=question.request,
             positions=tuple(stored.position for stored in found),
             at_us=tuple(stored.at_us for stored in found),
-            is_last=is_last,
+            is_last=is_from_end,
         )
         return [encode(header), b"".join(stored.record for stored in found)]

@@ -1,4 +1,9 @@
-"""A node's data directory, used by one node at a time."""
+"""A node's data directory, used by one node at a time.
+
+Besides naming its files, `DataDirectory` has two jobs. It detects that it is a *copy*, which may
+lack records that were already signed; it remains one until `confirm_latest`. And it keeps a
+*reserve* of disk space, so that a ledger on a full disk can still be pruned.
+"""
 
 import contextlib
 import shutil
@@ -53,7 +58,8 @@ class DataDirectory:
         """Whether the directory is a copy, for example from a backup, that nobody has confirmed.
 
         The file `home.is` contains the inode number and the time of the file `home`. If `home` is
-        copied, the copy has another inode number and time.
+        copied, the copy has another inode number and time. If one of the two files is missing,
+        both are written now, and the directory counts as confirmed.
         """
         try:
             return self.home_is.read_bytes() != self._identity().encode()

@@ -7,6 +7,8 @@ node ends without answering its clients, and the node that continues finds the r
 If somebody else ends the wait, with `pg_cancel_backend` or by a time limit, the server reports the
 commit as done, and only a warning says that the replica may not have it. This also counts as a
 failed commit.
+
+If a replica is needed, the same thread also warns once a minute while the server has none.
 """
 
 import math

@@ -3,6 +3,9 @@
 By default all data is in SQLite files in the data directory. With a URL, it is in a schema of a
 PostgreSQL server instead. The directory then contains a file that says where the ledger is, and
 that prevents a second ledger in the same directory.
+
+*Note* has two meanings here: that file (`noted_store`, `write_note`), and a signed checkpoint
+(`Note`, `notes_in_file`).
 """
 
 from collections.abc import Callable, Mapping
@@ -113,6 +116,7 @@ def _open_server(directory: DataDirectory, url: str, schema: str) -> Stores:
 
     address = parse_store(url, schema=schema)
     promoted = promotion_handler(directory)
+    # The address is only saved below, once the server has proved usable.
     is_noted = check_server(directory, address, notes=False)
     database = open_for_writing(address, note=directory.timeline, promoted=promoted)
     try:

@@ -21,8 +21,9 @@ _CURRENCY = rf"(?:{_CURRENCY_SIGN}{{1,3}}|[A-Z]{{3}}|[A-Z]{{1,2}}\$|[Kk]r\.?|Fr\
 """Pattern of the currency before a price."""
 
 _NUMBER = re.compile(
-    rf"""{_CURRENCY}?\s*([-+]?)\s*{_CURRENCY_SIGN}{{0,3}}\s*(\d[\d .,'\u00a0\u202f\u2019]*?)\s*
-    (?:[eE]([-+]?\d{{1,2}})|({_CURRENCY_SIGN}\S*|[^\W\d_]\S*(?:\s?/\s?\S+)?))?""",
+    rf"""{_CURRENCY}?\s*(?P<sign>[-+]?)\s*{_CURRENCY_SIGN}{{0,3}}\s*
+    (?P<digits>\d[\d .,'\u00a0\u202f\u2019]*?)\s*
+    (?:[eE](?P<exponent>[-+]?\d{{1,2}})|(?P<unit>{_CURRENCY_SIGN}\S*|[^\W\d_]\S*(?:\s?/\s?\S+)?))?""",
     re.VERBOSE,
 )
 """Pattern of a number: currency, sign, digits and marks, exponent, and unit."""
@@ -106,8 +107,8 @@ class NumberColumn:
             if _PLAIN.fullmatch(text):
                 digits = text
             elif match := _NUMBER.fullmatch(_with_sign_in_front(text)):
-                self.unit = self.unit or (match[4] or "")
-                digits = _NEUTRAL_SEPARATOR.sub("", match[2])
+                self.unit = self.unit or (match["unit"] or "")
+                digits = _NEUTRAL_SEPARATOR.sub("", match["digits"])
             else:
                 continue
 
@@ -139,12 +140,14 @@ class NumberColumn:
         match = _NUMBER.fullmatch(_with_sign_in_front(text))
         if match is None:
             return None
-        digits = _NEUTRAL_SEPARATOR.sub("", match[2])
+        digits = _NEUTRAL_SEPARATOR.sub("", match["digits"])
         if not _DIGITS_BY_MARK[self._decimal].fullmatch(digits):
             return None  # It has another format than its column.
         digits = digits.replace(self._thousands, "").replace(self._decimal, ".")
-        number = number_of(f"{digits}e{match[3] or 0}")
-        return None if number is None else number if match[1] in {"", "+"} else -number
+        number = number_of(f"{digits}e{match['exponent'] or 0}")
+        if number is None:
+            return None
+        return -number if match["sign"] == "-" else number
 
 
 def _possible_marks(digits: str) -> set[str]:

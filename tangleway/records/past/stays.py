@@ -112,7 +112,7 @@ def stay_columns(sheet: TextTable) -> dict[str, int]:
     a stay.
     """
     rows = [row for row in itertools.islice(sheet.rows(), SAMPLE) if any(row)]
-    columns = [
+    columns = [  # those with a time in more than nine of ten rows
         column
         for column in range(len(sheet.header))
         if sum(is_time(row[column]) for row in rows if len(row) > column) * 10 > 9 * len(rows)
@@ -131,7 +131,8 @@ def stay_columns(sheet: TextTable) -> dict[str, int]:
     ]
     lengths_s.sort()
     usual_s = lengths_s[(len(lengths_s) - 1) // 2]
-    if not 0 < abs(usual_s) <= S_PER_DAY or lengths_s[0] * lengths_s[-1] < 0:
+    has_both_orders = lengths_s[0] < 0 < lengths_s[-1]
+    if not 0 < abs(usual_s) <= S_PER_DAY or has_both_orders:
         return {}
     return dict(zip(("start", "end") if usual_s > 0 else ("end", "start"), columns, strict=True))
 

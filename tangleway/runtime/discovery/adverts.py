@@ -75,7 +75,7 @@ class Advert(msgspec.Struct, frozen=True, kw_only=True, dict=True):
 class _Text(msgspec.Struct, frozen=True, kw_only=True):
     """An advert as JSON.
 
-    Unknown keys are kept, because adverts of newer versions may contain more.
+    Unknown keys are ignored, because adverts of newer versions may contain more.
     """
 
     version: int

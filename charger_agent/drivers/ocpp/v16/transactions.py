@@ -2,8 +2,9 @@
 
 A charge point that has missed the agent's answer repeats its start message, and gets the same id
 again, even after a restart of the agent. A start counts as repeated if it has the same connector,
-token, register value and time as an earlier one, or if the earlier transaction has not ended. The
-end of an unknown transaction is also saved, so that somebody can examine it.
+token, register value and time as an earlier one. Its time may differ if both starts are accepted
+and the earlier transaction has not ended. The end of an unknown transaction is also saved, so that
+somebody can examine it.
 """
 
 from typing import Any
