@@ -176,4 +176,6 @@ class Alerts(msgspec.Struct, kw_only=True):
         while len(self.kept) > ALERTS_KEPT:
             closed = (name for name, alert in self.kept.items() if not alert.is_open)
             name = next(closed, next(iter(self.kept)))
-            self.active.pop(self.kept.pop(name).key, None)
+            cause = self.kept.pop(name).key
+            if self.active.get(cause) == name:  # The cause may have a newer alert.
+                del self.active[cause]

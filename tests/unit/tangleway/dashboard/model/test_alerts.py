@@ -70,3 +70,15 @@ def test_the_closed_make_room_first() -> None:
     assert "A1" not in alerts.kept
     assert (len(alerts.kept), alerts.evicted) == (ALERTS_KEPT, 2)
     assert raised(alerts, "k0"), "a cause whose alert made room can be told again"
+
+
+def test_an_old_alert_that_makes_room_leaves_a_newer_one_of_its_cause() -> None:
+    alerts = Alerts()
+    raised(alerts, "disk")
+    alerts.acknowledge("A1")
+    alerts.clear("disk", at(1))
+    for key in ("disk", *(f"k{number}" for number in range(ALERTS_KEPT - 1))):
+        raised(alerts, key)
+
+    assert "A1" not in alerts.kept
+    assert alerts.clear("disk", at(2))
