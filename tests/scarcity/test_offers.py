@@ -7,11 +7,13 @@ from hypothesis import given, strategies as st
 from charger_agent import Pricing
 from tangleway.limits import ACCOUNT_PLACE_MINUTES
 from tangleway.negotiation import Cancel, Confirm, Counter, Propose, Service
-from tangleway.runtime import PlaceState
+from tangleway.runtime import ManualClock, PlaceState
 from tangleway.runtime.sessions.customers import CustomerNote
 from tangleway.runtime.sessions.tickets import TICKET_MARK, TicketSeal, attach_ticket, detach_ticket
+from tangleway.runtime.sessions.waiting_frames import WaitingFrames
 from tests.market.shops import charger, open_shop, tariff
 from tests.market.town import key_of
+from tests.patience import beside, until
 from tests.scarcity.strangers import Strangers
 from tests.scarcity.test_sellers import CALL, OUTLETS, SMALL_CHARGE, charges, street
 
@@ -107,6 +109,22 @@ async def test_two_offers_do_not_share_one_credit_or_debt(town, has) -> None:
         assert isinstance(await first.accept(), Confirm)
         assert "ask again" in (await second.accept()).reason
         assert isinstance(await strangers.agree(BEN, CALL), Confirm)
+
+
+async def test_an_acceptance_takes_the_place_of_its_repeated_call_in_a_crowd() -> None:
+    waiting, served = WaitingFrames(ManualClock()), []
+
+    async def process(_peer, content):
+        served.append(content)
+
+    for number in range(100):
+        waiting.put(b"%d" % number, b"flood")
+    for content in (b"call", b"call", b"accept", b"accept"):
+        waiting.put(b"car", content)
+    async with beside(waiting.serve(process)):
+        await until(lambda: len(served) == 101, "the end of the crowd")
+
+    assert served[-1] == b"accept"
 
 
 def is_reserved(shop) -> bool:

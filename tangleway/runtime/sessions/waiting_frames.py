@@ -7,8 +7,8 @@ those of connections that have sent many.
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 from itertools import count
-from typing import NamedTuple
 
 from tangleway.limits import WAITING_FRAMES
 from tangleway.runtime.clock import Clock, pass_turns, physics_s
@@ -22,7 +22,8 @@ FRAMES_AT_ONCE = 4
 """Number of frames of a crowd after which other tasks run."""
 
 
-class _Frame(NamedTuple):
+@dataclass(slots=True)
+class _Frame:
     peer: bytes
     content: bytes
     group: int
@@ -39,7 +40,7 @@ class WaitingFrames:
         self._clock = clock
         self._lanes: Lanes[_Frame] = Lanes(WAITING_FRAMES.most, is_ranked=True)
         self._sent = RequestCounts()
-        self._waiting_of: dict[bytes, list[bytes]] = {}
+        self._latest_of: dict[bytes, _Frame] = {}
         self._has_frames = asyncio.Event()
 
     @property
@@ -49,15 +50,14 @@ class WaitingFrames:
 
     def put(self, peer: bytes, content: bytes) -> None:
         """Add a connection's frame, or drop it; buyers repeat their requests."""
-        earlier = self._waiting_of.get(peer, [])
-        if self.is_crowded and content in earlier:
-            return  # It does not count: an honest buyer repeats its request while that waits.
-        group = self._sent.add(peer)
-        if self.is_crowded and earlier:
+        if self.is_crowded and (waiting := self._latest_of.get(peer)) is not None:
+            if content != waiting.content:  # An honest buyer repeats a request that waits.
+                self._sent.add(peer)
+                waiting.content = content  # A dialogue's newer message replaces its older ones.
             return
 
-        self._waiting_of.setdefault(peer, []).append(content)
-        if (dropped := self._lanes.put(group, _Frame(peer, content, group))) is not None:
+        frame = self._latest_of[peer] = _Frame(peer, content, self._sent.add(peer))
+        if (dropped := self._lanes.put(frame.group, frame)) is not None:
             self._remove(dropped)
         self._has_frames.set()
 
@@ -79,6 +79,5 @@ class WaitingFrames:
             self._has_frames.clear()
 
     def _remove(self, frame: _Frame) -> None:
-        self._waiting_of[frame.peer].remove(frame.content)
-        if not self._waiting_of[frame.peer]:
-            del self._waiting_of[frame.peer]
+        if self._latest_of.get(frame.peer) is frame:
+            del self._latest_of[frame.peer]
