@@ -8,6 +8,8 @@ A tap alone proves no mix-up, or anybody could charge for free. So the outlets m
 one that charges at the new outlet, and one that is still at the old outlet.
 """
 
+from contextlib import suppress
+
 from ledger_core import TanglewayError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.kiosk.live_sales import LiveSale, save_changes
@@ -24,6 +26,9 @@ WRONG_CHARGE_MAX_US = 2 * CABLE_US + S_PER_MINUTE * US_PER_S
 
 MIX_UPS_MAX = KIOSK_MIX_UPS.most
 """How many mix-ups the kiosk pays for at one site in 24 hours: two drivers could act them out."""
+
+ASK_AGAIN_S = 10.0
+"""Interval between two questions about the old outlet, while its site refuses them. [real s]"""
 
 
 class MixUps:
@@ -59,11 +64,18 @@ class MixUps:
         await save_changes(self._runtime.journal, live, parts=parts)
 
     async def _has_car(self, seller: str, place: str) -> bool:
-        """Return whether a car is at an outlet. In doubt it is: a site refuses one that is used."""
-        try:
-            return (await self._offers.quote(seller, place)).plugged_us is not None
-        except TanglewayError:
-            return True
+        """Return whether a device shows a car at an outlet.
+
+        A refusal shows none: a thief can cause one with a second purchase. So the site is asked
+        again, for as long as the moved sale charges.
+        """
+        while True:
+            user = self._sales.user_of(seller, place)
+            if user is not None and user.sale.plugged_us and not user.is_ending:
+                return True
+            with suppress(TanglewayError):
+                return (await self._offers.quote(seller, place)).plugged_us is not None
+            await self._runtime.clock.sleep(ASK_AGAIN_S)
 
 
 def _charge_before_move(live: LiveSale) -> Memory | None:

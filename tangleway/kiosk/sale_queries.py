@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
+from tangleway.buying import Ending
 from tangleway.kiosk.live_sales import LiveSale
 from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
@@ -111,6 +112,18 @@ class SaleQueries:
         came_during_sale = last.began_us + PLUG_SLACK_US < since_us < last.charged_until_us
         return came_during_sale and last.payer != payer
 
+    def is_full_car(self, quote: ShownPrice, *, since_us: int) -> bool:
+        """Return whether a sale has charged the connected car until it was full.
+
+        Args:
+            since_us: When the car was connected. [µs since the Unix epoch]
+        """
+        last = self._last_charge(quote)
+        if last is None or last.purchases is None:
+            return False
+        is_same_cable = since_us + PLUG_SLACK_US < last.charged_until_us
+        return is_same_cable and last.purchases.stopped is Ending.FULL
+
     def _last_charge(self, quote: ShownPrice) -> VisitorSale | None:
         """Return the latest sale at an outlet that has charged its payer's own car."""
         now_us = self._clock.now_us()
@@ -159,4 +172,6 @@ class SaleQueries:
         # A site that is offline may need days to end a sale, so its known cost counts until then.
         if live.is_stuck(self._clock.now_us()) and live.progress is not None:
             return live.progress.cost
+        if live.is_reduced.is_set():  # It was stopped, and has returned the rest of its money.
+            return sale.reserved or 0
         return sale.quote.at_most

@@ -1,0 +1,113 @@
+"""A site pauses a charge at a fault: the visitor reads why, can pay elsewhere, and it ends."""
+
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from charger_agent.drivers import MeterValue
+from charger_agent.drivers.simulated import SimulatedCharger
+from tangleway.kiosk import CardReaders, charges
+from tangleway.kiosk.reasons import Reason
+from tests.market.shops import Shop
+from tests.market.town import GRANT, Town
+from tests.market.town_kiosk import town_kiosk
+from tests.unit.tangleway.kiosk import test_cables
+from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging
+from tests.unit.tangleway.kiosk.test_readers import TAP, link, linked_ids
+from tests.visitor_phone import phone_of
+
+pytestmark = pytest.mark.heavy
+
+town, shop = test_cables.town, test_cables.shop
+
+
+@pytest.fixture(autouse=True)
+def outlets_tell_cars(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let outlets show that the car is the same after a fault; a site waits only for those."""
+    read = SimulatedCharger.meter
+
+    async def meter(driver: SimulatedCharger) -> MeterValue:
+        value = await read(driver)
+        return msgspec.structs.replace(value, device_wh=value.energy_wh)
+
+    monkeypatch.setattr(SimulatedCharger, "meter", meter)
+    monkeypatch.setattr(SimulatedCharger, "tells_cars", True, raising=False)
+
+
+async def fail(shop: Shop, *, for_s: float = 100_000) -> None:
+    """Let the left outlet report a fault, and wait until the buyer knows it."""
+    driver, clock = shop.trade._drivers["left"], shop.runtime.clock
+    await clock.sleep(30)
+    driver._options = msgspec.structs.replace(
+        driver._options, fault_at_s=clock.story_s(), fault_for_s=for_s
+    )
+    await clock.sleep(20)
+
+
+async def test_the_page_names_a_fault_and_the_charge_goes_on(
+    town: Town, shop: Shop, tmp_path: Path
+) -> None:
+    async with (
+        town_kiosk(town, "mill") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        live = await pay(at, "a")
+        await plug(shop)
+        await until_charging(at, live)
+        await fail(shop)
+        page = await phone.load("/sale/a")
+        assert "This outlet is out of order" in page
+        assert "Energy" in page
+
+        await town.clock.sleep(100)  # After so long without energy, a car counts as full.
+        energy_wh = live.purchases.energy_wh
+        await fail(shop, for_s=0.1)
+        await town.clock.sleep(30)
+        assert (live.obstacle, live.is_ending) == (None, False)
+        assert live.purchases.energy_wh > energy_wh
+
+
+async def test_a_lasting_fault_ends_the_charge(
+    town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(charges, "OFFLINE_US", 100_000_000)
+    async with town_kiosk(town, "mill") as at:
+        live = await pay(at, "a", card := await at.card())
+        await plug(shop)
+        await until_charging(at, live)
+        await fail(shop)
+        await town.clock.sleep(200)
+        assert (live.is_over.is_set(), live.sale.reason) == (True, Reason.OUT_OF_ORDER)
+        assert GRANT - await at.cards.balance(card) == town.balance("mill")
+
+
+async def test_an_rfid_card_pays_at_another_outlet_after_a_fault(town: Town, shop: Shop) -> None:
+    """The faulty outlet does not report that its cable was pulled."""
+    async with town_kiosk(town, "mill") as at:
+        readers = CardReaders(at.kiosk, ids := linked_ids(at))
+        await link(ids, readers, await at.card())
+        await plug(shop)
+        await readers.present(TAP)
+        (paused,) = at.kiosk._live.values()
+        await until_charging(at, paused)
+        await fail(shop)
+
+        await plug(shop, "right")
+        await readers.present(msgspec.structs.replace(TAP, outlets=("right",)))
+        assert paused.is_ending
+        await until_charging(at, at.kiosk.sales.user_of("mill", "right"))
+
+
+async def test_a_phone_pays_at_another_outlet_after_a_fault(town: Town, shop: Shop) -> None:
+    async with town_kiosk(town, "mill") as at:
+        paused = await pay(at, "a", card := await at.card())
+        await plug(shop)
+        await until_charging(at, paused)
+        await fail(shop)
+
+        live = await pay(at, "b", card, "right")
+        await plug(shop, "right")
+        await until_charging(at, live)
+        assert paused.is_ending
