@@ -233,7 +233,8 @@ def parse(frame: str | bytes) -> Call | CallResult | CallError | None:
         case [MessageType.RESULT, str(number), *_]:
             return CallError(number, "", "cannot read the answer")
         case [MessageType.ERROR, str(number), *rest]:
-            code, text = (*(str(each) for each in rest[:2]), "", "")[:2]
+            code = str(rest[0]) if rest else ""
+            text = str(rest[1]) if len(rest) > 1 else ""
             return CallError(number, code, text[:TEXT_LENGTH_MAX])
         case [MessageType.RESULT | MessageType.ERROR, *_]:
             return None  # An answer without a request must not be answered itself.

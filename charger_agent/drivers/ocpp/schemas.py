@@ -142,9 +142,7 @@ def valid_part(dialect: Dialect, action: str, payload: Mapping[str, Any]) -> dic
         if error is None:
             return request
 
-        path = list(error.absolute_path)
-        entries = [place for place, step in enumerate(path) if isinstance(step, int)]
-        path = path[: entries[-1] + 1] if entries else path
+        path = _path_to_remove(error)
         if not path:
             return None
         parent: Any = request
@@ -152,6 +150,13 @@ def valid_part(dialect: Dialect, action: str, payload: Mapping[str, Any]) -> dic
             parent = parent[step]
         del parent[path[-1]]
     return None
+
+
+def _path_to_remove(error: ValidationError) -> list[str | int]:
+    """Return the path of the innermost list entry around an error, or else of its own field."""
+    path = list(error.absolute_path)
+    index_places = [place for place, step in enumerate(path) if isinstance(step, int)]
+    return path[: index_places[-1] + 1] if index_places else path
 
 
 def _check(validator: Validator, payload: Mapping[str, Any], *, depth: int = DEPTH_MAX) -> None:

@@ -270,8 +270,9 @@ class SessionMeter:
             self._step_wh = max(unit_step_wh, self._largest_step_wh(value_wh, self._step_wh))
             self._update(register, value_wh * register.unit_factor, at_s)
         elif not is_old:
-            self._implausible_count += bool(self._tracked)  # The first value is the start.
-            if not self._tracked:  # Earlier energy is known only from the power.
+            if self._tracked:
+                self._implausible_count += 1
+            else:  # The first value is the start. Earlier energy is known only from the power.
                 self._counted_wh, self._uncounted_by_power_wh = self.energy_wh, 0.0
             self._track_new_register(value_wh, at_s)
 
@@ -321,7 +322,9 @@ class SessionMeter:
     def _correct_kilowatt_hour_unit(self, register: _TrackedRegister, value_wh: float) -> None:
         """Convert a register labelled as Wh if the reported power shows that it counts in kWh."""
         flowed_wh = self._total_by_power_wh
-        first_wh, flowed_before_wh = register.first = register.first or (value_wh, flowed_wh)
+        if register.first is None:
+            register.first = (value_wh, flowed_wh)
+        first_wh, flowed_before_wh = register.first
         by_register_wh = (value_wh - first_wh) * WH_PER_KWH
         by_power_wh = flowed_wh - flowed_before_wh
         counts_in_kwh = abs(by_register_wh - by_power_wh) <= by_power_wh / 3
