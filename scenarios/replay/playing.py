@@ -281,7 +281,10 @@ class _SharedPower:
 
     def _drop_outdated_full_times(self) -> None:
         """Remove outdated entries from the top of `_filling`, so that they cause no event."""
-        while self._filling and self._filling[0][2] != self._filling[0][3].changes:
+        while self._filling:
+            _, _, changes, car = self._filling[0]
+            if changes == car.changes:
+                return
             heapq.heappop(self._filling)
 
     def _next_event_s(self) -> float:

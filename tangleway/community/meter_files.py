@@ -201,6 +201,7 @@ class _TableReader:
         self._table, self._file, self._month = table, file, month
         self._meters, self._options = meters, options
         self._all_rows = np.arange(len(table.columns[0]))
+        # Throughout this class, `at` is a column's index. These are the columns without times.
         self._others = [at for at in range(len(table.columns)) if at not in table.time_columns]
         self._head = {row[0].casefold().replace(" ", ""): row for row in table.head}
         self.is_report = {"meteringpointid", "energydirection", "metercode"} <= set(self._head)
@@ -298,14 +299,8 @@ class _TableReader:
         distinct = {
             at: {cell_text(c) for c in set(table.columns[at])} - {""} for at in self._others
         }
-        known = {
-            at: {meter_key(c) for c in distinct[at]} & set(self._meters.directions)
-            for at in distinct
-        }
         numeric = [at for at in self._others if table.has_numbers(at)]
-        # Values may be equal to short ids by chance, so the highest proportion of ids wins.
-        id_columns = [at for at in known if known[at] and numeric != [at]]
-        id_column = max(id_columns, key=lambda at: len(known[at]) / len(distinct[at]), default=None)
+        id_column = self._id_column(distinct, numeric)
         describing = [
             at
             for at, cells in distinct.items()
@@ -315,6 +310,7 @@ class _TableReader:
             [at for at in numeric if at not in {id_column, *describing}]
         )
 
+        # Rows with the same meter, direction and unit form one series.
         ids = [""] * len(self._all_rows) if id_column is None else table.columns[id_column]
         groups: defaultdict[tuple[str | float, ...], list[int]] = defaultdict(list)
         for row, key in enumerate(zip(ids, *(table.columns[at] for at in describing), strict=True)):
@@ -333,6 +329,21 @@ class _TableReader:
                 )
         return columns
 
+    def _id_column(self, distinct: dict[int, set[str]], numeric: list[int]) -> int | None:
+        """Return the column that names the meters, or None; never the only one with numbers.
+
+        Args:
+            distinct: The different cells of each column.
+            numeric: The columns with numbers.
+        """
+        known = {
+            at: {meter_key(cell) for cell in cells} & set(self._meters.directions)
+            for at, cells in distinct.items()
+        }
+        candidates = [at for at in known if known[at] and numeric != [at]]
+        # Values may be equal to short ids by chance, so the highest proportion of ids wins.
+        return max(candidates, key=lambda at: len(known[at]) / len(distinct[at]), default=None)
+
     def _value_columns(self, numeric: list[int]) -> list[int]:
         """Choose the columns with the energy: one, or one for each direction."""
         headings = {at: self._table.heading(at) for at in numeric}
@@ -342,7 +353,8 @@ class _TableReader:
         with_unit = [at for at in numeric if _unit_in(headings[at]).endswith("wh")]
         for chosen in (with_unit or numeric, [at for at in numeric if _direction_in(headings[at])]):
             directions = [_direction_in(headings[at]) for at in chosen]
-            if len(chosen) == 1 or sorted(map(str, directions)) == sorted(Direction):
+            has_each_direction_once = sorted(map(str, directions)) == sorted(Direction)
+            if len(chosen) == 1 or has_each_direction_once:
                 return chosen
         listed = ", ".join(map(repr, list(headings.values())[:8])) or "no numbers"
         raise CommunityError(
