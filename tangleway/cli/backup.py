@@ -21,6 +21,7 @@ from ledger_core import CheckFailedError, InputError, RefusedError, UnavailableE
 from tangleway.cli.backup_folder import (
     FILES,
     BackupManifest,
+    check_plain_files,
     checked_starts,
     copy_file,
     copy_journal,
@@ -152,6 +153,7 @@ def _write_backup(
         programs=tuple(programs),
         items=tuple(filter(Item.exists, items)),
     )
+    check_plain_files(files)
     if (output / MANIFEST).exists():
         _check_same_programs(manifest, output)
 
@@ -214,7 +216,7 @@ def _copy_item(item: Item, new: Path, earlier: Path) -> None:
                 raise RefusedError(f"{source} is older than in the earlier backup: {advice}")
         case ItemKind.RECEIPTS:
             earlier.mkdir(parents=True, exist_ok=True)
-            for file in source.glob("[!.]*"):
+            for file in filter(Path.is_file, source.glob("[!.]*")):
                 copy = earlier / file.name
                 if not copy.exists() or copy.stat().st_size != file.stat().st_size:
                     copy_file(file, new / file.name)

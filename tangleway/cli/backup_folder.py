@@ -49,6 +49,8 @@ class BackupManifest(msgspec.Struct, frozen=True, kw_only=True):
         for path in map(Path, [*(item.path for item in items), *filter(None, labels)]):
             if ".." in path.parts or not path.is_relative_to(self.root):
                 raise ValueError(f"{path} is not below {self.root}")
+        if not Path(self.root).is_absolute() or Path(self.root) in {Path(i.path) for i in items}:
+            raise ValueError(f"{self.root} cannot be the folder of its items")
 
     def place(self, path: str | Path, folder: Path) -> Path:
         """Return where a path lies if another folder replaces the root."""
@@ -77,6 +79,19 @@ def read_manifest(backup: Path) -> BackupManifest:
         ) from error
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise DamagedError(f"{file} is damaged ({error}): use another backup") from error
+
+
+def check_plain_files(files: Path) -> None:
+    """Check that a backup has only files and folders: a link would copy this machine's own files.
+
+    Raises:
+        DamagedError: It has a link, a pipe or a device.
+    """
+    for path in (files, *files.rglob("*")):
+        if path.is_symlink() or (path.exists() and not (path.is_file() or path.is_dir())):
+            raise DamagedError(
+                f"{path} is a link or a device, which no backup contains: use another backup"
+            )
 
 
 def copy_file(source: Path, target: Path) -> None:

@@ -134,7 +134,9 @@ async def _buy(
         if at_most is not None:
             currency.parse(at_most)  # An old card does not know which currency is right.
         with suppress(UnavailableError):  # A parked car can leave while the ledger is offline.
-            await follow_seller(buyer.runtime, order.seller)
+            current = await follow_seller(buyer.runtime, order.seller)
+            if "@" in order.seller:  # These digits may be those of a replaced key.
+                order = msgspec.structs.replace(order, seller=current)
         return await Checkout(buyer, order, is_sure=is_sure).buy(), currency
 
 

@@ -18,7 +18,15 @@ import msgspec
 import typer
 from typer import Argument, Option
 
-from ledger_core import InputError, KeyPair, RefusedError, UnavailableError, data, format_money
+from ledger_core import (
+    CheckFailedError,
+    InputError,
+    KeyPair,
+    RefusedError,
+    UnavailableError,
+    data,
+    format_money,
+)
 from tangleway.buying import KEY_DIGITS
 from tangleway.cli.addresses import NodeAddress
 from tangleway.cli.check_output import log_to_stderr
@@ -39,7 +47,13 @@ from tangleway.cli.site_folder import (
 from tangleway.cli.treasury_keys import save_treasury_keys, treasury_keys
 from tangleway.node import LedgerClient
 from tangleway.node.client import successions, successor_channel
-from tangleway.runtime import LedgerSettings, SqlJournal, SystemClock, is_journal_missing
+from tangleway.runtime import (
+    LedgerSettings,
+    SqlJournal,
+    SystemClock,
+    is_journal_missing,
+    next_key_file,
+)
 from tangleway.settings import FilePath, load, read_key, read_table, write_key
 from tangleway.wallet import Teller, encode_address
 from tangleway.whole_files import settle_folder
@@ -80,12 +94,14 @@ class _KeyChange:
 
     def __init__(self, file: Path, given: Path | None) -> None:
         self._file = file
-        self._next_file = file.with_name(f"{file.name}.next")
+        self._next_file = next_key_file(file)
         self.old = read_key(file)
         self.moved = 0
         """The money that the new key has got from the old one. [base units]"""
 
         wanted = None if given is None else read_key(given)
+        if self._next_file.exists() and has_had_key(file, self._next_file.read_bytes()):
+            self._next_file.unlink()  # A restore has brought it back after its change had ended.
         is_resumed = self._next_file.exists()
         self.new = read_key(self._next_file) if is_resumed else wanted or KeyPair.generate()
         if wanted not in (None, self.new):
@@ -96,10 +112,11 @@ class _KeyChange:
         if has_had_key(file, self.new.seed.hex().encode()):
             raise InputError(f"{file} has or has had this key: name another one")
 
-    async def hand_over(self, client: LedgerClient, teller: Teller) -> bool:
-        """Move the money and announce the successor; return whether the ledger names the new key.
+    async def hand_over(self, client: LedgerClient, teller: Teller) -> bytes | None:
+        """Move the money and announce the new key; return the successor that the ledger names.
 
-        It does not if the old key has no account yet, or has announced another successor before.
+        That is another key if the old one has announced it before, and None if the old key has no
+        account yet.
         """
         if not self._next_file.exists():
             write_key(self._next_file, self.new)  # before the payment: a lost key is lost money
@@ -126,7 +143,7 @@ class _KeyChange:
                     " command"
                 )
         announced = await successions(client, self.old.public_key)
-        return bool(announced) and announced[0].key == self.new.public_key
+        return announced[0].key if announced else None
 
     def replace_file(self, size: int) -> Path:
         """Put the new key into the file, and return the file that keeps the old one.
@@ -172,19 +189,26 @@ def site(
     seller.ledger.check_node_key()
     node = NodeAddress(seller.ledger.endpoint, bytes.fromhex(seller.ledger.node_key))
 
-    async def carry_out() -> tuple[bool, Path]:
+    async def carry_out() -> tuple[bytes | None, Path]:
         async with _connected(KnownNetwork(seller.network, node), folder) as (client, teller):
-            is_announced = await change.hand_over(client, teller)
-            return is_announced, change.replace_file((await client.info()).size)
+            successor = await change.hand_over(client, teller)
+            return successor, change.replace_file((await client.info()).size)
 
-    is_announced, kept = asyncio.run(carry_out())
+    successor, kept = asyncio.run(carry_out())
     _say_change(change, Path(seller.key_file), KnownNetwork(seller.network, node), kept=kept)
     name = f"{seller.name}@{change.new.public_key.hex()[:KEY_DIGITS]}"
-    if is_announced:
+    if successor == change.new.public_key:
         say(f"kiosks and cards follow by themselves to {name}")
     else:
         say(f'the ledger does not lead buyers to it: write "{name}" into each kiosk\'s sellers')
     say("now start the site, and make a backup")
+
+    if successor is not None and successor != change.new.public_key:
+        raise CheckFailedError(
+            f"the old key has already named {seller.name}@{successor.hex()[:KEY_DIGITS]} as its"
+            " successor, and kiosks and cards buy there: if that key is not yours, it is a thief's,"
+            f" so restart each kiosk with {name} at once, and tell your customers this name"
+        )
 
 
 @verbs.command(epilog="Example: tangleway key treasury street")
@@ -212,7 +236,7 @@ def treasury(
             if old not in keys:
                 raise InputError(f"{file} is not a key of this treasury: name it with --treasury")
             is_current = keys[-1] == old or keys[-2:] == [old, new]
-            if not (is_current and await change.hand_over(client, teller)):
+            if not is_current or await change.hand_over(client, teller) != new:
                 raise RefusedError(
                     f"the key in {file} has named another successor: use that key; if it is not"
                     " yours, a thief has the treasury, and you need tangleway ledger move"

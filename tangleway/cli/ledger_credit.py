@@ -9,11 +9,11 @@ from typer import Argument, Option
 
 from ledger_core import format_money
 from tangleway.cli import wallet
-from tangleway.cli.lines import say, say_json
+from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency
 from tangleway.cli.network_folder import TREASURY, KnownNetwork
 from tangleway.cli.options import Json
-from tangleway.cli.treasury_keys import TREASURY_KEYS, treasury_keys
+from tangleway.cli.treasury_keys import TREASURY_KEYS, owners_treasury_keys, treasury_keys
 from tangleway.cli.wallet_node import run_with_node
 from tangleway.node import LedgerClient
 from tangleway.wallet import Circulation, Teller, circulation, encode_address
@@ -58,12 +58,19 @@ def supply(folder: NetworkFolder, *, json: Json = False) -> None:
     """
     network = KnownNetwork.read(folder)
     adopt_currency(network.currency)
-    treasury, found = run_with_node(
-        network.node, network.name, partial(_treasury_and_circulation, folder=folder)
+    keys, found = run_with_node(
+        network.node, network.name, partial(_keys_and_circulation, folder=folder)
     )
     names = ("supply", "treasury", "circulating", "held", "handed_out", "spent_back")
     facts = {name: getattr(found, name) for name in names}
-    address = encode_address(treasury, network=network.name)
+    address = encode_address(keys[-1], network=network.name)
+    owners = owners_treasury_keys(folder)
+    if keys[-1] not in owners and not owners.isdisjoint(keys):
+        remark(
+            f"tangleway: WARNING: the treasury's key has named the successor {address}, which"
+            f" {folder} does not know: pay nothing to it until the owner confirms it; if it is a"
+            " thief's, the owner needs tangleway ledger move"
+        )
     if json:
         known = {"address": address, "first": found.first, **facts}
         say_json({"schema": "tangleway.ledger.supply/1", **known}, indent=2)
@@ -80,12 +87,12 @@ def supply(folder: NetworkFolder, *, json: Json = False) -> None:
             say(f"if the treasury's key was replaced before, ask its owner for {TREASURY_KEYS}")
 
 
-async def _treasury_and_circulation(
+async def _keys_and_circulation(
     client: LedgerClient, teller: Teller, *, folder: Path
-) -> tuple[bytes, Circulation]:
-    """Return the treasury's current account, and how the tokens are distributed."""
+) -> tuple[list[bytes], Circulation]:
+    """Return the treasury's keys, oldest first, and how the tokens are distributed."""
     await teller.network_number()
     keys = await treasury_keys(client, folder)
     if (await client.info()).first:  # The earlier keys' records may be gone.
-        return keys[-1], await circulation(client, keys[-1])
-    return keys[-1], await circulation(client, keys[0])
+        return keys, await circulation(client, keys[-1])
+    return keys, await circulation(client, keys[0])

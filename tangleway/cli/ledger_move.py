@@ -12,7 +12,6 @@ import secrets
 import shlex
 import shutil
 from collections import Counter
-from contextlib import closing
 from pathlib import Path
 from typing import Annotated
 
@@ -28,7 +27,6 @@ from ledger_core import (
     UnavailableError,
     format_money,
     log_key,
-    parse_records,
     validator_key,
 )
 from scenarios import Grant, fund
@@ -58,7 +56,7 @@ from tangleway.cli.network_folder import (
     write_agents,
 )
 from tangleway.cli.program_files import is_ledger_in_use
-from tangleway.cli.treasury_keys import saved_treasury_keys
+from tangleway.cli.treasury_keys import owners_treasury_keys
 from tangleway.node import (
     FollowedNode,
     LedgerClient,
@@ -68,8 +66,7 @@ from tangleway.node import (
     write_genesis,
     write_policy,
 )
-from tangleway.node.audit import open_log, stored_balances
-from tangleway.node.client import with_successors
+from tangleway.node.audit import stored_balances
 from tangleway.private_files import private_files
 from tangleway.runtime import SystemClock
 from tangleway.settings import dump, load, read_key, read_table, write_key
@@ -145,17 +142,16 @@ def renew(
         say(f"{file} now pays on the ledger of {folder}")
 
 
-def _treasury_keys(folder: Path, node: NodeSettings) -> list[bytes]:
-    """Return all keys that a stopped network's treasury has had, even a thief's."""
-    keys = saved_treasury_keys(folder) or [read_genesis(node.genesis_file)["target"].tobytes()]
-    with closing(open_log(Path(node.data))) as log:
-        for entry in log.entries():
-            keys = with_successors(keys, parse_records(entry.records))
-    return keys
+def _treasury_keys(folder: Path, node: NodeSettings) -> set[bytes]:
+    """Return the treasury's accounts, whose money is not carried over.
+
+    Successors on the ledger do not count: a thief could name an honest customer's account.
+    """
+    return {read_genesis(node.genesis_file)["target"].tobytes(), *owners_treasury_keys(folder)}
 
 
 def _carried_over(
-    balances: Counter[bytes], treasuries: list[bytes], left_out: list[bytes], *, network: str
+    balances: Counter[bytes], treasuries: set[bytes], left_out: list[bytes], *, network: str
 ) -> Counter[bytes]:
     """Return the balances that the new ledger gets.
 
@@ -190,6 +186,7 @@ def _write_network(folder: Path, node_folder: Path, *, old: Path, old_node: Node
         log=log_key(network.name, node_key.public_key),
         validators=tuple(validator_key(name, key.public_key) for name, key in validators.items()),
         quorum=old_policy.quorum,
+        snapshot_every=old_policy.snapshot_every,
     )
     # Another number: signed records of the old ledger are then invalid on the new one.
     old_number = int(read_genesis(old_node.genesis_file)["network"])

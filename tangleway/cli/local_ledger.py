@@ -35,9 +35,11 @@ from tangleway.cli.site_folder import (
     RECEIPTS,
     SiteStart,
     default_folder,
+    is_site_folder,
     last_start,
     noted_folder,
     save_start,
+    seller_key,
 )
 from tangleway.negotiation import SELLERS
 from tangleway.node import FollowedNode, LedgerClient, NodeSettings, write_genesis, write_policy
@@ -54,6 +56,7 @@ from tangleway.runtime import (
     broker_limit,
     is_journal_missing,
     local_broker,
+    marker_of,
     refuse_unless_gone,
     remove_marker,
     report_failure,
@@ -151,12 +154,17 @@ def _require_files(folder: Path, key_file: Path) -> None:
         MissingFileError: The ledger, its genesis or a key is missing.
     """
     ledger, restore = folder / LEDGER, "bring it back from your backup (tangleway restore)"
-    has_sales = not is_journal_missing(folder / JOURNAL) or (folder / RECEIPTS).exists()
+    has_sales = not is_journal_missing(folder / JOURNAL) or any((folder / RECEIPTS).glob("*"))
     if not has_ledger(ledger):
-        if has_sales:
+        if has_sales and (is_site_folder(folder) or (folder / NODE_KEY).exists()):
             raise MissingFileError(
                 f"{ledger} is missing, although this site has run before: {restore}, or begin with"
                 " an empty ledger in another folder (--data)"
+            )
+        if has_sales:  # They are from a shared ledger, or all files of its own one are lost.
+            structlog.get_logger().warning(
+                f"{folder} has earlier sales, but no ledger, so {ledger} begins empty: if it had"
+                " one, stop the site, and restore your backup into a new folder (tangleway restore)"
             )
         return
 
@@ -169,11 +177,25 @@ def _require_files(folder: Path, key_file: Path) -> None:
             f" {shlex.quote(str(folder))} --new-key"
         )
     if not (folder / TREASURY).exists():
-        problem = f"{folder / TREASURY} {although}"
-        refuse_unless_gone(folder / TREASURY, problem, otherwise="if you keep it elsewhere")
-    if has_sales and not key_file.exists():
+        _confirm_treasury_elsewhere(folder, problem=f"{folder / TREASURY} {although}")
+    # If another kind of seller has used the folder so far, this one has had no key yet.
+    if has_sales and not key_file.exists() and not seller_key(folder).exists():
         problem = f"{key_file} is missing, although this site has run before"
         refuse_unless_gone(key_file, problem, otherwise="to give up its money and use a new key")
+
+
+def _confirm_treasury_elsewhere(folder: Path, *, problem: str) -> None:
+    """Require the marker of the treasury's key; the first start after an upgrade creates it.
+
+    The site sells without this key, and earlier releases advised keeping it on another machine.
+    """
+    file = folder / TREASURY
+    if last_start(folder) is None and not marker_of(file).exists():
+        structlog.get_logger().warning(
+            f"{problem}: unless you keep it elsewhere, bring it back from your backup"
+        )
+        marker_of(file).touch()
+    refuse_unless_gone(file, problem, otherwise="if you keep it elsewhere")
 
 
 def _check_named_key(settings: AgentSettings, file: Path, key_file: Path) -> str:

@@ -21,6 +21,7 @@ from ledger_core import DamagedError, RefusedError, UnavailableError
 from tangleway.cli.backup_folder import (
     FILES,
     BackupManifest,
+    check_plain_files,
     checked_starts,
     copy_file,
     read_manifest,
@@ -32,6 +33,7 @@ from tangleway.cli.program_files import Item, ItemKind, OwnedProgram, has_had_ke
 from tangleway.cli.site_folder import RECEIPTS
 from tangleway.node.exports import restore as restore_ledger
 from tangleway.private_files import private_files
+from tangleway.settings import read_table
 from tangleway.whole_files import write_whole
 
 SET_ASIDE = ".before-restore"
@@ -94,6 +96,7 @@ class _Restore:
             DamagedError: The backup is damaged.
             RefusedError: Nothing is missing, or the target has another program's key.
         """
+        check_plain_files(self._files)
         if not self._missing:
             raise RefusedError(
                 f"nothing was restored, because {self._target} has all files of the backup: move"
@@ -209,6 +212,14 @@ class _Restore:
             yield f"start the kiosk: tangleway kiosk run {shlex.quote(settings)}"
             yield "its log then says what may have been spent since; later cards are unknown to it"
         elif program.verb:
+            if "store" in read_table(settings):
+                (ledger,) = program.paths(ItemKind.LEDGER)
+                words = [str(self._copy_of(ledger)), "--config", settings]
+                yield (
+                    f"its ledger is now in files: delete the setting store in {settings}; for a"
+                    f" database server, delete {self._target_of(ledger)} instead, and run tangleway"
+                    f" ledger restore {shlex.join(words)}"
+                )
             yield f"start the {program.verb}: tangleway {program.verb} {shlex.quote(settings)}"
         else:
             yield f"start the agent of {settings} as before"

@@ -1,18 +1,21 @@
 """The public keys that a network's treasury has had.
 
 The genesis record names the first key, and each key announces its successor on the ledger. A node
-may prune these records, so a change of the key also saves all keys in the network's folder.
+may prune these announcements, so a change of the key also saves all keys in the network's folder.
+A thief with a key can announce a successor, too: only the folder shows which keys are the owner's.
 """
 
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
 from ledger_core import InputError
+from tangleway.cli.network_folder import TREASURY
 from tangleway.node import LedgerClient, read_genesis
 from tangleway.node.client import Found, successions
 from tangleway.runtime import PublicKey
-from tangleway.settings import dump, load
+from tangleway.settings import KeyFileError, dump, load, read_key
 from tangleway.whole_files import write_whole
 
 TREASURY_KEYS = "treasury.toml"
@@ -38,12 +41,17 @@ async def treasury_keys(client: LedgerClient, folder: Path) -> list[bytes]:
     Raises:
         InputError: Neither the node nor the folder knows the first key.
     """
-    genesis = await client.find_transaction((await client.info()).genesis_id)
-    if isinstance(genesis, Found):
-        keys = [genesis.value.record["target"].tobytes()]
-    else:
-        keys = saved_treasury_keys(folder) or [_first_key(folder)]
+    first, saved = await _first_key(client, folder), saved_treasury_keys(folder)
+    keys = saved if first in saved else [first]  # The saved ones may be of another ledger.
     return keys + [each.key for each in await successions(client, keys[-1])]
+
+
+def owners_treasury_keys(folder: Path) -> set[bytes]:
+    """Return the public keys that a network's folder has as those of its treasury."""
+    keys = set(saved_treasury_keys(folder))
+    with suppress(KeyFileError):  # It is kept elsewhere, or this is a customer's folder.
+        keys.add(read_key(folder / TREASURY).public_key)
+    return keys
 
 
 def save_treasury_keys(folder: Path, keys: list[bytes]) -> None:
@@ -59,7 +67,12 @@ def saved_treasury_keys(folder: Path) -> list[bytes]:
     return [bytes.fromhex(key) for key in saved]
 
 
-def _first_key(folder: Path) -> bytes:
+async def _first_key(client: LedgerClient, folder: Path) -> bytes:
+    genesis = await client.find_transaction((await client.info()).genesis_id)
+    if isinstance(genesis, Found):
+        return bytes(genesis.value.record["target"].tobytes())
+    if saved := saved_treasury_keys(folder):
+        return saved[0]
     for name in GENESIS_FILES:
         if (folder / name).exists():
             return bytes(read_genesis(folder / name)["target"].tobytes())

@@ -5,6 +5,7 @@ the kiosk does not start with only one of them. The journal has a fingerprint of
 """
 
 import hmac
+from itertools import islice
 from pathlib import Path
 
 from ledger_core import KeyPair
@@ -24,7 +25,7 @@ def require_kiosk_journal(folder: Path) -> None:
     Raises:
         MissingFileError: The journal is missing.
     """
-    for other in filter(Path.exists, (folder / KEY_FILE, folder / "receipts")):
+    for other in (*folder.glob(KEY_FILE), *islice(folder.glob("receipts/*.json"), 1)):
         require_journal(folder / "journal.db", although=f"{other} exists")
 
 

@@ -54,6 +54,26 @@ def remove_marker(file: Path) -> None:
         marker_of(file).unlink()
 
 
+def next_key_file(key_file: Path) -> Path:
+    """Return the path at which `tangleway key` keeps a new key until it replaces the old one."""
+    return key_file.with_name(f"{key_file.name}.next")
+
+
+def require_finished_key_change(key_file: Path) -> None:
+    """Refuse to use a key whose money and buyers may have moved to a new one.
+
+    Raises:
+        MissingFileError: A change of the key was interrupted.
+    """
+    new = next_key_file(key_file)
+    with suppress(OSError):  # Usually there is no such file.
+        if new.read_bytes() != key_file.read_bytes():
+            raise MissingFileError(
+                f"a change of {key_file} was interrupted, and {new} may have its money: repeat"
+                " tangleway key site"
+            )
+
+
 def is_journal_missing(journal: Path) -> bool:
     """Return whether a journal does not exist or has no tables.
 

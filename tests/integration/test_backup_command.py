@@ -11,18 +11,32 @@ from pathlib import Path
 
 import pytest
 
-from ledger_core import TOKEN, KeyPair
+from ledger_core import TOKEN, KeyPair, data
 from tangleway.cli import key as key_verbs
 from tangleway.cli.network_folder import KnownNetwork
-from tangleway.runtime import AgentSettings, SqlJournal, embedded_broker, open_runtime
+from tangleway.node import LedgerClient
+from tangleway.node.client import successor_channel
+from tangleway.runtime import (
+    AgentSettings,
+    MissingFileError,
+    SqlJournal,
+    SystemClock,
+    embedded_broker,
+    open_runtime,
+)
 from tangleway.settings import load, read_key, write_key
 from tangleway.wallet import encode_address
 from tests.architecture.project import ROOT
 from tests.integration.servers import free_port
 from tests.integration.shop import Shop, new_shop
 from tests.integration.test_new_network import two_ports
+from tests.integration.test_postgres import store_of
+from tests.postgres_server import PostgresServer
 
 START_NODE = "tangleway node street/node/node.toml"
+
+EVERY = 256
+"""Records between two snapshots of the node that prunes."""
 
 SELLER = """
 name = "square"
@@ -55,6 +69,11 @@ async def start_journal(file: Path) -> None:
     journal = await SqlJournal.open(file)
     await journal.boot_number()
     await journal.close()
+
+
+async def start_seller(file: Path) -> None:
+    async with open_runtime(load(file, AgentSettings, is_part=True), role="car_park"):
+        pass
 
 
 def address_of(key: bytes) -> str:
@@ -183,6 +202,8 @@ def test_an_interrupted_change_of_a_key_loses_nothing(
     with monkeypatch.context() as patched:
         patched.setattr(key_verbs._KeyChange, "replace_file", interrupt)
         refusal(street, "tangleway key site square.toml", 130)
+    with pytest.raises(MissingFileError, match="was interrupted"):
+        asyncio.run(start_seller(street.folder / "square.toml"))
     said = street.do("tangleway key site square.toml")
 
     assert "follow by themselves" in said
@@ -219,3 +240,85 @@ def test_a_network_moves_away_from_a_thief_who_was_first(street: Shop) -> None:
     supply = street.ask("tangleway ledger supply new")
     assert supply["circulating"] == supply["handed_out"] == 5 * TOKEN
     assert supply["address"] == address_of(street.key("new/treasury.key"))
+
+
+def test_a_backup_is_private_and_follows_no_link(street: Shop) -> None:
+    street.do("tangleway backup square.toml -o ../b")
+    street.do("tangleway restore ../b --to ../new")
+    backup, new = street.folder.parent / "b", street.folder.parent / "new"
+    assert not any(file.stat().st_mode & 0o077 for file in (*backup.rglob("*"), *new.rglob("*")))
+
+    (backup / "files/secret").unlink()
+    (backup / "files/secret").symlink_to(street.folder / "street/treasury.key")
+
+    assert "is a link" in refusal(street, "tangleway restore ../b --to ../other", 5)
+    assert "is a link" in refusal(street, "tangleway backup square.toml -o ../b", 5)
+
+
+@pytest.mark.heavy
+def test_the_owner_is_warned_of_a_thiefs_successors(street: Shop) -> None:
+    """As the treasury's successor he names a customer, whose money the move must not drop."""
+    street.start(START_NODE)
+    street.do(f"tangleway ledger credit street {address_of(street.key('square.key'))} 5")
+    (street.folder / "thief").mkdir()
+    for name in ("square.toml", "square.key"):
+        text = (street.folder / name).read_text().replace("square.key", "thief/square.key")
+        (street.folder / "thief" / name).touch(0o600)
+        (street.folder / "thief" / name).write_text(text.replace('"street/', '"../street/'))
+    street.do("tangleway key site thief/square.toml")
+    thief = street.key("thief/square.key")
+    assert thief.hex()[:12] in refusal(street, "tangleway key site square.toml", 6)
+
+    customer = street.key("square.key")
+    street.do(f"tangleway ledger credit street {address_of(customer)} 7")
+    asyncio.run(announce(street, read_key(street.folder / "street/treasury.key"), customer))
+    assert "does not know" in street.attempt("tangleway ledger supply street").stderr
+
+    street.stop()
+    moved = street.do(f"tangleway ledger move street --to new --without {address_of(thief)}")
+    assert "accounts: 1" in moved
+    assert address_of(customer) in moved
+
+
+async def announce(shop: Shop, key: KeyPair, successor: bytes) -> None:
+    node = KnownNetwork.read(shop.folder / "street").node
+    async with LedgerClient(node.endpoint, node_key=node.key) as client:
+        record = data(
+            key,
+            network=(await client.info()).network_number,
+            parents=await client.tips(),
+            sequence=(await client.account(key.public_key)).next_sequence,
+            issued_at=SystemClock().now_us(),
+            valid_for=60,
+            digest=successor,
+            target=successor_channel(key.public_key),
+        )
+        (answer,) = await client.submit(record)
+    assert answer.is_accepted
+
+
+@pytest.mark.heavy
+def test_a_ledger_on_postgresql_comes_back_as_restore_says(
+    street: Shop, postgres_server: PostgresServer
+) -> None:
+    settings = street.folder / "street/node/node.toml"
+    store = f"store = '{store_of(postgres_server)}'\n"
+    settings.write_text(store + settings.read_text())
+    street.start(START_NODE)
+    street.do(f"tangleway ledger credit street {address_of(street.key('square.key'))} 5")
+    street.do("tangleway backup street -o ../b")
+    street.stop()
+    shutil.rmtree(street.folder / "street")
+
+    said = street.do("tangleway restore ../b")
+
+    assert "delete the setting store" in said
+    ((files, command),) = re.findall(r"delete (\S+) instead, and run (.*)", said)
+    for new_store in ("", f"store = '{store_of(postgres_server)}'\n"):
+        settings.write_text(new_store + settings.read_text().removeprefix(store))
+        if new_store:
+            shutil.rmtree(files)
+            street.do(command)
+        street.start(START_NODE)
+        assert street.ask("tangleway ledger supply street")["circulating"] == 5 * TOKEN
+        street.stop()

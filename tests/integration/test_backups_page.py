@@ -1,14 +1,19 @@
 """The page on backups, restores and keys, followed command by command with real processes."""
 
 import asyncio
+import base64
+import hashlib
 import re
+import shlex
 import shutil
 import sqlite3
 import subprocess
+from collections.abc import Callable
 from contextlib import closing
 from functools import reduce
 from pathlib import Path
 
+import psycopg
 import pytest
 
 from ledger_core import TOKEN, KeyPair
@@ -26,6 +31,7 @@ from tangleway.wallet import (
 )
 from tests.documentation.pages import FENCE, ROOT
 from tests.integration.shop import START_KIOSK, START_SITE, Shop, new_shop
+from tests.postgres_server import PostgresServer
 from tests.unit.tangleway.wallet.published import WORDS
 
 PAGE = (ROOT / "docs" / "backups.md").read_text("utf-8")
@@ -33,7 +39,7 @@ PAGE = (ROOT / "docs" / "backups.md").read_text("utf-8")
 
 def commands(heading: str) -> list[str]:
     """Return the commands below a heading."""
-    text = PAGE.split(f"# {heading}\n")[1].split("\n## ")[0]
+    text = PAGE.split(f"# {heading}\n")[1].split("\n##")[0]
     lines = [line for _, block in FENCE.findall(text) for line in block.splitlines()]
     return [line.removeprefix("$ ") for line in lines if line.startswith("$ ")]
 
@@ -140,8 +146,63 @@ def test_a_wallet_gets_another_password(tmp_path: Path, monkeypatch: pytest.Monk
     monkeypatch.setenv("TANGLEWAY_WALLET", str(file))
 
     with new_shop(tmp_path / "shop") as shop:
-        follow(shop, "When staff leave", {})
+        follow(shop, "A wallet's password", {})
 
     assert open_keystore(file, b"only I know this") == wallet
     with pytest.raises(WrongPasswordError):
         open_keystore(file, b"the old one")
+
+
+def answer_twice(heading: str, meant: dict[str, str], password: str) -> None:
+    """Give the command below a heading, and type a new password and its repetition."""
+    (written,) = commands(heading)
+    words = [meant.get(word, word) for word in shlex.split(written)]
+    typed = f"{password}\n".encode() * 2
+    subprocess.run(words, input=typed, check=True, start_new_session=True, timeout=60)
+
+
+def test_a_station_gets_another_password(tmp_path: Path) -> None:
+    file = tmp_path / "cp1"
+    file.touch(0o600)
+    with new_shop(tmp_path / "shop") as shop:
+        follow(shop, "A station's password", {"/etc/tangleway/cp1": str(file)})
+    assert re.fullmatch(r"[0-9a-f]{32}\n", file.read_text())
+    assert file.stat().st_mode & 0o777 == 0o600
+
+
+def test_a_broker_gets_another_password(
+    tmp_path: Path, server_program: Callable[[str], Path]
+) -> None:
+    file = tmp_path / "passwords"
+    file.touch(0o600)
+    program = str(server_program("mosquitto_passwd"))
+    meant = {"mosquitto_passwd": program, "/etc/mosquitto/passwords": str(file)}
+
+    answer_twice("A broker's password", meant, "old")
+    answer_twice("A broker's password", meant, "new")
+
+    user, _, rounds, salt, digest = file.read_text().split("$")
+    expected = hashlib.pbkdf2_hmac("sha512", b"new", base64.b64decode(salt), int(rounds))
+    assert (user, base64.b64decode(digest)) == ("mill:", expected)
+
+
+@pytest.mark.heavy
+def test_a_database_gets_another_password(
+    postgres_server: PostgresServer, server_program: Callable[[str], Path]
+) -> None:
+    with postgres_server.connect("public") as connection:
+        connection.execute("CREATE ROLE clerk LOGIN PASSWORD 'old'")
+    local, remote = (
+        url.replace("//tangleway@", "//clerk@")
+        for url in (postgres_server.url, postgres_server.tcp_url)
+    )
+    meant = {
+        "psql": str(server_program("psql")),
+        "postgresql://tangleway@database/tangleway": local,
+    }
+
+    answer_twice("A database's password", meant, "new")
+
+    psycopg.connect(remote, password="new").close()
+    with pytest.raises(psycopg.OperationalError, match="password"):
+        psycopg.connect(remote, password="old")

@@ -144,3 +144,26 @@ def test_the_folder_of_an_earlier_release_is_found(site: Path) -> None:
     (site.parent / "journal.db").touch()
 
     assert (site_folder(site), site_folder(park)) == (folder, None)
+
+
+def test_an_upgraded_site_starts_without_the_treasury(site: Path) -> None:
+    for name in ("treasury.key", "started.toml"):
+        (site.parent / "data" / name).unlink()
+    assert [start(site), start(site)] == ["", ""]
+    assert not (site.parent / "data/treasury.key").exists()
+
+
+def test_a_first_start_accepts_the_journal_of_a_shared_ledger(site: Path) -> None:
+    folder = site.parent / "data"
+    (folder / "journal.db").rename(site.parent / "kept.db")
+    shutil.rmtree(folder)
+    (folder / "receipts").mkdir(parents=True)
+    (site.parent / "kept.db").rename(folder / "journal.db")
+    assert start(site) == ""
+
+
+def test_another_kind_of_seller_gets_its_first_key(site: Path) -> None:
+    folder = site.parent / "data"
+    (folder / "started.toml").unlink()
+    (folder / "charger.key").rename(folder / "car_park.key")
+    assert start(site) == ""
