@@ -2,7 +2,7 @@
 
 import pytest
 
-from tangleway.kiosk import kiosk
+from tangleway.kiosk import past_sales
 from tangleway.kiosk.sales import SALE_NOTE
 from tests.market.shops import car_park, open_shop
 from tests.market.town import GRANT, Town, key_of
@@ -80,7 +80,7 @@ async def test_the_way_out_of_a_car_that_came_long_ago_is_not_forgotten(
         async with town_kiosk(town, "square") as at:
             while at.kiosk.live(live.sale.number) is not None:
                 await town.clock.sleep(0.1)
-        monkeypatch.setattr(kiosk, "SALES_KEPT_US", 0)
+        monkeypatch.setattr(past_sales, "SALES_KEPT_US", 0)
         async with town_kiosk(town, "square") as at:
             sale = await at.kiosk.parked_by(card)
             assert sale is not None
