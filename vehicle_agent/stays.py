@@ -174,7 +174,9 @@ class ParkingStays:
             await self._use_agreement(visit, deal, left_s=left_s)
             # An agreement that has ended is simply renewed; one that stays open means being stuck.
             memory = deal.memory
-            failed_exits += memory.started is not None and not (memory.ended or memory.has_left)
+            is_still_open = memory.started is not None and not memory.ended
+            if is_still_open and not memory.has_left:
+                failed_exits += 1
             if failed_exits == STUCK_MAX:
                 raise LockedInError("the car park does not end the stay")
 
@@ -374,12 +376,14 @@ async def wait_for_end(deal: Deal, clock: Clock, *, from_inside: bool = False) -
             would only put more money on hold.
     """
     memory = deal.memory
+
+    def is_still_inside() -> bool:
+        return memory.stands_inside or (from_inside and not memory.bill.chunks)
+
     with contextlib.suppress(TimeoutError):
         async with clock.timeout(CLOSE_S):
             await deal.result()
     with contextlib.suppress(TimeoutError):
         async with clock.timeout(STUCK_S):
-            while not memory.ended and (
-                memory.stands_inside or (from_inside and not memory.bill.chunks)
-            ):
+            while not memory.ended and is_still_inside():
                 await clock.sleep(LOOK_AGAIN_S)

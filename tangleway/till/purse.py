@@ -4,6 +4,9 @@ Tokens are derived from the car's own key and the sequence number of the payment
 secret must be stored. The ledger accepts only one payment with that number. So no token is bought
 twice, even if the car's journal was lost or is an old copy, or if two cars have the same key.
 
+A *till* signs tokens without seeing them (they are *blinded*, or `hidden`), and later pays their
+value to any account. So nobody can link the account of a trip to the one that bought the tokens.
+
 The journal contains each request before it is sent. After a crash, the car sends the same bytes
 again, and gets the same answer.
 
@@ -317,11 +320,11 @@ class TokenPurse:
 
     async def _old_entries(self) -> list[tuple[str, bytes]]:
         """Return the journal entries of tokens and change that must be renewed."""
-        oldest = (await self._current_till()).issue - RENEWED_AFTER
+        last_old_epoch = (await self._current_till()).issue - RENEWED_AFTER
         return [
             (name, entry)
             for name, entry in await self._all_entries()
-            if _read_token(entry).issue <= oldest
+            if _read_token(entry).issue <= last_old_epoch
         ]
 
     async def _spend(self, account: bytes, entries: Sequence[tuple[str, bytes]]) -> None:
@@ -534,20 +537,21 @@ class TokenPurse:
         return _KnownTill(self._name, self._advert.public_key, int(details["value"]), key)
 
     async def _current_till(self) -> _KnownTill:
-        """Return the till with its current key epoch.
+        """Return the trusted till, updated from its latest advert; changes are saved.
 
+        Unlike `_trusted_till`, this needs an advert even if the journal already knows the till.
         Tills of earlier versions only have epoch 0.
         """
         till = await self._trusted_till()
         details = (await self._latest_advert()).details
         issue = int(details.get("issue", 0))
 
-        pair = (
+        token_and_change_key = (
             bytes.fromhex(details.get("issue_key", "")),
             bytes.fromhex(details.get("change_key", "")),
         )
         # The key of epoch 0 is stored in `signs_with`.
-        keys = {**till.keys, issue: pair} if issue else till.keys
+        keys = {**till.keys, issue: token_and_change_key} if issue else till.keys
         current = msgspec.structs.replace(
             till,
             pack=int(details.get("pack", till.pack)),

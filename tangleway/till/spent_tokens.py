@@ -3,6 +3,13 @@
 Journal keys of tokens and payments contain the epoch, so all entries of an epoch can be deleted
 together.
 
+A request to spend tokens goes through `check_unspent`, `reserve` (the tokens count as spent),
+`take` (the till's payment is signed) and `note_paid` (the ledger has accepted it). If the payment
+can never be accepted, `give_back` makes the tokens valid again.
+
+The till also saves how far its journal is complete, as a sequence number of its account
+(`next_number`). With it, `restored_journal` finds out whether the journal is an old copy.
+
 In names, `issue` is the number of an epoch, and `question` is the id of a request. Epoch 0 has two
 meanings. At a till that is older than epochs, it is the key from that time, and its journal keys
 contain no epoch. At any other till, it stands for the till's first epoch.

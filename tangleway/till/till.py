@@ -18,7 +18,10 @@ free. Signing is slow, so it is done once for each purchase, outside the lock th
 
 Keys change every quarter, so that tokens expire (`key_epochs`); `issue` is the number of such an
 epoch. *Change* is a smaller kind of token. A till whose journal was restored from an old copy no
-longer knows all spent tokens, so it refuses to sell and to pay (`_check_journal`).
+longer knows all spent tokens, so it refuses to sell and to pay (`_refuse_if_old_copy`).
+
+The node forgets old payments. So the till keeps a `BalanceMark`, the balance that its journal
+explains: money beyond that comes from sales that the journal lacks.
 """
 
 import asyncio
@@ -315,13 +318,15 @@ class TillAgent:
                 await listener.send(peer, msgspec.msgpack.encode(answer))
 
     async def _keep_paying_debts(self) -> None:
-        """Complete the requests that were interrupted, before their records are pruned."""
+        """Complete the requests that were interrupted, before their records are pruned.
+
+        Also renew the `BalanceMark` regularly, at a moment without open debts.
+        """
         debts, clock = self._runtime.debts, self._runtime.clock
         mark_at_s = physics_s(clock) + MARK_EVERY_S
         while True:
-            with contextlib.suppress(
-                CheckFailedError, UnavailableError
-            ):  # The next round tries again.
+            # After an error, the next round tries again.
+            with contextlib.suppress(CheckFailedError, UnavailableError):
                 async with self._lock:
                     await self._compare_journal_once()
                     is_due = physics_s(clock) >= mark_at_s and not self.is_old_copy
@@ -329,12 +334,15 @@ class TillAgent:
                         await self._mark.renew()
                         mark_at_s = physics_s(clock) + MARK_EVERY_S
 
-            for debt in await debts.open(*DEBT_KINDS):
-                step = self._pay_out if debt.kind is DebtKind.PAYOUT else self._collect
-                with contextlib.suppress(UnavailableError):  # It is the debt's obstacle now.
-                    async with self._lock:  # Other requests are processed in between.
-                        await self._attempt(debt, step)
+            await self._attempt_open_debts()
             await clock.sleep(TELEMETRY_S)
+
+    async def _attempt_open_debts(self) -> None:
+        for debt in await self._runtime.debts.open(*DEBT_KINDS):
+            step = self._pay_out if debt.kind is DebtKind.PAYOUT else self._collect
+            with contextlib.suppress(UnavailableError):  # It is the debt's obstacle now.
+                async with self._lock:  # Other requests are processed in between.
+                    await self._attempt(debt, step)
 
     async def _attempt(
         self, debt: DebtEntry, step: Callable[[DebtEntry], Awaitable[_ResultT]]
@@ -414,7 +422,7 @@ class TillAgent:
         return tuple(signatures)
 
     async def _collect_payment(self, payment: Records, purchase: Purchase, frame: bytes) -> None:
-        """Submit a payment for tokens, and save the key epoch of these tokens with it.
+        """Save a sale with its key epoch and its debt, unless it is known; then collect the debt.
 
         Raises:
             RefusedError: The ledger refuses the payment, or it was for tokens of another epoch.
@@ -480,10 +488,13 @@ class TillAgent:
         return PaymentFate.PAID if is_paid else PaymentFate.UNPAID
 
     async def _check_can_buy(self, payment: Records) -> None:
-        """Refuse a payment that the journal does not know, if it cannot buy tokens now."""
+        """Refuse a payment that the journal does not know, if it cannot buy tokens now.
+
+        A payment that the ledger already has is never refused here, since the car has paid.
+        """
         match await find_payment(payment, self._runtime):
             case PaymentFate.UNPAID:
-                await self._check_journal()
+                await self._refuse_if_old_copy()
             case PaymentFate.UNKNOWN:
                 await self._compare_journal_once()
                 if self.is_old_copy:  # A refusal would make the car forget its purchase.
@@ -535,7 +546,7 @@ class TillAgent:
             self._check_token(token)
         if account == self._runtime.wallet.public_key or not is_account_key(account):
             raise RefusedError("this is not a valid account: name another one")
-        await self._check_journal()
+        await self._refuse_if_old_copy()
 
     async def _payout_debt(
         self, tokens: tuple[Token, ...], account: bytes, frame: bytes
@@ -600,7 +611,7 @@ class TillAgent:
         # The ledger has accepted the payment's time, so a wrong clock does no harm here.
         await self._spent.end(issue_at(int(payment["issued_at"])))
 
-    async def _check_journal(self) -> None:
+    async def _refuse_if_old_copy(self) -> None:
         """Refuse to sell or pay if the journal is an old copy.
 
         Raises:

@@ -3,6 +3,10 @@
 For every record, it checks the signature, the parents, the rules and the time. It also checks the
 digest chain, the stored payloads, the supply, the Merkle tree and the signed checkpoints. It stops
 at the first error, and reports its position.
+
+`Inspector` applies the records to a ledger of its own. If the first records were pruned, it starts
+from a snapshot. Each `AuditFinding` says that something was checked (True), or that it could not be
+checked (False). A finding is never an error: errors are raised, and `audit` returns the first.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -189,10 +193,10 @@ class _Auditor:
         self, data: Path, policy: Policy | None, changes: Sequence[Note]
     ) -> Iterator[AuditFinding]:
         """Yield what was checked; raise the first error."""
-        known = None if policy is not None else known_policy(data)
-        if known is not None:
-            policy = known[0]
-            changes = read_changes(known[1].parent)
+        policy_file = None  # Only set if the policy is taken from a file near the data.
+        if policy is None and (known := known_policy(data)) is not None:
+            policy, policy_file = known
+            changes = read_changes(policy_file.parent)
         terms = () if policy is None else policy_terms(policy, changes)
 
         with ExitStack() as stack:
@@ -200,7 +204,7 @@ class _Auditor:
             notes, lost = _try_read_checkpoints(data)
             snapshots = StoredSnapshots(data)
             log = stack.enter_context(closing(open_log(data)))
-            if lost is not None and log.size > 1:
+            if lost is not None and log.size > 1:  # With only a genesis, none may be signed yet.
                 raise lost
 
             stack.enter_context(engine_for(self._engine, log.size - log.first))
@@ -209,8 +213,8 @@ class _Auditor:
             yield from self._log_findings(
                 log, notes, snapshots=snapshots, start=start, changes=known_changes
             )
-        if known is not None:
-            yield AuditFinding(True, f"the policy beside the data, with the keys of {known[1]}")
+        if policy_file is not None:
+            yield AuditFinding(True, f"the policy beside the data, with the keys of {policy_file}")
         yield from check_signatures(notes, terms)
         yield from snapshots.signatures(policy)
 

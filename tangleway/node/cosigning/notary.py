@@ -9,6 +9,11 @@ A checkpoint goes through `draft` (signed), `save`, `publish` (now the `latest`)
 
 Each validator's signature contains the time of signing. So the notary also compares this machine's
 clock with the validators' clocks (`check_clock`).
+
+A node that may run on an old copy of its log needs to know who has signed *since its start*
+(`sizes_since_start`), because anybody can send old signatures again. A signature counts as new if
+its time is not before the start, or if it comes with a *start proof*: a second signature, which
+covers the random `start_id` and so needs no clock.
 """
 
 from collections.abc import Callable, Mapping, Sequence

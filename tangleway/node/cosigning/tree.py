@@ -146,7 +146,7 @@ class Tree:
         return self._log.digest_before(self.size) or b""
 
     def tiles(self) -> bytes:
-        """Return the hashes of all complete tiles since the tree's first record, for `restore`."""
+        """Return the hashes of all complete tiles that end after the base, for `restore`."""
         return bytes(self._upper[0]) if self._upper else b""
 
     def rebase(self, base: Frontier) -> None:
@@ -237,15 +237,16 @@ class Tree:
         return inclusion_proof(position, size, self._subtree_hash)
 
     def _subtree_hash(self, level: int, index: int) -> bytes:
-        """Return the hash of a complete subtree."""
+        """Return the hash of a complete subtree, from the place that has it."""
         base = self.base
-        # The last subtree of this height before the base: its root is part of the base.
-        if base >> level & 1 and index == (base >> level) - 1:
-            return self._peaks[level]
-        if (index + 1) << level <= base:
+        before_base = base >> level  # the number of this level's subtrees that end by the base
+        if index < before_base:
+            # Of these, only the last can be a peak of the base, and only if it has no sibling yet.
+            if index == before_base - 1 and before_base % 2:
+                return self._peaks[level]
             raise PrunedError(first=max(base, self._log.first))
         if level >= TILE_LEVEL:
-            start = (index - (base >> level)) * HASH_SIZE
+            start = (index - before_base) * HASH_SIZE
             return bytes(self._upper[level - TILE_LEVEL][start : start + HASH_SIZE])
         tile, place = divmod(index, TILE_RECORDS >> level)
         if tile * TILE_RECORDS < base:
@@ -311,12 +312,12 @@ class Tree:
         return ids
 
     def _read_logged_ids(self, start: int, stop: int) -> bytes:
-        return b"".join(
-            record_ids(parse_records(entry.records))[max(0, start - entry.first) :][
-                : stop - max(start, entry.first)
-            ].tobytes()
-            for entry in self._log.entries(start, stop=stop)
-        )
+        parts = []
+        for entry in self._log.entries(start, stop=stop):
+            ids = record_ids(parse_records(entry.records))
+            # The first and the last entry may reach beyond the range.
+            parts.append(ids[max(0, start - entry.first) : stop - entry.first].tobytes())
+        return b"".join(parts)
 
 
 def _peaks_by_level(frontier: Frontier) -> dict[int, bytes]:

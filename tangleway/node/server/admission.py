@@ -340,10 +340,10 @@ class AdmissionQueue:
         if len(self._shares) > 1:
             self._last_contended_batch = self._batches
         pieces: list[SubmissionPiece] = []
-        times = 1
+        turn_factor = 1
         while self._turns and not pieces:
-            self._take_round(pieces, times)
-            times *= 2
+            self._take_round(pieces, turn_factor)
+            turn_factor *= 2
         return pieces
 
     def record_duration(
@@ -391,10 +391,10 @@ class AdmissionQueue:
         self._turns.append(lane)
         return lane
 
-    def _take_round(self, pieces: list[SubmissionPiece], times: int) -> None:
+    def _take_round(self, pieces: list[SubmissionPiece], turn_factor: int) -> None:
         """Take records from each lane, as many as its turn allows and the batch has room for."""
         room = max(self._pace.batch_records, self._quantum)
-        turn = self._turn_size() * times
+        turn = self._turn_size() * turn_factor
         for _ in range(len(self._turns)):
             lane = self._turns[0]
             if not lane.in_round:
@@ -407,7 +407,8 @@ class AdmissionQueue:
             self._turns.rotate(-1)
             if not lane.queue:
                 self._remove_lane(lane)
-            if room == 0 or (pieces and times > 1):  # longer turns end as soon as one record fits
+            # An enlarged turn is only meant to get one costly record into the batch.
+            if room == 0 or (pieces and turn_factor > 1):
                 break
 
     def _turn_size(self) -> int:
@@ -446,11 +447,12 @@ class AdmissionQueue:
                 pieces.append(piece)
                 taken += piece.cost
                 lane.deficit -= piece.cost
-            if submission.cost:
-                if piece is None:
-                    break
-                continue  # a piece also ends before a record that has its verdict already
-            lane.queue.popleft()
+            # A piece also ends before a record that has its verdict already, so a submission may
+            # give several. Only a missing piece shows that the allowance is used up.
+            if not submission.cost:
+                lane.queue.popleft()
+            elif piece is None:
+                break
         lane.cost -= taken
         self.cost -= taken
         return taken

@@ -136,8 +136,8 @@ class Node:
         self._worked_us = worked_us or clock
 
         self._judged: _Judged | None = None
-        self._unanswered_requests: set[tuple[bytes, int]] = set()
-        self._late_replies: list[Message] = []
+        self._unanswered_requests: set[tuple[bytes, int]] = set()  # by connection and number
+        self._late_replies: list[Message] = []  # to submissions refused when the gate opened
         self._classifier = LaneClassifier(state.ledger)
         self.gate = ServiceGate(
             state,
@@ -264,14 +264,15 @@ class Node:
         answered = batch.distribute(verdicts, positions.tobytes())
         ended_us = self._clock()
         self._spent_us = ended_us - started_us
+        looked_up = []
+        if has_refusals:  # This also distrusts the connections that have sent invalid signatures.
+            looked_up = batch.looked_up(codes, distrust=self._classifier.distrust)
         self._admission.record_duration(
             batch.cost,
             self._spent_us / 1e6,
             judging_s=judging_us / 1e6,
             worked_s=worked_us / 1e6,
-            looked_up=batch.looked_up(codes, distrust=self._classifier.distrust)
-            if has_refusals
-            else (),
+            looked_up=looked_up,
         )
         self.counts.submission_us.add_all(
             [ended_us - submission.received_us for submission in answered]
@@ -348,7 +349,11 @@ class Node:
         return batch, records, self.gate.set_ledger_time(records, now_us)
 
     def _submit(self, submission: PendingSubmission, sender: bytes) -> Message | None:
-        """Queue a submission; repeating one that is already waiting has no effect."""
+        """Queue a submission, or keep it at the gate; repeating a waiting one has no effect.
+
+        Returns:
+            The reply if all its records are refused at once; None if it has to wait.
+        """
         request_key = submission.peer, submission.request
         if request_key in self._unanswered_requests:
             return None
@@ -362,15 +367,17 @@ class Node:
             self._unanswered_requests.add(request_key)
             return None
 
+        # Each check may give verdicts to some records or to all, which lowers `unanswered`.
         if self._payees is not None:
             self._payees.refuse_others(submission, sender)
         if self._stakes is not None and not self._stakes.admits(
             submission, waiting_cost=self._admission.cost
         ):
             submission.turn_away(Verdict.BUSY, RETRY_AFTER_MAX_S)
-        if submission.unanswered and self._admission.admit(
+        is_queued = submission.unanswered > 0 and self._admission.admit(
             submission, self._classifier.lane(submission)
-        ):
+        )
+        if is_queued:
             self._unanswered_requests.add(request_key)
             if submission.unanswered < submission.count:  # count refusals that reach no batch
                 self.counts.count(bytes(code for code in submission.codes if code))

@@ -203,7 +203,7 @@ class Pruner:
 
     def _payments_to_forget(self) -> list[bytes]:
         """Return the ids of payments to forget: expired ones, then the oldest if there are many."""
-        return _payments_to_forget(self._state.lookups.kept_payments, now_us=self._clock())
+        return _expired_or_surplus_payments(self._state.lookups.kept_payments, now_us=self._clock())
 
     def _is_rewriting_worthwhile(self, forgettable: Sequence[bytes]) -> bool:
         """Return whether rewriting the file about pruned records would free enough space."""
@@ -305,8 +305,11 @@ class Pruner:
         ids: list[Bytes] = []
 
         stop = log.first
-        last = min(target, log.first + max(STEP_RECORDS, lookups.kept_count))
-        while stop < last and (entries := self._read_entries(stop, last=last, target=target)):
+        step_end = min(target, log.first + max(STEP_RECORDS, lookups.kept_count))
+        while stop < step_end:
+            entries = self._read_entries(stop, step_end=step_end, target=target)
+            if not entries:
+                break
             ids += [_collect_kept(entry, new, gone, now_us=self._clock()) for entry in entries]
             stop = entries[-1].first + entries[-1].count
             await asyncio.sleep(0)
@@ -350,7 +353,7 @@ class Pruner:
         oldest = next(holds, first_in_log)
         return self._clock() if oldest is None else oldest.at_us
 
-    def _read_entries(self, start: int, *, last: int, target: int) -> list[LogEntry]:
+    def _read_entries(self, start: int, *, step_end: int, target: int) -> list[LogEntry]:
         """Return the next entries that a step deletes.
 
         Even if the first entry is longer than a step, it is returned, unless it ends after the
@@ -358,13 +361,14 @@ class Pruner:
 
         Args:
             start: The position of the first entry.
-            last: The position after which the step ends.
+            step_end: Where this step should end; only the first entry may reach beyond it.
             target: The position from which records must be kept.
         """
         found: list[LogEntry] = []
         for entry in islice(self._state.log.entries(start, stop=target), STEP_RECORDS):
             stop = entry.first + entry.count
-            if stop > target or (found and stop > min(last, start + STEP_RECORDS)):
+            is_beyond_step = stop > min(step_end, start + STEP_RECORDS)
+            if stop > target or (found and is_beyond_step):
                 break
             found.append(entry)
         return found
@@ -392,7 +396,7 @@ def _ids_max(wanted: PruneSettings | None) -> int:
     return wanted.budget_bytes // IDS_SHARE // ID_BYTES
 
 
-def _payments_to_forget(payments: Mapping[bytes, Stored], *, now_us: int) -> list[bytes]:
+def _expired_or_surplus_payments(payments: Mapping[bytes, Stored], *, now_us: int) -> list[bytes]:
     """Return the payments to forget.
 
     These are payments that can no longer be submitted again, and the oldest if there are too many.

@@ -169,6 +169,65 @@ def plain_time(text: str) -> str:
     return plain
 
 
+class _Survey:
+    """What the cells of a column show about its format: zones, months and the order of dates."""
+
+    def __init__(self, values: Iterable[str]) -> None:
+        self.has_only_dates = True
+        self.month_names: set[str] = set()
+        self.has_dot_after_year = False
+        self.votes: Counter[DateOrder] = Counter()
+        """How many dates fit only the order with the day first, or only that with the month."""
+        self.unclear: dict[str, str] = {}
+        """The dates that fit both orders, as `a/b/c`, each with the first cell that has it."""
+        self._has_fixed_zone = False
+        self._cells_by_has_zone: Counter[bool] = Counter()
+        for text in values:
+            self._add(text)
+
+    @property
+    def is_zoned(self) -> bool:
+        """Whether the times include a time zone.
+
+        Abbreviations such as `CEST` count only if all times have one: some exchanges write them
+        only in the hour that is repeated in autumn.
+        """
+        return self._has_fixed_zone or set(self._cells_by_has_zone) == {True}
+
+    def _add(self, text: str) -> None:
+        if moment := _iso_time(text):
+            has_zone = moment.tzinfo is not None
+            self._cells_by_has_zone[has_zone] += 1
+            self._has_fixed_zone |= has_zone
+            self.has_only_dates = False
+            return
+
+        plain = plain_time(text)
+        if (match := _match_time(plain)) is None:
+            number = number_of(plain)
+            self.has_only_dates &= _time_of_number(plain) is None
+            # Seconds since 1970 are in UTC.
+            self._has_fixed_zone |= number is not None and number >= SECONDS[0]
+            return
+
+        has_zone = match["zone"] is not None
+        self._cells_by_has_zone[has_zone] += 1
+        self._has_fixed_zone |= has_zone and not _is_seasonal(match["zone"])
+        self.has_only_dates &= match["hour"] is None
+        if names := {folded(part) for part in match.group("a", "b") if not part.isdigit()}:
+            self.month_names |= names
+            self.has_dot_after_year |= bool(_DOT_AFTER_YEAR.search(plain))
+        self._vote(match, text)
+
+    def _vote(self, match: re.Match[str], text: str) -> None:
+        # Dates with the year first do not show the order of the others.
+        orders = _possible_orders(match) - {DateOrder.YEAR_FIRST}
+        if len(orders) == 1:
+            self.votes.update(orders)
+        elif orders:
+            self.unclear.setdefault("/".join(match.group("a", "b", "c")), text.strip())
+
+
 class TimeColumn:
     """The time format of a column.
 
@@ -192,60 +251,23 @@ class TimeColumn:
         order: DateOrder | None = None,
         days_min: int = 3,
     ) -> None:
-        self.is_zoned = False
+        survey = _Survey(values)
+        self.is_zoned = survey.is_zoned
         """Whether the times include a time zone."""
-        self.has_only_dates = True
+        self.has_only_dates = survey.has_only_dates
         """Whether the column contains only dates, without times."""
-        # A date that fits only one order votes for it. Dates that fit two orders are unclear.
-        votes: Counter[DateOrder] = Counter()
-        with_zone = without_zone = 0
-        unclear: dict[str, str] = {}
-        month_names: set[str] = set()
-        has_dot_after_year = False
-        for text in values:
-            if moment := _iso_time(text):
-                has_zone = moment.tzinfo is not None
-                with_zone += has_zone
-                without_zone += not has_zone
-                self.is_zoned |= has_zone
-                self.has_only_dates = False
-                continue
+        self._months = month_numbers(
+            survey.month_names, has_dot_after_year=survey.has_dot_after_year
+        )
 
-            plain = plain_time(text)
-            if (match := _match_time(plain)) is None:
-                number = number_of(plain)
-                self.has_only_dates &= _time_of_number(plain) is None
-                # Seconds since 1970 are in UTC.
-                self.is_zoned |= number is not None and number >= SECONDS[0]
-                continue
-
-            has_zone = match["zone"] is not None
-            with_zone += has_zone
-            without_zone += not has_zone
-            self.is_zoned |= has_zone and not _is_seasonal(match["zone"])
-            self.has_only_dates &= match["hour"] is None
-            if names := {folded(part) for part in match.group("a", "b") if not part.isdigit()}:
-                month_names |= names
-                has_dot_after_year |= bool(_DOT_AFTER_YEAR.search(plain))
-            orders = _possible_orders(match)
-            if len(orders) == 1:
-                votes.update(orders)
-            elif orders:
-                unclear.setdefault("/".join(match.group("a", "b", "c")), text.strip())
-
-        self._months = month_numbers(month_names, has_dot_after_year=has_dot_after_year)
-        # Abbreviations such as `CEST` count only if all times have one: some exchanges write them
-        # only in the hour that is repeated in autumn.
-        self.is_zoned |= with_zone > 0 and not without_zone
-        del votes[DateOrder.YEAR_FIRST]  # Such dates do not show the order of the others.
-        # A few cells with another format are reported as missing.
-        if votes and order is not DateOrder.YEAR_FIRST:
-            order = votes.most_common(1)[0][0]
-        self._order = order or _closest_order(unclear, days_min)
-        if unclear and not self._order:
+        # The majority decides. A few cells with another format are reported as missing.
+        if survey.votes and order is not DateOrder.YEAR_FIRST:
+            order = survey.votes.most_common(1)[0][0]
+        self._order = order or _closest_order(survey.unclear, days_min)
+        if survey.unclear and not self._order:
             raise PastFileError(
-                f"column {column!r}: {next(iter(unclear.values()))} can mean two days, and so"
-                " can all others: add --dates dmy or --dates mdy"
+                f"column {column!r}: {next(iter(survey.unclear.values()))} can mean two days, and"
+                " so can all others: add --dates dmy or --dates mdy"
             )
 
     def read(self, text: str) -> int | None:
