@@ -1,6 +1,7 @@
 """`backup`, `restore` and `key` on a network of its own: what they refuse, and what they keep."""
 
 import asyncio
+import dataclasses
 import json
 import re
 import shutil
@@ -12,9 +13,10 @@ from pathlib import Path
 import pytest
 
 from ledger_core import TOKEN, KeyPair, data
+from scenarios import Grant, fund
 from tangleway.cli import key as key_verbs
 from tangleway.cli.network_folder import KnownNetwork
-from tangleway.node import LedgerClient
+from tangleway.node import LedgerClient, read_policy, write_policy
 from tangleway.node.client import successor_channel
 from tangleway.runtime import (
     AgentSettings,
@@ -295,6 +297,37 @@ async def announce(shop: Shop, key: KeyPair, successor: bytes) -> None:
         )
         (answer,) = await client.submit(record)
     assert answer.is_accepted
+
+
+@pytest.mark.heavy
+def test_the_treasury_is_followed_and_moved_on_a_pruned_node(street: Shop) -> None:
+    """After the pruning, the node no longer has the first announcement, but a thief's second."""
+    folder, honest = street.folder / "street", address_of(street.key("square.key"))
+    for file in (folder / "policy.toml", folder / "node/policy.toml"):
+        write_policy(file, dataclasses.replace(read_policy(file), snapshot_every=EVERY))
+    stolen = read_key(folder / "treasury.key")
+    street.start(START_NODE)
+    street.do("tangleway key treasury street")
+    asyncio.run(pay_often(street, EVERY + 1))
+    street.stop()
+    assert street.ask("tangleway ledger prune street")["first"] > 3
+
+    street.start(START_NODE)
+    street.do(f"tangleway ledger credit street {honest} 5")
+    asyncio.run(announce(street, stolen, KeyPair.generate().public_key))
+    supply = street.ask("tangleway ledger supply street")
+    assert supply["address"] == address_of(street.key("street/treasury.key"))
+    assert supply["circulating"] == 5 * TOKEN + EVERY + 1
+
+    street.stop()
+    assert "accounts: 1," in street.do("tangleway ledger move street --to new")
+
+
+async def pay_often(shop: Shop, count: int) -> None:
+    node, treasury = KnownNetwork.read(shop.folder / "street").node, "street/treasury.key"
+    grants = [Grant(shop.key("square.key"), 1)] * count
+    async with LedgerClient(node.endpoint, node_key=node.key) as client:
+        await fund(client, read_key(shop.folder / treasury), grants, now_us=SystemClock().now_us())
 
 
 @pytest.mark.heavy

@@ -6,10 +6,11 @@ import hashlib
 import re
 import shlex
 import shutil
+import signal
 import sqlite3
 import subprocess
 from collections.abc import Callable
-from contextlib import closing
+from contextlib import closing, suppress
 from functools import reduce
 from pathlib import Path
 
@@ -19,6 +20,7 @@ import pytest
 from ledger_core import TOKEN, KeyPair
 from tangleway.buying import read_card
 from tangleway.cli import wallet_secrets
+from tangleway.cli.program_files import is_ledger_in_use
 from tangleway.wallet import (
     Cost,
     OpenWallet,
@@ -31,6 +33,7 @@ from tangleway.wallet import (
 )
 from tests.documentation.pages import FENCE, ROOT
 from tests.integration.shop import START_KIOSK, START_SITE, Shop, new_shop
+from tests.patience import until
 from tests.postgres_server import PostgresServer
 from tests.unit.tangleway.wallet.published import WORDS
 
@@ -206,3 +209,31 @@ def test_a_database_gets_another_password(
     psycopg.connect(remote, password="new").close()
     with pytest.raises(psycopg.OperationalError, match="password"):
         psycopg.connect(remote, password="old")
+
+
+@pytest.mark.heavy
+async def test_open_sales_are_only_given_up_on_request(tmp_path: Path) -> None:
+    """The site is killed during a charge. Its kiosk is started as systemd would start it."""
+    unit = (ROOT / "deployment/tangleway@kiosk.service.d/command.conf").read_text()
+    (command,) = re.findall(r"ExecStart=/opt/tangleway/bin/(.*)", unit)
+    with new_shop(tmp_path / "shop") as shop:
+        shop.start(START_SITE)
+        await asyncio.to_thread(shop.add_kiosk)
+        shop.start(command.replace("/var/lib/tangleway/kiosk/", ""))
+        code, old = await asyncio.to_thread(shop.new_card, 10), shop.key("data/charger.key")
+        with suppress(InterruptedError):
+            async with shop.charging(code):
+                site = shop.running.pop("charger")
+                site.send_signal(signal.SIGKILL)
+                site.communicate(timeout=60)
+                raise InterruptedError
+        await until(lambda: not is_ledger_in_use(shop.folder / "data/ledger"), "the node's end")
+
+        refused = await asyncio.to_thread(shop.attempt, "tangleway key site site.toml")
+        assert (refused.returncode, shop.key("data/charger.key")) == (4, old)
+        assert "open sales (1)" in refused.stderr
+
+        await asyncio.to_thread(shop.do, "tangleway key site site.toml --now")
+        assert shop.key("data/charger.key") != old
+        shop.start(START_SITE)
+        await until(lambda: "has changed its key" in shop.log("kiosk"), "the kiosk's following")

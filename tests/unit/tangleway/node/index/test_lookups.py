@@ -52,6 +52,12 @@ def test_more_at_once_than_it_keeps() -> None:
     assert [one.record for one in found if one] == [record.tobytes() for record in records[2:]]
 
 
+def test_pruned_positions_are_not_answered_with_empty_records() -> None:
+    recent = Recent(capacity=8)
+    recent.add(joined(payments(2)), first=3, at_us=1)
+    assert [position for position in range(6) if recent.stored(position)] == [3, 4]
+
+
 class Shelves:
     """A log, its index and its look-ups, to which records are added one by one."""
 
