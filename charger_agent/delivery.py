@@ -3,12 +3,13 @@
 The usual order is `opening`; then `deliver`, `read` and `pause` repeatedly; finally `end` and
 `free`. `ChargingVisit` holds the state. A *driver* is always the code for a device, never a person.
 
-An *obstacle* keeps the power from flowing: a silent or faulty device, a missing cable, a car that
-takes nothing. If the buyer `goes_on`, an obstacle only pauses the sale: the buyer is told why, and
-decides itself when to stop. For buyers of earlier releases, the sale ends.
+An *obstacle* keeps the power from flowing: a silent or faulty device, or a car that takes nothing.
+If the buyer `goes_on`, an obstacle only pauses the sale: the buyer is told why, and decides itself
+when to stop. For buyers of earlier releases, the sale ends. It always ends if the device reports
+that there is no car, because the next cable may be a stranger's.
 
 The rare cases follow the usual one, each in its own section: a car that takes no power, blocking
-fees, a missing cable, a failing device, and a restart of the site.
+fees, a failing device, and a restart of the site.
 """
 
 import asyncio
@@ -62,10 +63,6 @@ from tangleway.runtime import (
     PlaceAccess,
     PlaceState,
 )
-
-STAND_BY_S = 600.0
-"""How long after its start a sale waits for a cable, if no other buyer takes the outlet. A car that
-comes later is more likely a stranger's than the buyer's. [story s]"""
 
 OFFER_S = 30.0
 """How long power is offered again to a car that has taken none. [story s]"""
@@ -130,7 +127,7 @@ class OutletDelivery:
 
             if visit.stage in {Stage.CATCHING_UP, Stage.CHARGED}:
                 visit.clock.go_on(self._now_s())
-            elif visit.stage is not Stage.STANDING_BY and not self._is_withdrawn:
+            elif not self._is_withdrawn:
                 await self._supply()
 
     async def _supply(self) -> None:
@@ -211,8 +208,6 @@ class OutletDelivery:
             status = await self._driver.status()
             await self._site.handle_status(self._name, status)
 
-            if visit.stage is Stage.STANDING_BY:
-                return await self._read_standing_by(status)
             if visit.stage in {Stage.CATCHING_UP, Stage.CHARGED}:
                 return await self._read_without_power(status)
             if await self._may_get_power(status):
@@ -229,10 +224,15 @@ class OutletDelivery:
         if await self._rest_if_driver_has_ended():
             return False
         if self._is_cable_late(status):
-            await self._stand_by()
-            return False
+            raise DeliveryOverError(NO_CABLE, why=StopReason.CABLE)
         self._check_status(status)
         return True
+
+    def _is_cable_late(self, status: ChargerStatus) -> bool:
+        """Return whether the time in which the outlet is kept for a cable is over."""
+        is_empty = status.connection is ConnectionState.AVAILABLE and status.stopped is None
+        is_over = self._now_s() - self.visit.began_at_s >= PLUG_IN_TIMEOUT_S
+        return is_empty and is_over and self.visit.car is CarIdentity.AWAITED
 
     def _check_status(self, status: ChargerStatus) -> None:
         """Check that a device has no fault, has not lost its car, and has not ended the session."""
@@ -352,7 +352,7 @@ class OutletDelivery:
         if cable := cable_of(self._driver):
             if is_seen:  # A simulated device that does not answer keeps its car.
                 cable.unplug()
-        elif visit.has_left or visit.car is CarIdentity.DOUBTFUL or self._has_stood_by_in_vain:
+        elif visit.has_left or visit.car is CarIdentity.DOUBTFUL:
             site.places.note_left(visit.terms.buyer)
         elif visit.car is CarIdentity.AWAITED and waited_s >= PLUG_IN_TIMEOUT_S:
             site.places.note_left(visit.terms.buyer, awaited_s=waited_s / site.clock.speed)
@@ -364,8 +364,7 @@ class OutletDelivery:
         """Whether the car has got energy from this buyer's account, in this sale or before."""
         visit, car = self.visit, self._site.places.get(self._name)
         is_payers = car is not None and car.payer == visit.terms.buyer.hex()
-        has_car = visit.stage is not Stage.STANDING_BY
-        return visit.meter.has_delivered or visit.carried_wh > 0 or (has_car and is_payers)
+        return visit.meter.has_delivered or visit.carried_wh > 0 or is_payers
 
     async def free(self) -> None:
         """Free the outlet; switch its power off first if that has not happened yet."""
@@ -517,52 +516,6 @@ class OutletDelivery:
                 self._name, time_s, tariff=visit.terms.tariff, usage=usage
             )
 
-    # A missing cable.
-
-    def _is_cable_late(self, status: ChargerStatus) -> bool:
-        """Return whether the time in which the outlet is kept for a cable is over."""
-        is_empty = status.connection is ConnectionState.AVAILABLE and status.stopped is None
-        is_over = self._now_s() - self.visit.began_at_s >= PLUG_IN_TIMEOUT_S
-        return is_empty and is_over and self.visit.car is CarIdentity.AWAITED
-
-    async def _stand_by(self) -> None:
-        """Give the outlet back to the site, so that a buyer without a car keeps nobody from it.
-
-        Raises:
-            DeliveryOverError: The buyer does not wait.
-        """
-        visit = self.visit
-        if not visit.goes_on:
-            raise DeliveryOverError(NO_CABLE, why=StopReason.CABLE)
-        await finish_session(self._driver, StopReason.CABLE)
-        visit.stage, visit.obstacle = Stage.STANDING_BY, NO_CABLE
-        visit.clock.pause(self._now_s())
-        self._site.power.release(visit)
-        visit.outlet.release(visit.terms.dialogue)
-
-    async def _read_standing_by(self, status: ChargerStatus) -> Reading:
-        """Return the unchanged registers, and take the outlet again if the cable has come.
-
-        Raises:
-            DeliveryOverError: The outlet is no longer free, or the car has not come at all.
-        """
-        visit = self.visit
-        if visit.outlet.state is not PlaceState.FREE or self._has_stood_by_in_vain:
-            raise DeliveryOverError(NO_CABLE, why=StopReason.CABLE)
-
-        if status.connection in {ConnectionState.CONNECTED, ConnectionState.CHARGING}:
-            self._site.places.occupy(visit.outlet, visit.terms.dialogue, buyer=visit.terms.buyer)
-            visit.stage, visit.car, visit.obstacle = Stage.NEW, CarIdentity.KNOWN, ""
-            visit.meter.no_power_s = 0.0
-            if not visit.awaits_voucher:
-                await self._supply()
-        return self._site.readings.latest(visit)
-
-    @property
-    def _has_stood_by_in_vain(self) -> bool:
-        is_over = self._now_s() - self.visit.began_at_s >= STAND_BY_S
-        return is_over and self.visit.stage is Stage.STANDING_BY
-
     # A failing device.
 
     @contextlib.contextmanager
@@ -602,7 +555,7 @@ class OutletDelivery:
         visit = self.visit
         if visit.trouble is None or visit.trouble.kind is TroubleKind.LASTING:
             return False
-        if visit.stage is Stage.STANDING_BY or visit.car is CarIdentity.AWAITED:
+        if visit.car is CarIdentity.AWAITED:
             return False  # Without a car, nothing is lost by an end.
         if not tells_cars(self._driver) and self._site.readings.may_have_missed_change(visit):
             return False

@@ -28,8 +28,6 @@ class Stage(Enum):
     """Between NEW and ON: energy from after the car's last bill is billed first."""
     CHARGED = auto()
     """The car has its energy, the device's session is over, and only a blocking fee is billed."""
-    STANDING_BY = auto()
-    """No cable has come in time, so the outlet is free for others. The sale waits for its car."""
 
 
 class CarIdentity(Enum):

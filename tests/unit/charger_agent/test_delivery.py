@@ -4,13 +4,13 @@ import pytest
 
 from charger_agent import DriverError
 from charger_agent.charging_session import BEGINS_S, PLUG_IN_TIMEOUT_S
-from charger_agent.delivery import NO_CABLE, STAND_BY_S
+from charger_agent.delivery import NO_CABLE
 from charger_agent.drivers import CAR_CHANGE_S
 from tangleway.negotiation import Memory, StopReason
 from tangleway.runtime import DeliveryOverError
 from tests.unit.charger_agent.outlet_bench import POWER_W, Bench, billed_wh
 
-LATE_S = int(PLUG_IN_TIMEOUT_S) + 1
+IN_TIME_S = int(PLUG_IN_TIMEOUT_S) - 1
 
 
 async def waits_for_device(bench: Bench, sale: Memory, time_s: int) -> bool:
@@ -90,51 +90,45 @@ async def test_the_device_decides_whether_an_outlet_is_out_of_service() -> None:
             assert bool(bench.trade.site.outlets["1"].fault) is bool(fault)
 
 
-async def test_a_late_cable_charges_under_the_same_agreement() -> None:
+async def test_a_cable_in_the_last_second_charges() -> None:
     async with Bench() as bench:
         sale = await bench.start()
-        await bench.wait(200, sale)
-        assert (bench.trade.obstacle(sale.terms), bench.device.is_on) == (NO_CABLE, False)
+        await bench.wait(IN_TIME_S, sale)
 
         bench.device.plug_in()
-        await bench.wait(11, sale)
+        await bench.wait(10, sale)
         assert (bench.trade.obstacle(sale.terms), billed_wh(sale)) == ("", 100)
         assert isinstance(bench.ask("ben"), str)
 
 
-async def test_a_late_cable_gets_no_power_while_a_voucher_is_missing() -> None:
+async def test_a_cable_gets_no_power_while_a_voucher_is_missing() -> None:
     async with Bench() as bench:
         sale = await bench.start()
-        await bench.wait(LATE_S, sale)
+        await bench.wait(IN_TIME_S, sale)
         await bench.trade.pause(sale.terms)
         bench.device.plug_in()
         await bench.wait(5, sale)
         assert bench.device.total_wh == 0
 
 
-async def test_a_buyer_without_a_car_keeps_nobody_from_the_outlet() -> None:
+@pytest.mark.parametrize("goes_on", [True, False])
+async def test_a_stranger_does_not_charge_on_the_bill_of_an_absent_buyer(goes_on: bool) -> None:
+    """The sale ends when its outlet is no longer kept, and the stranger can buy for itself."""
     async with Bench() as bench:
-        absent = await bench.start("mallory")
-        await bench.wait(LATE_S, absent)
+        absent = await bench.start(goes_on=goes_on)
+        await bench.wait(IN_TIME_S, absent)
+        assert isinstance(bench.ask("ben"), str)
+        with pytest.raises(DeliveryOverError, match=NO_CABLE):
+            await bench.wait(1, absent)
+        await bench.stop(absent)
 
         bench.device.plug_in()
+        await bench.wait(30)
+        assert bench.device.total_wh == 0
+
         sale = await bench.start("ben")
-        with pytest.raises(DeliveryOverError, match=NO_CABLE):
-            await bench.trade.read(absent.terms)
-        await bench.stop(absent)
         await bench.wait(10, sale)
         assert (billed_wh(absent), billed_wh(sale)) == (0, 100)
-        assert bench.trade.limits_w["1"] > 0
-
-
-@pytest.mark.parametrize(("goes_on", "waits_s"), [(True, STAND_BY_S), (False, PLUG_IN_TIMEOUT_S)])
-async def test_a_sale_ends_if_no_car_comes(goes_on: bool, waits_s: float) -> None:
-    """Otherwise its buyer would pay for whoever comes next."""
-    async with Bench() as bench:
-        sale = await bench.start(goes_on=goes_on)
-        await bench.wait(int(waits_s) - 1, sale)
-        with pytest.raises(DeliveryOverError, match=NO_CABLE):
-            await bench.wait(1, sale)
 
 
 async def test_a_car_may_begin_late() -> None:
