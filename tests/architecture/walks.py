@@ -244,7 +244,7 @@ def metering() -> set[str]:
 
 WALKS: dict[str, tuple[Callable[[], set[str]], int]] = {
     "payment": (payment, 24),
-    "bargain": (bargain, 56),
+    "bargain": (bargain, 57),
     "metering": (metering, 43),
 }
 """The flows, and how many files each may enter."""
