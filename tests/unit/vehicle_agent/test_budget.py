@@ -18,7 +18,7 @@ from tests.unit.tangleway.negotiation.test_exposure import bought
 from tests.unit.vehicle_agent.test_dishonest_sellers import lived, town_of
 from vehicle_agent import Charge
 from vehicle_agent.budget import Expenses, SpendingLimits
-from vehicle_agent.errors import LossLimitError
+from vehicle_agent.errors import HoldLimitError, LossLimitError
 
 DAILY_MAX = 2_060
 """The charge costs up to 2,024 and the toll on the way there 250. [base units]"""
@@ -119,8 +119,11 @@ def holds_of(town: Town) -> list[int]:
 
 @pytest.mark.heavy
 @pytest.mark.parametrize(("loss_max", "holds"), [(8_000, 3), (1_000, 2)])
-async def test_money_on_hold_counts_as_lost(loss_max: int, holds: int) -> None:
+async def test_money_on_hold_counts_as_lost(
+    loss_max: int, holds: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """Under however many keys. One hold alone never uses up the limit."""
+    monkeypatch.setattr("vehicle_agent.trip.LARGE_HOLDS_MAX", 10)  # That limit would come first.
     town = await town_of(speed=1)
     limits = SpendingLimits(daily_loss_max=loss_max)
 
@@ -132,6 +135,19 @@ async def test_money_on_hold_counts_as_lost(loss_max: int, holds: int) -> None:
     assert isinstance(why, LossLimitError)
     assert "on hold" in str(why)
     assert holds_of(town) == [3_000] * holds
+
+
+@pytest.mark.heavy
+async def test_a_car_that_finds_no_trial_names_the_holds_and_not_its_budget() -> None:
+    town = await town_of(speed=1)
+
+    async with town.playing(limit_s=3_600, step_s=1), AsyncExitStack() as stack:
+        await false_sellers(town, stack, 3)
+        why = await lived(town, stack, itinerary=(Charge(budget=20_000, energy_wh=5_000),))
+
+    assert isinstance(why, HoldLimitError)
+    assert "on hold for 2 charges" in str(why)
+    assert holds_of(town) == [3_000] * 2
 
 
 @pytest.mark.heavy
