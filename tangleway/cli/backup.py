@@ -3,6 +3,9 @@
 Journals are copied first, then receipts, and ledgers last. So the backup's ledger has every payment
 that the rest of it knows. New files wait in a folder of their own until the ledgers are copied: a
 backup that fails leaves the earlier one usable.
+
+An *item* is a file or folder of a program; `program_files` finds both. The *manifest* lists what a
+backup has; `backup_folder` describes it, and the folder's layout.
 """
 
 import asyncio
@@ -115,6 +118,7 @@ def _find(paths: Sequence[Path]) -> tuple[list[OwnedProgram], tuple[Item, ...]]:
     programs = list({each.site_folder or each.label: each for each in programs}.values())
     loose = [each for each in found if isinstance(each, Item)]
     items = [*(item for program in programs for item in program.items), *loose]
+    # `unique` keeps the first item of a path: a key that is also found as a file stays a key.
     return programs, unique(sorted(items, key=lambda item: item.kind is ItemKind.FILE))
 
 
@@ -161,6 +165,7 @@ def _write_backup(
     for item in sorted(manifest.items, key=lambda item: order.index(item.kind)):
         _copy_item(item, manifest.place(item.path, new_files), manifest.place(item.path, files))
 
+    # Everything is copied, so the new files replace the earlier ones.
     for file in [each for each in new_files.rglob("*") if each.is_file()]:
         target = files / file.relative_to(new_files)
         target.parent.mkdir(parents=True, exist_ok=True)
@@ -177,14 +182,14 @@ def _write_backup(
 def _check_same_programs(manifest: BackupManifest, output: Path) -> None:
     """Refuse to update a backup that has a program which the new one lacks."""
     earlier = read_manifest(output)
-    labels = {
+    places = {
         manifest.place(path, output)
         for program in manifest.programs
         for path in (program.settings_file, program.site_folder)
         if path
     }
     for program in earlier.programs:
-        if earlier.place(program.label, output) not in labels:
+        if earlier.place(program.label, output) not in places:
             raise RefusedError(
                 f"{output} has the backup of {program.label}, which is now missing or lies"
                 " elsewhere: name it too, restore it, or name a new folder"

@@ -5,7 +5,10 @@ rounded to cents before and after each movement, as on the receipt, and totals a
 The ledger keeps fractions of cents, so the totals have a line "rounding": with it, they add up to
 what the seller's account has received. Money of two networks is never added up.
 
-Earlier releases had the columns up to "session", and up to "given back" in totals: new ones follow.
+Add new columns at the end, so that those of earlier releases keep their positions: up to "session"
+in the table of sales, and up to "given back" in totals.
+
+A `Currency` is false for plain tokens, which are neither rounded to cents nor have that line.
 """
 
 import csv

@@ -60,6 +60,10 @@ def is_site_folder(folder: Path) -> bool:
 def site_folder(settings_file: Path) -> Path | None:
     """Return the site folder of a seller; None if it runs without `--with-ledger`.
 
+    The note beside the settings decides, unless the seller has since sold with the key and journal
+    that its settings name. Without a note, the folder is looked for at its default path, then
+    beside the settings.
+
     Raises:
         SettingsError: The settings cannot be read.
     """

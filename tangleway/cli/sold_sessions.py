@@ -2,6 +2,9 @@
 
 All exports read their sales here, so that they have the same ones and the same days. A sale that a
 journal no longer has is read from its receipt, if one of that journal's seller keys has sold it.
+
+`SoldSessions` first makes an index of the sales, and reads each one whole only when it is yielded.
+A *period* says under which name, key and network a journal has sold; see `SellerPeriod`.
 """
 
 import datetime as dt
@@ -200,18 +203,19 @@ class SoldSessions:
 
     def _sales_of_receipts(self, seller: _Seller, *, without: set[str]) -> Iterator[_IndexedSale]:
         """Yield sales that only receipts prove, and count the deleted sales without a receipt."""
-        keys, deleted = seller.files.keys | {each.key for each in seller.accounts.periods}, 0
+        keys = seller.files.keys | {each.key for each in seller.accounts.periods}
+        unproved = 0  # Sales that the journal has deleted; each receipt found accounts for one.
         if seller.journal is not None:
             forgotten = seller.journal.forgotten()
-            deleted = forgotten.count if forgotten.until_us >= self._times_us.start else 0
+            unproved = forgotten.count if forgotten.until_us >= self._times_us.start else 0
 
         folder = seller.files.receipts
-        names = {file.stem for file in folder.glob("*.json")} - without if keys else ()
+        names = ({file.stem for file in folder.glob("*.json")} - without) if keys else ()
         for sale in proved_sales(folder, names, sellers=keys):
-            deleted -= 1
+            unproved -= 1
             if self._is_of_these_days(sale) and sale.service in self._services:
                 yield _IndexedSale(sale.began_us, sale.dialogue, sale.ended_us, seller, sale)
-        self.missing += max(0, deleted)
+        self.missing += max(0, unproved)
 
 
 def _open(files: SalesFiles, stack: ExitStack) -> _Seller:

@@ -6,6 +6,8 @@ left, and passes on what a driver says: that the car has left, is inside after a
 
 Each question is a request for an offer. A car park answers with an offer if the car owes
 something or may stay, and otherwise with a refusal whose code (`Ending`) says what happens.
+`Ending.EXIT_IS_FREE` thus means that the car owes nothing: it may drive out, or has left already.
+`kiosk.py` explains *stay* and *way out*.
 """
 
 from contextlib import suppress
@@ -114,12 +116,14 @@ class CarParkBarriers:
                 await self.way_out(sale)
 
     def _note_exit(self, sale: VisitorSale) -> None:
-        """Let `just_left` find a sale."""
+        """Let `just_left` find a sale, and forget those that are too old for a second opening."""
         exits, now_us = self._latest_exits, self._clock.now_us()
         exits.pop((sale.payer, sale.quote.seller), None)
         exits[sale.payer, sale.quote.seller] = (sale.number, now_us)
-        while exits[oldest := next(iter(exits))][1] < now_us - EXIT_AGAIN_US:
-            del exits[oldest]
+        for payer_and_seller, (_, noted_us) in list(exits.items()):  # The oldest first.
+            if noted_us >= now_us - EXIT_AGAIN_US:
+                break
+            del exits[payer_and_seller]
 
     async def just_left(self, payer: str, seller: str) -> VisitorSale | None:
         """See `Kiosk.just_left`."""
@@ -136,12 +140,12 @@ class CarParkBarriers:
         order = self._order(sale, time_s=WAY_OUT_S, has_left=True)
         has_left = await self._answers.get(
             ("left", sale.number),
-            lambda: self._is_answered(Ending.EXIT_IS_FREE, order, stay=sale.stay),
+            lambda: self._refuses_with(Ending.EXIT_IS_FREE, order, stay=sale.stay),
             client=client,
         )
         self._answers.forget(("inside", sale.number))
         self._offers.forget_exit_price(sale.quote.seller, sale.stay)
-        await self._save_changes(sale, is_said_left=True)
+        await self._change_stored_sale(sale, is_said_left=True)
         if has_left:
             await self._parked.forget(sale.stay)
 
@@ -152,17 +156,17 @@ class CarParkBarriers:
         order = self._order(sale, time_s=WAY_OUT_S, is_inside=True)
         is_gone = await self._answers.get(
             ("inside", sale.number),
-            lambda: self._is_answered(Ending.EXIT_IS_FREE, order, stay=sale.stay),
+            lambda: self._refuses_with(Ending.EXIT_IS_FREE, order, stay=sale.stay),
             client=client,
         )
         self._answers.forget(("left", sale.number))
         self._offers.forget_exit_price(sale.quote.seller, sale.stay)
         if is_gone:  # It has gone through the exit since.
-            await self._save_changes(sale, is_said_left=False)
+            await self._change_stored_sale(sale, is_said_left=False)
         else:
             await self._parked.save_inside_again(sale)
 
-    async def _save_changes(self, sale: VisitorSale, **changes: object) -> None:
+    async def _change_stored_sale(self, sale: VisitorSale, **changes: object) -> None:
         if (saved := await load_sale(self._journal, sale.number)) is not None:
             await save_changes(self._journal, LiveSale(saved), **changes)
 
@@ -186,7 +190,7 @@ class CarParkBarriers:
             if terms is None:
                 continue
             buyer, order = await self._parked.buyer_of(terms.buyer), self._order(sale, time_s=0)
-            if await self._is_answered(Ending.EXIT_IS_FREE, order, stay=UNKNOWN_STAY, buyer=buyer):
+            if await self._refuses_with(Ending.EXIT_IS_FREE, order, stay=UNKNOWN_STAY, buyer=buyer):
                 return True
         return False
 
@@ -202,7 +206,7 @@ class CarParkBarriers:
         order = self._order(sale, time_s=WAY_OUT_S, is_at_entry=True)
         return await self._answers.get(
             ("entry", sale.number),
-            lambda: self._is_answered(Ending.ENTRY_OPENS, order, stay=sale.dialogue),
+            lambda: self._refuses_with(Ending.ENTRY_OPENS, order, stay=sale.dialogue),
             client=client,
         )
 
@@ -210,7 +214,7 @@ class CarParkBarriers:
         order = self._offers.order(sale.quote.seller, "", time_s=time_s, at_most=None)
         return msgspec.structs.replace(order, **said)
 
-    async def _is_answered(
+    async def _refuses_with(
         self, wanted: Ending, order: PurchaseOrder, *, stay: str, buyer: CardBuyer | None = None
     ) -> bool:
         """Ask a car park about a stay; return whether it refuses with the wanted code.

@@ -3,6 +3,10 @@
 The journal contains only a keyed hash of each code, so nobody who reads it can spend the money. An
 argument `card` or `payer` is that hash, and `by` is the member of staff who acts. `card_book`
 explains what is stored. Each method saves its changes and their bookings in one transaction.
+
+A sale first *reserves* money, which leaves the card's balance. At its end, it *captures* its cost
+or *releases* the reservation, and the rest goes back: to the card, or to the one that it was
+*joined* to since.
 """
 
 import asyncio
@@ -107,7 +111,9 @@ class PrepaidCards:
         A blocked or closed card can spend nothing.
         """
         balance = await self._balances.get(card)
-        return balance and (balance if await self._is_active(card) else 0)
+        if balance and not await self._is_active(card):
+            return 0
+        return balance
 
     async def group_of(self, payer: str) -> str:
         """See `GroupedPayments`."""
@@ -123,8 +129,8 @@ class PrepaidCards:
             ReservationDeclinedError: One of the cards is unknown, blocked or closed.
         """
         async with self._changing() as change:
-            await self._spendable(card)
-            balance = await self._spendable(into)
+            await self._balance_or_refuse(card)
+            balance = await self._balance_or_refuse(into)
             return balance if card == into else await self._join(change, card, into)
 
     # What sales do.
@@ -137,7 +143,7 @@ class PrepaidCards:
                     raise ReservationDeclinedError(Reason.SALE_IS_OVER)
                 return before.amount
 
-            if not (balance := await self._spendable(payer)):
+            if not (balance := await self._balance_or_refuse(payer)):
                 raise ReservationDeclinedError(Reason.EMPTY_CARD)
             reserved = min(balance, amount)
             change.set(RESERVATION_NOTE + sale, Reservation(card=payer, amount=reserved))
@@ -362,7 +368,7 @@ class PrepaidCards:
             card = joined_to
         return card
 
-    async def _spendable(self, card: str) -> int:
+    async def _balance_or_refuse(self, card: str) -> int:
         """Return the balance of a card that can pay; refuse any other card. [base units]"""
         if (balance := await self._balances.get(card)) is None:
             raise ReservationDeclinedError(Reason.UNKNOWN_CARD)

@@ -139,7 +139,7 @@ class SaleQueries:
     def mix_ups_today(self, seller: str) -> int:
         """Return how often the kiosk has paid for a wrong car at a site in the last 24 hours."""
         since_us = self._clock.now_us() - US_PER_DAY
-        return sum(
+        return sum(  # Only a part that has charged a wrong car has `at_most`.
             part.at_most is not None and part.ended_us > since_us
             for sale in self.latest_first()
             if sale.quote.seller == seller
