@@ -102,7 +102,7 @@ class LinkPages:
         """
         if not (card := self._card_on(request)):
             raise ReservationDeclinedError(Reason.LINK_NEEDS_CODE)
-        if not await self._cards.balance(card):
+        if not (balance := await self._cards.balance(card)):
             raise ReservationDeclinedError(Reason.LINK_NEEDS_MONEY)
 
         limit, typed = 0, str((await request.post()).get("limit", ""))
@@ -111,7 +111,12 @@ class LinkPages:
         if not limit:
             raise ReservationDeclinedError(Reason.NO_LIMIT)
         self._ids.expect(
-            card, seller=shown.seller, place=shown.place, daily_limit=limit, by_cable=True
+            card,
+            seller=shown.seller,
+            place=shown.place,
+            daily_limit=limit,
+            by_cable=True,
+            balance=balance,
         )
 
     async def _show_request(self, request: web.Request) -> web.Response:

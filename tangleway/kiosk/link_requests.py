@@ -7,11 +7,12 @@ visitor plugs in again within the turn, and shows the id again.
 
 After two turns in a row, the id is *proved*. Another id, or a cable outside the turn, begins the
 proof again. The turns of different requests never overlap, so no request disturbs another one, and
-none gains from another visitor's proof.
+none gains from another visitor's proof. Requests of cards with more money draw their turns first,
+because cards that are nearly empty cost next to nothing.
 """
 
 import secrets
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from itertools import count, islice
 
 import msgspec
@@ -46,6 +47,8 @@ class LinkRequest(msgspec.Struct, frozen=True, kw_only=True):
     by_cable: bool
     """Whether the visitor could be anywhere. Otherwise the caller knows that they are there, and
     turns are only needed if it is unclear whose id was read."""
+    balance: int = 0
+    """What the prepaid card held when the visitor asked. [base units]"""
 
     id_hash: str = ""
     """The hash of the id that was read; empty before that."""
@@ -63,6 +66,36 @@ class LinkRequest(msgspec.Struct, frozen=True, kw_only=True):
         return not self.turns_left
 
 
+class _FreeTurns:
+    """The turns at one outlet that begin a whole number of turn lengths from now, and are free.
+
+    Args:
+        taken_us: The starts of the turns that other requests keep. [µs since the Unix epoch]
+    """
+
+    def __init__(self, now_us: int, taken_us: Iterable[int]) -> None:
+        self._now_us = now_us
+        overlapped: set[int] = set()
+        for start_us in taken_us:
+            turns, rest_us = divmod(start_us - now_us, TURN_US)
+            overlapped.update((turns, turns + 1) if rest_us else (turns,))
+        self._later_waits_us = (each * TURN_US for each in count(1) if each not in overlapped)
+        # One more than the choices, because `draw` may leave one out.
+        self._next_waits_us = list(islice(self._later_waits_us, TURN_CHOICES + 1))
+
+    def draw(self, request: LinkRequest) -> int:
+        """Take a request's next turn, and return its start. [µs since the Unix epoch]
+
+        The wait differs from the one before, so that a steady rhythm of attempts proves nothing.
+        """
+        last_wait_us = request.turn_us - request.read_us
+        waits_us = [each for each in self._next_waits_us if abs(each - last_wait_us) > TURN_US // 2]
+        wait_us = secrets.choice(waits_us[:TURN_CHOICES])
+        self._next_waits_us.remove(wait_us)
+        self._next_waits_us.append(next(self._later_waits_us))
+        return self._now_us + wait_us
+
+
 class LinkRequests:
     """The open requests. A prepaid card has at most one.
 
@@ -74,7 +107,9 @@ class LinkRequests:
         self._clock = clock
         self._by_payer: dict[str, LinkRequest] = {}
 
-    def add(self, payer: str, *, seller: str, place: str, daily_limit: int, by_cable: bool) -> None:
+    def add(
+        self, payer: str, *, seller: str, place: str, daily_limit: int, by_cable: bool, balance: int
+    ) -> None:
         now_us = self._clock.now_us()
         self._by_payer = {
             key: each for key, each in self._by_payer.items() if now_us < each.until_us
@@ -86,6 +121,7 @@ class LinkRequests:
             daily_limit=daily_limit,
             until_us=_expiry_us(now_us),
             by_cable=by_cable,
+            balance=balance,
         )
 
     def remove(self, payer: str) -> None:
@@ -118,6 +154,7 @@ class LinkRequests:
         """
         requests = [each for each in self.at(seller, cables) if owner in {"", each.payer}]
         is_clear = len(requests) == len(cables) == 1
+        turns_left_of: dict[str, int] = {}  # by payer, for the requests that advance
         for request in requests:
             plugged_us = cables[request.place]
             if id_hash != request.id_hash:
@@ -129,9 +166,29 @@ class LinkRequests:
                 turns_left = request.turns_left - 1
             else:
                 turns_left = TURNS
+            turns_left_of[request.payer] = turns_left
 
-            now_us = self._clock.now_us()
-            turn_us = self._draw_turn(request) if turns_left else 0
+        for place in cables:
+            self._advance(self.at(seller, [place]), turns_left_of, id_hash=id_hash, is_car=is_car)
+        return bool(requests)
+
+    def _advance(
+        self,
+        at_outlet: list[LinkRequest],
+        turns_left_of: Mapping[str, int],
+        *,
+        id_hash: str,
+        is_car: bool,
+    ) -> None:
+        """Record an id in the requests that `turns_left_of` names, and draw their next turns."""
+        now_us = self._clock.now_us()
+        advancing = [each for each in at_outlet if each.payer in turns_left_of]
+        kept_us = [each.turn_us for each in at_outlet if each.payer not in turns_left_of]
+        free = _FreeTurns(now_us, kept_us)
+
+        for request in sorted(advancing, key=lambda each: -each.balance):
+            turns_left = turns_left_of[request.payer]
+            turn_us = free.draw(request) if turns_left else 0
             self._by_payer[request.payer] = msgspec.structs.replace(
                 request,
                 id_hash=id_hash,
@@ -141,23 +198,6 @@ class LinkRequests:
                 turn_us=turn_us,
                 until_us=_expiry_us(max(now_us, turn_us + TURN_US)),
             )
-        return bool(requests)
-
-    def _draw_turn(self, request: LinkRequest) -> int:
-        """Return the start of a request's next turn. [µs since the Unix epoch]
-
-        The wait differs from the one before, so that a steady rhythm of attempts proves nothing.
-        """
-        now_us, last_wait_us = self._clock.now_us(), request.turn_us - request.read_us
-        others = self.at(request.seller, [request.place])
-        taken = [each.turn_us for each in others if each.payer != request.payer]
-        free = (
-            now_us + wait_us
-            for wait_us in count(TURN_US, TURN_US)
-            if abs(wait_us - last_wait_us) > TURN_US // 2
-            and all(abs(now_us + wait_us - each) >= TURN_US for each in taken)
-        )
-        return secrets.choice(list(islice(free, TURN_CHOICES)))
 
 
 def _expiry_us(since_us: int) -> int:

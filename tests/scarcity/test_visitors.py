@@ -1,0 +1,76 @@
+"""Strangers with prepaid cards keep no visitor from linking an id, or from parking."""
+
+from contextlib import aclosing
+
+import msgspec
+import pytest
+
+from ledger_core.units import US_PER_S
+from tangleway.kiosk import LinkedIds
+from tangleway.kiosk.link_requests import TURN_CHOICES, TURN_US, TURNS
+from tangleway.kiosk.readers import CardReaders
+from tangleway.kiosk.seller_offers import QUOTE_S
+from tangleway.runtime import ManualClock, MemoryJournal, SeenCars
+from tests.market.shops import open_shop
+from tests.market.town import GRANT
+from tests.market.town_kiosk import town_kiosk
+from tests.scarcity.repeating import repeated
+from tests.unit.tangleway.kiosk.test_linked_ids import AT, OUTLET, TAG, confirm
+from tests.unit.tangleway.kiosk.test_readers import TAP, TWO, link, linked_ids
+from tests.unit.tangleway.kiosk.test_refused_purchases import DAY_S, SQUARE
+
+
+@repeated(short=20)
+async def test_requests_for_the_id_of_a_car_that_has_a_payer(flood, town, monkeypatch) -> None:
+    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 5)
+    car, left = msgspec.structs.replace(TAP, is_car=True), {"seller": "mill", "place": "left"}
+    async with town.playing(), open_shop(town, TWO), town_kiosk(town, "mill") as at:
+        ids = linked_ids(at)
+        async with aclosing(CardReaders(at.kiosk, ids)) as readers:
+            await link(ids, readers, driver := await at.card(), car)
+            for owner in flood.owners():
+                ids.expect(str(owner), **left, daily_limit=1, by_cable=True, balance=1)
+            await readers.present(car)
+
+            assert at.kiosk.sale_at("mill", "left").payer == driver
+            for owner in range(flood.keys):
+                assert not await ids.link(str(owner), **left, read_us=town.clock.now_us())
+
+
+@repeated(short=100)
+async def test_requests_beside_a_visitor_who_links(flood) -> None:
+    """Their cards are nearly empty. The visitor's turns come as soon as without them."""
+    clock = ManualClock()
+    ids = LinkedIds(MemoryJournal(), clock=clock, secret=b"s" * 32)
+    for owner in flood.owners():
+        ids.expect(str(owner), **OUTLET, daily_limit=1, by_cable=True, balance=1)
+    ids.expect("anna", **OUTLET, daily_limit=300, by_cable=True, balance=GRANT)
+
+    ids.note_read(TAG, **AT, cables={"2": clock.now_us()})
+    for _ in range(TURNS):
+        wait_us = ids.request_of("anna", **OUTLET).turn_us - clock.now_us()
+        assert wait_us <= (TURN_CHOICES + 1) * TURN_US
+        await clock.advance(wait_us / US_PER_S + 1)
+        ids.note_read(TAG, **AT, cables={"2": clock.now_us()})
+
+    assert not any([await confirm(ids, str(owner)) for owner in range(flood.keys)])
+    assert await confirm(ids, "anna")
+
+
+@pytest.mark.heavy
+@repeated(short=10)
+async def test_purchases_that_are_stopped_at_once(flood, town) -> None:
+    """Each is for a whole day. None moves the kiosk's money, or leaves a record on the ledger."""
+    playing = town.playing(limit_s=10**5, step_s=1)
+    async with playing, open_shop(town, SQUARE), town_kiosk(town, "square") as at:
+        cards, records = [await at.card() for _ in range(flood.keys)], len(town.ledger.records)
+        for number, owner in enumerate(flood.owners()):
+            await town.clock.sleep(QUOTE_S)
+            shown = await at.kiosk.quote("square", "", time_s=DAY_S)
+            live = await at.kiosk.begin(str(number), cards[owner], shown)
+            live.stop()
+            await live.is_over.wait()
+
+        assert len(town.ledger.records) == records
+        assert town.balance("kiosk") == GRANT
+        await at.park(await at.card())
