@@ -1,17 +1,22 @@
 """A returned offer gains nothing, and free minutes come back to buyers that use their place."""
 
+from types import SimpleNamespace
+
 import msgspec
 import pytest
 from hypothesis import given, strategies as st
 
 from charger_agent import Pricing
-from tangleway.limits import ACCOUNT_PLACE_MINUTES
-from tangleway.negotiation import Cancel, Confirm, Counter, Propose, Service
+from tangleway.limits import ACCOUNT_PLACE_MINUTES, STRANGERS_PLACE_MINUTES
+from tangleway.negotiation import Cancel, Confirm, Counter, Propose, Service, State
 from tangleway.runtime import ManualClock, PlaceState
+from tangleway.runtime.place_allowance import DAY_S, PlaceAllowance
 from tangleway.runtime.sessions.customers import CustomerNote
 from tangleway.runtime.sessions.tickets import TICKET_MARK, TicketSeal, attach_ticket, detach_ticket
 from tangleway.runtime.sessions.waiting_frames import WaitingFrames
+from tests.market.shopper import shopper
 from tests.market.shops import charger, open_shop, tariff
+from tests.market.test_charges_go_on import MILL, begin
 from tests.market.town import key_of
 from tests.patience import beside, until
 from tests.scarcity.strangers import Strangers
@@ -145,6 +150,24 @@ async def test_a_place_is_kept_only_for_the_last_hour_before_a_late_start(town) 
         await deal.withdraw("it was only a test")
 
 
+async def test_a_restart_gives_no_running_charges_outlet_to_an_earlier_claim(town) -> None:
+    """A stranger has agreed on it for much later, so it was not kept yet."""
+    async with town.playing(limit_s=7_200, step_s=0.5), shopper(town) as anna:
+        async with open_shop(town, MILL) as shop:
+            later = msgspec.structs.replace(
+                SMALL_CHARGE, arrival_us=town.clock.now_us() + 7 * 10**9
+            )
+            call = msgspec.structs.replace(CALL, needs=later)
+            assert isinstance(await Strangers(anna, shop).agree(BEN, call), Confirm)
+            deal = await begin(anna)
+
+        async with open_shop(town, MILL) as shop:
+            await town.clock.sleep(30)
+            assert shop.trade.site.outlets["left"].state is PlaceState.OCCUPIED
+            await deal.stop("that is enough")
+            assert (await deal.result()).state is State.SETTLED
+
+
 async def test_a_purchase_refills_the_minutes(town) -> None:
     """Without minutes, the car that comes still gets its charge."""
     async with street(town, charger(), step_s=2) as (shop, anna, _):
@@ -162,3 +185,54 @@ async def test_a_purchase_refills_the_minutes(town) -> None:
         assert await charges(anna)
         await town.until_idle(shop.desk)
         assert await is_kept_for(0)
+
+
+class Minutes:
+    """An allowance, whose buyers are numbers."""
+
+    def __init__(self) -> None:
+        self.clock, self.regulars = ManualClock(), set()
+        self.allowance = PlaceAllowance(self.clock, self.regulars.__contains__)
+
+    def reserve(self, buyer: int, minutes: int, bay: str = "a") -> bool:
+        terms = SimpleNamespace(buyer=buyer, dialogue=buyer, bay=bay)
+        return self.allowance.spend(terms, until_us=self.clock.now_us() + minutes * 60_000_000)
+
+    async def wait(self, buyer: int, seconds: float) -> bool:
+        """Reserve for a quarter of an hour, and end that; return whether the place was kept."""
+        is_kept = self.reserve(buyer, 15)
+        await self.clock.advance(seconds)
+        self.allowance.end(buyer)
+        return is_kept
+
+
+@pytest.mark.parametrize(("bay", "pays_much"), [("a", True), ("b", False)])
+async def test_a_purchase_refills_the_place_that_was_kept(bay, pays_much) -> None:
+    """Also if it makes a regular of a stranger, or is made at another place."""
+    minutes = Minutes()
+    for buyer in range(20):
+        assert await minutes.wait(buyer, 14 * 60)
+        minutes.regulars.update([buyer] * pays_much)
+        minutes.allowance.refill(SimpleNamespace(buyer=buyer, bay=bay))
+
+
+@pytest.mark.parametrize("wait_s", [1, 119])
+async def test_a_reservation_costs_the_time_that_it_has_lasted(wait_s) -> None:
+    """Short ones neither use up the minutes of others at once, nor get minutes for nothing."""
+    minutes, kept_s = Minutes(), 0
+    while await minutes.wait(kept_s, wait_s):
+        kept_s += wait_s
+
+    assert STRANGERS_PLACE_MINUTES.most - 15 <= kept_s / 60 <= STRANGERS_PLACE_MINUTES.most
+
+
+async def test_yesterdays_reservation_returns_none_of_todays_minutes() -> None:
+    minutes = Minutes()
+    await minutes.clock.advance(DAY_S - 1)
+    assert minutes.reserve(0, 60)
+    await minutes.clock.advance(2)
+    assert minutes.reserve(1, 60)
+    assert minutes.reserve(2, 60)
+    minutes.allowance.end(0)
+
+    assert not minutes.reserve(3, 15)
