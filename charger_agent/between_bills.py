@@ -9,6 +9,9 @@ becomes a debt of the account, too.
 
 A kiosk's account gets no debts: its next visitor is a stranger. After a *gap*, in which the site
 did not see the outlet, counting goes on only if the device shows that it has the same car.
+
+`begin` stores a bill's end (`LastBill`), and `see` updates it with each status of the outlet. It is
+removed by `carry_over_wh` when the car buys again, or by `see` when the car has left.
 """
 
 import contextlib

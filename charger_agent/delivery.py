@@ -8,6 +8,12 @@ If the buyer `goes_on`, an obstacle only pauses the sale: the buyer is told why,
 when to stop. For buyers of earlier releases, the sale ends. It always ends if the device reports
 that there is no car, because the next cable may be a stranger's.
 
+The obstacle is a sentence for the buyer. If the outlet is to blame, the visit also has *trouble*,
+for the operator.
+
+A *voucher* is the buyer's signed payment for the bill so far. Each one leads to a call of
+`deliver`; `pause` is called when the next one is late.
+
 The rare cases follow the usual one, each in its own section: a car that takes no power, blocking
 fees, a failing device, and a restart of the site.
 """
@@ -147,7 +153,7 @@ class OutletDelivery:
                 await self._driver.enable(True)
             return
 
-        if was_paused and not await self._may_get_power(await self._driver.status()):
+        if was_paused and not await self._apply_status(await self._driver.status()):
             return
         if not await power.send_first_limit(visit):  # The limit must apply before the power is on.
             visit.clock.pause(self._now_s())
@@ -210,18 +216,19 @@ class OutletDelivery:
 
             if visit.stage in {Stage.CATCHING_UP, Stage.CHARGED}:
                 return await self._read_without_power(status)
-            if await self._may_get_power(status):
+            may_get_power = await self._apply_status(status)
+            if may_get_power:
                 return await self._read_charge(status)
             return await readings.read(visit)
 
-    async def _may_get_power(self, status: ChargerStatus) -> bool:
-        """Check a device's status; return False if the visit goes on in a stage without power.
+    async def _apply_status(self, status: ChargerStatus) -> bool:
+        """Move to CHARGED if the charge is over; return whether the car may get power.
 
         Raises:
             DeliveryOverError: The car has left or never came, or the device has ended the session.
             ReportedFaultError: The device has a fault.
         """
-        if await self._rest_if_driver_has_ended():
+        if await self._idle_if_driver_has_ended():
             return False
         if self._is_cable_late(status):
             raise DeliveryOverError(NO_CABLE, why=StopReason.CABLE)
@@ -266,14 +273,14 @@ class OutletDelivery:
         if visit.meter.has_delivered:
             await site.places.note_served(self._name, visit.terms.buyer)
         if visit.has_all and self._has_charged_for_fee:
-            await self._rest()
+            await self._end_charge_and_idle()
             return reading
 
         if visit.is_on:
             site.readings.check_meter_counts(visit, status)
         elif visit.clock.is_paused:
             site.power.request(visit.outlet, 0)  # Others get the power of a silent buyer.
-        await self._look_for_obstacle(status)
+        await self._handle_standstill(status)
         await site.power.keep_supplying(visit)
 
         if visit.is_on and not site.power.may_stay_on(self._name):
@@ -304,7 +311,7 @@ class OutletDelivery:
         visit, is_seen = self.visit, False
         try:
             with self._recording_trouble():
-                await self._check_is_back()
+                await self._read_after_outage()
                 if visit.has_outlet and visit.interrupted is None:
                     await self._finish_session(why)
                     is_seen = await self._take_final_reading()
@@ -391,10 +398,12 @@ class OutletDelivery:
 
     # A car that takes no power.
 
-    async def _look_for_obstacle(self, status: ChargerStatus) -> None:
+    async def _handle_standstill(self, status: ChargerStatus) -> None:
         """Set the visit's obstacle if no power has flowed for longer than a normal pause.
 
         A car that has charged and takes no more is full, or pauses. Otherwise the outlet is faulty.
+        If the buyer waits, a served car's time counts as blocking where that has a fee, and a car
+        that has never charged may have its power withdrawn.
 
         Raises:
             DeliveryOverError: There is such an obstacle, and the buyer does not wait.
@@ -410,7 +419,8 @@ class OutletDelivery:
 
         is_offered = status.enabled or visit.withdrawal is not None
         is_blocking = is_offered and visit.has_blocking_fee and self._was_served
-        if is_blocking or (is_offered and visit.goes_on and visit.meter.has_delivered):
+        is_full_or_pausing = is_offered and visit.goes_on and visit.meter.has_delivered
+        if is_blocking or is_full_or_pausing:
             visit.obstacle, why = CAR_TAKES_NOTHING, StopReason.ENERGY
         else:
             visit.obstacle, why = visit.obstacle or fault, StopReason.FAULT
@@ -454,7 +464,7 @@ class OutletDelivery:
         is_charged = is_fully_charged(visit.terms, visit.meter.delivered_wh)
         return visit.goes_on and visit.has_blocking_fee and is_charged
 
-    async def _rest_if_driver_has_ended(self) -> bool:
+    async def _idle_if_driver_has_ended(self) -> bool:
         """Begin the blocking time if a `BoundsKeeper` has ended the charge; return whether it has.
 
         Raises:
@@ -467,10 +477,10 @@ class OutletDelivery:
             await self._site.readings.read(self.visit)
         if not self._has_charged_for_fee:
             check_not_complete(reached)
-        await self._rest()
+        await self._end_charge_and_idle()
         return True
 
-    async def _rest(self) -> None:
+    async def _end_charge_and_idle(self) -> None:
         """End the device's session and unlock the cable; from now on, only time is counted."""
         visit = self.visit
         await finish_session(self._driver, StopReason.ENERGY)
@@ -575,8 +585,8 @@ class OutletDelivery:
             with contextlib.suppress(DriverError, DriverRefusedError):  # Faulty devices refuse.
                 await self._driver.enable(False)
 
-    async def _check_is_back(self) -> None:
-        """At the end, check that a device answers which the sale was waiting for.
+    async def _read_after_outage(self) -> None:
+        """If the sale ends during an outage, try to reach its device and read the outage's energy.
 
         Raises:
             DriverError: It does not. Its session then stays open until it is back, so that the

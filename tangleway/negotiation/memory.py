@@ -78,7 +78,7 @@ class Memory(_NamedState, kw_only=True):
     network: int
     """Number of the ledger network."""
     phase: Phase = Phase.ASKED
-    """Which of the six states the dialogue is in."""
+    """The phase on which all decisions depend; `state` is a finer name, computed from it."""
     reason: str = ""
     """The reason for the end of the dialogue, in one sentence."""
 
@@ -254,7 +254,7 @@ class Memory(_NamedState, kw_only=True):
             self.leaves = means_leaving(self.reason)
 
     def enter(self, phase: Phase, *, by: str) -> None:
-        """Change the state because of an event, whose code is `by`."""
+        """Change the phase because of an event, whose code is `by`."""
         self.phase, self._stored_name = phase, State.NEW
         if phase is Phase.ENDED:
             self.ended_by, self.awaits_ledger = str(by), False
@@ -322,7 +322,7 @@ class Memory(_NamedState, kw_only=True):
     @property
     def vouched_amount(self) -> int:
         """The amount of the latest voucher. [base units]"""
-        open_chunks = self.bill.chunks[self.vouched :]  # at most one, however long the bill is
+        open_chunks = self.bill.chunks[self.vouched :]  # few, however long the bill is
         return self.bill.total - sum([chunk.cost for chunk in open_chunks])
 
     def encode(self) -> bytes:

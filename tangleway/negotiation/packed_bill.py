@@ -159,7 +159,7 @@ def _pack_column(first: int, steps: Numbers) -> _Column:
 
 
 def _slope(base: Numbers, steps: Numbers) -> int:
-    """Return the usual ratio of two columns: the median, which a start fee or a pause leaves."""
+    """Return the usual ratio of two columns: the median, to ignore a start fee or a pause."""
     moves = base != 0
     slope = round(float(np.median(steps[moves] / base[moves])) * SLOPE_UNIT)
     return slope if abs(slope) < 2**63 else 0
@@ -196,4 +196,5 @@ def _decompress(planes: list[bytes], count: int) -> Numbers:
         table[:, number] = np.frombuffer(content, dtype=np.uint8)
 
     unsigned = table.view("<u8").ravel()
+    # This reverses the numbering in `_compress`: 0, 1, 2, 3 … become 0, -1, 1, -2 …
     return (unsigned >> 1).astype(np.int64) ^ -(unsigned & 1).astype(np.int64)

@@ -9,7 +9,7 @@ expires, a dialogue is accepted only once, and the buyer's debt and credit are c
 
 The seller keeps two kinds of negotiations itself, each in a small pool of its own:
 
-- those of released buyers, which know no tickets;
+- those of *released buyers*: programs of earlier releases, which know no tickets;
 - those of cars inside a car park, because the answer may open the exit or fix a debt.
 """
 
@@ -268,8 +268,10 @@ class OfferDesk:
     ) -> list[Command]:
         """Make an offer, or refuse one."""
         memory, log = negotiation.memory, self._runtime.log
-        answer: Terms | str = self._blocklist.why(memory.partner)
-        if not answer or await is_inside(request.call, self._runtime.journal):
+        why_blocked = self._blocklist.why(memory.partner)
+        answer: Terms | str = why_blocked
+        # A blocked buyer whose car is inside may still pay to leave.
+        if not why_blocked or await is_inside(request.call, self._runtime.journal):
             no_offer: Terms | str = "the seller can make no offer now"
             decide = partial(self._terms_or_refusal, negotiation, request)
             answer = call_or_default(decide, otherwise=no_offer, log=log, what="an offer")
