@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from charger_agent import trade
+from charger_agent.delivery import OutletDelivery
 from ledger_core import parse_records, record_ids
 from scenarios.books.invariants import Finding
 from scenarios.errors import StoryError
@@ -65,7 +65,7 @@ PLANTED: list[tuple[str, object, str, object, str]] = [
     # A charger that never notes that nobody came.
     ("no_show", SellerDialogue, "_end_reservation", lambda *_: [], "must_end_no_show"),
     # A charger that does not notice that the car has gone.
-    ("cable_pulled", trade, "check_goes_on", lambda _: None, "must_say"),
+    ("cable_pulled", OutletDelivery, "_check_status", lambda *_: None, "must_say"),
     # Sellers that call any payment accepted.
     ("villains", LedgerChecks, "collect", open_at_once, "no_verdict_missing"),
     # A node that takes a SETTLE from anybody: a car closes its own hold.
