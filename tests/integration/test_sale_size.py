@@ -1,8 +1,10 @@
 """A settled sale takes at most 10 kB, and still proves what it proved before."""
 
 import asyncio
+import base64
 import json
 import sqlite3
+import zlib
 from contextlib import closing
 from pathlib import Path
 
@@ -108,6 +110,7 @@ def test_nobody_can_change_a_packed_receipt(sold):
         ({"acknowledgement": seal(key_of("mill"), other_payment)}, "has not acknowledged"),
         ({"acknowledgement": msgspec.UNSET}, "a chunk of the bill is missing"),
         ({"meters": receipt.meters[:1]}, "has not signed the start and the end"),
+        ({"meters": receipt.meters * 100}, "was changed"),
     ):
         with pytest.raises(SessionReceiptError, match=reason):
             verify_session_receipt(replace(receipt, **changes).encode(), POLICY)
@@ -118,6 +121,15 @@ def test_nobody_can_change_a_packed_receipt(sold):
             SessionReceipt.parse(
                 content[:place] + bytes([content[place] ^ 1]) + content[place + 1 :]
             )
+
+
+def test_a_packed_receipt_hides_nothing_behind_its_evidence(sold):
+    file = msgspec.json.decode(sold[1])
+    evidence = base64.b64decode(file["evidence"])
+    for changed in (evidence + b"more", evidence[:-1]):
+        content = msgspec.json.encode(file | {"evidence": changed, "checksum": zlib.crc32(changed)})
+        with pytest.raises(SessionReceiptError, match="was changed"):
+            SessionReceipt.parse(content + b"\n")
 
 
 def test_a_committed_packed_receipt_stays_valid():

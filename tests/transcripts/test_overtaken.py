@@ -48,6 +48,14 @@ def test_all_that_was_vouched_for() -> None:
     assert transcript.memory.paid == transcript.memory.vouched_amount == 200_000
 
 
+def test_a_payment_for_a_made_up_bill_is_not_acknowledged() -> None:
+    """With a `receipt` message, the buyer could pack a valid receipt around its own readings."""
+    made_up = voucher(200_000, 1, digest=bytes(range(32)))
+    transcript = closing_seller() >> Does("overtaken", made_up, 7) << Ended << State.SETTLED
+    assert transcript
+    assert transcript.memory.paid == 200_000
+
+
 def test_more_than_the_seller_has_heard_of() -> None:
     """A last voucher that got lost on its way counts when the ledger has it."""
     scene = (stopping_seller() >> Does("metered", B, final=True)).played()
