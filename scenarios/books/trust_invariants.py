@@ -17,7 +17,7 @@ from ledger_core.units import US_PER_S
 from scenarios.books.finality import FinalityDelay
 from scenarios.books.invariants import Finding, counted, finding_of
 from scenarios.books.trust_evidence import TrustEvidence
-from scenarios.story.roster import NODE
+from scenarios.story.node_names import NODE
 
 TrustCheck: TypeAlias = Callable[[TrustEvidence], Finding]
 """A function that checks one invariant."""

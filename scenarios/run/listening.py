@@ -13,7 +13,7 @@ from ledger_core.units import US_PER_MS
 from scenarios.books.finality import FinalityWatch
 from scenarios.run.cast import Cast
 from scenarios.run.events import AgentSaid, FinalityMoved, LedgerMoved, LieFound, Tell
-from scenarios.story.roster import NODE
+from scenarios.story.node_names import NODE
 from tangleway.node import (
     AcceptedEvent,
     AlarmEvent,

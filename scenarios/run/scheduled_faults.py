@@ -11,7 +11,8 @@ from scenarios.run.database_pair import DatabasePair
 from scenarios.run.events import DatabaseFollowed, DatabaseStruck, LieBegan, ProcessStruck, Tell
 from scenarios.run.operators import Operator
 from scenarios.run.supervisor import Supervisor
-from scenarios.story.roster import NODE, planned_faults
+from scenarios.story.node_names import NODE
+from scenarios.story.roster import planned_faults
 from scenarios.story.trust_tables import FaultTable
 
 

@@ -37,7 +37,7 @@ from scenarios.run.events import (
     Tell,
 )
 from scenarios.run.forking import ForkServer
-from scenarios.story.roster import NODE
+from scenarios.story.node_names import NODE
 
 PROCESSES_FILE = "processes.json"
 """Name of a file in the run's folder that lists all processes, for users who want to inspect or end

@@ -5,37 +5,19 @@ continues.
 """
 
 import os
-import signal
 import time
 from collections.abc import Iterator
 
 from ledger_core import TanglewayError
 from scenarios.run.cast import POLICY_FILE, Cast
-from scenarios.run.child import describe_exit
 from scenarios.run.events import (
-    DATABASE,
-    DatabaseFollowed,
-    DatabaseStruck,
-    LieBegan,
-    LieFound,
-    NodeTookOver,
-    ProcessDied,
-    ProcessEnded,
-    ProcessReady,
-    ProcessRestarts,
-    ProcessStruck,
     RunEvent,
-    StoryStepBegan,
-    TimeIsUp,
 )
-from scenarios.story.roster import NODE, road_map
+from scenarios.run.observations import observed
+from scenarios.story.roster import road_map
 from tangleway import dashboard
 from tangleway.dashboard import HAPPENINGS_FILE, MapPoint, Observation, RunCard, write_card
 from vehicle_agent import Gate, RoadMap
-
-READY = "ready"
-"""The message of a process that is ready. If it is the last one before a failure, it does not
-explain the failure."""
 
 
 class WatchDiary:
@@ -121,47 +103,6 @@ class WatchDiary:
         )
 
 
-def observed(happening: RunEvent, at_us: int) -> Iterator[Observation]:
-    """Convert an event for programs that display the run.
-
-    Events that these programs receive from other sources are left out.
-
-    Args:
-        happening: The event.
-        at_us: When the event happened. [µs since 1970]
-    """
-    match happening:
-        case StoryStepBegan(text, closes):
-            yield dashboard.StepBegan(at_us=at_us, text=text, closes=closes)
-        case TimeIsUp(limit_s):
-            yield dashboard.StepBegan(at_us=at_us, text=f"time limit of {limit_s:.0f} s reached")
-        case LieFound(by, about, _, reason) if by != NODE:
-            yield dashboard.AlarmRaised(at_us=at_us, by=by, about=about, reason=reason)
-        case ProcessReady(name, process_id, took_s, stands_by):
-            text, state = f"after {took_s:.1f} s", "standby" if stands_by else "ready"
-            yield _process_event(at_us, name, state, text=text, process_id=process_id)
-        case NodeTookOver(name):
-            yield _process_event(at_us, name, "serves")
-        case DatabaseStruck(away_s):
-            yield _process_event(at_us, DATABASE, "struck", text=f"for {away_s:.1f} s")
-        case DatabaseFollowed():
-            yield _process_event(at_us, DATABASE, "ready", text="with a replica again")
-        case ProcessEnded(name):
-            yield _process_event(at_us, name, "ended")
-        case ProcessDied(name, how, last_line):
-            # A process that is killed has no time to write a reason.
-            has_reason = last_line not in {"", READY} and how != describe_exit(-signal.SIGKILL)
-            yield _process_event(
-                at_us, name, "died", text=f"{how}: {last_line}" if has_reason else how
-            )
-        case ProcessRestarts(name, wait_s):
-            yield _process_event(at_us, name, "restarts", text=f"in {wait_s:.1f} s")
-        case ProcessStruck(name, away_s):
-            yield _process_event(at_us, name, "struck", text=f"for {away_s:.1f} s")
-        case LieBegan(name):
-            yield _process_event(at_us, name, "lies")
-
-
 def gate_places(roads: RoadMap) -> Iterator[MapPoint]:
     """Yield the positions of the toll gates, on a straight line between the ends of their road."""
     positions = {place.name: place.position_m for place in roads.places}
@@ -178,15 +119,6 @@ def _gate_position_m(
     straight_m = ((to_x_m - from_x_m) ** 2 + (to_y_m - from_y_m) ** 2) ** 0.5
     part = gate.at_m / (length_m or straight_m or 1.0)
     return from_x_m + part * (to_x_m - from_x_m), from_y_m + part * (to_y_m - from_y_m)
-
-
-def _process_event(
-    at_us: int, name: str, state: str, *, text: str = "", process_id: int = 0
-) -> dashboard.ProcessChanged:
-    """Return an event about a process."""
-    return dashboard.ProcessChanged(
-        at_us=at_us, name=name, state=state, text=text, process_id=process_id
-    )
 
 
 def _road_map_or_none(cast: Cast) -> RoadMap | None:

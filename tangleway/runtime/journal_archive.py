@@ -33,6 +33,9 @@ class ArchivingJournal(Protocol):
     async def dialogues(self) -> set[str]:
         """Return the ids of all dialogues, without reading them."""
 
+    async def notes_other_than(self, beginning: str, usual: bytes) -> list[str]:
+        """Return the names that start with `beginning`, of the notes whose value is not `usual`."""
+
     async def archivable(self) -> list[str]:
         """Return the ids of the dialogues that have their receipt, but are not archived yet."""
 

@@ -23,6 +23,7 @@ HEAVY = {
     "charger_agent.agent": set(),
     "parking_agent.agent": set(),
     "tangleway.cli.command": {"sqlite3", "zmq"},
+    "tangleway.cli.local_ledger": {"vehicle_agent"},
     "tangleway.dashboard": {"asyncio", "sqlite3", "zmq"},
     "tangleway.dashboard.headless": {"numpy", "pydantic", "sqlite3", "structlog"},
 }
@@ -34,7 +35,13 @@ NOWHERE = {"numba", "textual", "pytest", "hypothesis"}
 DATABASE = {"sqlmodel", "sqlalchemy"}
 """Half a second and 30 MB, for those alone who keep something."""
 
-KEEPERS = {"tangleway.runtime", "vehicle_agent.agent", "charger_agent.agent", "parking_agent.agent"}
+KEEPERS = {
+    "tangleway.runtime",
+    "vehicle_agent.agent",
+    "charger_agent.agent",
+    "parking_agent.agent",
+    "tangleway.cli.local_ledger",
+}
 """They keep a journal, and so load the database's libraries."""
 
 SHARED = {

@@ -166,13 +166,14 @@ class SalesBook:
         known, keys = await self._journal.dialogues(), {each.key for each in accounts.periods}
 
         def read_new_receipts() -> list[BookedSale]:
-            with suppress(OSError), os.scandir(folder) as files:  # A year has tens of thousands.
+            with suppress(OSError):
+                files = os.listdir(folder)  # noqa: PTH208 (tens of thousands of paths are slow)
                 new = [
                     name
                     for file in files
-                    if file.name.endswith(".json")
-                    and (name := file.name.removesuffix(".json")) not in known
-                    and file.stat().st_mtime * US_PER_S >= since_us
+                    if (name := file.removesuffix(".json")) not in known
+                    and file.endswith(".json")
+                    and (folder / file).stat().st_mtime * US_PER_S >= since_us
                 ]
                 return [*proved_sales(folder, new, sellers=keys)] if new else []
             return []

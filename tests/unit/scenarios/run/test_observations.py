@@ -3,7 +3,7 @@
 import pytest
 
 from scenarios.run.events import ProcessDied
-from scenarios.run.watch_diary import observed
+from scenarios.run.observations import observed
 from tangleway.dashboard.observed import ProcessChanged
 
 
