@@ -119,6 +119,7 @@ def test_a_driver_buys_and_an_owner_watches(command, tmp_path, monkeypatch):
             command, "wallet", "new", *locked, "--network", "pilot", "--words-file", folder / "w"
         )
         address = json.loads(output(command, "wallet", "address", *locked, "--json"))["address"]
+        (folder / "wallet.json").chmod(0o600)  # Windows has no modes, and Linux checks them.
         assert address in run_here("wallet", "address", *locked).stdout, "Linux opens it, too"
         output(command, "wallet", "send", address, "1", "--card", card)
         assert address in output(command, "wallet", "history", "--card", card, "--json")
