@@ -49,6 +49,9 @@ from tangleway.pricing import CustomerPricing
 from tangleway.runtime import (
     AgentKind,
     AgentSettings,
+    JournalDamagedError,
+    JournalReader,
+    JournalUnavailableError,
     MissingFileError,
     ReceiptFolder,
     SystemClock,
@@ -297,13 +300,23 @@ async def _check_against_ledger(site: AgentSettings) -> None:
     if size > RECORDS_BEFORE_SALES:
         require_journal(journal, although=f"{ledger} has payments")
 
-    latest = ReceiptFolder(Path(site.receipts)).latest()
+    latest = ReceiptFolder(Path(site.receipts)).latest(likely=_last_sales_receipt(journal))
     is_of_this_ledger = latest and latest.note.signatures_of(log_key(site.network, node_key))
     if latest and is_of_this_ledger and latest.position >= size:
         raise MissingFileError(
             f"{ledger} is an old copy that lacks payments in {site.receipts}: bring back the latest"
             " ledger, or restore your whole backup into a new folder (tangleway restore)"
         )
+
+
+def _last_sales_receipt(journal: Path) -> str:
+    """Return the file name of the receipt of a journal's latest sale; empty if that is unknown."""
+    try:
+        with JournalReader(journal) as reader:
+            sale = reader.latest_sale()
+    except (JournalUnavailableError, JournalDamagedError):  # The agent creates or reports it.
+        return ""
+    return f"{sale}.json" if sale else ""
 
 
 async def begin(site: AgentSettings, folder: Path) -> None:
