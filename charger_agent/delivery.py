@@ -82,8 +82,13 @@ CAR_TAKES_NOTHING = "the car takes no more power"
 
 DEVICE_SILENT = "the device does not answer"
 
-DEVICE_FAULTS = frozenset({StopReason.FAULT, StopReason.METER, StopReason.EMERGENCY})
-"""If a device has ended its session with one of these codes, its outlet does not work."""
+DEVICE_FAULTS = {
+    StopReason.FAULT: "its device ignored a command",
+    StopReason.METER: "its meter shows impossible values",
+    StopReason.EMERGENCY: "somebody has pressed the emergency stop",
+}
+"""If a device has ended its session with one of these codes, its outlet does not work, and buyers
+read this sentence."""
 
 
 class ReportedFaultError(DriverFaultedError):
@@ -254,8 +259,9 @@ class OutletDelivery:
         # A device without sessions of its own has only switched off, and can be switched on again.
         may_go_on = status.stopped is StopReason.FAULT and not session_of(self._driver)
         if status.stopped is not None and not (may_go_on and visit.goes_on):
+            trouble = DEVICE_FAULTS.get(status.stopped)
+            visit.trouble = OutletTrouble(trouble) if trouble else None
             sentence = f"the charger has ended the session: {status.stopped}"
-            visit.trouble = OutletTrouble(sentence) if status.stopped in DEVICE_FAULTS else None
             raise DeliveryOverError(sentence, why=status.stopped)
         if is_pulled:
             raise DeliveryOverError("the cable was pulled", why=StopReason.CABLE)

@@ -22,7 +22,6 @@ RELEASED_REASONS = {
     "agreement for this stay is not closed": "agreement on this stay is not closed",
     "staff have let this car out": "somebody has let this car out",
     "no car has entered for bay": "nobody has come in for bay",
-    "no car is at the exit yet": "nobody stands before the way out yet",
     "this car is already inside: let it leave before it enters again": (
         "this car is inside already: let it leave before it comes again"
     ),
