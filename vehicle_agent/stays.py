@@ -147,6 +147,9 @@ class ParkingStays:
     async def finish(self, visit: Visit, *, until_s: float = 0.0) -> bool:
         """Continue a stay whose agreement has ended, and leave when its time is over.
 
+        Each round makes one agreement. If the car leaves under it, `visit.stay` becomes None by
+        itself. Only an exit that opens without an agreement must be recorded.
+
         Args:
             until_s: Until when the car wants to stay. [story s]
 

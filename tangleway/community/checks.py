@@ -69,7 +69,7 @@ class _BillCheck:
 
         shares = self._month.spread(np.array([day.share_millionths for day in bill.days]))
         own = bought(draws.energy, self._sums, None if bill.terms.divided == "by need" else shares)
-        yield from self._sum_faults(own_bought=own)
+        yield from self._faults_in_sums(own_bought=own)
         billed = [day.bought_milli_wh for day in bill.days]
         yield from self._share_faults("from neighbours", draws, computed=own, billed=billed)
         own, billed = sold(feeds.energy, self._sums), [day.sold_milli_wh for day in bill.days]
@@ -87,7 +87,7 @@ class _BillCheck:
                 cause = "; the bill is provisional, so ask for a correction"
             yield self._difference(int(at), what, billed=billed[at], own=int(totals[at])) + cause
 
-    def _sum_faults(self, *, own_bought: Quarters) -> Iterator[str]:
+    def _faults_in_sums(self, *, own_bought: Quarters) -> Iterator[str]:
         """Yield the quarter hours whose public sums cannot be true."""
         sums = self._sums
         possible = np.minimum(sums.drawn, sums.fed)

@@ -83,7 +83,7 @@ class StakeMeter:
             self._free_payload_bytes = min(self._free_payload_bytes, budget_bytes // BUDGET_SHARE)
 
         self._begin_day(clock())
-        self._count_holds()
+        self._check_room_for_holds()
         self._measured_us: int | None = None
         self._room_bytes = 0
 
@@ -102,7 +102,7 @@ class StakeMeter:
         if not 0 <= now_us - self._day_us < US_PER_DAY:
             self._begin_day(now_us)
         if self._ledger.size >= self._recount_at:
-            self._count_holds()
+            self._check_room_for_holds()
 
         lacks_room = submission.payloads and not self._has_room(waiting_cost * COST_UNIT, now_us)
         if lacks_room and not self._are_decided(submission):
@@ -120,7 +120,7 @@ class StakeMeter:
         self._accounts_max = self._ledger.account_count + self._limits.accounts_per_day
         self._payload_bytes_today = 0
 
-    def _count_holds(self) -> None:
+    def _check_room_for_holds(self) -> None:
         """Count the open holds; that takes too long to do it for each submission."""
         free_holds = self._limits.open_holds - self._ledger.open_hold_count
         self._are_holds_free = free_holds > 0
