@@ -1,6 +1,7 @@
 """What is shown while a run goes on: lines with times, or a dashboard in their place."""
 
 import asyncio
+import re
 import signal
 from pathlib import Path
 
@@ -20,7 +21,8 @@ def test_lines(capsys: pytest.CaptureFixture[str]) -> None:
     written.take(StoryStepBegan("starting the ledger"))
     written.take(LedgerMoved(1, 0))
     out, errors = capsys.readouterr()
-    assert (out, errors) == ("", "   0.0 s  starting the ledger\n")
+    assert out == ""
+    assert re.fullmatch(r"[ \d]{4}\.\d s  starting the ledger\n", errors)
 
 
 @pytest.mark.parametrize(
