@@ -10,7 +10,7 @@ so much in cost that they have queues of their own (`AdmissionQueue`, `QueryQueu
 
 import asyncio
 from collections import OrderedDict, deque
-from collections.abc import AsyncIterator, Hashable
+from collections.abc import AsyncIterator, Callable, Hashable
 from contextlib import asynccontextmanager
 from typing import Any, Generic, TypeVar
 
@@ -19,9 +19,9 @@ from ledger_core import UnavailableError
 CONNECTIONS_COUNTED_MAX = 65_536
 """Maximum number of connections whose requests are counted: as many as a process can have open."""
 
-RANKED_TURNS = 3
-"""Extra turns for the first of ranked lanes. When a flood begins, all its connections are new, and
-a customer's first request waits for theirs; their later ones must not delay it further."""
+RANKED_TURNS = 7
+"""Extra turns for the lanes of the first rank. When a flood begins, all its connections are new,
+and a customer's first request waits for theirs; their later ones must not delay it further."""
 
 YOUNG_GROUP_MAX = 3
 """The last group of connections that may be in an ordinary purchase: up to seven requests."""
@@ -32,6 +32,8 @@ CROWD = 32
 REST_FACTOR = 2
 """How long it rests, as a multiple of the time that a request took. So a flood gets a third of the
 time, and running sales never wait long for the processor."""
+
+Rank = Callable[[Any], int]
 
 _ItemT = TypeVar("_ItemT")
 
@@ -45,13 +47,13 @@ class Lanes(Generic[_ItemT]):
 
     Args:
         room: Maximum number of items in all lanes together.
-        is_ranked: Whether the lane with the lowest name also gets `RANKED_TURNS` extra turns after
-            each usual one. The names must then be comparable.
+        rank: Returns the rank of a lane, given its name. The lanes with the lowest rank share
+            `RANKED_TURNS` extra turns after each usual one.
     """
 
-    def __init__(self, room: int, *, is_ranked: bool = False) -> None:
+    def __init__(self, room: int, *, rank: Rank | None = None) -> None:
         self._room = room
-        self._is_ranked = is_ranked
+        self._rank = rank
         self._taken = 0
         self._count = 0
         self._lanes: OrderedDict[Any, deque[_ItemT]] = OrderedDict()  # the next one first
@@ -74,8 +76,10 @@ class Lanes(Generic[_ItemT]):
 
     def take(self) -> _ItemT:
         """Remove and return the oldest item of the lane whose turn it is; there must be one."""
-        is_extra_turn = self._is_ranked and self._taken % (RANKED_TURNS + 1)
-        lane = min(self._lanes) if is_extra_turn else next(iter(self._lanes))
+        if self._rank is not None and self._taken % (RANKED_TURNS + 1):
+            lane = min(self._lanes, key=self._rank)
+        else:
+            lane = next(iter(self._lanes))
         items = self._lanes.pop(lane)
         item = items.popleft()
         if items:
@@ -83,6 +87,15 @@ class Lanes(Generic[_ItemT]):
         self._taken += 1
         self._count -= 1
         return item
+
+    def move(self, item: _ItemT, *, source: Hashable, target: Hashable) -> None:
+        """Let a waiting item go to the end of another lane; in the same lane it keeps its place."""
+        if source == target:
+            return
+        self._lanes[source].remove(item)
+        if not self._lanes[source]:
+            del self._lanes[source]
+        self._lanes.setdefault(target, deque()).append(item)
 
 
 class RequestCounts:
@@ -92,6 +105,9 @@ class RequestCounts:
     connection would give a flood a thousand turns, and a lane for each address would put it in
     front of its neighbours. But a purchase needs only a few requests, whereas the connections of a
     flood soon have many, or are all new. Either way, they crowd into few groups.
+
+    A connection that sends more while it waits must move to the lane of its new group at once.
+    Otherwise a flood would fill the customers' lanes until each of its connections had been served.
     """
 
     def __init__(self) -> None:
@@ -111,12 +127,12 @@ class Turns:
     Args:
         at_once: Maximum number of tasks that work at the same time.
         room: Maximum number of tasks that wait.
-        is_ranked: See `Lanes`.
+        rank: See `Lanes`.
     """
 
-    def __init__(self, at_once: int, *, room: int, is_ranked: bool = False) -> None:
+    def __init__(self, at_once: int, *, room: int, rank: Rank | None = None) -> None:
         self._free = at_once
-        self._waiting: Lanes[asyncio.Future[None]] = Lanes(room, is_ranked=is_ranked)
+        self._waiting: Lanes[asyncio.Future[None]] = Lanes(room, rank=rank)
 
     @property
     def waiting(self) -> int:

@@ -2,7 +2,8 @@
 
 Node, site, kiosk and flood are processes of their own, on loopback. All use one address, so no
 address sets the honest buyer apart. `pytest -m slow -s tests/integration/test_floods.py` tries each
-habit with 1,000 connections for `FLOOD_S` seconds (60), and prints the times.
+habit, and all habits of a port mixed, with 1,000 connections for `FLOOD_S` seconds (60), and prints
+the times. `-k "node-mixed or site-agreements or kiosk-pages"` selects the worst flood of each.
 """
 
 import asyncio
@@ -198,12 +199,14 @@ async def test_purchases_go_on_during_a_short_flood_at_each_port(tmp_path, serve
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("door", "habit"), [(door, habit) for door, habits in HABITS.items() for habit in habits]
+    ("door", "habit"),
+    [(door, habit) for door, habits in HABITS.items() for habit in (*habits, "mixed")],
 )
 async def test_a_thousand_connections_slow_a_purchase_by_less_than_two_seconds(
     tmp_path, server_program, door, habit
 ):
     seconds = float(os.environ.get("FLOOD_S", "60"))
+    habits = HABITS[door] if habit == "mixed" else [habit]
     async with open_street(tmp_path, server_program, has_kiosk=door == "kiosk") as street:
-        slowed_s, _ = await street.slowed_s(door, [habit], connections=1_000, seconds=seconds)
+        slowed_s, _ = await street.slowed_s(door, habits, connections=1_000, seconds=seconds)
     assert slowed_s < SLOWED_MAX_S

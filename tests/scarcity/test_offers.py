@@ -129,7 +129,47 @@ async def test_an_acceptance_takes_the_place_of_its_repeated_call_in_a_crowd() -
     async with beside(waiting.serve(process)):
         await until(lambda: len(served) == 101, "the end of the crowd")
 
-    assert served[-1] == b"accept"
+    assert [content for content in served if content != b"flood"] == [b"accept"]
+
+
+async def place_of_the_car(waiting: WaitingFrames) -> int:
+    """Serve a crowd, and return how many frames came before the car's."""
+    peers = []
+
+    async def process(peer, _content):
+        peers.append(peer)
+
+    async with beside(waiting.serve(process)):
+        await until(lambda: b"car" in peers, "the car's turn")
+    return peers.index(b"car")
+
+
+async def test_connections_that_send_while_they_wait_leave_the_first_lane() -> None:
+    waiting = WaitingFrames(ManualClock())
+    for content in (b"first", b"second"):
+        for number in range(1_000):
+            waiting.put(b"%d" % number, content)
+    waiting.put(b"car", b"call")
+
+    assert await place_of_the_car(waiting) <= 1
+
+
+async def test_the_answer_of_a_buyer_with_money_passes_those_of_a_crowd() -> None:
+    waiting, checked = WaitingFrames(ManualClock()), []
+
+    async def has_money(content):
+        checked.append(content)
+        return content == b"with money"
+
+    for peer in [b"%d" % number for number in range(100)] + [b"car"]:
+        waiting.put(peer, b"call")
+    for number in range(100):
+        waiting.put(b"%d" % number, b"without money")
+    waiting.put(b"car", b"with money")
+    async with beside(waiting.prefer_buyers(has_money)):
+        await until(lambda: len(checked) == 101, "all checks")
+
+    assert await place_of_the_car(waiting) <= 1
 
 
 def is_reserved(shop) -> bool:

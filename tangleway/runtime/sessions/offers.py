@@ -169,6 +169,11 @@ class OfferDesk:
         await self._answer(negotiation, envelope, frame, peer=peer)
         return None
 
+    def offer_in(self, ticket: bytes) -> Terms | None:
+        """Return the offer in a ticket; None unless this seller has written it."""
+        negotiation = self._seal.read(ticket)
+        return negotiation.memory.terms if negotiation else None
+
     def why_outdated(self, negotiation: Negotiation) -> str:
         """Return why an offer no longer fits the buyer's other purchases; empty if it does.
 

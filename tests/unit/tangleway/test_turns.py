@@ -46,6 +46,17 @@ async def test_a_flood_is_refused_before_others() -> None:
     assert got[:2] == ["a", "b"]
 
 
+def test_lanes_of_the_same_rank_share_the_extra_turns() -> None:
+    lanes = Lanes[str](room=1_000, rank=len)
+    for lane in ("a", "b", "later"):
+        for _ in range(100):
+            lanes.put(lane, lane)
+
+    taken = [lanes.take() for _ in range(80)]
+    assert min(taken.count("a"), taken.count("b")) >= 35
+    assert "later" in taken
+
+
 def test_a_new_connection_waits_beside_a_thousand_busy_ones() -> None:
     lanes, counts = Lanes[str](room=1_000), RequestCounts()
     for connection in range(1_000):

@@ -107,6 +107,15 @@ def test_connections_share_the_time_and_not_the_number() -> None:
     assert answered.count(b"slow") < 8
 
 
+def test_connections_that_ask_on_while_they_wait_leave_the_lane_of_newcomers() -> None:
+    waiting, ask = asking()
+    ask(b"x", ROUND_US)
+    for number in [*range(1_000)] * 2:
+        ask(b"%d" % number, 100)
+    ask(b"car", 100)
+    assert b"car" in [answer[0] for answer in waiting.answer(spent_us=0)]
+
+
 def test_who_takes_no_answers_gets_none() -> None:
     """His questions wait, others are answered, and nothing is worked out in vain."""
     waiting, ask = asking()
