@@ -116,6 +116,19 @@ def test_connections_that_ask_on_while_they_wait_leave_the_lane_of_newcomers() -
     assert b"car" in [answer[0] for answer in waiting.answer(spent_us=0)]
 
 
+def test_who_waits_for_its_answers_passes_a_crowd_that_has_asked_as_often() -> None:
+    waiting, ask = asking()
+    for _ in range(4):
+        ask(b"x", ROUND_US)
+        ask(b"car", 100)
+        waiting.answer(spent_us=0)
+    ask(b"x", ROUND_US)
+    for number in [*range(500)] * 5:
+        ask(b"%d" % number, 100)
+    ask(b"car", 100)
+    assert b"car" in [answer[0] for answer in waiting.answer(spent_us=0)]
+
+
 def test_who_takes_no_answers_gets_none() -> None:
     """His questions wait, others are answered, and nothing is worked out in vain."""
     waiting, ask = asking()
