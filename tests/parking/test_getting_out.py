@@ -64,7 +64,8 @@ def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch):
     bench = play(car("anna", 30), car("ben", 30, after_s=24), story=story)
     bench.check()
     assert bench.exits[0] - bench.entries[0] == pytest.approx(30, abs=15)
-    assert bench.bills == [about(30)]
+    assert bench.bills[0] == about(30)
+    assert len(bench.bills) == len(bench.entries) == 2, "the next car parks when the node is back"
 
 
 def test_a_last_voucher_that_is_worth_nothing_costs_a_slice(monkeypatch):

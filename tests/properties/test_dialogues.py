@@ -177,6 +177,7 @@ def look_at_the_past(patch: pytest.MonkeyPatch) -> None:
 def answer_answers(patch: pytest.MonkeyPatch) -> None:
     """Let ended dialogues answer closing words with closing words."""
     patch.setattr(dialogue, "ASKS", frozenset(Performative))
+    patch.setattr(Dialogue, "_limit_repeated_answers", lambda _, answer, now: answer)
     patch.setattr(
         Dialogue, "_repeat_closing_message", lambda self, _: [Send(frame=self.memory.last_frame)]
     )
