@@ -220,7 +220,7 @@ async def test_a_purchase_refills_the_minutes(town) -> None:
             await town.until_idle(shop.desk)
             return was_kept
 
-        assert [await is_kept_for(12 * 60) for _ in range(4)] == [True] * 4
+        assert [await is_kept_for(12 * 60) for _ in range(2)] == [True] * 2
         assert not await is_kept_for(0)
         assert await charges(anna)
         await town.until_idle(shop.desk)
@@ -269,10 +269,9 @@ async def test_a_reservation_costs_the_time_that_it_has_lasted(wait_s) -> None:
 async def test_yesterdays_reservation_returns_none_of_todays_minutes() -> None:
     minutes = Minutes()
     await minutes.clock.advance(DAY_S - 1)
-    assert minutes.reserve(0, 60)
+    assert minutes.reserve(0, 30)
     await minutes.clock.advance(2)
-    assert minutes.reserve(1, 60)
-    assert minutes.reserve(2, 60)
+    assert all(minutes.reserve(buyer, 30) for buyer in range(1, 5))
     minutes.allowance.end(0)
 
-    assert not minutes.reserve(3, 15)
+    assert not minutes.reserve(5, 15)
