@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 from collections.abc import Callable
 from pathlib import Path
@@ -71,7 +72,13 @@ def check_session_receipt(run: Path, agent: str, dialogue: str) -> None:
     proved = run_here(*verify)
     assert (proved.returncode, json.loads(proved.stdout)["ok"]) == (0, True)
     assert len(json.loads(file.read_bytes())["ledger"].encode()) < RECEIPT_SIZE
-    file.write_bytes(file.read_bytes().replace(b"meters", b"Meters"))
+
+    # Long receipts have their meter readings packed into `evidence`.
+    spoilt, count = re.subn(
+        rb'"(meters|evidence)"', lambda name: name[0].title(), file.read_bytes()
+    )
+    assert count == 1
+    file.write_bytes(spoilt)
     refused = run_here(*verify)
     assert (refused.returncode, json.loads(refused.stdout)["ok"]) == (6, False)
 
