@@ -41,14 +41,14 @@ def run_here(*arguments: object) -> subprocess.CompletedProcess[str]:
     return subprocess.CompletedProcess(words, code, output.read(), complaints.read())
 
 
-def run_command(*arguments: str) -> subprocess.CompletedProcess[str]:
+def run_command(*arguments: str, within_s: float = RUN_S) -> subprocess.CompletedProcess[str]:
     """Run the command to its end and return what it wrote and its exit code.
 
     Args:
         arguments: What follows `tangleway`.
     """
     return subprocess.run(
-        [COMMAND, *arguments], capture_output=True, text=True, check=False, timeout=RUN_S
+        [COMMAND, *arguments], capture_output=True, text=True, check=False, timeout=within_s
     )
 
 

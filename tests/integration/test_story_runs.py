@@ -16,6 +16,7 @@ from scenarios.run.database_pair import postgres_programs
 from tangleway.node import write_policy
 from tests.integration.running_command import (
     END_S,
+    RUN_S,
     all_gone,
     processes,
     read_until,
@@ -39,12 +40,13 @@ SESSION_KEYS = {
 """What everybody may rely on in a session's row."""
 
 
-def played(story: str, folder: Path) -> tuple[dict[str, Any], str]:
+def played(story: str, folder: Path, *, within_s: float = RUN_S) -> tuple[dict[str, Any], str]:
     """Run a story that holds, and return its result and what it printed."""
     target = folder / "result.json"
     done = run_command(
         *("run", story, "--headless", "--report", str(target.with_suffix(".html"))),
         *("--data", str(folder / "run")),
+        within_s=within_s,
     )
     assert done.returncode == 0, done.stdout + done.stderr
     result: dict[str, Any] = json.loads(target.read_text())
@@ -93,9 +95,10 @@ def test_air_and_bays(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
+@pytest.mark.timeout(840)  # The story's own time limit is 720 s.
 def test_real_people(tmp_path: Path) -> None:
     """A phone, a card, a car id and a wish charge cars, while each process is killed once."""
-    result, _ = played("real_people", tmp_path)
+    result, _ = played("real_people", tmp_path, within_s=780)
     assert {row["buyer"] for row in result["sessions"] if row["paid"]} == {"kiosk", "anna"}
     killed = {row["name"] for row in result["processes"] if row["earlier_pids"]}
     assert killed == {"node", "mill", "kiosk", "anna"}
