@@ -493,32 +493,38 @@ class TokenPurse:
     async def _trusted_till(self) -> _KnownTill:
         """Return the till that the car trusts: the first one that it has found."""
         if self._till is None:
-            entry = await self._notes.get(TILL_NOTE)
-            if entry is not None:
-                self._till = msgspec.msgpack.decode(entry, type=_KnownTill)
-            if self._till is None or not self._matches_settings(
-                self._till.name, self._till.public_key
-            ):
-                await self._check_has_no_tokens(self._till)
-                self._till = await self._find_till()
-                await self._notes.save({TILL_NOTE: msgspec.msgpack.encode(self._till)})
+            self._till = await self._load_or_find_till()
         return self._till
+
+    async def _load_or_find_till(self) -> _KnownTill:
+        """Return the till in the journal, unless the settings name another one."""
+        if (entry := await self._notes.get(TILL_NOTE)) is not None:
+            known = msgspec.msgpack.decode(entry, type=_KnownTill)
+            if self._matches_settings(known.name, known.public_key):
+                return known
+            await self._check_has_no_tokens(known)
+
+        found = await self._find_till()
+        await self._notes.save({TILL_NOTE: msgspec.msgpack.encode(found)})
+        return found
 
     def _matches_settings(self, name: str, public_key: bytes) -> bool:
         """Return whether a till matches the settings."""
         return name == self._name and self._key in {None, public_key.hex()}
 
-    async def _check_has_no_tokens(self, till: _KnownTill | None) -> None:
-        """Refuse to change to a different till while the car still has tokens of the current one.
+    async def _check_has_no_tokens(self, till: _KnownTill) -> None:
+        """Refuse to leave a till while the car has its tokens or change, or waits for its answer.
 
-        No other till accepts these tokens.
+        No other till accepts them.
         """
         count = len(await self._notes.starting_with(HELD_NOTE))
-        if till is not None and (count or await self._notes.starting_with(ASKED_NOTE)):
+        pieces = len(await self._notes.starting_with(CHANGE_NOTE))
+        if count or pieces or await self._notes.starting_with(ASKED_NOTE):
+            worth = count * till.value + pieces * till.value // max(1, till.change)
             raise InputError(
-                f"this car has {count} trip tokens of till {till.name!r}, worth"
-                f" {format_sum(count * till.value)}: name that till in its settings again"
-                " (till, till_key), and turn them into money before you change it"
+                f"this car has {count} trip tokens{' and change' if pieces else ''} of till"
+                f" {till.name!r}, worth {format_sum(worth)}: name that till in its settings again"
+                " (till, till_key), and run `tangleway wallet cash-in` before you change it"
             )
 
     async def _find_till(self) -> _KnownTill:

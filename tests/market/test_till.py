@@ -208,6 +208,31 @@ async def test_tokens_of_another_till_are_not_forgotten(town: Town) -> None:
             await TokenPurse(anna, "other").value()
 
 
+async def test_change_of_another_till_is_not_forgotten(town: Town) -> None:
+    """It is less than one token. Once it is money again, the car may change its till."""
+    await town.grant("trip", VALUE // 2)
+    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+        assert await tokens.take_back(anna.wallet_of(key_of("trip"))) == 0
+        with pytest.raises(InputError, match=r"and change of till 'till', worth 0\.0005"):
+            await TripAccounts(anna, till="other").load()
+
+        assert await TripAccounts(anna, till="till").cash_in() == GRANT + VALUE // 2
+        with pytest.raises(UnavailableError, match="no till 'other' is online"):
+            await TokenPurse(anna, "other").value()
+
+
+async def test_a_car_buys_nothing_at_the_till_that_it_has_left(town: Town) -> None:
+    """Its new till is offline, also at the second attempt."""
+    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+        await tokens.value()
+        moved = TokenPurse(anna, "other")
+        for _ in range(2):
+            with pytest.raises(UnavailableError, match="no till 'other' is online"):
+                await moved.buy(anna.wallet, 2)
+
+    assert town.balance("anna") == GRANT
+
+
 async def test_all_becomes_money_again(town: Town) -> None:
     """The owner of a car gets back what its tokens and its last trip have left."""
     async with town.playing(), open_till(town), town.runtime(car("anna"), "vehicle") as runtime:
