@@ -3,6 +3,9 @@
 No new connection is refused, since it may be a customer's. If there are too many, the *client* with
 the most loses its oldest ones. A client is an IPv4 address or an IPv6 network. Agents and stations
 reconnect by themselves, and repeat their requests.
+
+Customers may share an address with a flood. So a connection with a *stake*, such as a sale with
+money on hold, is a client of its own, and goes last among clients with equally many.
 """
 
 import asyncio
@@ -10,8 +13,9 @@ import errno
 import socket
 import sys
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass
 from functools import lru_cache
 from ipaddress import ip_address, ip_network
 from typing import Any, TypeVar
@@ -176,6 +180,14 @@ class _ReportingSocket(socket.socket):
         return connection, address
 
 
+@dataclass(slots=True)
+class _ZmqConnection:
+    address: tuple[Any, ...]
+    """Its host and port."""
+    peer: bytes = b""
+    """Its name at the listening socket; empty until `note_peer`."""
+
+
 class ZmqConnectionLimit:
     """Limits the connections of listening ZeroMQ sockets, which have no such option.
 
@@ -189,11 +201,12 @@ class ZmqConnectionLimit:
     def __init__(self, limit: int) -> None:
         self._limit = limit
         self._monitors: dict[zmq.Socket[Any], zmq.Socket[bytes]] = {}
-        self._addresses: dict[int, tuple[Any, ...]] = {}  # by descriptor, the oldest first
+        self._open: dict[int, _ZmqConnection] = {}  # by descriptor, the oldest first
+        self._stakes: dict[zmq.Socket[Any], Callable[[], Iterable[bytes]]] = {}
 
     def __len__(self) -> int:
         """Return the number of connections."""
-        return len(self._addresses)
+        return len(self._open)
 
     def watch(self, listening: "zmq.Socket[Any]") -> None:
         """Count the connections that a socket accepts from now on; call this in the event loop."""
@@ -207,8 +220,18 @@ class ZmqConnectionLimit:
         asyncio.get_running_loop().add_reader(monitor.FD, self._read_events)
         self._read_events()  # The descriptor only signals changes since the last look.
 
+    def spare(self, listening: "zmq.Socket[Any]", peers: Callable[[], Iterable[bytes]]) -> None:
+        """Ask `peers` for a socket's connections with a stake, whenever some must be closed."""
+        self._stakes[listening] = peers
+
+    def note_peer(self, descriptor: int, peer: bytes) -> None:
+        """Record the name under which a message of a connection has arrived."""
+        if (connection := self._open.get(descriptor)) is not None:
+            connection.peer = peer
+
     def release(self, listening: "zmq.Socket[Any]") -> None:
         """Stop watching a socket, before it is closed."""
+        self._stakes.pop(listening, None)
         if (monitor := self._monitors.pop(listening, None)) is not None:
             listening.monitor(None, 0)
             asyncio.get_running_loop().remove_reader(monitor.FD)
@@ -219,22 +242,32 @@ class ZmqConnectionLimit:
             while int(monitor.get(zmq.EVENTS)) & zmq.POLLIN:
                 event = parse_monitor_message(monitor.recv_multipart())
                 descriptor = event["value"]
-                self._addresses.pop(descriptor, None)
+                self._open.pop(descriptor, None)
                 if event["event"] == zmq.EVENT_ACCEPTED:
                     self._add(descriptor)
 
-        if len(self._addresses) > self._limit:
-            clients = [(network_of(host), each) for each, (host, *_) in self._addresses.items()]
-            for descriptor in surplus(clients, self._limit):
+        if len(self._open) > self._limit:
+            for descriptor in surplus(self._clients(), self._limit):
                 self._disconnect(descriptor)
+
+    def _clients(self) -> list[tuple[str, int]]:
+        """Return the client and descriptor of each connection; those with a stake come last."""
+        with_stake = {peer for peers in self._stakes.values() for peer in peers() if peer}
+        strangers, customers = [], []
+        for descriptor, connection in self._open.items():
+            if connection.peer in with_stake:
+                customers.append((connection.peer.hex(), descriptor))
+            else:
+                strangers.append((network_of(connection.address[0]), descriptor))
+        return strangers + customers
 
     def _add(self, descriptor: int) -> None:
         with suppress(OSError), _borrowed(descriptor) as connection:  # It may have ended again.
             if connection.family in {socket.AF_INET, socket.AF_INET6}:
-                self._addresses[descriptor] = connection.getpeername()
+                self._open[descriptor] = _ZmqConnection(connection.getpeername())
 
     def _disconnect(self, descriptor: int) -> None:
-        address = self._addresses.pop(descriptor)
+        address = self._open.pop(descriptor).address
         with suppress(OSError), _borrowed(descriptor) as connection:
             if connection.getpeername() == address:  # Otherwise the descriptor was reused.
                 connection.shutdown(socket.SHUT_RDWR)

@@ -17,7 +17,8 @@ from charger_agent.drivers.ocpp.frames import OCPP16
 from tangleway import limits
 from tangleway.connections import allow_many_files
 from tangleway.negotiation import Cancel, Cfp, Confirm, Needs, Service, State
-from tangleway.runtime import PlaceState, SystemClock, places
+from tangleway.runtime import PlaceState, SystemClock, ZmqTransport, places
+from tangleway.runtime.links import MemoryListener, zmq_transport
 from tangleway.runtime.sessions import offers, seller_sessions, unused_holds, waiting_frames
 from tests.market.shopper import PARK, shopper
 from tests.market.shops import car_park, charger, gate, open_shop, tariff
@@ -127,12 +128,14 @@ async def test_agreements_at_a_gate(flood, town, monkeypatch) -> None:
         assert (await deal.result()).state is State.SETTLED
 
 
+@pytest.mark.parametrize("stay", [None, bytes(16)], ids=["plain", "with an invented stay"])
 @repeated(limits.UNFUNDED_BUYERS, short=30)
-async def test_agreements_without_money(flood, town, monkeypatch) -> None:
+async def test_agreements_without_money(flood, town, monkeypatch, stay) -> None:
     monkeypatch.setattr(places, "NEWCOMERS_MAX", 10)
+    call = msgspec.structs.replace(CALL, stay=stay)
     async with street(town, charger()) as (shop, anna, strangers):
         for owner in flood.owners():
-            await strangers.agree(key(owner), CALL)
+            await strangers.agree(key(owner), call)
         await town.clock.sleep(0.5)
 
         assert len(shop.desk._open) <= 10
@@ -159,6 +162,49 @@ async def test_places_kept_for_nothing(flood, town, fee) -> None:
 
     row = limits.ACCOUNT_PLACE_MINUTES if flood.keys == 1 else limits.STRANGERS_PLACE_MINUTES
     assert 0 < kept_minutes <= 1.1 * row.most * min(flood.keys, 2)
+
+
+@repeated(limits.AGENT_CONNECTIONS, short=100)
+async def test_connections_beside_running_sales(flood, monkeypatch) -> None:
+    """A kiosk has several sales, from the flood's own address. Only its idle connection ends."""
+    allow_many_files()
+    lower(monkeypatch, zmq_transport, "AGENT_CONNECTIONS", 40)
+    async with ZmqTransport() as transport:
+        site = transport.listen("tcp://127.0.0.1:*", key_of("mill"))
+        lines = [transport.connect(site.endpoint, key_of("mill").public_key) for _ in range(4)]
+        peers = []
+        for line in lines:
+            await line.send(b"a call")
+            peers.append((await site.receive())[0])
+        site.spare(lambda: peers[:3])
+        *sales, idle = site._connections._open.values()
+
+        with ExitStack() as stack:
+            for owner in flood.owners():
+                source = (f"127.0.{owner // 250}.{1 + owner % 250}", 0)
+                _, writer = await asyncio.open_connection(
+                    "127.0.0.1", urlsplit(site.endpoint).port, local_addr=source
+                )
+                stack.callback(writer.close)
+
+            await until(lambda: idle not in site._connections._open.values(), "the first ends")
+            assert list(site._connections._open.values())[:3] == sales
+
+
+async def test_only_money_on_hold_spares_a_connection(town, monkeypatch) -> None:
+    asked = []
+    monkeypatch.setattr(MemoryListener, "spare", lambda _, each: asked.append(each), raising=False)
+    async with street(town, charger(outlets=OUTLETS)) as (shop, anna, strangers):
+        [spared] = asked
+        assert isinstance(await strangers.agree(key_of("ben"), CALL), Confirm)
+        deal = await anna.agree(Service.CHARGE, SMALL_CHARGE)
+        assert await deal.begin(22_000)
+        await town.clock.sleep(1)
+        assert spared() == [shop.desk._open[deal.memory.dialogue].memory.peer]
+
+        await deal.result()
+        await town.clock.sleep(1)
+        assert spared() == []
 
 
 @repeated(limits.WAITING_CANCELLATIONS, short=100)

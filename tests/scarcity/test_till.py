@@ -1,14 +1,17 @@
 """Whatever strangers repeat at a till, a car gets its trip tokens."""
 
+from unittest import mock
+
 import msgspec
 
 from ledger_core import transfer
 from tangleway import limits
 from tangleway.till import till as tills
+from tangleway.till.blind_signatures import SecretKey
 from tangleway.till.key_epochs import issue_at
 from tangleway.till.messages import Purchase, digest_of
 from tests.market.test_till import VALUE, open_till, purse
-from tests.market.test_till_thieves import bare_token
+from tests.market.test_till_thieves import bare_token, payment_for
 from tests.market.town import key_of
 from tests.scarcity.repeating import key, repeated
 from tests.unit.tangleway.runtime.memory_ledger import NETWORK
@@ -44,3 +47,31 @@ async def test_purchases_that_cannot_be_paid(flood, town) -> None:
 
     most = limits.TILL_PURCHASES.most + 1  # One has its turn.
     assert waiting == (limits.TILL_CONNECTION_REQUESTS.most if flood.keys == 1 else most)
+
+
+@repeated(short=50)
+async def test_one_paid_purchase_in_new_spellings(flood, town) -> None:
+    """A further field makes each a new request. The till signs once, and a car does not wait."""
+    _, number = bare_token()
+    sign = mock.patch.object(SecretKey, "sign", autospec=True, side_effect=SecretKey.sign)
+
+    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+        await tokens.value()
+        (advert,) = await anna.discovery.find(tills.TILL_ROLE, 10)
+        payment = await payment_for(town, number)
+        purchase = Purchase(payment.tobytes(), (number,), issue_at(town.clock.now_us()))
+        fields = msgspec.msgpack.decode(msgspec.msgpack.encode(purchase))
+        lines = [
+            anna.transport.connect(advert.endpoint, advert.public_key) for _ in range(flood.keys)
+        ]
+
+        began_us = town.clock.now_us()
+        with sign as signing:
+            for spelling, owner in enumerate(flood.owners()):
+                await lines[owner].send(msgspec.msgpack.encode(fields | {"x": spelling}))
+            await tokens.buy(anna.wallet, 1)
+            waited_us = town.clock.now_us() - began_us
+            await town.clock.sleep(5)
+
+    assert waited_us < 2_000_000
+    assert (signing.call_count, town.balance("till")) == (2, 2 * VALUE)

@@ -10,7 +10,8 @@ Every transport gives these guarantees, which one test suite checks for all:
 """
 
 import re
-from typing import Protocol, Self
+from collections.abc import Callable, Iterable
+from typing import Protocol, Self, runtime_checkable
 
 from ledger_core import KeyPair
 from tangleway.runtime.errors import EndpointError, FrameTooLargeError
@@ -82,6 +83,14 @@ class Listener(Protocol):
 
     async def close(self) -> None:
         """Stop listening; calling it again changes nothing."""
+
+
+@runtime_checkable
+class SupportsSparing(Protocol):
+    """A listener that closes connections if there are too many, and can spare some."""
+
+    def spare(self, peers: Callable[[], Iterable[bytes]]) -> None:
+        """Close the connections that `peers` returns last; they have something at stake."""
 
 
 class Connection(Protocol):

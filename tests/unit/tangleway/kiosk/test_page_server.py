@@ -29,6 +29,7 @@ class OnePage:
 
     def application(self) -> web.Application:
         application = web.Application()
+        application[page_server.PAYER_OF] = lambda request: request.cookies.get("card", "")
         application.router.add_route("*", "/", self._answer)
         return application
 
@@ -61,12 +62,13 @@ async def connections(
         yield readers
 
 
-def form(client: str, code: str = "7KQM") -> bytes:
+def form(client: str, code: str = "7KQM", *, card: str = "") -> bytes:
     """Return a form as a web server in front of the kiosk passes it on."""
     lines = [
         "POST / HTTP/1.1",
         "Host: charge.example",
         f"X-Forwarded-For: {client}",
+        f"Cookie: card={card}",
         "Content-Type: application/x-www-form-urlencoded",
         f"Content-Length: {len(code) + 5}",
         "",
@@ -121,6 +123,38 @@ async def test_an_answer_that_takes_time_arrives(page: tuple[OnePage, int]) -> N
         served.may_answer.set()
         async with asyncio.timeout(PATIENCE_S):
             assert await reader.readline() == b"HTTP/1.1 200 OK\r\n"
+    writer.close()
+
+
+@pytest.mark.parametrize("thiefs_card", ["", "thief"])
+async def test_a_card_keeps_its_connection_at_a_shared_address(
+    page: tuple[OnePage, int], thiefs_card: str
+) -> None:
+    """Its form has been on its way for longer than all others."""
+    _, port = page
+    sent = form(THIEF, card="anna")
+    reader, writer = await asyncio.open_connection("127.0.0.1", port)
+    writer.write(sent[:-1])
+    async with connections(port, 3 * MOST, form(THIEF, card=thiefs_card)[:-1]):
+        writer.write(sent[-1:])
+        async with asyncio.timeout(PATIENCE_S):
+            assert await reader.readline() == b"HTTP/1.1 200 OK\r\n"
+    writer.close()
+
+
+async def test_a_newcomer_has_time_to_send_its_request(page: tuple[OnePage, int]) -> None:
+    """All other connections of its address wait for their answers."""
+    served, port = page
+    served.may_answer.clear()
+    sent = form("127.0.0.1")
+    async with connections(port, 2 * MOST, sent):
+        reader, writer = await asyncio.open_connection("127.0.0.1", port)
+        async with connections(port, 3, sent) as later:
+            served.may_answer.set()
+            async with asyncio.timeout(PATIENCE_S):
+                await later[-1].readline()
+                writer.write(sent)
+                assert await reader.readline() == b"HTTP/1.1 200 OK\r\n"
     writer.close()
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.kiosk import phones
+from tangleway.kiosk import page_server, phones
 from tangleway.kiosk.pages import SCANNED_US
 from tests.market.shops import car_park, charger, open_shop
 from tests.market.town import GRANT, Town
@@ -49,6 +49,35 @@ async def test_only_an_own_phone_remembers_a_card(
         else:
             refused = await phone.tap()
             assert "type the code on your prepaid card" in refused.lower()
+
+
+async def test_only_a_sealed_card_spares_a_connection(
+    town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    payers = []
+
+    def note_payer(_self, _request, connection):
+        payers.append(connection.payer)
+        return (0,)
+
+    monkeypatch.setattr(page_server.PageConnections, "_lane_of", note_payer)
+    async with (
+        town.playing(),
+        open_shop(town, charger()),
+        town_kiosk(town, "mill") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        code = await at.cards.issue(GRANT)
+        await phone.load(f"/card/{code}")
+        await phone.tap(remember="on")
+        await phone.load("/")
+        assert (payers[0], payers[-1]) == ("", await at.cards.find(code))
+
+        phone.session.cookie_jar.clear()
+        phone.session.cookie_jar.update_cookies({phones.PHONE: "mine", phones.CARD: payers[-1]})
+        await phone.load("/")
+        assert payers[-1] == ""
 
 
 async def test_a_phone_forgets_its_card(
