@@ -53,8 +53,8 @@ class Movement(NamedTuple):
     """In the site's time zone, like `ended`. A refund begins when it ends."""
     ended: dt.datetime
     is_refund: bool = False
-    folder: str = ""
-    """The folder of the seller's journal, if sales come from several journals."""
+    site: str = ""
+    """The folder or the name of its seller, if the export has several."""
 
     @property
     def kept(self) -> tuple[int, int]:
@@ -64,9 +64,9 @@ class Movement(NamedTuple):
 
     @property
     def outlet(self) -> str:
-        """The outlet, bay or gate, after the folder."""
+        """The outlet, bay or gate, after the site."""
         bay = self.sale.terms.bay if self.sale.terms else ""
-        return ": ".join(dict.fromkeys(filter(None, (self.folder, bay))))
+        return ": ".join(dict.fromkeys(filter(None, (self.site, bay))))
 
     def quantity(self, unit: str) -> int:
         """Return what was delivered in a unit."""
@@ -83,21 +83,25 @@ PERIODS: dict[str, Callable[[Movement], str | dt.date]] = {
 """Ways to group movements for totals: each function returns the group of one."""
 
 
-def movements_of(sessions: SoldSessions, *, has_folders: bool) -> list[Movement]:
+def movements_of(
+    sessions: SoldSessions, *, has_folders: bool, has_names: bool = False
+) -> list[Movement]:
     """Return the sales and refunds of the exported days, oldest first.
 
     Args:
         has_folders: Whether to tell sellers apart by the folders of their journals.
+        has_names: Whether to tell them apart by their names instead.
     """
     days, times_us, found = sessions.days, sessions.days.times_us, list[Movement]()
     for sale, origin, files, _ in sessions:
         folder = files.journal.absolute().parent.name if has_folders else ""
+        site = origin.seller if has_names else folder
         if sale.paid and sale.ended_us in times_us:
             began, ended = days.local(sale.began_us), days.local(sale.ended_us)
-            found.append(Movement(sale, origin, began, ended, folder=folder))
+            found.append(Movement(sale, origin, began, ended, site=site))
         if sale.refund and sale.refund.at_us in times_us:
             paid = days.local(sale.refund.at_us)
-            found.append(Movement(sale, origin, paid, paid, is_refund=True, folder=folder))
+            found.append(Movement(sale, origin, paid, paid, is_refund=True, site=site))
     return sorted(found, key=lambda each: (each.ended.timestamp(), each.sale.dialogue))
 
 
@@ -170,7 +174,7 @@ class AccountTables:
         offsets = dict.fromkeys(dt.timezone(time.utcoffset() or dt.timedelta()) for time in times)
         return (
             *(time.replace(microsecond=0, tzinfo=None) for time in times),
-            *(each.folder or each.origin.seller, sale.terms.place if sale.terms else ""),
+            *(each.site or each.origin.seller, sale.terms.place if sale.terms else ""),
             *(sale.service, *_quantities([each]), *_prices(each), *_payments([each])),
             *(sale.buyer, sale.dialogue, sale.dialogue[:RECEIPT_NUMBER_DIGITS]),
             "refund" if each.is_refund else "sale",

@@ -87,6 +87,15 @@ class SummedBy(StrEnum):
     OUTLET = "outlet"
 
 
+SalesPaths = Annotated[
+    list[Path],
+    Option(
+        metavar="DIR",
+        help="An agent's settings file or data folder, a run's folder, or a journal. Repeat it for"
+        " several sellers.",
+    ),
+]
+
 RecordSettingsFile = Annotated[
     Path | None,
     Option(
@@ -116,13 +125,7 @@ verbs = typer.Typer(
 )
 def export(
     *,
-    data: Annotated[
-        Path,
-        Option(
-            metavar="DIR",
-            help="An agent's settings file or data folder, a run's folder, or a journal.",
-        ),
-    ],
+    data: SalesPaths,
     form: Annotated[SessionFormat, Option("--format", help="Output format.")],
     settings: RecordSettingsFile = None,
     by: Annotated[SummedBy | None, Option(help="With csv: totals instead of single sales.")] = None,
@@ -149,14 +152,14 @@ def export(
     if since and until and until < since:
         raise InputError("--until is before --since: correct the dates")
 
-    sellers = sales_files(data)
-    adopt_currency(_currency_of(data, sellers))
+    sellers, currency = _sellers_at(data)
+    adopt_currency(currency)
     seller = None if settings is None else load(settings, RecordSettings)
     days = Days(since and since.date(), until and until.date(), _zone(time_zone, seller))
 
     if form in ACCOUNTS:
         with SoldSessions(sellers, list(Service), days) as sales:
-            movements = movements_of(sales, has_folders=len(sellers) > 1)
+            movements = movements_of(sales, has_folders=len(sellers) > 1, has_names=len(data) > 1)
         tables = AccountTables(movements, seller)
         facts = _write_accounts(tables, output, form=form, by=by)
         if seller is not None and seller.taxes and not tables.has_taxes:
@@ -177,6 +180,21 @@ def export(
     for name, count in lacks.items():
         if count:
             remark(f"{name:<13} {count}: {LACKS[name]}")
+
+
+def _sellers_at(paths: Sequence[Path]) -> tuple[list[SalesFiles], Currency]:
+    """Return the files of the sellers at all paths, each once, and their common currency."""
+    sellers: dict[Path, SalesFiles] = {}
+    currencies = set[Currency]()
+    for path in paths:
+        found = sales_files(path)
+        currencies.add(_currency_of(path, found))
+        for each in found:
+            sellers.setdefault(each.journal.resolve(), each)
+
+    if len(currencies) > 1:
+        raise InputError("these sellers have different currencies: export each one by itself")
+    return list(sellers.values()), currencies.pop()
 
 
 def _currency_of(data: Path, sellers: Sequence[SalesFiles]) -> Currency:

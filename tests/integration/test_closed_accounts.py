@@ -151,6 +151,28 @@ async def test_money_of_two_networks_is_not_added_up(journal, tmp_path):
     ]
 
 
+async def test_one_table_has_all_sellers_that_the_owner_names(tmp_path):
+    """A seller that is named twice counts once, and the neighbour's sales do not count."""
+    for name, letter, paid in (("mill", b"a", 1), ("square", b"b", 2), ("neighbour", b"c", 4)):
+        (tmp_path / f"{name}.toml").write_text(f'name = "{name}"\njournal = "{name}.db"')
+        journal = await SqlJournal.open(tmp_path / f"{name}.db")
+        await save_period(journal, replace(SQUARE, name=name))
+        await sell(journal, letter, paid * TOKEN, "2027-03-01 10:00")
+        await journal.close()
+    both = (tmp_path / "mill.toml", "--data", tmp_path / "square.toml")
+
+    months = rows(*both, "--data", tmp_path / "mill.db", "--by", "month", only="tokens,seller")
+    assert months == [("3", "mill square")]
+    assert rows(*both, only="site,tokens") == [("mill", "1"), ("square", "2")]
+    assert rows(*both, "--by", "outlet", only="tokens") == [("1",), ("2",)]
+
+    ledger = 'ledger = { endpoint = "tcp://127.0.0.1:1", currency = "EUR" }'
+    (tmp_path / "square.toml").write_text(f'journal = "square.db"\n{ledger}')
+    mixed = run_here("sessions", "export", "--data", *both, "--format", "csv")
+    assert (mixed.returncode, mixed.stdout) == (2, "")
+    assert "different currencies" in mixed.stderr
+
+
 async def test_the_night_of_the_clock_change_shows_both_offsets(journal, tmp_path):
     await save_period(journal, SQUARE)
     await sell(journal, b"a", TOKEN, "2027-10-31 02:10+01:00", began="2027-10-31 02:20+02:00")
