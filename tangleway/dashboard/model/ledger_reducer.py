@@ -92,7 +92,8 @@ def apply_finality(model: Model, final: RecordsFinal) -> None:
     # The first checkpoint also covers records from before the viewer started.
     model.finals += max(0, final.size - before) if before else len(new)
     model.ledger.record_signatures(names, final.size, final.at_us)
-    model.ledger.record_waits(_waits_us(new, final.ledger_at_us))
+    if before or not model.run.began_us:  # A run's first records wait for the validators' start.
+        model.ledger.record_waits(_waits_us(new, final.ledger_at_us))
 
 
 def apply_alarm(model: Model, alarm: AlarmRaised) -> None:

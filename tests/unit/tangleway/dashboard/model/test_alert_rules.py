@@ -146,6 +146,17 @@ def test_a_slow_quorum_is_an_alert() -> None:
     assert open_keys(until(model_of(records(0, 0, 1), final(1, 2)), 13)) == []
 
 
+def test_the_slow_start_of_a_run_is_no_alert() -> None:
+    """On a busy machine, the validators start long after the first records."""
+    model = until(model_of(began(1), records(1, 0, 1)), 16)
+    take(model, final(16, 2))
+    take(model, records(16, 2, 3))
+    assert "finality" not in open_keys(until(model, 28))
+
+    take(model, final(28, 4))
+    assert "finality" in open_keys(until(model, 29))
+
+
 def test_a_dialogue_that_does_not_move_on_is_stuck() -> None:
     """An answer is due within half a minute; driving there and delivering take longer."""
 
