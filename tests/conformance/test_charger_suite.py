@@ -93,7 +93,7 @@ async def test_a_rig_without_the_abilities_says_what_is_not_tried():
                 await test(OldRig(rig))
             except pytest.skip.Exception as skipped:
                 reasons.append(str(skipped))
-    assert len(TESTS) - len(reasons) == 11
+    assert len(TESTS) - len(reasons) == 12
     assert {each for each in ABILITIES if any(f"{each}()" in reason for reason in reasons)} == {
         "cut",
         "reboot",

@@ -1,5 +1,6 @@
 """`pytest --driver` runs the suite on a driver of one's own, or says what is missing."""
 
+import shutil
 import subprocess
 import sys
 
@@ -34,7 +35,7 @@ def test_the_example_passes_the_suite() -> None:
     """The fictional serial charger passes with its bench, all tests of the suite and no others."""
     done = run_pytest("--driver", EXAMPLE, "--driver-rig", "rig:Rig", folder=FOLDER)
     assert done.returncode == 0, done.stdout
-    assert "28 passed, 1 skipped" in done.stdout
+    assert "29 passed, 1 skipped" in done.stdout
     summary = done.stdout.splitlines()[-1].partition(" in ")[0]
     assert f"\n{summary}\n" in (ROOT / "docs/adapt.md").read_text("utf-8")
     assert (
@@ -49,7 +50,19 @@ def test_the_web_example_passes_the_suite() -> None:
     driver = ("--driver", "web_charger:WebCharger", "--driver-rig", "rig:Rig")
     done = run_pytest(*driver, folder="examples/web_charger")
     assert done.returncode == 0, done.stdout
-    assert "27 passed, 2 skipped" in done.stdout
+    assert "28 passed, 2 skipped" in done.stdout
+
+
+@pytest.mark.heavy
+def test_a_driver_that_mixes_up_its_seconds_fails(tmp_path) -> None:
+    folder = shutil.copytree(ROOT / "examples/web_charger", tmp_path / "mine")
+    file = folder / "web_charger.py"
+    file.write_text(file.read_text("utf-8").replace("sleep_story(", "sleep("), "utf-8")
+
+    driver = ("--driver", "web_charger:WebCharger", "--driver-rig", "rig:Rig")
+    done = run_pytest(*driver, "-k", "story_seconds or dies_by_itself", folder=str(folder))
+    assert "1 failed, 1 passed" in done.stdout
+    assert "valid_for_s is story time" in done.stdout
 
 
 @pytest.mark.heavy

@@ -47,14 +47,14 @@ class WireClock:
 
     def now_us(self) -> int:
         """Return the real time that corresponds to the current story time. [µs since 1970]"""
-        return BEGAN_US + round(self._story_s * US_PER_S)
+        return BEGAN_US + round(self._story_s / self.speed * US_PER_S)
 
     async def sleep(self, real_s: float) -> None:
         """Wait until a test has moved the time forward by `real_s`. [s]"""
         if self._waits:
             await self._real.sleep(real_s)
             return
-        waker = (self._story_s + real_s, asyncio.Event())
+        waker = (self._story_s + real_s * self.speed, asyncio.Event())
         self._wakers.append(waker)
         if task := asyncio.current_task():
             self._sleepers[waker[1]] = task
@@ -67,7 +67,7 @@ class WireClock:
 
     async def sleep_story(self, story_s: float) -> None:
         """Wait until a test has moved the time forward by `story_s`. [story s]"""
-        await self.sleep(story_s)
+        await self.sleep(story_s / self.speed)
 
     def timeout(self, real_s: float) -> AbstractAsyncContextManager[object]:
         """Return a context manager that raises `TimeoutError` after a given time. [real s]"""

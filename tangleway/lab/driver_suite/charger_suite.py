@@ -35,6 +35,7 @@ from charger_agent import (
     signed_meter_of,
 )
 from charger_agent.drivers import budget_of
+from tangleway.lab.driver_suite.bench_clocks import WireClock
 
 TOKEN = session_token(bytes(16))
 """Token of the session in these tests."""
@@ -256,6 +257,20 @@ class ChargerDriverSuite:
         assert (await rig.driver.status()).limit_w == rig.fallback_w
         assert_about(
             await rig.energy_wh_in(3_600), power_w=rig.fallback_w, story_s=3_600, driver=rig.driver
+        )
+
+    @pytest.fixture
+    def double_speed(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        """Let two story seconds pass in each real second of a rig's `WireClock`."""
+        monkeypatch.setattr(WireClock, "speed", 2.0)
+
+    @pytest.mark.usefixtures("double_speed")
+    async def test_a_limit_lasts_story_seconds(self, rig: ChargerRig) -> None:
+        """A driver that takes `valid_for_s` for real seconds keeps its limit for too long."""
+        await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=60)
+        limit_wh = (rig.power_w_max * 60 + rig.fallback_w * 90) / 3_600
+        assert await rig.energy_wh_in(150) <= limit_wh + 1, (
+            "valid_for_s is story time: measure it with clock.story_s() or clock.sleep_story()"
         )
 
     async def test_a_limit_is_renewed(self, rig: ChargerRig) -> None:
