@@ -41,7 +41,11 @@ class Phone:
         async def is_shown() -> bool:
             return text in await self.load()
 
-        await until(is_shown, text)
+        try:
+            await until(is_shown, text)
+        except AssertionError as error:
+            error.add_note(f"The page shows: {self.text}")
+            raise
         return self.text
 
     async def balance(self) -> int:

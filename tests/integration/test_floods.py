@@ -64,6 +64,8 @@ class Street:
     ports: dict[str, int]
     processes: ExitStack
     kiosk: KioskSettings | None = None
+    code: str = ""
+    """The card of all visits: the kiosk makes no more cards than its account covers."""
 
     def __post_init__(self):
         self._card = card_of(self.bank, self.broker, self.folder)
@@ -117,6 +119,7 @@ class Street:
         )
         (self.folder / "kiosk.toml").write_text(dump(self.kiosk))
         await self.start("kiosk", "tangleway", "kiosk", "run", self.folder / "kiosk.toml")
+        self.code = await new_card(self.kiosk)
 
     @property
     def station_url(self):
@@ -142,11 +145,10 @@ class Street:
 
     async def visitor_buys(self):
         """Open the outlet's page, pay, stop, and see the receipt; return the time. [s]"""
-        code = await new_card(self.kiosk)
         began_s = time.monotonic()
         async with phone_of(self.kiosk) as phone:
             await phone.load("/at/mill/1")
-            await phone.tap(code=code)
+            await phone.tap(code=self.code)
             await phone.until("<dt>Energy")
             await phone.tap(do="stop")
             await phone.until("Receipt")
