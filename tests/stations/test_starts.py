@@ -38,6 +38,26 @@ def test_a_cable_may_come_late(seconds):
     play(Late).check()
 
 
+class FullAtOnce(ChargePoint):
+    """Its car takes nothing, and that state overtakes the start: only starts are queued (3.7)."""
+
+    car_w = 0.0
+
+    async def start(self, plug, tag):
+        await super().tell_state(plug, "SuspendedEV")
+        await super().start(plug, tag)
+
+    async def tell_state(self, plug, state=""):
+        if plug.transaction is None:
+            await super().tell_state(plug, state)
+
+
+def test_a_station_is_not_blamed_for_a_car_that_is_full_at_the_start():
+    bench = play(FullAtOnce, limit_s=60)
+    assert bench.plug.began_at_s
+    assert "ignores its limit" not in str(bench.log)
+
+
 class OneStart(ChargePoint):
     """After a stop nothing begins until the cable was out (Delta AC Max, evcc issue 21847)."""
 
