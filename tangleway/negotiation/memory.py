@@ -120,6 +120,9 @@ class Memory(_NamedState, kw_only=True):
     once, even if its confirmation arrived later."""
     is_confirmed: bool = False
     """Whether the seller has confirmed that it keeps the place."""
+    is_only_claimed: bool = False
+    """On the seller's side: whether another car may still take the place, because the buyer lacks
+    the money or the free minutes for a reservation."""
     has_arrived: bool = False
     """On the seller's side: whether the buyer has asked for the start."""
     deposit: Chunk | None = None

@@ -208,6 +208,24 @@ async def test_a_restart_gives_no_running_charges_outlet_to_an_earlier_claim(tow
             assert (await deal.result()).state is State.SETTLED
 
 
+async def test_a_restart_keeps_a_claim_a_claim_and_a_reservation_a_reservation(town) -> None:
+    """The free minutes of an account reach only for the last half hour before its deadline."""
+    async with town.playing(limit_s=7_200, step_s=5), shopper(town) as anna:
+        async with open_shop(town, MILL) as shop:
+            arrival_us = town.clock.now_us() + 1_800 * 10**6
+            later = msgspec.structs.replace(SMALL_CHARGE, arrival_us=arrival_us)
+            await anna.agree(Service.CHARGE, later)
+            assert not is_reserved(shop)
+
+        async with open_shop(town, MILL) as shop:
+            await town.clock.sleep(30)
+            assert not is_reserved(shop)
+            await town.clock.sleep(1_500)
+            assert is_reserved(shop)
+            (sale,) = shop.desk._open.values()
+            assert not sale.memory.is_only_claimed
+
+
 async def test_a_purchase_refills_the_minutes(town) -> None:
     """Without minutes, the car that comes still gets its charge."""
     async with street(town, charger(), step_s=2) as (shop, anna, _):
