@@ -3,7 +3,7 @@
 The three agent packages have the same structure:
 
 - *the device*: `Outlet` (with its reservation or session), `Site` (the power that its outlets
-  share), `EnergyRegister` (an exact meter), `TimeRegisters` (the seconds on one bill);
+  share), `EnergyRegister` (an exact meter);
 - *its policy*: `Pricing` with `present_tariff` and `session_limits`, which are pure functions;
 - *its drivers*: `charger_agent.drivers` with one interface, a simulated charger, and drivers for
   real ones;

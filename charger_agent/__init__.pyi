@@ -4,11 +4,6 @@ from . import (
     site as site,
     trade as trade,
 )
-from .charging_session import (
-    OutletStay as OutletStay,
-    Stay as Stay,
-    TimeRegisters as TimeRegisters,
-)
 from .commissioning import (
     Check as Check,
     CheckVerdict as CheckVerdict,
@@ -69,6 +64,10 @@ from .errors import (
     DriverSilentError as DriverSilentError,
     OutletTakenError as OutletTakenError,
     UnknownDriverError as UnknownDriverError,
+)
+from .outlet_stay import (
+    OutletStay as OutletStay,
+    Stay as Stay,
 )
 from .policy import (
     Pricing as Pricing,

@@ -27,6 +27,7 @@ import msgspec
 from structlog.typing import FilteringBoundLogger
 
 from charger_agent.between_bills import SAVE_S, BetweenBills
+from charger_agent.charging_offers import fee_left_permille
 from charger_agent.charging_session import (
     PLUG_IN_TIMEOUT_S,
     USABLE_W,
@@ -49,7 +50,7 @@ from charger_agent.drivers import (
 )
 from charger_agent.outlet_chores import Chore, OutletChores
 from charger_agent.outlet_readings import OutletReadings
-from charger_agent.site_power import SitePower
+from charger_agent.site_power import LimitRefusedError, SitePower
 from charger_agent.visit import (
     CarIdentity,
     ChargingVisit,
@@ -261,6 +262,7 @@ class OutletDelivery:
         if status.stopped is not None and not (may_go_on and visit.goes_on):
             trouble = DEVICE_FAULTS.get(status.stopped)
             visit.trouble = OutletTrouble(trouble) if trouble else None
+            visit.may_have_left = status.stopped is StopReason.FAULT
             sentence = f"the charger has ended the session: {status.stopped}"
             raise DeliveryOverError(sentence, why=status.stopped)
         if is_pulled:
@@ -355,11 +357,17 @@ class OutletDelivery:
     async def _record_end(self, *, is_seen: bool) -> None:
         """Write into the outlet's record whose car is there, and where its bill has ended."""
         visit, site = self.visit, self._site
-        if visit.car is CarIdentity.DOUBTFUL and tells_cars(self._driver):
-            await site.places.see(visit.outlet, has_car=False)  # Forget the earlier car.
-        elif visit.reading is not None and self._was_served:
+        is_other_car = visit.car is CarIdentity.DOUBTFUL and tells_cars(self._driver)
+        if is_other_car or visit.has_left:  # A cable that is in now begins a new record.
+            await site.places.see(visit.outlet, has_car=False)
+        if not is_other_car and visit.reading is not None and self._was_served:
             await site.places.note_served(self._name, visit.terms.buyer)
             await site.between_bills.begin(visit, visit.reading, is_seen=is_seen)
+            if (car := site.places.get(self._name)) is not None:
+                left = fee_left_permille(
+                    car.fee_left_permille, visit.terms, visit.meter.delivered_wh
+                )
+                await site.places.update(self._name, fee_left_permille=left)
 
         waited_s = self._now_s() - visit.began_at_s
         if cable := cable_of(self._driver):
@@ -382,7 +390,8 @@ class OutletDelivery:
     async def free(self) -> None:
         """Free the outlet; switch its power off first if that has not happened yet."""
         visit, site = self.visit, self._site
-        if visit.goes_on and visit.car in {CarIdentity.UNSEEN, CarIdentity.DOUBTFUL}:
+        is_unproven = visit.car in {CarIdentity.UNSEEN, CarIdentity.DOUBTFUL}
+        if visit.goes_on and (is_unproven or visit.may_have_left):
             # The car counts as newly plugged in, so the buyer does not buy the rest for a stranger.
             await site.places.update(self._name, since_us=site.clock.now_us())
         if visit.interrupted is not None and tells_cars(self._driver):
@@ -527,7 +536,7 @@ class OutletDelivery:
         """Add time that is on no bill to the car's blocking time. [story s]"""
         visit = self.visit
         if not visit.is_for_visitor:
-            usage = Usage(energy_wh=visit.meter.delivered_wh, time_s=visit.times.charging_s)
+            usage = Usage(energy_wh=visit.meter.delivered_wh, time_s=visit.charging_s)
             await self._site.between_bills.add_blocking(
                 self._name, time_s, tariff=visit.terms.tariff, usage=usage
             )
@@ -558,6 +567,8 @@ class OutletDelivery:
                 kind = TroubleKind.PASSING
             elif isinstance(error, DriverSilentError) or self._site.power.is_silent(self._name):
                 kind = TroubleKind.SILENT
+            elif isinstance(error, LimitRefusedError) and visit.meter.has_delivered:
+                kind = TroubleKind.REFUSING
             elif isinstance(error, DriverFaultedError | DriverRefusedError):
                 kind = TroubleKind.LASTING
             visit.record_trouble(str(error) or repr(error), kind)
@@ -575,6 +586,8 @@ class OutletDelivery:
             return False  # Without a car, nothing is lost by an end.
         if not tells_cars(self._driver) and self._site.readings.may_have_missed_change(visit):
             return False
+        if visit.trouble.kind is TroubleKind.REFUSING and visit.is_on and not visit.use_retry():
+            return False
 
         visit.car = CarIdentity.UNSEEN
         visit.meter.forget_power()
@@ -586,8 +599,11 @@ class OutletDelivery:
     async def _switch_off_if_failing(self) -> None:
         """While the sale waits for a device that still answers, make sure that no power flows."""
         visit = self.visit
-        is_answering = visit.trouble is not None and visit.trouble.kind is TroubleKind.PASSING
-        if visit.car is CarIdentity.UNSEEN and is_answering:
+        if visit.car is not CarIdentity.UNSEEN or visit.trouble is None:
+            return
+        if visit.trouble.kind is TroubleKind.REFUSING:
+            await self._driver.enable(False)  # If it refuses that, too, the sale ends.
+        elif visit.trouble.kind is TroubleKind.PASSING:
             with contextlib.suppress(DriverError, DriverRefusedError):  # Faulty devices refuse.
                 await self._driver.enable(False)
 

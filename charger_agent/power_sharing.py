@@ -341,12 +341,14 @@ class LimitWatch:
     @property
     def switched(self) -> dict[str, bool]:
         """For each outlet whose device cannot limit power, whether it is switched on."""
-        ignoring = {name for name in self._ignore_until_s if self._ignores_limits(name)}
-        return {
-            name: self.unconfirmed_w(name) > 0
-            for name, driver in self._drivers.items()
-            if name in ignoring or not keeps_limits(driver)
-        }
+        states = {name: self.is_switched_on(name) for name in self._drivers}
+        return {name: is_on for name, is_on in states.items() if is_on is not None}
+
+    def is_switched_on(self, name: str) -> bool | None:
+        """Return whether an outlet that cannot limit power is on; None if it can limit power."""
+        if keeps_limits(self._drivers[name]) and not self._ignores_limits(name):
+            return None
+        return self.unconfirmed_w(name) > 0
 
     def _ignores_limits(self, name: str) -> bool:
         until_s = self._ignore_until_s.get(name)

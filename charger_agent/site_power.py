@@ -53,6 +53,10 @@ FOLLOWS_S = 15.0
 [story s]"""
 
 
+class LimitRefusedError(DriverFaultedError):
+    """An outlet has not accepted its limit."""
+
+
 class SitePower:
     """The power of a site, and each outlet's share of it.
 
@@ -198,7 +202,7 @@ class SitePower:
 
     def can_supply(self, name: str) -> bool:
         """Return whether an outlet takes limits, or else the site can carry its rated power now."""
-        return name not in self._sharing.limit_watch.switched or self._site.carries(name)
+        return self._sharing.limit_watch.is_switched_on(name) is None or self._site.carries(name)
 
     # A charge, in its usual order.
 
@@ -258,7 +262,7 @@ class SitePower:
         self._check_accepted_limit(name)
         if (
             self._detect_more_phases(visit)
-            or self._sharing.limit_watch.switched != self._site.switched
+            or self._has_switched(name)
             or self._sharing.unreached_w != self._site.unreached_w
         ):
             self.share()
@@ -291,8 +295,12 @@ class SitePower:
 
     def record_answer(self, name: str) -> None:
         """Record that an outlet has answered, so that no power stays reserved for its old limit."""
-        if self._sharing.record_answer(name):
+        if self._sharing.record_answer(name) or self._has_switched(name):
             self.share()
+
+    def _has_switched(self, name: str) -> bool:
+        """Return whether the shares count on another state of a switched outlet than it has now."""
+        return self._sharing.limit_watch.is_switched_on(name) != self._site.switched.get(name)
 
     def reserve_for_unsold_power(self, name: str, status: ChargerStatus) -> None:
         """If a car charges without having bought power, count the outlet's full power for it."""
@@ -345,4 +353,4 @@ class SitePower:
             DriverFaultedError: The outlet has not accepted its limit.
         """
         if name in self._sharing.faults and not self._sharing.may_be_back_soon(name):
-            raise DriverFaultedError(f"outlet {name!r} is faulted: {self._sharing.faults[name]}")
+            raise LimitRefusedError(f"outlet {name!r} is faulted: {self._sharing.faults[name]}")

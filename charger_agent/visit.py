@@ -3,13 +3,19 @@
 A *visit* has three independent parts: its `Stage` says what the device was told, its `CarIdentity`
 whether the connected car is known to be the buyer's, and its `OutletTrouble` what is wrong with the
 outlet.
+
+Each second on the bill counts once: as charging time while the car takes energy, or as idle time
+while it is connected and wants none. Time in which the site gives it no power is not counted.
 """
 
 import math
 from dataclasses import dataclass, field, replace
 from enum import Enum, auto
 
-from charger_agent.charging_session import OutletMeter, TimeRegisters
+import msgspec
+
+from charger_agent.charging_session import OutletMeter
+from charger_agent.policy import slice_wh_of
 from charger_agent.site import Outlet
 from tangleway.negotiation import Memory, Reading, Terms
 from tangleway.runtime import ServiceTime, SteadyTime
@@ -52,6 +58,8 @@ class TroubleKind(Enum):
     """The device does not answer. Its limit expires, and the sale can wait."""
     PASSING = auto()
     """The device reports a fault, or cannot be read. The sale can wait with the power off."""
+    REFUSING = auto()
+    """The device refuses a limit. The sale can wait if the device lets its power be paused."""
     LASTING = auto()
     """The power cannot be controlled or counted, so the sale must end."""
 
@@ -108,19 +116,28 @@ class ChargingVisit:
     car: CarIdentity = CarIdentity.AWAITED
     has_left: bool = False
     """Whether the device has reported that the buyer's car is gone."""
+    may_have_left: bool = False
+    """Whether a fault has ended the device's session, which alone showed that its car stayed."""
     trouble: OutletTrouble | None = None
     obstacle: str = ""
     """Why no power flows although the sale goes on, for the buyer; empty if nothing is wrong."""
     withdrawal: Withdrawal | None = None
     """Set while a car that has never taken power is offered some only now and then."""
+    retry_from_wh: int = 1
+    """The delivered energy from which `use_retry` allows another try. [Wh]"""
     interrupted: Memory | None = None
     """The dialogue from before a restart, until the device has answered."""
 
     # The registers of the bill.
+    reading: Reading | None = None
+    """All registers; None before the opening reading."""
     meter: OutletMeter
-    times: TimeRegisters
+    reserved_s: int
+    """How long the outlet was reserved before. [story s]"""
     clock: ServiceTime = field(default_factory=ServiceTime)
     """The session's own clock, which stops while the delivery is paused."""
+    counted_s: int = 0
+    """How many seconds of that clock are on the bill. [story s]"""
     steady_time: SteadyTime
     """The time of day, which does not jump if the clock is set."""
     carried_wh: int = 0
@@ -129,8 +146,6 @@ class ChargingVisit:
     """How much of the car's present standstill is in its record as blocking time. [story s]"""
 
     # The latest meter value.
-    reading: Reading | None = None
-    """All registers; None before the opening reading."""
     read_at_s: float = -math.inf
     """When the meter was read. [story s]"""
     saved_at_s: float = -math.inf
@@ -162,6 +177,39 @@ class ChargingVisit:
     def has_outlet(self) -> bool:
         """Whether this sale may command the device: its outlet is neither free nor another's."""
         return self.outlet.dialogue == self.terms.dialogue
+
+    @property
+    def charging_s(self) -> int:
+        """The charging time on the bill. [story s]"""
+        return 0 if self.reading is None else self.reading.time_s
+
+    def count_time(self, until_s: float, *, is_idle: bool) -> None:
+        """Bill the whole seconds that the session's clock has run since the last call."""
+        elapsed_s = math.floor(self.clock.at_s(until_s) - self.began_at_s)
+        if (seconds := elapsed_s - self.counted_s) > 0:
+            self.counted_s = elapsed_s
+            self.add_time(seconds, is_idle=is_idle)
+
+    def add_time(self, seconds: int, *, is_idle: bool = False) -> None:
+        """Add charging time or idle time to the registers. [story s]"""
+        reading = self.reading
+        assert reading is not None, "the opening reading comes first"
+        if is_idle:
+            self.reading = msgspec.structs.replace(reading, idle_s=reading.idle_s + seconds)
+        else:
+            self.reading = msgspec.structs.replace(reading, time_s=reading.time_s + seconds)
+
+    def use_retry(self) -> bool:
+        """Return whether the charge may go on after a jump of its meter, or a refused limit.
+
+        That is allowed once for each slice that the meter has counted. So a broken device gives
+        away little energy, and does not switch its power on and off all night.
+        """
+        delivered_wh = self.meter.delivered_wh
+        if not self.goes_on or delivered_wh < self.retry_from_wh:
+            return False
+        self.retry_from_wh = delivered_wh + math.ceil(slice_wh_of(self.terms))
+        return True
 
     def record_trouble(self, sentence: str, kind: TroubleKind = TroubleKind.LASTING) -> None:
         """Record a failed call to the device, and keep what was found out about its meter."""

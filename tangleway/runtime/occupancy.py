@@ -88,6 +88,10 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """During a sale: the energy from after the last bill, with which this one begins. [Wh]"""
     blocking_s: int = 0
     """How long the car has blocked the place outside of its bills. [story s]"""
+    fee_left_permille: int = 1_000
+    """The share of the start fee that is due for the rest of the payer's unfinished order. [‰]"""
+    was_missed: bool = False
+    """Whether a buyer has reserved the place while this car was there, and did not start."""
 
 
 class Occupancies:
@@ -124,6 +128,11 @@ class Occupancies:
         car = self._cars.get(name)
         if car is not None and (changed := msgspec.structs.replace(car, **changes)) != car:
             await self._save(name, changed)
+
+    def note_missed(self, name: str) -> None:
+        """Record that the buyer for whom a place was reserved did not start; nothing is saved."""
+        if (car := self._cars.get(name)) is not None:
+            self._cars[name] = msgspec.structs.replace(car, was_missed=True)
 
     def get(self, name: str) -> Occupancy | None:
         """Return a place's record; None if no car is there."""

@@ -73,14 +73,10 @@ class PlaceAccess(Occupancies):
         self._detected_at_s: dict[str, float] = {}
         """When each place's latest car came, on the clock of `physics_s`; not saved. [real s]"""
         self._absent_buyers: dict[bytes, _AbsentBuyer] = {}
-        self._missed_places: set[str] = set()
-        """Places with a car where a buyer did not start in time; see `yields`."""
 
     async def see(self, place: ServicePlace, *, has_car: bool) -> None:
         """Record whether there is a car at a place."""
-        if not has_car:
-            self._missed_places.discard(place.name)
-        elif not self.has_car(place.name):
+        if has_car and not self.has_car(place.name):
             self._detected_at_s[place.name] = physics_s(self._clock)
         await super().see(place, has_car=has_car)
 
@@ -105,11 +101,6 @@ class PlaceAccess(Occupancies):
         awaited_from_s = math.inf if awaited_s is None else now_s - awaited_s
         self._absent_buyers = recent | {buyer: _AbsentBuyer(now_s, awaited_from_s)}
 
-    def note_missed(self, name: str) -> None:
-        """Record that the buyer for whom a place was reserved did not start."""
-        if name in self._cars:
-            self._missed_places.add(name)
-
     # Reservations.
 
     def keep_briefly(self, place: ServicePlace) -> None:
@@ -124,7 +115,8 @@ class PlaceAccess(Occupancies):
         This is the case if a car is there, and an earlier buyer reserved the place and did not
         start in time. Otherwise, repeated reservations could keep that car's owner from buying.
         """
-        return place.state is PlaceState.RESERVED and place.name in self._missed_places
+        car = self._cars.get(place.name)
+        return place.state is PlaceState.RESERVED and car is not None and car.was_missed
 
     def occupy(self, place: ServicePlace, dialogue: bytes, *, buyer: bytes) -> None:
         """Let a buyer start at a place.

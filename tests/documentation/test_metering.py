@@ -2,7 +2,8 @@
 
 import re
 
-from charger_agent.charging_session import OutletMeter, OutletStay
+from charger_agent import OutletStay
+from charger_agent.charging_session import OutletMeter
 from charger_agent.drivers import MeterValue, PlausibleRegister, SessionBounds
 from charger_agent.drivers.ocpp.look_ahead import LookAhead, StillRegister
 from charger_agent.drivers.ocpp.session_meter import SessionMeter

@@ -13,9 +13,14 @@ AWAY_S = 120.0
 
 
 async def change_cars(outlet):
-    outlet.left_wh = outlet.delivered_wh
+    outlet.left_wh, outlet.left_us = outlet.delivered_wh, outlet.clock.now_us()
     await outlet.change_cars()
     await outlet.clock.sleep(AWAY_S)
+
+
+def has_new_cable(outlet):
+    car = outlet.trade._places.get("odd")
+    return car is not None and car.since_us > outlet.left_us
 
 
 async def site_is_off(outlet):
@@ -63,6 +68,9 @@ def test_nobody_pays_for_a_stranger(device, outage, fallback_w):
     async def story(outlet):
         await outlet.flowed(60)
         await outage(outlet)
+
+        # Buyers that cannot see their car buy the rest only if the site reports the same cable.
+        assert await outlet.until(lambda: has_new_cable(outlet), 100)
 
     outlet = play(device, story, wanted_wh=500, limit_s=600.0, fallback_w=fallback_w)
     state, billed_wh, _ = outlet.sold.ends[0]

@@ -6,7 +6,7 @@ from typing import Self
 
 import msgspec
 
-from charger_agent import DriverSilentError, OutletSettings, Pricing
+from charger_agent import DriverRefusedError, DriverSilentError, OutletSettings, Pricing
 from charger_agent.drivers import ChargerStatus, ConnectionState, DriverSetup, MeterValue
 from charger_agent.trade import ChargingTrade
 from tangleway.negotiation import Memory, Needs, Reading, Service, State, Terms
@@ -26,6 +26,7 @@ class Device:
         self._clock, self._at_s = clock, 0.0
         self.tells_cars = tells_cars
         self.has_car = self.is_on = self.is_silent = self.is_full = False
+        self.refuses_limits = self.refuses_pauses = False
         self.fault = ""
         self.total_wh = self.car_wh = 0.0
 
@@ -61,10 +62,13 @@ class Driver:
         """Do nothing, like a program that is killed."""
 
     async def enable(self, on: bool) -> None:
-        self._reach().is_on = on
+        if self._reach().refuses_pauses and not on:
+            raise DriverRefusedError("it cannot pause")
+        self.device.is_on = on
 
     async def set_limit(self, power_w: int, *, valid_for_s: float) -> None:
-        self._reach()
+        if self._reach().refuses_limits:
+            raise DriverRefusedError("it accepts no limit now")
 
     async def status(self) -> ChargerStatus:
         device = self._reach()
@@ -89,10 +93,13 @@ class Driver:
 class Bench:
     """A watt-hour costs 1, and so does a second of blocking, if it has a price."""
 
-    def __init__(self, *, tells_cars: bool = True, has_blocking_fee: bool = False) -> None:
+    def __init__(
+        self, *, tells_cars: bool = True, has_blocking_fee: bool = False, start_fee: int = 0
+    ) -> None:
         self.clock, self._journal = ManualClock(), MemoryJournal()
         self.device = Driver.device = Device(self.clock, tells_cars=tells_cars)
         fees = {"parking_time": 3_600} if has_blocking_fee else {}
+        fees |= {"flat": start_fee} if start_fee else {}
         self._settings = charger(
             outlets=(OutletSettings(name="1", driver=f"{__name__}:Driver", power_w_max=POWER_W),),
             site_power_w=POWER_W,
@@ -131,12 +138,14 @@ class Bench:
             if reading is not None:
                 reading.latest = await self.trade.read(reading.terms)
 
-    def ask(self, who: str, *, energy_wh: int = 10_000, goes_on: bool = True) -> Memory | str:
+    def ask(
+        self, who: str, *, energy_wh: int = 10_000, goes_on: bool = True, is_rest: bool = False
+    ) -> Memory | str:
         """Return a buyer's agreement, or why it gets none."""
         self._dialogues += 1
         memory = memory_of(Service.CHARGE, Needs(energy_wh=energy_wh, place="1"), self._dialogues)
         memory.partner = key_of(who).public_key
-        memory.call = msgspec.structs.replace(call_of(memory), goes_on=goes_on)
+        memory.call = msgspec.structs.replace(call_of(memory), goes_on=goes_on, is_rest=is_rest)
         terms = self.trade.quote(memory, memory.call, None)
         if not isinstance(terms, Terms):
             return terms

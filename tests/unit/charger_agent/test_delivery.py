@@ -1,12 +1,15 @@
 """Obstacles pause a sale whose buyer goes on, and end that of a buyer of an earlier release."""
 
+from contextlib import suppress
+
 import pytest
 
-from charger_agent import DriverError
+from charger_agent import DriverError, DriverImplausibleError
 from charger_agent.charging_session import BEGINS_S, PLUG_IN_TIMEOUT_S
 from charger_agent.delivery import NO_CABLE
 from charger_agent.drivers import CAR_CHANGE_S
-from tangleway.negotiation import Memory, StopReason
+from ledger_core import RefusedError
+from tangleway.negotiation import ElementKind, Memory, StopReason
 from tangleway.runtime import DeliveryOverError
 from tests.unit.charger_agent.outlet_bench import POWER_W, Bench, billed_wh
 
@@ -144,3 +147,113 @@ async def test_a_car_may_begin_late() -> None:
         assert (bench.trade.obstacle(sale.terms), billed_wh(sale)) == ("", 100)
         await bench.stop(sale)
         assert not bench.trade.site.outlets["1"].fault
+
+
+async def refuse_limits(bench: Bench, sale: Memory) -> bool:
+    """Let the device refuse the next limit; return whether the sale waits."""
+    bench.device.refuses_limits = True
+    with pytest.raises(DriverError, match="accepts no limit"):
+        await bench.wait(60, sale)
+    return bench.trade.awaits_device(sale.terms)
+
+
+async def charge_on(bench: Bench, sale: Memory) -> None:
+    bench.device.refuses_limits = False
+    await bench.trade.read(sale.terms)
+    await bench.trade.deliver(sale.terms, POWER_W)
+
+
+@pytest.mark.parametrize(("again_after_s", "waits"), [(1, False), (90, True)])
+async def test_a_refused_limit_pauses_a_charge_once_for_each_slice(
+    again_after_s: int, *, waits: bool
+) -> None:
+    async with Bench() as bench:
+        bench.device.plug_in()
+        sale = await bench.start()
+        await bench.wait(10, sale)
+        assert await refuse_limits(bench, sale)
+        assert await waits_for_device(bench, sale, 5)
+        assert not bench.device.is_on
+
+        await bench.wait(60)
+        await charge_on(bench, sale)
+        await bench.wait(again_after_s, sale)
+        assert billed_wh(sale) == bench.device.total_wh == 10 * sale.latest.time_s
+        assert await refuse_limits(bench, sale) is waits
+
+
+async def test_a_device_that_refuses_limits_and_pauses_ends_the_charge() -> None:
+    async with Bench() as bench:
+        bench.device.plug_in()
+        sale = await bench.start()
+        await bench.wait(10, sale)
+        assert await refuse_limits(bench, sale)
+
+        bench.device.refuses_pauses = True
+        with pytest.raises(RefusedError, match="cannot pause"):
+            await bench.trade.read(sale.terms)
+        assert not bench.trade.awaits_device(sale.terms)
+
+
+async def jump(bench: Bench, sale: Memory) -> bool:
+    """Let the meter jump; return whether the bill goes on without the jump."""
+    before_wh = billed_wh(sale)
+    bench.device.total_wh += 1_000_000
+    for _ in range(3):
+        with suppress(DriverImplausibleError):
+            sale.latest = await bench.trade.read(sale.terms)
+    return billed_wh(sale) == before_wh  # The dialogue refuses any other reading, and ends.
+
+
+@pytest.mark.parametrize(("again_after_s", "goes_on"), [(1, False), (90, True)])
+async def test_a_meter_may_jump_once_for_each_slice(again_after_s: int, *, goes_on: bool) -> None:
+    async with Bench() as bench:
+        bench.device.plug_in()
+        sale = await bench.start()
+        await bench.wait(10, sale)
+        assert await jump(bench, sale)
+
+        await bench.wait(again_after_s, sale)
+        assert billed_wh(sale) == 100 + 10 * again_after_s
+        assert await jump(bench, sale) is goes_on
+
+
+async def test_a_meters_jump_ends_the_charge_of_a_buyer_of_an_earlier_release() -> None:
+    async with Bench() as bench:
+        bench.device.plug_in()
+        sale = await bench.start(goes_on=False)
+        await bench.wait(10, sale)
+        assert not await jump(bench, sale)
+
+
+async def fee_of(bench: Bench, *, time_s: int = 0, **order: object) -> int:
+    """Charge for a while, and return the start fee in the terms."""
+    sale = await bench.start(**order)
+    await bench.wait(time_s, sale)
+    await bench.stop(sale)
+    return sale.terms.tariff.price(ElementKind.FLAT)
+
+
+async def test_the_rest_of_an_order_costs_what_is_left_of_its_start_fee() -> None:
+    """A kilowatt-hour earns the fee, and a restart of the site forgets nothing."""
+    async with Bench(start_fee=500) as bench:
+        bench.device.plug_in()
+        assert await fee_of(bench, time_s=30, is_rest=True) == 500
+        assert await fee_of(bench, is_rest=True) == 350
+        await bench.restart(off_s=1)
+        assert await fee_of(bench, time_s=100, is_rest=True) == 350
+        assert await fee_of(bench, is_rest=True) == 0
+        assert await fee_of(bench) == 500
+
+
+@pytest.mark.parametrize("is_unplugged", [True, False])
+async def test_another_cable_or_a_complete_order_has_no_rest(*, is_unplugged: bool) -> None:
+    async with Bench(start_fee=500) as bench:
+        bench.device.plug_in()
+        await fee_of(bench, time_s=50, energy_wh=10_000 if is_unplugged else 500)
+        if is_unplugged:
+            bench.device.has_car = False
+            await bench.wait(3)
+            bench.device.plug_in()
+            await bench.wait(3)
+        assert await fee_of(bench, is_rest=True) == 500

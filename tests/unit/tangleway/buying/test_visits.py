@@ -23,8 +23,8 @@ from tangleway.buying import (
     purchase as purchase_module,
 )
 from tangleway.cli import buy_steps
-from tangleway.negotiation import PAY_LATER, StopReason
-from tangleway.runtime import AgentSettings, BuyerSessions, SeenCars
+from tangleway.negotiation import PAY_LATER, Performative, StopReason
+from tangleway.runtime import AgentSettings, BuyerSessions, Deal, SeenCars
 from tests.market.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.market.town import GRANT, LEDGER, Town
 from tests.unit.tangleway.negotiation.test_exposure import bought
@@ -140,6 +140,48 @@ async def test_the_rest_is_bought_only_while_the_same_cable_is_in(
     assert len(visit.agreements) == 1 + is_same_cable
     assert (visit.energy_wh == ORDER.energy_wh) is is_same_cable
     assert visit.cost == GRANT - town.balance("anna")
+
+
+@pytest.mark.parametrize("is_same_cable", [True, False])
+async def test_the_rest_is_bought_after_a_fault(
+    town: Town, monkeypatch: pytest.MonkeyPatch, *, is_same_cable: bool
+) -> None:
+    """A site that is in doubt about the car reports the end of the charge as its cable's time."""
+    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000 if is_same_cable else 0)
+    async with town.playing(step_s=0.1), open_shop(town, charger()) as shop, anna(town) as buyer:
+        buyer.go_on_after_restarts()
+        visit, purchase = await begin(buyer)
+        (sale,) = shop.desk._open.values()
+        sale._stop_for_fault("the device has failed")
+        await purchase.result()
+        if rest := await buyer.buy_rest(visit):
+            await rest.result()
+
+    assert (visit.energy_wh == ORDER.energy_wh) is is_same_cable
+    assert visit.latest.call.is_rest is is_same_cable
+
+
+@pytest.mark.parametrize("lost", [1, buyer_module.EMPTY_AGREEMENTS_MAX])
+async def test_a_lost_start_is_repeated_in_a_few_new_agreements(
+    town: Town, monkeypatch: pytest.MonkeyPatch, lost: int
+) -> None:
+    monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000)
+    send = Deal.send
+
+    async def lose_starts(deal: Deal, frame: bytes) -> None:
+        if deal.memory.said is not Performative.START or len(visit.agreements) > lost:
+            await send(deal, frame)
+
+    monkeypatch.setattr(Deal, "send", lose_starts)
+    async with town.playing(step_s=0.5), open_shop(town, charger()), anna(town) as buyer:
+        visit = buyer.new_visit(ORDER)
+        purchase = await buyer.buy(await buyer.ask_for(visit), visit=visit)
+        while purchase is not None:
+            await purchase.result()
+            purchase = await buyer.buy_rest(visit)
+
+    expected = (2, ORDER.energy_wh) if lost == 1 else (lost, 0)
+    assert (len(visit.agreements), visit.energy_wh) == expected
 
 
 @pytest.mark.parametrize("is_same_cable", [True, False])
