@@ -5,7 +5,7 @@ import datetime as dt
 from ledger_core import format_cost
 from ledger_core.units import US_PER_S
 from tangleway.buying import CardBuyer, Ending, OfferRefusedError, PurchaseOrder, Visit
-from tangleway.negotiation import DIALOGUE_SIZE, PAID_LATER
+from tangleway.negotiation import DIALOGUE_SIZE
 
 ASKED_S = 60
 """The parking time that the message asks for. Without one, a car park would open its exit. [s]"""
@@ -51,7 +51,7 @@ async def _pay_until_exit(buyer: CardBuyer, order: PurchaseOrder, *, stay: bytes
     """Pay what a car owed when it left, and return the amount. [base units]"""
     offer = await buyer.price(order, stay=stay)
     await buyer.decline(offer, "the buyer reads first")
-    if offer.terms.place != PAID_LATER:
+    if not offer.terms.is_paid_later:
         raise OfferRefusedError(
             f"{order.seller} has not seen your car leave: ask its staff to end the stay"
         )

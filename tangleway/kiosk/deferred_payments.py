@@ -2,8 +2,8 @@
 
 The car park lets such a car out if the kiosk promises to pay later. The promise is in the book of
 debts (`Runtime.debts`) before it is made, and only the car park ends it: it takes the payment, or
-says that nothing is due. If the car does not leave after all, its stay goes on. A car park names
-`PAID_LATER` as the place in its offer for a car that has left on a promise.
+says that nothing is due. If the car does not leave after all, its stay goes on. The offer for a
+car that has left on a promise has `Terms.is_paid_later`.
 
 If the car park refuses the payment for days, the visitor gets the money back, and the debt stays
 in the book for the staff. The kiosk does not pay it from its own money: a car park and a visitor
@@ -33,7 +33,7 @@ from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.reservations import Reservations
 from tangleway.kiosk.sales import SALES_KEPT_US, SaleStage, VisitorSale, bay_of
 from tangleway.kiosk.seller_offers import SellerOffers, is_exit_free, is_sellers_refusal
-from tangleway.negotiation import PAID_LATER, WAY_IS_FREE, Memory, Usage
+from tangleway.negotiation import WAY_IS_FREE, Memory, Usage
 from tangleway.runtime import DebtEntry, DebtKind
 
 PROMISE_AGAIN_S = 10.0
@@ -255,7 +255,7 @@ class DeferredPayments:
 
         async def request_offer() -> PricedOffer:
             offer = await self._offers.request_offer(buyer, order, stay=quote.stay)
-            if offer.terms.place == PAID_LATER:
+            if offer.terms.is_paid_later:
                 return offer
             await buyer.decline(offer, Reason.LEAVES)  # The car park has forgotten the car.
             nothing_due = OfferRefusedError(WAY_IS_FREE)

@@ -15,7 +15,6 @@ from tangleway.kiosk.live_sales import LiveSale
 from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
 from tangleway.limits import KIOSK_UNPAID_OUTLET_S
-from tangleway.negotiation import PAID_LATER
 from tangleway.runtime import Clock
 
 UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
@@ -64,7 +63,7 @@ class SaleQueries:
 
     def sales_at(self, seller: str, place: str) -> list[LiveSale]:
         """Return the sales that use an outlet or bay, or wait for a cable there."""
-        if place in {"", PAID_LATER}:
+        if not place:
             return []
         return [
             live
