@@ -574,10 +574,12 @@ class ParkingByHand:
     def _guess_car(self) -> ParkedCar | None:
         """Return the car that an operator probably means without naming one.
 
-        This is the only car that waits at the exit, or else the only one inside.
+        This is the only car that a camera sees at the exit, or that waits there with a pass, or
+        else the only one inside.
         """
         cars = self._trade.cars
-        waiting = [parked for parked in cars if parked.out_since_us] or cars
+        with_pass = [parked for parked in cars if parked.out_since_us]
+        waiting = self._trade.cars_at_exit or with_pass or cars
         return waiting[0] if len(waiting) == 1 else None
 
     def _find_car(self, who: str) -> ParkedCar:

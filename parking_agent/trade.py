@@ -16,16 +16,18 @@ three kinds of dialogues:
   (`parking_agent.way_in`).
 - A continued stay: the car has entered in an earlier dialogue, and buys more time or pays its debt.
   The dialogue is in `_quoted_debts`.
-- A late payment: the same, but the car has left on a promise. Its place is `PAID_LATER`.
+- A late payment: the same, but the car has left on a promise. See `Terms.is_paid_later`.
 """
 
 from parking_agent.barriers import simulate_arrival, simulate_departure
 from parking_agent.bays import Stay
-from parking_agent.errors import SiteClosedError
+from parking_agent.errors import PassbackError, SiteClosedError
 from parking_agent.parking_offers import ParkingOffers
 from parking_agent.parking_site import ParkingVisit
+from parking_agent.plates import Plate
 from parking_agent.policy import priced_s
-from parking_agent.stays import LEAVES_FREELY, NO_BAY, PAID_LATER, Debt, ParkedCar, may_leave
+from parking_agent.stays import LEAVES_FREELY, NO_BAY, Debt, ParkedCar, may_leave
+from parking_agent.way_in import CAR_IN_FRONT, Arrival
 from tangleway.negotiation import ENDS, Memory, Reading, State, StopReason, Terms
 from tangleway.runtime import (
     DeliveryOverError,
@@ -56,7 +58,7 @@ class ParkingTrade(ParkingOffers):
         if visit := self._visits.get(memory.dialogue):
             visit.memory = memory
             return
-        if terms.place == PAID_LATER:
+        if terms.is_paid_later:
             self._restore_payment(memory, terms)
             return
 
@@ -154,7 +156,7 @@ class ParkingTrade(ParkingOffers):
             PlaceTakenError: The bay is no longer reserved for the car.
             EarlyArrivalError: The car is too early for its agreed price, and the price differs now.
             PassbackError: The car is recorded as inside, and the settings forbid a second entry. Or
-                the sensor at the entry detects no car.
+                the sensor at the entry detects no car, or the camera sees one that has a stay.
             SiteClosedError: No car can enter now.
             DriverError: The entry is faulty.
         """
@@ -182,8 +184,18 @@ class ParkingTrade(ParkingOffers):
         )
 
         simulate_arrival(self._entry, memory.terms.entry)
-        if not await self._way_in.needs_opening():
-            self._strangers.add(memory.dialogue)
+        arrival = await self._way_in.find_car(memory.terms.entry)
+        if arrival.plate is not None:
+            self._check_plate(arrival.plate, memory.dialogue)
+        self._arrivals[memory.dialogue] = arrival
+
+    def _check_plate(self, plate: Plate, dialogue: bytes) -> None:
+        """Raise a `PassbackError` if a car cannot get a new stay, because it has one."""
+        if any(each.plate == plate for key, each in self._arrivals.items() if key != dialogue):
+            raise PassbackError(CAR_IN_FRONT)
+        if not self._end_earlier_stays(plate):
+            self.inside.double_entries += 1
+            raise PassbackError("this car already has a stay here: pay for it, or call the staff")
 
     async def deliver(self, terms: Terms, demand_w: int) -> None:
         """Let the car in; if it is inside, continue to count its time."""
@@ -238,6 +250,7 @@ class ParkingTrade(ParkingOffers):
 
     async def _let_in(self, terms: Terms) -> ParkedCar:
         """Save the car in the journal, then open the entry."""
+        arrival = self._arrivals.get(terms.dialogue, Arrival())
         parked = self._stays.find(terms.dialogue)
         if parked is None:
             now_us = self._now_us()
@@ -255,16 +268,17 @@ class ParkingTrade(ParkingOffers):
             await self._save(parked)
 
         try:
-            if terms.dialogue in self._strangers:
+            if arrival.is_stranger:
                 await self._save_all()  # The list of strangers is shorter now.
             else:
-                await self._open_barrier(self._entry, self._entry_settings, lane=terms.entry)
+                await self._open_entry(arrival.lane or terms.entry)
         except DriverError:
             await self._stays.forget(parked)
             raise
 
         now_us = self._now_us()  # It may have waited for the barrier.
-        parked.is_in = True
+        parked.is_in, parked.plate = True, arrival.plate
+        self._arrivals.pop(terms.dialogue, None)
         parked.since_us = parked.paid_until_us = parked.counts_from_us = now_us
         self.inside.enter(terms.buyer, terms.dialogue)
         return parked
@@ -306,7 +320,7 @@ class ParkingTrade(ParkingOffers):
         visit = self._visits.get(terms.dialogue)
         if visit is None:
             raise DriverSilentError(f"no car has entered for bay {terms.place!r}")
-        if visit.parked.has_left and terms.place != PAID_LATER:
+        if visit.parked.has_left and not terms.is_paid_later:
             raise DeliveryOverError("staff have let this car out", why=StopReason.LOCAL)
         return visit
 
@@ -344,7 +358,7 @@ class ParkingTrade(ParkingOffers):
         """
         self._reserved_at_s.pop(terms.dialogue, None)
         self._quoted_debts.pop(terms.dialogue, None)
-        self._strangers.discard(terms.dialogue)
+        self._arrivals.pop(terms.dialogue, None)
         memory = self._memories.pop(terms.dialogue, None)
         visit = self._visits.pop(terms.dialogue, None)
         if visit is None:
@@ -353,7 +367,7 @@ class ParkingTrade(ParkingOffers):
 
         parked = visit.parked
         if parked.has_left:  # Only a promise can be left to settle.
-            if terms.place == PAID_LATER and memory is not None:
+            if terms.is_paid_later and memory is not None:
                 parked.promised = max(0, parked.promised - memory.paid)
                 await self._save(parked)
             return

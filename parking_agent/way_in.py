@@ -1,16 +1,20 @@
-"""The way into a car park: whether a buyer's car is at the entry, and queues there.
+"""The way into a car park: whether a buyer's car is at the entry, which car it is, and queues.
 
-The entry opens for the car in front, whoever has paid. If the second driver in a queue pays first,
-that driver asks for a *second opening*. The first car is then a *stranger*: it is inside without a
-stay. Its driver can still buy one, although the entry's sensor no longer detects the car.
+The entry opens for the car in front, whoever has paid, and the stay gets that car's plate. If the
+second driver in a queue pays first, that driver asks for a *second opening*. The stay then belongs
+to the second car, and the first one is a *stranger*: it is inside without a stay. Its driver can
+still buy one, although the entry's sensor no longer detects the car.
 """
 
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 
 from ledger_core.units import US_PER_S
 from parking_agent.barriers import detects_no_vehicle
+from parking_agent.cameras import Cameras
 from parking_agent.drivers import GateDriver
 from parking_agent.errors import PassbackError
+from parking_agent.plates import Plate
 from parking_agent.stays import ParkedCar, StayBook
 from tangleway.runtime import DevicePorts, DriverError
 
@@ -23,28 +27,46 @@ STRANGER_S = 900
 UNSEEN_MAX = 3
 """Number of consecutive missed cars at which the entry's sensor is reported as possibly faulty."""
 
+CAR_IN_FRONT = "the car in front has a stay already: let it pass, then drive up to the barrier"
+"""The refusal of a second stay for a car for which the entry is opening."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Arrival:
+    """The car for which a new stay is bought."""
+
+    plate: Plate | None = None
+    """None if no plate was read."""
+    lane: str = ""
+    """The lane in which it waits; empty if no camera has seen it."""
+    is_stranger: bool = False
+    """Whether it is inside already, so that the entry stays closed."""
+
 
 class WayIn:
     """Decides for which cars the entry opens.
 
     Args:
         entry: The entry's barrier.
+        cameras: The entry's cameras.
         ports: The clock and the log.
         stays: Has the list of strangers, which the caller saves.
         now_us: Returns the current time, which advances steadily. [µs since 1970]
-        open_entry: Opens the entry for one car, or raises a `DriverError`.
+        open_entry: Opens a lane of the entry for one car, or raises a `DriverError`.
     """
 
     def __init__(
         self,
         entry: GateDriver,
+        cameras: Cameras,
         ports: DevicePorts,
         *,
         stays: StayBook,
         now_us: Callable[[], int],
-        open_entry: Callable[[], Awaitable[None]],
+        open_entry: Callable[[str], Awaitable[None]],
     ) -> None:
         self._entry = entry
+        self._cameras = cameras
         self._ports = ports
         self._stays = stays
         self._now_us = now_us
@@ -58,21 +80,28 @@ class WayIn:
             return ""
         return f"its sensor did not detect the last {self._undetected_cars} cars: check the sensor"
 
-    async def needs_opening(self) -> bool:
-        """Return True if a buyer's car is at the entry, and False if it is a stranger inside.
+    async def find_car(self, lane: str) -> Arrival:
+        """Return a buyer's car: the one at the entry, or else a stranger inside.
+
+        Args:
+            lane: The lane that the car was told to use, if there are several.
 
         Raises:
-            PassbackError: It is neither.
+            PassbackError: There is no such car.
             DriverError: The entry is faulty.
         """
         await self._entry.vehicle_present()  # Only to raise an error if the entry is faulty.
         if not await detects_no_vehicle(self._entry, self._ports.clock):
             self._undetected_cars = 0
-            return True
+            sighting = await self._cameras.read(lane)
+            if sighting.is_passing:
+                raise PassbackError(CAR_IN_FRONT)
+            return Arrival(plate=sighting.plate, lane=sighting.lane)
 
+        site = self._stays.site
         if strangers_us := self._recent_strangers_us():
-            self._stays.site.strangers_us = strangers_us[1:]
-            return False
+            site.strangers_us = strangers_us[1:]
+            return Arrival(plate=site.stranger_plates.pop(strangers_us[0], None), is_stranger=True)
         self._undetected_cars += 1
         raise PassbackError("the sensor at the entry detects no car: drive up to the barrier")
 
@@ -85,19 +114,43 @@ class WayIn:
         """Open the entry once more for a stay. If no car is there, its driver can ask again."""
         if not self.may_open_again(parked):
             return
-        parked.has_second_entry = True
+        parked.has_second_entry = True  # Already now, so that two requests open only once.
         try:
-            if await detects_no_vehicle(self._entry, self._ports.clock):
-                parked.has_second_entry = False
-                return
-            await self._open_entry()
+            parked.has_second_entry = await self._open_for_waiting_car(parked)
         except DriverError as error:
             parked.has_second_entry = False
             self._ports.log.warning("the entry does not open again", reason=str(error))
-            return
 
-        self._stays.site.strangers_us = [*self._recent_strangers_us(), self._now_us()]
+    async def _open_for_waiting_car(self, parked: ParkedCar) -> bool:
+        """Open the entry on a stay that has begun; return whether a second car may have entered."""
+        if await detects_no_vehicle(self._entry, self._ports.clock):
+            return False
+        sighting = await self._cameras.read()
+        plate = sighting.plate
+        others = (car for car in self._stays if car is not parked)
+        if plate is not None and any(car.plate == plate for car in others):
+            return False
+
+        await self._open_entry(sighting.lane)
+        if plate is not None and plate == parked.plate:  # The same car was too slow.
+            return False
+
+        is_other_car = plate is not None and not plate.resembles(parked.plate)
+        self._add_stranger(parked.plate if is_other_car else None)
+        parked.plate = plate
+        return True
+
+    def _add_stranger(self, plate: Plate | None) -> None:
+        site, now_us = self._stays.site, self._now_us()
+        site.strangers_us = [*self._recent_strangers_us(), now_us]
+        if plate is not None:
+            site.stranger_plates[now_us] = plate
         self._ports.log.warning("the entry opens again: a car may be inside without a stay")
+
+    def take_late_strangers(self) -> dict[int, Plate]:
+        """Remove the strangers that can no longer buy a stay; return their plates by entry time."""
+        plates, recent_us = self._stays.site.stranger_plates, self._recent_strangers_us()
+        return {at_us: plates.pop(at_us) for at_us in list(plates) if at_us not in recent_us}
 
     def _recent_strangers_us(self) -> list[int]:
         from_us = self._now_us() - STRANGER_S * US_PER_S

@@ -1,8 +1,13 @@
-"""Finds drivers and sensors by name, including your own as `package.module:Class`."""
+"""Finds drivers, sensors and cameras by name, including your own as `package.module:Class`."""
+
+from typing import TYPE_CHECKING
 
 from parking_agent.drivers.contract import GateDriver
 from parking_agent.drivers.sensing import VehicleSensor
 from tangleway.runtime import driver_class
+
+if TYPE_CHECKING:
+    from parking_agent.drivers.plate_cameras import PlateCamera
 
 DRIVERS = {
     "simulated": "parking_agent.drivers.simulated:SimulatedGate",
@@ -16,6 +21,15 @@ SENSORS = {
     "chirpstack": "parking_agent.drivers.chirpstack:ChirpStackSensor",
 }
 """The built-in vehicle sensors."""
+
+CAMERAS = {
+    "frigate": "parking_agent.drivers.plate_cameras:FrigateCamera",
+    "mqtt": "parking_agent.drivers.plate_cameras:MqttCamera",
+}
+"""The built-in number plate cameras."""
+
+CAMERA_CALLS = ("open", "close", "take_plate")
+"""The methods that a camera's class must have."""
 
 SENSOR_CALLS = ("open", "close", "vehicle_present")
 """The methods that a sensor's class must have."""
@@ -50,3 +64,13 @@ def load_sensor(name: str) -> type[VehicleSensor]:
     """
     sensor: type[VehicleSensor] = driver_class(name, known=SENSORS, calls=SENSOR_CALLS)
     return sensor
+
+
+def load_camera(name: str) -> type["PlateCamera"]:
+    """Return the class of a number plate camera; raise the errors of `load_sensor`.
+
+    Args:
+        name: One of `CAMERAS`, or `package.module:Class` for your own.
+    """
+    camera: type[PlateCamera] = driver_class(name, known=CAMERAS, calls=CAMERA_CALLS)
+    return camera

@@ -57,6 +57,8 @@ class DevicePorts:
     """The agent's log."""
     journal: Journal | None = None
     """The agent's journal, for state that must survive a restart; None to save nothing."""
+    secret: bytes = field(default=b"", repr=False)
+    """A key for hashes of personal data, which is not in the journal; empty if there is none."""
 
 
 def find_driver(name: str, *, known: Mapping[str, str], calls: Sequence[str]) -> type | str:

@@ -13,9 +13,10 @@ import structlog
 from charger_agent import OutletSettings, Pricing
 from ledger_core import TanglewayError
 from parking_agent import BarrierSettings
+from parking_agent.settings import CameraSettings
 from tangleway.kiosk import Kiosk
 from tests.market import shops
-from tests.market.queued_gate import QUEUED_GATE, Lane, QueuedGate
+from tests.market.queued_gate import QUEUE_CAMERA, QUEUED_GATE, Lane, QueuedGate
 from tests.market.town import LEDGER, Town
 from tests.market.town_kiosk import SAME_PRICE, town_kiosk
 
@@ -70,7 +71,10 @@ class Program:
 
 
 class Story:
-    """The programs and failures of one seed. Two of three car parks have sensors."""
+    """The programs and failures of one seed.
+
+    Two of three car parks have sensors. Half of these have cameras, and half of those are poor.
+    """
 
     def __init__(self, town: Town, seed: int) -> None:
         self.town, self.clock, self.chance = town, town.clock, random.Random(seed)
@@ -78,7 +82,12 @@ class Story:
         self.has_sensors = seed % 3 > 0
         self.entry, self.exit = Lane(town.clock), Lane(town.clock)
         QueuedGate.lanes = {"entry": self.entry, "exit": self.exit}
-        gate = BarrierSettings(driver=QUEUED_GATE, options={"sensor": self.has_sensors})
+        camera = CameraSettings(driver=QUEUE_CAMERA, options={"has_faults": seed % 2 > 0})
+        gate = BarrierSettings(
+            driver=QUEUED_GATE,
+            options={"sensor": self.has_sensors},
+            camera=camera if seed % 3 == 2 else None,
+        )
         self._square = shops.car_park(
             bays=4, pricing=SAME_PRICE, ledger=LONG_HOLDS, entry=gate, exit=gate
         )

@@ -2,11 +2,14 @@
 
 from typing import ClassVar
 
-from parking_agent import Capability, GateDriverSetup, Position
+from parking_agent import Capability, GateDriverSetup, Position, SensorSetup
 from tangleway.runtime import Clock
 
 QUEUED_GATE = "tests.market.queued_gate:QueuedGate"
 """The driver's name in settings. The option `sensor` says whether it detects cars."""
+
+QUEUE_CAMERA = "tests.market.queued_gate:QueueCamera"
+"""The camera's name in settings. With the option `has_faults`, it misreads and misses plates."""
 
 MOVE_UP_S = 2.0
 """How long a car needs to get through the barrier, and the next one to reach the sensor. [s]"""
@@ -69,3 +72,29 @@ class QueuedGate:
 
     async def position(self) -> Position:
         return Position.UNKNOWN
+
+
+class QueueCamera:
+    """Reads the plate of the car in front once, when that car has moved up."""
+
+    is_online = True
+
+    def __init__(self, setup: SensorSetup) -> None:
+        self._lane, self._chance = QueuedGate.lanes[setup.gate], setup.random
+        self._has_faults = setup.options["has_faults"]
+        self._car: str | None = None
+
+    async def open(self) -> None:
+        """Do nothing: there is no connection."""
+
+    async def close(self) -> None:
+        """Do nothing: there is no connection."""
+
+    def take_plate(self) -> str:
+        car, before = self._lane.front, self._car
+        self._car = car
+        if car is None or car == before:
+            return ""
+        plate = f"{car} 100"
+        mistakes = (plate.replace("0", "O"), plate.replace("1", "7"), "")
+        return self._chance.choice((plate, plate, *mistakes)) if self._has_faults else plate

@@ -1,8 +1,8 @@
 """Random stories: visitors charge and park while kiosk, sites, node, broker and connections fail.
 
-Cars queue at barriers with and without sensors, and their drivers tap in any order. Nobody waits
-for energy or at the exit for longer than a failure lasts, plus `NOTICE_S`. In the end, each visitor
-has paid what the sites got for that visitor, and no stay runs without a car.
+Cars queue at barriers with and without sensors and cameras, and their drivers tap in any order.
+Nobody waits for energy or at the exit for longer than a failure lasts, plus `NOTICE_S`. In the end,
+each visitor has paid what the sites got for that visitor, and no stay runs without a car.
 """
 
 import asyncio
@@ -229,7 +229,9 @@ def car_parks_keep_stays(monkeypatch: pytest.MonkeyPatch) -> None:
     def trade_of(settings: Any, runtime: Any) -> Any:
         if not isinstance(settings, ParkingSettings):
             return usual(settings, runtime)
-        ports = DevicePorts(clock=runtime.clock, random=runtime.random, journal=runtime.journal)
+        ports = DevicePorts(
+            clock=runtime.clock, random=runtime.random, journal=runtime.journal, secret=b"k"
+        )
         trade = ParkingTrade(settings, ports, account=runtime.key_pair.public_key)
         return "car_park", Service.PARK, trade
 

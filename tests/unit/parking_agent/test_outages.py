@@ -56,6 +56,29 @@ async def test_a_pass_outlasts_an_outage() -> None:
     assert await after.comes(waits_s=30) == 1
 
 
+@pytest.mark.parametrize("lacks_network", [True, False])
+async def test_the_time_without_a_network_is_free(*, lacks_network: bool) -> None:
+    """The first interval is billed: nobody knows when in it the network has failed."""
+
+    async def answer() -> bool:
+        return lacks_network
+
+    park = Park()
+    await park.trade.open()
+    terms = await park.enter()
+    await park.trade.free(terms, State.FAILED)
+    park.trade.lacks_network = answer
+    watching = asyncio.create_task(park.trade.watch())
+    await park.story(0)
+    for _ in range(10):
+        await park.clock.advance(ONLINE_EVERY_S)
+    await end_tasks(watching)
+
+    billed_s = round((1 if lacks_network else 10) * ONLINE_EVERY_S * SPEED)
+    usage = Usage(time_s=min(billed_s, HOUR_S), idle_s=max(0, billed_s - HOUR_S))
+    assert park.trade.status["owed"] == pytest.approx(terms.tariff.cost(usage), abs=2)
+
+
 @pytest.mark.parametrize("step_s", [1, 900, HOUR_S])
 async def test_many_bills_cost_as_much_as_one(step_s: int) -> None:
     """Agreements end at odd times, and the next ones begin minutes later."""

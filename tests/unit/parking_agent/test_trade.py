@@ -46,7 +46,7 @@ class Park:
         self.clock = ManualClock(speed=SPEED)
         self.trade = ParkingTrade(
             car_park("square", **changes),
-            DevicePorts(clock=self.clock, random=random.Random(1), journal=journal),
+            DevicePorts(clock=self.clock, random=random.Random(1), journal=journal, secret=b"k"),
             account=bytes(32),
         )
 

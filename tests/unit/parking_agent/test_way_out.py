@@ -6,8 +6,9 @@ import pytest
 
 from parking_agent import BarrierSettings, Position
 from parking_agent.operator_console import ParkingByHand
+from parking_agent.pass_rules import NEXT_DRIVER_S
 from parking_agent.trade import ParkingTrade
-from parking_agent.way_out import DRIVE_OFF_S, MISSED_MAX, NEXT_DRIVER_S, TOO_SLOW_S
+from parking_agent.way_out import DRIVE_OFF_S, MISSED_MAX, TOO_SLOW_S
 from tangleway.negotiation import (
     PAID_LATER,
     PAY_LATER,
@@ -35,10 +36,15 @@ class SensedPark(Park):
     """A car park whose exit has a loop, with cars that come to it and drive off."""
 
     def __init__(
-        self, journal: MemoryJournal | None = None, *, pulse_s: float = 5, driver: str = LOOP_GATE
+        self,
+        journal: MemoryJournal | None = None,
+        *,
+        pulse_s: float = 5,
+        driver: str = LOOP_GATE,
+        **changes: object,
     ) -> None:
         gate = BarrierSettings(driver=driver, opens_on_fault=True, pulse_s=pulse_s)
-        super().__init__(journal=journal, bays=5, exit=gate)
+        super().__init__(journal=journal, **({"bays": 5, "exit": gate} | changes))
 
     @property
     def exit(self) -> LoopGate:
@@ -584,6 +590,31 @@ async def test_a_debt_within_the_booked_time_locks_no_other_driver_in(park: Sens
     await park.trade.free(first, State.FAILED)
     await park.story(1_000)
     assert await leaves_twice(park, second, 3) == WAY_IS_FREE
+
+
+@pytest.mark.parametrize(
+    ("paid_h", "owed_h", "trusted_h", "opens"),
+    [(0, 2, 0, False), (3, 2, 0, True), (24, 5, 0, False), (0, 24, 48, True)],
+)
+async def test_a_debtor_locks_a_driver_in_only_if_much_can_be_stolen(
+    paid_h: int, owed_h: int, trusted_h: int, *, opens: bool
+) -> None:
+    """A thief gains at most as many hours as the friend has paid for, and never more than four."""
+    park = SensedPark(trusted_debt_s=trusted_h * 3_600)
+    await park.trade.open()
+    debtor, terms = await park.enter(1), await park.enter(2)
+    await park.trade.free(debtor, State.FAILED)
+    now_us, hour_us = park.clock.now_us(), round(3_600e6 / SPEED)
+    owing, paying = park.trade.cars
+    owing.paid_until_us = owing.booked_until_us = now_us - owed_h * hour_us
+    paying.since_us = now_us - paid_h * hour_us
+
+    assert (await leaves_twice(park, terms, 3) == WAY_IS_FREE) is opens
+    alert = park.trade.faults["books" if opens else "exit"]
+    assert ("presumed gone: 1" if opens else "a driver who has paid gets no opening") in alert
+
+    await ParkingByHand(park.trade).pass_by_hand("exit", "")
+    assert "exit" not in park.trade.faults
 
 
 async def test_days_of_unpaid_booked_time_get_no_second_opening(park: SensedPark) -> None:

@@ -1,0 +1,214 @@
+"""Which cars wait at the barriers of an entry or an exit, according to their cameras.
+
+A camera reads a plate while its car approaches, and may say nothing more while the car waits. So a
+lane keeps the latest plate for as long as its vehicle sensor detects a vehicle. The result is a
+*sighting*. A barrier without a camera has sightings, too, but never knows the plate.
+"""
+
+import asyncio
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+
+from ledger_core import InputError
+from ledger_core.units import US_PER_S
+from parking_agent.barriers import SENSOR_POLL_INTERVAL_S, has_sensor, vehicle_seen
+from parking_agent.drivers import GateDriver, SensorSetup
+from parking_agent.drivers.loading import load_camera
+from parking_agent.plates import Plate
+from parking_agent.settings import BarrierSettings, CameraSettings
+from tangleway.runtime import DevicePorts, end_tasks
+
+READ_S = 5.0
+"""How long a camera may need for a plate after the sensor has detected its car. [real s]"""
+
+APPROACH_S = 10.0
+"""How long a car may need from the camera's first reading to the sensor. [real s]"""
+
+PASS_S = 15.0
+"""How long after an opening the camera may still read the car that drives through. [real s]"""
+
+UNREAD_MAX = 3
+"""Number of openings in a row without a plate at which a camera is reported: single plates are
+dirty, but rarely three."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Sighting:
+    """A vehicle at a barrier."""
+
+    lane: str = ""
+    """The barrier's name; empty for a vehicle in any lane."""
+    plate: Plate | None = None
+    """None if no plate was read."""
+    since_us: int = 0
+    """When the vehicle has come, or the barrier has last opened. [µs since 1970]"""
+    has_camera: bool = False
+    """Whether a camera works here, and so should read the plate."""
+    is_passing: bool = False
+    """Whether the barrier has just opened for this plate."""
+
+
+class _Lane:
+    """One barrier with its camera."""
+
+    def __init__(
+        self, name: str, gate: GateDriver, settings: CameraSettings, *, ports: DevicePorts
+    ) -> None:
+        assert ports.secret, "plates are hashed with a key"
+        if not has_sensor(gate):
+            raise InputError(
+                f"barrier {name!r} has a camera but no vehicle sensor, so the agent cannot tell"
+                " when a car has gone: add one under `sensor`"
+            )
+        self.gate = gate
+        self.camera = load_camera(settings.driver)(
+            SensorSetup(
+                gate=name,
+                options=settings.options,
+                clock=ports.clock,
+                random=ports.random,
+                log=ports.log,
+            )
+        )
+        self._name, self._key = name, ports.secret
+
+        self._occupied_us: int | None = None
+        """See `Sighting.since_us`; None while the sensor detects no vehicle."""
+        self._plate: Plate | None = None
+        self._read_us = 0
+        """When `_plate` was first read. [µs since 1970]"""
+        self._passing: Plate | None = None
+        """The plate for which the barrier has opened, for `PASS_S`."""
+        self._opened_us = 0
+        self._unread_cars = 0
+
+    @property
+    def fault(self) -> str:
+        """A sentence about the camera if it does not work; otherwise empty."""
+        if not self.camera.is_online:
+            return "its camera is offline, so cars are only counted: check its power and broker"
+        if self._unread_cars >= UNREAD_MAX:
+            return (
+                f"its camera has not read the plates of the last {self._unread_cars} cars: check"
+                " its view and its options"
+            )
+        return ""
+
+    def note_sensor(self, *, detects_vehicle: bool, now_us: int) -> None:
+        self._update_plate(now_us)
+        if not detects_vehicle:
+            self._occupied_us = None
+            if now_us > self._read_us + APPROACH_S * US_PER_S:
+                self._plate = None
+        elif self._occupied_us is None:
+            self._occupied_us = now_us
+
+    def note_opening(self, now_us: int) -> None:
+        if self._occupied_us is not None:
+            self._occupied_us = self._opened_us = now_us
+            self._passing = self._plate
+            self._unread_cars += self._plate is None
+
+    def sighting(self, now_us: int) -> Sighting | None:
+        """Return the vehicle in this lane; None if the sensor detects none."""
+        self._update_plate(now_us)
+        if self._occupied_us is None:
+            return None
+        return Sighting(
+            lane=self._name,
+            plate=self._plate,
+            since_us=self._occupied_us,
+            has_camera=not self.fault,
+            is_passing=self._plate is not None and self._plate == self._passing,
+        )
+
+    def _update_plate(self, now_us: int) -> None:
+        # In a tight queue, the sensor sees no gap. The next car must not inherit this plate.
+        if self._passing is not None and now_us > self._opened_us + PASS_S * US_PER_S:
+            self._plate = None if self._plate == self._passing else self._plate
+            self._passing = None
+
+        plate = Plate.of_text(self.camera.take_plate(), key=self._key)
+        if plate is not None and plate != self._plate:
+            self._plate, self._read_us, self._unread_cars = plate, now_us, 0
+
+
+class Cameras:
+    """The cameras of an entry or an exit: one for each lane, or none.
+
+    Args:
+        barriers: The barriers' settings by name.
+        gates: Their drivers by name.
+        ports: The clock and log for drivers, and the key for plates.
+        now_us: Returns the current time, which advances steadily. [µs since 1970]
+
+    Raises:
+        UnknownDriverError: There is no such camera, or its options are invalid.
+        InputError: A barrier has a camera, but no vehicle sensor.
+    """
+
+    def __init__(
+        self,
+        barriers: Mapping[str, BarrierSettings],
+        gates: Mapping[str, GateDriver],
+        ports: DevicePorts,
+        *,
+        now_us: Callable[[], int],
+    ) -> None:
+        self._clock, self._now_us = ports.clock, now_us
+        self._lanes = {
+            name: _Lane(name, gates[name], settings.camera, ports=ports)
+            for name, settings in barriers.items()
+            if settings.camera is not None
+        }
+        self._watching: list[asyncio.Task[None]] = []
+
+    async def open(self) -> None:
+        """Start to watch all lanes."""
+        for lane in self._lanes.values():
+            await lane.camera.open()
+            self._watching.append(asyncio.create_task(self._watch(lane)))
+
+    async def close(self) -> None:
+        """Disconnect from the cameras; calling it again changes nothing."""
+        await end_tasks(*self._watching)
+        for lane in self._lanes.values():
+            await lane.camera.close()
+
+    @property
+    def faults(self) -> dict[str, str]:
+        """A sentence about each camera that does not work, by the name of its barrier."""
+        return {name: lane.fault for name, lane in self._lanes.items() if lane.fault}
+
+    def sightings(self) -> list[Sighting]:
+        """Return the vehicle in each occupied lane; without cameras, one unknown vehicle."""
+        if not self._lanes:
+            return [Sighting()]
+        sightings = (lane.sighting(self._now_us()) for lane in self._lanes.values())
+        return [each for each in sightings if each is not None]
+
+    async def read(self, lane: str = "") -> Sighting:
+        """Wait briefly for the plate of a newly arrived vehicle, and return what is known then.
+
+        Args:
+            lane: The lane to prefer if several have a vehicle.
+        """
+        until_us = self._now_us() + READ_S * US_PER_S
+        while True:
+            sightings = sorted(self.sightings(), key=lambda each: each.lane != lane)
+            first = sightings[0] if sightings else Sighting(has_camera=True)
+            is_read = first.plate is not None and not first.is_passing
+            if is_read or not first.has_camera or self._now_us() >= until_us:
+                return first
+            await self._clock.sleep(SENSOR_POLL_INTERVAL_S)
+
+    def note_opening(self, lane: str) -> None:
+        """Record that a lane has opened for the vehicle in it."""
+        if lane in self._lanes:
+            self._lanes[lane].note_opening(self._now_us())
+
+    async def _watch(self, lane: _Lane) -> None:
+        while True:
+            is_detected = bool(await vehicle_seen(lane.gate))
+            lane.note_sensor(detects_vehicle=is_detected, now_us=self._now_us())
+            await self._clock.sleep(SENSOR_POLL_INTERVAL_S)

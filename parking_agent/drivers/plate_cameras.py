@@ -1,0 +1,151 @@
+"""Cameras that read number plates, and publish them through an MQTT broker.
+
+A camera only passes on what it has read; `parking_agent.cameras` decides to which vehicle that
+belongs. Plates are personal data, so no message of a camera is ever logged.
+
+A plate that the broker has retained is always ignored: its car may have left long ago.
+"""
+
+from typing import Annotated, Protocol
+
+import msgspec
+
+from parking_agent.drivers.broker_device import BrokerDevice
+from parking_agent.drivers.sensing import SensorSetup
+from tangleway.devices import DeviceMessage, document_of, fields_of, value_at
+from tangleway.runtime import BrokerOptions, driver_options
+
+Topic = Annotated[str, msgspec.Meta(min_length=1, max_length=512, pattern=r"^[^#]*\Z")]
+"""A topic, in which `+` matches any single level."""
+
+TopicPart = Annotated[str, msgspec.Meta(min_length=1, max_length=200, pattern=r"^[^#+]*\Z")]
+
+OFFLINE = frozenset({b"offline", b"stopped", b"disabled"})
+"""The payloads with which a camera's status says that it reads nothing, in lower case."""
+
+
+class PlateCamera(Protocol):
+    """The interface that each camera must have.
+
+    Raises:
+        InputError: The camera's options are invalid.
+    """
+
+    def __init__(self, setup: SensorSetup) -> None: ...
+
+    async def open(self) -> None:
+        """Start to connect, without waiting; retry in the background until `close`."""
+        ...
+
+    async def close(self) -> None:
+        """Disconnect; calling it again changes nothing."""
+        ...
+
+    @property
+    def is_online(self) -> bool:
+        """False if the camera is known to read nothing now."""
+        ...
+
+    def take_plate(self) -> str:
+        """Return the latest plate that was read since the last call; empty if there is none."""
+        ...
+
+
+class _BrokerCamera(BrokerDevice):
+    """A camera behind a broker, with topics that say whether it is online."""
+
+    def __init__(self, setup: SensorSetup, *, broker: str, status_topics: list[str]) -> None:
+        super().__init__(setup, broker=broker)
+        self._plate = ""
+        self._statuses: dict[str, bytes] = {}
+        """The latest payload, by topic."""
+        for topic in status_topics:
+            self.link.listen(topic, self._handle_status)
+
+    async def open(self) -> None:
+        await self.link.__aenter__()
+        self._is_entered = True
+
+    @property
+    def is_online(self) -> bool:
+        return self.link.is_up and OFFLINE.isdisjoint(self._statuses.values())
+
+    def take_plate(self) -> str:
+        plate, self._plate = self._plate, ""
+        return plate
+
+    def _handle_status(self, message: DeviceMessage) -> None:
+        self._statuses[message.topic] = message.payload.strip().lower()
+
+    def _note_plate(self, message: DeviceMessage, plate: object) -> None:
+        if isinstance(plate, str) and not message.is_retained:
+            self._plate = plate
+
+
+class FrigateOptions(BrokerOptions, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The options of a Frigate camera, from the settings file."""
+
+    camera: TopicPart
+    """The camera's name in Frigate."""
+    prefix: TopicPart = "frigate"
+    """Frigate's `topic_prefix`."""
+
+
+class FrigateCamera(_BrokerCamera):
+    """One camera of Frigate, with licence plate recognition.
+
+    The topics are those of Frigate 0.18: `docs/docs/integrations/mqtt.md` in its source.
+
+    Raises:
+        UnknownDriverError: The options are invalid.
+    """
+
+    def __init__(self, setup: SensorSetup) -> None:
+        options = driver_options(setup.options, FrigateOptions, driver="frigate")
+        prefix, self._name = options.prefix, options.camera
+        status_topics = [f"{prefix}/available", f"{prefix}/{self._name}/status/detect"]
+        super().__init__(setup, broker=options.broker, status_topics=status_topics)
+        self.link.listen(f"{prefix}/tracked_object_update", self._handle_update)
+
+    def _handle_update(self, message: DeviceMessage) -> None:
+        """Process an update. All cameras share the topic, and also send faces and descriptions."""
+        update = fields_of(message.payload)
+        if update.get("type") == "lpr" and update.get("camera") == self._name:
+            self._note_plate(message, update.get("plate"))
+
+
+class MqttCameraOptions(BrokerOptions, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The options of a camera on an MQTT topic, from the settings file."""
+
+    topic: Topic
+    """The topic of the plates."""
+    path: str = ""
+    """The path of the plate in the JSON payload; empty if the whole payload is the plate."""
+    status_topic: TopicPart | None = None
+    """The topic on which the camera or its broker publishes `offline`; None if there is none."""
+    unread: tuple[str, ...] = ("unknown", "unavailable", "none", "null", "noplate", "no plate")
+    """Texts that the camera sends if it cannot read a plate, in upper or lower case."""
+
+
+class MqttCamera(_BrokerCamera):
+    """Any camera that publishes plates on an MQTT topic.
+
+    Raises:
+        UnknownDriverError: The options are invalid.
+    """
+
+    def __init__(self, setup: SensorSetup) -> None:
+        options = driver_options(setup.options, MqttCameraOptions, driver="mqtt")
+        self._path, self._unread = options.path, {text.lower() for text in options.unread}
+        status_topics = [options.status_topic] if options.status_topic else []
+        super().__init__(setup, broker=options.broker, status_topics=status_topics)
+        self.link.listen(options.topic, self._handle_message)
+
+    def _handle_message(self, message: DeviceMessage) -> None:
+        document = document_of(message.payload)
+        if self._path or isinstance(document, str | dict | list):
+            plate = value_at(document, self._path)
+        else:  # Plates such as 12345 and 12E45 are numbers in JSON.
+            plate = message.payload.decode(errors="replace")
+        if str(plate).strip().lower() not in self._unread:
+            self._note_plate(message, plate)

@@ -1,0 +1,108 @@
+"""Whose pass may open the exit for which vehicle; `parking_agent.way_out` introduces passes.
+
+A pass is meant for the car whose plate the entry has read: its *own car*. But plates are misread,
+or not read at all, and a driver who has paid must still get out. So other vehicles can *borrow* a
+pass:
+
+- A vehicle that matches no stay borrows any pass, once the camera and its own driver have had
+  their time. Without a camera, every vehicle is of this kind, and there is no such wait.
+- The car of another stay borrows a pass only if the two may have been *mixed up*, and the driver
+  who has paid *insists*, by asking again while that car waits.
+
+A pass that may have let a car out already is never lent to a *debtor*, a car that owes much.
+"""
+
+from collections.abc import Callable, Sequence
+
+from ledger_core.units import US_PER_S
+from parking_agent.cameras import READ_S, Sighting
+from parking_agent.plates import Plate
+from parking_agent.stays import ParkedCar, StayBook
+from parking_agent.way_in import STRANGER_S
+
+NEXT_DRIVER_S = 20.0
+"""How long a driver needs to pay at the exit. A vehicle that may not be the car that has paid waits
+for this time, in which its own driver can pay. [real s]"""
+
+OPENINGS_MAX = 5
+"""How often the exit opens for a stay's own car after one payment. More would only serve cars with
+a copy of its plate."""
+
+
+class PassRules:
+    """Decides for which vehicles a stay's pass is valid.
+
+    Args:
+        stays: The cars and their plates.
+        is_debtor: Returns whether the first car owes so much that it might steal an opening that
+            the second one has paid for.
+        now_us: Returns the current time, which advances steadily. [µs since 1970]
+    """
+
+    def __init__(
+        self,
+        stays: StayBook,
+        *,
+        is_debtor: Callable[[ParkedCar, ParkedCar], bool],
+        now_us: Callable[[], int],
+    ) -> None:
+        self._stays = stays
+        self._is_debtor = is_debtor
+        self._now_us = now_us
+
+    def is_own_car(self, parked: ParkedCar, sighting: Sighting) -> bool:
+        """Return whether a vehicle has the plate of a stay."""
+        return parked in self._stays.with_plate(sighting.plate)
+
+    def cars_matching(self, sighting: Sighting) -> list[ParkedCar]:
+        """Return the cars that have the plate of a vehicle, and may still be inside."""
+        return [car for car in self._stays.with_plate(sighting.plate) if car.may_be_inside]
+
+    def may_borrow(self, parked: ParkedCar, sighting: Sighting, *, insisted_us: int | None) -> bool:
+        """Return whether a stay's pass opens the exit now for a vehicle that is not its own car.
+
+        Args:
+            insisted_us: When the driver has last asked again; None if never. [µs since 1970]
+        """
+        if parked.is_out and not self.allows_second_opening(parked, sighting):
+            return False
+        if parked.may_have_passed and self.may_be_debtor(sighting, payer=parked):
+            return False
+
+        waited_s = (self._now_us() - sighting.since_us) / US_PER_S
+        if sighting.plate is not None and (cars := self.cars_matching(sighting)):
+            insists = insisted_us is not None and insisted_us >= sighting.since_us
+            is_mixed_up = _may_be_mixed_up(parked, cars, plate=sighting.plate)
+            return insists and is_mixed_up and waited_s >= NEXT_DRIVER_S
+        if not sighting.has_camera:
+            return True
+        return waited_s >= (READ_S if parked.plate is None else NEXT_DRIVER_S)
+
+    def allows_second_opening(self, parked: ParkedCar, sighting: Sighting) -> bool:
+        """Return whether a stay that has ended may open the exit again for a vehicle."""
+        if self.is_own_car(parked, sighting):
+            return parked.openings < OPENINGS_MAX
+        is_unknown_plate = sighting.plate is not None and not self.cars_matching(sighting)
+        if parked.was_recognised and is_unknown_plate:  # The own car looks different.
+            return False
+        return parked.openings <= 1 and not self.may_be_debtor(sighting, payer=parked)
+
+    def may_be_debtor(self, sighting: Sighting, *, payer: ParkedCar) -> bool:
+        """Return whether a vehicle may be a debtor. One that matches no stay may be any car."""
+        cars = self.cars_matching(sighting) or [*self._stays, *self._stays.presumed_gone]
+        return any(car is not payer and car.is_in and self._is_debtor(car, payer) for car in cars)
+
+
+def _may_be_mixed_up(parked: ParkedCar, cars: Sequence[ParkedCar], *, plate: Plate) -> bool:
+    """Return whether a vehicle may be the car of a stay, although its plate matches other cars.
+
+    Either the plate was misread, or the stays were: two drivers in a queue at the entry may each
+    have paid for the other's car. Exchanging these stays gains nothing, as they began together.
+    Neither does paying for a longer stay that has no plate, such as that of a lost ticket.
+    """
+    if plate.resembles(parked.plate) or all(car.plate != plate for car in cars):
+        return True
+    queue_us = STRANGER_S * US_PER_S
+    if parked.plate is None:
+        return all(parked.since_us <= car.since_us + queue_us for car in cars)
+    return all(abs(parked.since_us - car.since_us) <= queue_us for car in cars)

@@ -1,0 +1,52 @@
+"""Number plates, in a form that can be compared but not read.
+
+A plate is personal data, so its text is hashed as soon as a camera has read it. The hashes have a
+key that is not in the journal: there are so few plates that anybody could otherwise try them all.
+
+Cameras make mistakes. Characters that look alike, such as O and 0, count as the same. Two plates
+that differ in one other character *resemble* each other: they may be the same car, or two cars of
+a fleet.
+"""
+
+import hmac
+from typing import Self
+
+import msgspec
+
+LOOKALIKES = str.maketrans("OQIBSZÄÖÜ", "001852A0U")
+"""Replaces each character that cameras confuse with another one."""
+
+LENGTHS = range(3, 17)
+"""The numbers of letters and digits that a plate can have. Shorter texts are mostly parts of a
+plate, and would resemble too many others."""
+
+HASH_SIZE = 8
+"""Enough that no two plates in a car park have the same hash by chance. [bytes]"""
+
+
+class Plate(msgspec.Struct, frozen=True, kw_only=True):
+    """The keyed hashes of a number plate."""
+
+    whole: bytes
+    """The hash of the whole text."""
+    shortened: frozenset[bytes]
+    """The hashes of the text without one of its characters, for each character."""
+
+    @classmethod
+    def of_text(cls, text: str, *, key: bytes) -> Self | None:
+        """Return the plate that a camera has read; None if the text cannot be a plate."""
+        letters = "".join(filter(str.isalnum, text)).upper().translate(LOOKALIKES)
+        if len(letters) not in LENGTHS:
+            return None
+
+        def hashed(part: str) -> bytes:
+            return hmac.digest(key, f"plate {part}".encode(), "sha256")[:HASH_SIZE]
+
+        parts = (letters[:at] + letters[at + 1 :] for at in range(len(letters)))
+        return cls(whole=hashed(letters), shortened=frozenset(map(hashed, parts)))
+
+    def resembles(self, other: "Plate | None") -> bool:
+        """Return whether two plates are equal but for a wrong, missing or misplaced character."""
+        if other is None:
+            return False
+        return not {self.whole, *self.shortened}.isdisjoint({other.whole, *other.shortened})

@@ -1,0 +1,549 @@
+"""A car park whose cameras read number plates: honest drivers get out, and thieves gain nothing."""
+
+import asyncio
+import random
+import string
+from collections.abc import AsyncIterator, Awaitable
+from typing import TypeVar
+
+import pytest
+from structlog.testing import capture_logs
+
+from ledger_core import InputError
+from parking_agent import BarrierSettings, PassbackError, SensorSetup
+from parking_agent.cameras import APPROACH_S, PASS_S, READ_S, UNREAD_MAX
+from parking_agent.operator_console import ParkingByHand
+from parking_agent.pass_rules import NEXT_DRIVER_S
+from parking_agent.plates import Plate
+from parking_agent.settings import CameraSettings
+from parking_agent.way_in import STRANGER_S
+from parking_agent.way_out import DRIVE_OFF_S, LOCKED_IN_S, TOO_SLOW_S
+from tangleway.negotiation import ENTRY_OPENS, WAY_IS_FREE, Needs, State, Terms, Usage
+from tangleway.runtime import MemoryJournal, end_tasks
+from tests.market.shops import HOUR_PRICE, car_park, gate
+from tests.parking.loop_gate import LOOP_GATE, RELAY_GATE
+from tests.unit.parking_agent.test_way_out import DAY_S, SensedPark
+
+T = TypeVar("T")
+
+ANNA, BEN, CARL = "KA-NN 100", "HH-XY 4711", "M-CR 963"
+
+UNREAD = ""
+
+
+class Camera:
+    """Reads what a test shows it, once."""
+
+    def __init__(self, _setup: SensorSetup) -> None:
+        self.is_online, self.plate = True, ""
+
+    async def open(self) -> None:
+        """Do nothing: there is no connection."""
+
+    async def close(self) -> None:
+        """Do nothing: there is no connection."""
+
+    def take_plate(self) -> str:
+        plate, self.plate = self.plate, ""
+        return plate
+
+
+CAMERA = CameraSettings(driver=f"{__name__}:Camera")
+
+BARRIER = BarrierSettings(driver=RELAY_GATE, camera=CAMERA)
+
+
+class CameraPark(SensedPark):
+    """A car park with a relay, a loop and a camera at each barrier."""
+
+    def __init__(self, journal: MemoryJournal | None = None, **changes: object) -> None:
+        super().__init__(journal, **({"entry": BARRIER, "exit": BARRIER} | changes))
+        self._numbers = iter(range(1, 200))
+
+    def camera(self, lane: str) -> Camera:
+        return (self.trade._entry_cameras._lanes | self.trade._exit_cameras._lanes)[lane].camera
+
+    def openings(self, lane: str = "exit") -> int:
+        return self.trade.gates[lane].pulses
+
+    async def waits(self, seconds: float) -> None:
+        for _ in range(round(seconds)):
+            await self.clock.advance(1)
+
+    async def meanwhile(self, work: Awaitable[T]) -> T:
+        """Let time pass until some work is done."""
+        task = asyncio.ensure_future(work)
+        while not task.done():
+            await self.waits(1)
+        return await task
+
+    async def skips(self, seconds: float) -> None:
+        """Let a long time pass, in which no car comes and the cameras need not be asked."""
+        cameras = (self.trade._entry_cameras, self.trade._exit_cameras)
+        for each in cameras:
+            await each.close()
+        await self.clock.advance(seconds)
+        for each in cameras:
+            await each.open()
+        await self.waits(1)
+
+    async def arrives(self, plate: str, lane: str = "exit", *, waits_s: float = 1) -> int:
+        """Let a car come to a barrier and wait; return how often that has opened by then."""
+        self.camera(lane).plate = plate
+        self.trade.gates[lane].vehicle_comes()
+        await self.waits(waits_s)
+        return self.openings(lane)
+
+    async def goes(self, lane: str = "exit") -> None:
+        """Let the car at a barrier leave its sensor, some time before the next one comes."""
+        self.trade.gates[lane].vehicle_leaves()
+        await self.waits(max(APPROACH_S, DRIVE_OFF_S, PASS_S) + 1)
+
+    async def buys(self) -> Terms:
+        return await self.meanwhile(self.enter(next(self._numbers)))
+
+    async def parks(self, plate: str) -> Terms:
+        await self.arrives(plate, "entry")
+        terms = await self.buys()
+        await self.goes("entry")
+        return terms
+
+    async def parks_for_days(self, plate: str) -> Terms:
+        """Return the terms of a debtor."""
+        terms = await self.parks(plate)
+        await self.trade.free(terms, State.FAILED)
+        await self.skips(5 * DAY_S)
+        return terms
+
+    async def taps(self, terms: Terms, *, has_left: bool = False) -> Terms | str:
+        """Let a driver ask for the exit again; after the stay, that is a second opening."""
+        stay = b"" if has_left else terms.dialogue
+        return await self.asks_to_leave(terms, next(self._numbers), stay=stay)
+
+    async def asks_for_entry(self, terms: Terms) -> None:
+        needs = Needs(time_s=60, is_at_entry=True)
+        assert await self.asks(terms, 200, needs, stay=terms.dialogue) == ENTRY_OPENS
+        await self.waits(1)
+
+    async def tidies(self) -> None:
+        watching = asyncio.create_task(self.trade.watch())
+        await self.waits(1)
+        await end_tasks(watching)
+
+    @property
+    def stays(self) -> list[bytes]:
+        return [parked.stay for parked in self.trade.cars]
+
+
+@pytest.fixture
+async def park() -> AsyncIterator[CameraPark]:
+    park = CameraPark(MemoryJournal())
+    await park.trade.open()
+    yield park
+    await park.trade.close()
+
+
+# --- honest drivers
+
+
+@pytest.mark.parametrize("read", [ANNA, "kann1OO", "KA-NN 700", "KA-NN 10", "XKA-NN 100"])
+async def test_a_car_that_has_paid_leaves_at_once(park: CameraPark, read: str) -> None:
+    """Even if one character is misread, and long after the payment."""
+    await park.pays(await park.parks(ANNA))
+    await park.waits(2 * NEXT_DRIVER_S)
+    assert await park.arrives(read) == 1
+    await park.goes()
+    assert (park.stays, park.trade.faults) == ([], {})
+
+
+@pytest.mark.parametrize("second", [BEN, "KA-NN 101"])
+async def test_in_a_queue_each_car_leaves_on_its_own_payment(park: CameraPark, second: str) -> None:
+    """The second driver pays first. Nobody is asked whether the car has left."""
+    anna, ben, carl = [await park.parks(plate) for plate in (ANNA, second, CARL)]
+    await park.arrives(ANNA)
+    await park.pays(ben)
+    await park.waits(3 * NEXT_DRIVER_S)
+    assert park.openings() == 0
+
+    await park.pays(anna)
+    park.exit.vehicle_leaves()
+    await park.waits(2)
+    assert park.stays == [ben.dialogue, carl.dialogue]
+    assert await park.arrives(second) == 2
+    await park.goes()
+    assert [(car.stay, car.may_have_left_us) for car in park.trade.cars] == [(carl.dialogue, None)]
+
+
+@pytest.mark.parametrize(
+    ("at_entry", "at_exit", "waits_s"),
+    [
+        (UNREAD, ANNA, READ_S),
+        (UNREAD, UNREAD, READ_S),
+        (ANNA, UNREAD, NEXT_DRIVER_S),
+        (ANNA, CARL, NEXT_DRIVER_S),
+    ],
+)
+async def test_a_car_whose_plate_is_not_recognised_leaves_a_little_later(
+    park: CameraPark, at_entry: str, at_exit: str, waits_s: float
+) -> None:
+    terms = await park.parks(at_entry)
+    await park.pays(terms)
+    assert await park.arrives(at_exit, waits_s=waits_s - 1) == 0
+    await park.waits(2)
+    await park.goes()
+    assert (park.openings(), park.stays, park.trade.faults) == (1, [], {})
+
+
+async def test_a_car_that_has_backed_off_leaves_its_plate_to_no_other(park: CameraPark) -> None:
+    await park.parks(BEN)
+    anna = await park.parks(ANNA)
+    await park.arrives(BEN)
+    await park.goes()
+    await park.pays(anna)
+    assert await park.arrives(UNREAD, waits_s=NEXT_DRIVER_S + 1) == 1
+
+
+async def test_without_its_cameras_a_car_park_counts_cars(park: CameraPark) -> None:
+    anna = await park.parks(ANNA)
+    park.camera("entry").is_online = park.camera("exit").is_online = False
+    ben = await park.parks(UNREAD)
+    for terms in (anna, ben):
+        await park.arrives(UNREAD)
+        await park.pays(terms)
+        await park.goes()
+    assert (park.openings(), park.stays) == (2, [])
+    assert ["camera is offline" in fault for fault in park.trade.faults.values()] == [True, True]
+
+
+async def test_a_camera_that_reads_nothing_is_reported(park: CameraPark) -> None:
+    for _ in range(UNREAD_MAX):
+        await park.parks(UNREAD)
+    assert "has not read the plates of the last 3 cars" in park.trade.faults["entry"]
+    await park.parks(ANNA)
+    assert park.trade.faults == {}
+
+
+async def test_a_second_opening_is_for_the_car_that_has_paid(park: CameraPark) -> None:
+    """A debtor is inside, and a car with a dirty plate has taken the first opening."""
+    await park.parks_for_days(BEN)
+    _, anna = await park.parks(CARL), await park.parks(ANNA)
+    await park.arrives(UNREAD, waits_s=NEXT_DRIVER_S + 1)
+    await park.pays(anna)
+    await park.goes()
+
+    await park.arrives(ANNA)
+    assert await park.taps(anna, has_left=True) == WAY_IS_FREE
+    await park.waits(1)
+    await park.goes()
+    assert (park.openings(), sorted(park.trade.faults)) == (2, ["books", "plates"])
+
+
+async def test_a_car_that_backs_off_from_the_open_exit_puts_no_car_in_doubt(
+    park: CameraPark,
+) -> None:
+    await park.parks_for_days(BEN)
+    anna = await park.parks(ANNA)
+    await park.arrives(ANNA)
+    await park.pays(anna)
+    await park.goes()
+
+    await park.arrives(ANNA)
+    assert await park.taps(anna, has_left=True) == WAY_IS_FREE
+    await park.waits(1)
+    await park.goes()
+    assert (park.openings(), park.trade.faults) == (2, {})
+
+
+async def test_a_car_that_backs_off_from_a_relay_needs_no_staff(park: CameraPark) -> None:
+    """It may have got through after all, so its pass is not for a car that hides its plate."""
+    ben = await park.parks_for_days(BEN)
+    anna = await park.parks(ANNA)
+    await park.arrives(ANNA)
+    await park.pays(anna)
+    await park.waits(DRIVE_OFF_S + 2)
+    await park.goes()
+
+    assert await park.arrives(UNREAD, waits_s=2 * NEXT_DRIVER_S) == 1
+    await park.goes()
+    assert await park.arrives(ANNA) == 2
+    await park.goes()
+    assert park.stays == [ben.dialogue]
+
+
+async def test_drivers_who_have_paid_for_each_other_at_the_entry_get_out(park: CameraPark) -> None:
+    """Ben pays while Anna's car is in front, and Anna while his is. She has to tap twice."""
+    ben, anna = await park.parks(ANNA), await park.parks(BEN)
+    await park.arrives(ANNA)
+    await park.pays(anna)
+    await park.waits(NEXT_DRIVER_S)
+    assert await park.taps(anna) == WAY_IS_FREE
+    await park.goes()
+    assert (park.openings(), park.stays) == (1, [ben.dialogue])
+
+    await park.arrives(BEN)
+    await park.pays(ben)
+    await park.goes()
+    assert (park.openings(), park.stays, park.trade.faults) == (2, [], {})
+
+
+async def test_a_restart_forgets_no_plate() -> None:
+    journal = MemoryJournal()
+    before, after = CameraPark(journal), CameraPark(journal)
+    await before.trade.open()
+    await before.parks(BEN)
+    await before.pays(await before.parks(ANNA))
+    await before.trade.close()
+
+    await after.trade.open()
+    assert await after.arrives(BEN, waits_s=2 * NEXT_DRIVER_S) == 0
+    await after.goes()
+    assert await after.arrives(ANNA) == 1
+    await after.trade.close()
+
+
+async def test_only_the_lane_of_the_car_that_has_paid_opens() -> None:
+    lanes = {"exit": BarrierSettings(opens_on_fault=True), "exits": {"a": BARRIER, "b": BARRIER}}
+    park = CameraPark(**lanes)
+    await park.trade.open()
+    ben, anna = await park.parks_for_days(BEN), await park.parks(ANNA)
+    await park.arrives(BEN, "a")
+    await park.arrives(ANNA, "b")
+    await park.meanwhile(park.pays(anna))
+    park.trade.gates["b"].vehicle_leaves()
+    await park.waits(2)
+    await park.goes("a")
+    assert (park.openings("a"), park.openings("b")) == (0, 1)
+    assert (park.stays, park.trade.faults) == ([ben.dialogue], {})
+    await park.trade.close()
+
+
+async def test_staff_need_not_name_the_car_that_the_camera_sees(park: CameraPark) -> None:
+    anna, _ = await park.parks(ANNA), await park.parks(BEN)
+    await park.arrives(BEN)
+    await ParkingByHand(park.trade).pass_by_hand("exit", "")
+    assert park.stays == [anna.dialogue]
+
+
+# --- at the entry
+
+
+@pytest.mark.parametrize("buys", [True, False])
+async def test_the_car_in_front_pays_for_its_own_stay(park: CameraPark, *, buys: bool) -> None:
+    """Ben pays behind Anna, and asks again. If she buys no stay, her car owes for its time."""
+    ben = await park.parks(ANNA)
+    await park.arrives(BEN, "entry")
+    await park.asks_for_entry(ben)
+    await park.goes("entry")
+    if buys:
+        await park.buys()
+    await park.skips(STRANGER_S)
+    await park.tidies()
+    assert (park.openings("entry"), len(park.stays)) == (2, 2)
+    assert (park.trade.status["owed"] > 10 * HOUR_PRICE) is not buys
+
+    await park.pays(ben)
+    assert await park.arrives(ANNA, waits_s=2 * NEXT_DRIVER_S) == 0
+    await park.goes()
+    assert await park.arrives(BEN) == 1
+
+
+async def test_two_drivers_do_not_pay_for_the_same_car(park: CameraPark) -> None:
+    await park.arrives(ANNA, "entry")
+    await park.buys()
+    with pytest.raises(PassbackError, match="the car in front has a stay already"):
+        await park.buys()
+    assert (park.openings("entry"), len(park.stays)) == (1, 1)
+
+
+async def test_in_a_tight_queue_no_car_inherits_a_plate(park: CameraPark) -> None:
+    """The sensor sees no gap, and the second plate is dirty."""
+    await park.arrives(ANNA, "entry")
+    await park.buys()
+    await park.waits(PASS_S)
+    await park.buys()
+    assert [car.plate is None for car in park.trade.cars] == [False, True]
+
+
+async def test_a_car_in_doubt_that_returns_has_left(park: CameraPark) -> None:
+    anna, ben = await park.parks(ANNA), await park.parks(BEN)
+    await park.arrives(BEN)
+    await park.pays(ben)
+    await follows(park, UNREAD)
+    (parked,) = park.trade.presumed_gone
+    parked.paid_until_us = parked.may_have_left_us
+    await park.trade.free(anna, State.FAILED)
+
+    again = await park.parks(ANNA)
+    assert (park.stays, park.trade.faults) == ([again.dialogue], {})
+
+
+# --- thieves
+
+
+async def follows(park: CameraPark, plate: str) -> None:
+    """Let the car at the open exit leave, and another one follow it."""
+    park.exit.vehicle_leaves()
+    await park.waits(1)
+    await park.arrives(plate)
+    await park.goes()
+
+
+async def test_a_car_inside_gets_no_second_stay(park: CameraPark) -> None:
+    ben = await park.parks_for_days(BEN)
+    await park.arrives(BEN, "entry")
+    with pytest.raises(PassbackError, match="already has a stay here"):
+        await park.buys()
+    await park.goes("entry")
+
+    friend = await park.parks(ANNA)
+    await park.arrives(BEN, "entry")
+    await park.asks_for_entry(friend)
+    assert (park.openings("entry"), park.stays) == (2, [ben.dialogue, friend.dialogue])
+
+
+@pytest.mark.parametrize("friend_s_plate", [ANNA, UNREAD])
+async def test_a_car_does_not_leave_with_another_short_stay(
+    park: CameraPark, friend_s_plate: str
+) -> None:
+    """A friend buys it at the entry, backs off, pays, and asks again and again."""
+    await park.parks_for_days(BEN)
+    short = await park.parks(friend_s_plate)
+    await park.arrives(BEN)
+    await park.pays(short)
+    for _ in range(3):
+        await park.waits(NEXT_DRIVER_S)
+        await park.taps(short)
+    await park.waits(LOCKED_IN_S + 1)
+    assert park.openings() == 0
+    assert "gets no opening: go there" in park.trade.faults["exit"]
+
+
+@pytest.mark.parametrize("shown", [UNREAD, CARL])
+async def test_a_debtor_that_hides_its_plate_is_reported(park: CameraPark, shown: str) -> None:
+    """Its debt stays with its plate, so it cannot park here again."""
+    ben = await park.parks_for_days(BEN)
+    await park.pays(await park.parks(ANNA))
+    await park.arrives(shown, waits_s=NEXT_DRIVER_S + 1)
+    await park.goes()
+    assert park.trade.faults["plates"].endswith(f"gate left {ben.dialogue.hex()[:8]}")
+
+    await park.arrives(BEN, "entry")
+    with pytest.raises(PassbackError, match="already has a stay here"):
+        await park.buys()
+
+
+@pytest.mark.parametrize("shown", [BEN, UNREAD, CARL])
+async def test_two_cars_that_came_together_do_not_leave_with_one_payment(
+    park: CameraPark, shown: str
+) -> None:
+    anna = await park.parks(ANNA)
+    await park.parks_for_days(BEN)
+    await park.arrives(ANNA)
+    await park.pays(anna)
+    await park.goes()
+
+    await park.arrives(shown, waits_s=NEXT_DRIVER_S)
+    assert "call the staff" in str(await park.taps(anna, has_left=True))
+    await park.waits(NEXT_DRIVER_S)
+    assert park.openings() == 1
+
+
+async def test_a_false_has_left_gains_nothing(park: CameraPark) -> None:
+    """Days later, the car takes neither opening of a friend, and owes all of its time."""
+    ben, _, carl = [await park.parks(plate) for plate in (BEN, "B-QW 555", CARL)]
+    await park.trade.free(ben, State.FAILED)
+    await park.arrives(CARL)
+    await park.pays(carl)
+    await follows(park, UNREAD)
+    assert await park.says_left(ben, 201) == WAY_IS_FREE
+    await park.skips(5 * DAY_S)
+    await park.tidies()
+
+    anna = await park.parks(ANNA)
+    await park.pays(anna)
+    assert await park.arrives(BEN, waits_s=2 * NEXT_DRIVER_S) == 1
+    await park.goes()
+    await park.arrives(ANNA)
+    await park.goes()
+    await park.arrives(BEN)
+    assert "call the staff" in str(await park.taps(anna, has_left=True))
+    assert (await park.taps(ben)).tariff.cost(Usage()) > 5 * 24 * HOUR_PRICE
+
+
+async def test_a_car_that_has_ended_its_stay_by_backing_off_gets_no_second_opening(
+    park: CameraPark,
+) -> None:
+    """Its plate is forgotten by then, but it is not that of the friend who asks."""
+    ben = await park.parks(BEN)
+    await park.arrives(BEN)
+    await park.pays(ben)
+    await park.goes()
+    await park.skips(5 * DAY_S)
+    await park.tidies()
+
+    anna = await park.parks(ANNA)
+    await park.arrives(ANNA)
+    await park.pays(anna)
+    await park.goes()
+    await park.arrives(BEN)
+    assert "call the staff" in str(await park.taps(anna, has_left=True))
+
+
+async def test_a_car_that_follows_another_is_the_only_one_in_doubt(park: CameraPark) -> None:
+    anna, ben, carl = [await park.parks(plate) for plate in (ANNA, BEN, CARL)]
+    await park.arrives(ANNA)
+    await park.pays(anna)
+    await follows(park, BEN)
+    assert [car.stay for car in park.trade.presumed_gone] == [ben.dialogue]
+    assert [(car.stay, car.may_have_left_us) for car in park.trade.cars] == [(carl.dialogue, None)]
+
+
+# --- personal data, and settings
+
+
+async def test_a_plate_is_never_written_and_soon_forgotten(park: CameraPark) -> None:
+    async def written() -> bytes:
+        return b"".join((await park.trade._ports.journal.notes("")).values())
+
+    with capture_logs() as lines:
+        anna = await park.parks(ANNA)
+        (parked,) = park.trade.cars
+        hashes = [parked.plate.whole, *parked.plate.shortened]
+        during = await written()
+        assert all(each in during for each in hashes)
+        assert "KANN" not in f"{during} {park.trade.status}".replace("-", "")
+
+        await park.arrives(ANNA)
+        await park.pays(anna)
+        await park.goes()
+        await park.skips(TOO_SLOW_S)
+        await park.tidies()
+    after = await written()
+    assert not any(each in after for each in hashes)
+    assert "NN" not in str(lines)
+
+
+def test_plates_resemble_each_other_despite_one_mistake() -> None:
+    chance, characters = random.Random(1), string.ascii_uppercase + string.digits
+
+    def plate(text: str, key: bytes = b"k") -> Plate | None:
+        return Plate.of_text(text, key=key)
+
+    for _ in range(200):
+        text, at = "".join(chance.choices(characters, k=7)), chance.randrange(7)
+        wrong = chance.choice(characters)
+        for read in (text[:at] + wrong + text[at + 1 :], text[:at] + text[at + 1 :], wrong + text):
+            assert plate(text).resembles(plate(read))
+        assert plate(text) == plate(" - ".join(text.lower()))
+        assert not plate(text).resembles(plate(text, b"another key"))
+        assert not plate(text).resembles(plate("".join(chance.choices(characters, k=7))))
+    assert [plate(text) for text in ("", "A-1", "?" * 7, "A" * 17)] == [None] * 4
+
+
+def test_cameras_that_cannot_work_are_refused() -> None:
+    with pytest.raises(ValueError, match="barrier 'exit' has no camera, although others have one"):
+        car_park(entry=BARRIER, exit=BarrierSettings(driver=LOOP_GATE))
+    with pytest.raises(InputError, match="'entry' has a camera but no vehicle sensor"):
+        CameraPark(entry=BarrierSettings(camera=CAMERA))
+    with pytest.raises(ValueError, match="a toll gate reads no number plates"):
+        gate(gate=BARRIER)
