@@ -74,7 +74,10 @@ class _Lane:
 
         self._occupied_us: int | None = None
         """See `Sighting.since_us`; None while the sensor detects no vehicle."""
+        self.latest_plate: Plate | None = None
+        """The plate that was read last, however long ago."""
         self._plate: Plate | None = None
+        """The plate of the vehicle that waits or approaches now."""
         self._read_us = 0
         """When `_plate` was first read. [µs since 1970]"""
         self._passing: Plate | None = None
@@ -130,7 +133,8 @@ class _Lane:
 
         plate = Plate.of_text(self.camera.take_plate(), key=self._key)
         if plate is not None and plate != self._plate:
-            self._plate, self._read_us, self._unread_cars = plate, now_us, 0
+            self._plate = self.latest_plate = plate
+            self._read_us, self._unread_cars = now_us, 0
 
 
 class Cameras:
@@ -179,6 +183,11 @@ class Cameras:
     def faults(self) -> dict[str, str]:
         """A sentence about each camera that does not work, by the name of its barrier."""
         return {name: lane.fault for name, lane in self._lanes.items() if lane.fault}
+
+    @property
+    def latest_plates(self) -> list[Plate | None]:
+        """The plate that each camera has read last, even if its sensor has detected no vehicle."""
+        return [lane.latest_plate for lane in self._lanes.values()]
 
     def sightings(self) -> list[Sighting]:
         """Return the vehicle in each occupied lane; without cameras, one unknown vehicle."""

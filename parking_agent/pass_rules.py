@@ -87,6 +87,17 @@ class PassRules:
             return False
         return parked.openings <= 1 and not self.may_be_debtor(sighting, payer=parked)
 
+    def allows_unseen_opening(self, parked: ParkedCar, latest_plates: list[Plate | None]) -> bool:
+        """Return whether the exit may open for a stay although no sensor detects a vehicle.
+
+        Without cameras, the next vehicle uses up the pass. With them, a debtor would not.
+
+        Args:
+            latest_plates: What each camera has read last.
+        """
+        is_own = any(self.is_own_car(parked, Sighting(plate=each)) for each in latest_plates)
+        return is_own or not latest_plates or not self.may_be_debtor(Sighting(), payer=parked)
+
     def may_be_debtor(self, sighting: Sighting, *, payer: ParkedCar) -> bool:
         """Return whether a vehicle may be a debtor. One that matches no stay may be any car."""
         cars = self.cars_matching(sighting) or [*self._stays, *self._stays.presumed_gone]

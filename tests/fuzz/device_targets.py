@@ -12,6 +12,7 @@ from ledger_core import KeyPair, PolicyChange
 from ledger_core.engines.lanes.curve import decode
 from parking_agent.drivers.mqtt_sensor import time_of
 from parking_agent.drivers.sensing import meaning_of, value_at
+from parking_agent.plates import Plate
 from tangleway.channels import Channel
 from tangleway.channels.frames import (
     KeyReader,
@@ -24,6 +25,7 @@ from tangleway.channels.frames import (
     split_messages,
 )
 from tangleway.dashboard.drawing.query import parse as parse_query
+from tangleway.devices import fields_of
 from tangleway.records.past import read_prices, read_sessions
 from tangleway.settings.quantities import UNITS, quantity
 from tangleway.settings.texts import text_of, unfenced
@@ -80,7 +82,12 @@ def _devices() -> list[Target]:
             time_of(value_at(document, "time"))
             meaning_of(value_at(document, "object.bays.0.occupied"), present=(True,), absent=())
 
+    def plate(data: bytes) -> None:
+        if isinstance(text := fields_of(data).get("plate"), str):
+            Plate.of_text(text, key=b"k")
+
     return [
+        Target(name="number plate", read=plate, samples=['{"plate": "TÜ-AB 123"}'.encode()]),
         Target(name="OCPP frame", read=call, samples=[json.dumps(CALL).encode()], weight=2),
         Target(
             name="OCPP time", read=lambda data: frames.parse_time(_text(data)),

@@ -30,6 +30,22 @@ async def test_a_car_park_sells(town: Town) -> None:
     await town.check_books("anna", "square")
 
 
+async def test_a_car_park_lacks_its_network_only_without_both_broker_and_node(town: Town) -> None:
+    async with town.playing(), town.runtime(car_park(), "car_park") as runtime:
+        agent, link = ParkingAgent(car_park(), runtime), runtime.discovery._link
+        serving = asyncio.create_task(agent.run())
+        await town.clock.sleep(1)
+        link.lose()
+        assert not await agent._trade.lacks_network()
+        town.ledger.away = 10**9
+        assert await agent._trade.lacks_network()
+        link.find_again()
+        assert not await agent._trade.lacks_network()
+        town.ledger.away = 0
+        serving.cancel()
+        await asyncio.gather(serving, return_exceptions=True)
+
+
 async def test_a_toll_gate_sells(town: Town) -> None:
     """It says what it asks for."""
     async with town.playing(), shopper(town) as anna, town.runtime(gate(), "toll") as runtime:

@@ -448,6 +448,20 @@ async def test_two_cars_that_came_together_do_not_leave_with_one_payment(
     assert park.openings() == 1
 
 
+@pytest.mark.parametrize("read", [ANNA, BEN, UNREAD])
+async def test_an_exit_whose_sensor_sees_nothing_opens_for_no_debtor(
+    park: CameraPark, read: str
+) -> None:
+    """Either the sensor has missed her car, or his waits just in front of the sensor."""
+    await park.parks_for_days(BEN)
+    anna = await park.parks(ANNA)
+    await park.pays(anna)
+    park.camera("exit").plate = read
+    await park.waits(2 * APPROACH_S)
+    await park.taps(anna)
+    assert (park.openings(), "exit" in park.trade.faults) == (read == ANNA, read != ANNA)
+
+
 async def test_a_false_has_left_gains_nothing(park: CameraPark) -> None:
     """Days later, the car takes neither opening of a friend, and owes all of its time."""
     ben, _, carl = [await park.parks(plate) for plate in (BEN, "B-QW 555", CARL)]

@@ -56,6 +56,20 @@ async def test_a_pass_outlasts_an_outage() -> None:
     assert await after.comes(waits_s=30) == 1
 
 
+async def test_a_start_that_waits_for_the_node_is_an_outage_too() -> None:
+    journal = MemoryJournal()
+    before, after = Park(journal=journal), Park(journal=journal)
+    await before.trade.open()
+    await before.trade.free(await before.enter(), State.FAILED)
+    await restarted(before, after, online_s=3 * HOUR_S, offline_s=HOUR_S)
+    await after.clock.advance(ONLINE_EVERY_S)
+    owed = after.trade.status["owed"]
+
+    await after.story(48 * HOUR_S)
+    await after.trade.excuse_late_start()
+    assert after.trade.status["owed"] == pytest.approx(owed, abs=2)
+
+
 @pytest.mark.parametrize("lacks_network", [True, False])
 async def test_the_time_without_a_network_is_free(*, lacks_network: bool) -> None:
     """The first interval is billed: nobody knows when in it the network has failed."""
