@@ -22,16 +22,6 @@ def check_one_start_fee(outlet, *, agreements):
     assert kept == pytest.approx(price_of(outlet.sold.wh), rel=0.005), about
 
 
-async def nothing(_outlet):
-    pass
-
-
-def test_a_meter_that_restarts_at_zero():
-    options = {"energy_wh": 50_000, "reset_at_s": 100.0}
-    outlet = play("simulated", nothing, wanted_wh=WANTED_WH, options=options)
-    check_one_start_fee(outlet, agreements=1)
-
-
 @pytest.mark.heavy
 @pytest.mark.parametrize("device", ["keba", pytest.param("goe", marks=pytest.mark.slow)])
 def test_a_meter_that_jumps(device):

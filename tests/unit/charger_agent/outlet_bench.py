@@ -6,7 +6,13 @@ from typing import Self
 
 import msgspec
 
-from charger_agent import DriverRefusedError, DriverSilentError, OutletSettings, Pricing
+from charger_agent import (
+    DriverImplausibleError,
+    DriverRefusedError,
+    DriverSilentError,
+    OutletSettings,
+    Pricing,
+)
 from charger_agent.drivers import ChargerStatus, ConnectionState, DriverSetup, MeterValue
 from charger_agent.trade import ChargingTrade
 from tangleway.negotiation import Memory, Needs, Reading, Service, State, Terms
@@ -26,7 +32,7 @@ class Device:
         self._clock, self._at_s = clock, 0.0
         self.tells_cars = tells_cars
         self.has_car = self.is_on = self.is_silent = self.is_full = False
-        self.refuses_limits = self.refuses_pauses = False
+        self.refuses_limits = self.refuses_pauses = self.has_jumped = False
         self.fault = ""
         self.total_wh = self.car_wh = 0.0
 
@@ -82,6 +88,9 @@ class Driver:
 
     async def meter(self) -> MeterValue:
         device = self._reach()
+        if device.has_jumped:  # Like the included drivers, it counts on from the new value.
+            device.has_jumped = False
+            raise DriverImplausibleError("the meter jumped")
         return MeterValue(
             at_s=self._clock.story_s(),
             energy_wh=int(device.total_wh - self._zero_wh),

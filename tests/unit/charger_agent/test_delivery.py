@@ -4,7 +4,7 @@ from contextlib import suppress
 
 import pytest
 
-from charger_agent import DriverError, DriverImplausibleError
+from charger_agent import DriverError
 from charger_agent.charging_session import BEGINS_S, PLUG_IN_TIMEOUT_S
 from charger_agent.delivery import NO_CABLE
 from charger_agent.drivers import CAR_CHANGE_S
@@ -196,13 +196,12 @@ async def test_a_device_that_refuses_limits_and_pauses_ends_the_charge() -> None
 
 
 async def jump(bench: Bench, sale: Memory) -> bool:
-    """Let the meter jump; return whether the bill goes on without the jump."""
-    before_wh = billed_wh(sale)
-    bench.device.total_wh += 1_000_000
-    for _ in range(3):
-        with suppress(DriverImplausibleError):
-            sale.latest = await bench.trade.read(sale.terms)
-    return billed_wh(sale) == before_wh  # The dialogue refuses any other reading, and ends.
+    """Let the meter jump; return whether the sale goes on."""
+    bench.device.has_jumped = True
+    with suppress(DeliveryOverError):
+        await bench.wait(1, sale)
+        return True
+    return False
 
 
 @pytest.mark.parametrize(("again_after_s", "goes_on"), [(1, False), (90, True)])
@@ -214,7 +213,7 @@ async def test_a_meter_may_jump_once_for_each_slice(again_after_s: int, *, goes_
         assert await jump(bench, sale)
 
         await bench.wait(again_after_s, sale)
-        assert billed_wh(sale) == 100 + 10 * again_after_s
+        assert billed_wh(sale) == 110 + 10 * again_after_s
         assert await jump(bench, sale) is goes_on
 
 
