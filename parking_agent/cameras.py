@@ -12,8 +12,7 @@ from dataclasses import dataclass
 from ledger_core import InputError
 from ledger_core.units import US_PER_S
 from parking_agent.barriers import SENSOR_POLL_INTERVAL_S, has_sensor, vehicle_seen
-from parking_agent.drivers import GateDriver, SensorSetup
-from parking_agent.drivers.loading import load_camera
+from parking_agent.drivers import GateDriver, SensorSetup, load_camera
 from parking_agent.plates import Plate
 from parking_agent.settings import BarrierSettings, CameraSettings
 from tangleway.runtime import DevicePorts, end_tasks

@@ -17,6 +17,7 @@ from .contract import (
 from .loading import (
     DRIVERS as DRIVERS,
     SENSORS as SENSORS,
+    load_camera as load_camera,
     load_driver as load_driver,
     load_sensor as load_sensor,
 )

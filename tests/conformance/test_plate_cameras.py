@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from parking_agent import BarrierSettings, DevicePorts, SensorSetup, UnknownDriverError
-from parking_agent.drivers.loading import load_camera
+from parking_agent.drivers import load_camera
 from parking_agent.drivers.plate_cameras import PlateCamera
 from parking_agent.settings import CameraSettings
 from parking_agent.trade import ParkingTrade
