@@ -1,7 +1,7 @@
 """The pages on which visitors link an id to their prepaid card, and see what their ids spend.
 
-An *id* names an RFID card, or a car that identifies itself. `link_requests.py` explains the *turns*
-with which a visitor proves it. A *sealed* value is one that the browser cannot change.
+An *id* names an RFID card, or a car that identifies itself. A *sealed* value is one that the
+browser cannot change.
 """
 
 from contextlib import suppress
@@ -12,12 +12,11 @@ import msgspec
 from aiohttp import web
 
 from ledger_core import InputError
-from ledger_core.units import US_PER_DAY, US_PER_S, ceil_div
+from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.kiosk.errors import ReservationDeclinedError
 from tangleway.kiosk.forms import OldFormError, Seal
 from tangleway.kiosk.kiosk import Kiosk
-from tangleway.kiosk.layout import REFRESH_S, PageLayout, page_address
-from tangleway.kiosk.link_requests import TURN_US, TURNS
+from tangleway.kiosk.layout import PageLayout, page_address
 from tangleway.kiosk.linked_ids import LinkedId, LinkedIds
 from tangleway.kiosk.phones import Phones, phone_of
 from tangleway.kiosk.prepaid import PrepaidCards
@@ -25,8 +24,8 @@ from tangleway.kiosk.quotes import FORM_US, ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import SALES_KEPT_US
 
-TURN_REFRESH_S = 2
-"""The interval at which a page reloads itself while it counts down to a turn. [s]"""
+REQUEST_REFRESH_S = 2
+"""The interval at which a page reloads itself while its visitor shows the id. [s]"""
 
 
 class LinkForm(msgspec.Struct, frozen=True):
@@ -54,8 +53,9 @@ class ShownLink(NamedTuple):
     spent: int
     """What it has spent in the last `days` days."""
     days: int
-    expires: datetime | None
+    expires: datetime
     has_expired: bool
+    has_other_payers: bool
     seal: str
     """A sealed `ChangeLinkForm`."""
 
@@ -102,7 +102,7 @@ class LinkPages:
         """
         if not (card := self._card_on(request)):
             raise ReservationDeclinedError(Reason.LINK_NEEDS_CODE)
-        if not (balance := await self._cards.balance(card)):
+        if not await self._cards.balance(card):
             raise ReservationDeclinedError(Reason.LINK_NEEDS_MONEY)
 
         limit, typed = 0, str((await request.post()).get("limit", ""))
@@ -110,17 +110,10 @@ class LinkPages:
             limit = self._kiosk.currency.parse(typed.replace(",", "."))
         if not limit:
             raise ReservationDeclinedError(Reason.NO_LIMIT)
-        self._ids.expect(
-            card,
-            seller=shown.seller,
-            place=shown.place,
-            daily_limit=limit,
-            by_cable=True,
-            balance=balance,
-        )
+        self._ids.expect(card, seller=shown.seller, place=shown.place, daily_limit=limit)
 
     async def _show_request(self, request: web.Request) -> web.Response:
-        """Show the next step of the proof, or ask whether the proved id is the visitor's."""
+        """Ask for the id, or whether the id that was read is the visitor's."""
         outlet, now_us = _outlet_of(request), self._kiosk.now_us()
         link = self._ids.request_of(self._card_on(request), **outlet)
         if link is None:
@@ -129,13 +122,9 @@ class LinkPages:
         return self._layout.render(
             request,
             "link",
-            refresh_s=TURN_REFRESH_S if link.turn_us else REFRESH_S,
+            refresh_s=REQUEST_REFRESH_S,
             left_s=(link.until_us - now_us) // US_PER_S,
             read_s=(now_us - link.read_us) // US_PER_S,
-            turn=TURNS - link.turns_left + 1,
-            turns=TURNS,
-            turn_in_s=ceil_div(link.turn_us - now_us, US_PER_S),
-            turn_left_s=(link.turn_us + TURN_US - now_us) // US_PER_S,
             seal=self._seal.close(LinkForm(link.read_us), phone_of(request)),
             link=link,
             place=link.place,
@@ -143,7 +132,7 @@ class LinkPages:
         )
 
     async def _confirm(self, request: web.Request) -> web.Response:
-        """Link the proved id, unless the visitor says that it is somebody else's."""
+        """Link the id that was read, unless the visitor says that it is somebody else's."""
         fields, outlet, card = await request.post(), _outlet_of(request), self._card_on(request)
         form = self._seal.open(str(fields.get("seal", "")), phone_of(request), LinkForm)
         if fields.get("do") != "mine":
@@ -174,15 +163,16 @@ class LinkPages:
             so_far = 0 if live is None or live.progress is None else live.progress.cost
             spent[each.day] += each.amount if live is None else so_far
 
-        expires_us = link.expires_us
+        expires_us = link.ends_us(now_us)[form.card]
         return ShownLink(
             is_car=link.is_car,
             daily_limit=link.limit_of(form.card),
             spent_today=spent.get(today, 0),
             spent=sum(amount for day, amount in spent.items() if day > today - days),
             days=days,
-            expires=datetime.fromtimestamp(expires_us / US_PER_S, UTC) if expires_us else None,
-            has_expired=link.has_expired(now_us),
+            expires=datetime.fromtimestamp(expires_us / US_PER_S, UTC),
+            has_expired=expires_us <= now_us,
+            has_other_payers=bool(set(link.valid_payers(now_us)) - {form.card}),
             seal=self._seal.close(form, phone_of(request)),
         )
 

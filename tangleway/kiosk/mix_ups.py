@@ -1,20 +1,23 @@
 """Limits a visitor's loss if another driver was quicker at the outlet.
 
 In a *mix-up*, another driver plugs in just after a visitor has paid. The visitor moves the sale to
-another outlet with a tap, and pays at most a *slice* (what a site delivers on credit) for the wrong
-car. The kiosk pays the rest.
+another outlet with a tap, or stops it and pays there. The visitor's *loss* is what the wrong car
+has cost beyond one *slice* (what a site delivers on credit). The kiosk takes it off the bill.
 
 A tap alone proves no mix-up, or anybody could charge for free. So the outlets must show two cars:
-one that charges at the new outlet, and one that is still at the old outlet.
+one that charges at the new outlet, and one that is still at the old outlet. Two drivers can act
+even that out, so only a site's first mix-up of a day is paid in full; see `reduction_for`.
 """
 
+from collections.abc import Iterable
 from contextlib import suppress
 
 from ledger_core import TanglewayError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.buying import cost_of
 from tangleway.kiosk.live_sales import LiveSale, save_changes
 from tangleway.kiosk.sale_queries import SaleQueries
-from tangleway.kiosk.sales import CABLE_US
+from tangleway.kiosk.sales import CABLE_US, VisitorSale
 from tangleway.kiosk.seller_offers import SellerOffers
 from tangleway.limits import KIOSK_MIX_UPS
 from tangleway.negotiation import Memory
@@ -25,7 +28,11 @@ WRONG_CHARGE_MAX_US = 2 * CABLE_US + S_PER_MINUTE * US_PER_S
 """
 
 MIX_UPS_MAX = KIOSK_MIX_UPS.most
-"""How many mix-ups the kiosk pays for at one site in 24 hours: two drivers could act them out."""
+"""How many mix-ups the kiosk pays for in full at one site in 24 hours."""
+
+REDUCTION_PERCENT = 10
+"""The share of the visitor's own charge that the kiosk pays at most for a further mix-up. So acting
+one out costs ten times what it yields, and keeps no honest visitor from getting the same. [%]"""
 
 ASK_AGAIN_S = 10.0
 """Interval between two questions about the old outlet, while its site refuses them. [real s]"""
@@ -36,7 +43,7 @@ class MixUps:
 
     Args:
         offers: Asks the site about the old outlet.
-        sales: Knows the earlier mix-ups.
+        sales: Knows the payer's earlier sales, and who uses an outlet.
     """
 
     def __init__(self, runtime: Runtime, *, offers: SellerOffers, sales: SaleQueries) -> None:
@@ -44,24 +51,39 @@ class MixUps:
         self._offers = offers
         self._sales = sales
 
-    async def limit_loss(self, live: LiveSale) -> None:
-        """Save the payer's limit for a wrong car, if any. Call this when a sale gets energy."""
-        seller, wrong = live.sale.quote.seller, _charge_before_move(live)
-        if wrong is None or wrong.terms is None:
+    async def save_loss(self, live: LiveSale) -> None:
+        """Save the payer's loss in a mix-up, if there was one. Call this when energy begins."""
+        sale, charges = await self._earlier_charges(live)
+        if not charges or (terms := charges[-1].terms) is None:
             return
-        dialogue, place = wrong.dialogue.hex(), wrong.terms.place
-        if live.sale.part(dialogue).at_most is not None or not await self._has_car(seller, place):
+        lasted_us = charges[-1].bill.chunks[-1].end.at_us - charges[0].bill.chunks[0].start.at_us
+        if terms.place == live.sale.quote.place or lasted_us > WRONG_CHARGE_MAX_US:
             return
 
-        if self._sales.mix_ups_today(seller) >= MIX_UPS_MAX:
-            self._runtime.log.warning(
-                "visitors move to other outlets very often, and now pay for the wrong car"
-                " themselves: check that each outlet has the right code",
-                seller=seller,
-            )
-            return
-        parts = live.sale.parts_with(dialogue, at_most=wrong.terms.slice_amount)
-        await save_changes(self._runtime.journal, live, parts=parts)
+        cost = sum(
+            sale.part(each.dialogue.hex()).payers_share(cost_of(each))
+            for each in charges
+            if each.terms is not None and each.terms.place != live.sale.quote.place
+        )
+        loss = cost - terms.slice_amount
+        if loss > 0 and await self._has_car(sale.quote.seller, terms.place):
+            await save_changes(self._runtime.journal, live, mix_up_loss=loss)
+
+    async def _earlier_charges(self, live: LiveSale) -> tuple[VisitorSale, list[Memory]]:
+        """Return the agreements that have just delivered energy for the payer, with their sale.
+
+        That is this sale before a move, or the payer's last sale if it was stopped instead.
+        """
+        if own := _with_energy(live.purchases.agreements[:-1]):
+            return live.sale, own
+
+        before = self._sales.charge_before(live.sale)
+        if before is None or not before.is_from_page or before.mix_up_loss:
+            return live.sale, []
+        if before.charged_until_us + CABLE_US < live.sale.began_us:
+            return live.sale, []
+        entries = [await self._runtime.journal.session(each) for each in before.dialogues]
+        return before, _with_energy(Memory.decode(each.snapshot) for each in entries if each)
 
     async def _has_car(self, seller: str, place: str) -> bool:
         """Return whether a device shows a car at an outlet.
@@ -78,15 +100,19 @@ class MixUps:
             await self._runtime.clock.sleep(ASK_AGAIN_S)
 
 
-def _charge_before_move(live: LiveSale) -> Memory | None:
-    """Return the agreement that has delivered energy before the latest one, at another outlet.
+def reduction_for(sale: VisitorSale, cost: int, sales: SaleQueries) -> int:
+    """Return what the kiosk takes off the cost of an ended charge for a mix-up. [base units]"""
+    loss = min(sale.mix_up_loss, cost)
+    if not loss or sales.mix_ups_today(sale.quote.seller) < MIX_UPS_MAX:
+        return loss
 
-    None if there is none, or if that outlet had charged for too long for a mix-up.
-    """
-    charges = [each for each in live.purchases.agreements[:-1] if each.bill.usage.energy_wh]
-    if not charges:
-        return None
-    last = charges[-1]
-    has_moved = live.sale.part(last.dialogue.hex()).place != live.sale.quote.place
-    lasted_us = last.bill.chunks[-1].end.at_us - charges[0].bill.chunks[0].start.at_us
-    return last if has_moved and lasted_us <= WRONG_CHARGE_MAX_US else None
+    own_cost = sum(
+        part.payers_share(part.paid or 0)
+        for part in sale.parts.values()
+        if part.place == sale.place
+    )
+    return min(loss, own_cost * REDUCTION_PERCENT // 100)  # rounded down
+
+
+def _with_energy(agreements: Iterable[Memory]) -> list[Memory]:
+    return [each for each in agreements if each.bill.usage.energy_wh]

@@ -7,6 +7,7 @@ of its cars is meant. So the kiosk looks at the cables. A car there is
 - *taken* if a sale from a web page runs for it. That payer may be a stranger who is far away.
 """
 
+from collections.abc import Collection
 from typing import Annotated, NamedTuple
 
 import msgspec
@@ -77,14 +78,16 @@ class StationCars(NamedTuple):
     """Why the site sells nothing at other outlets with a car."""
 
 
-async def cars_at_station(kiosk: Kiosk, presented: PresentedId, payer: str) -> StationCars:
+async def cars_at_station(
+    kiosk: Kiosk, presented: PresentedId, payers: Collection[str]
+) -> StationCars:
     """Return the cars to which an id may belong.
 
     Args:
-        payer: The prepaid card to which the id is linked; empty if there is none.
+        payers: The prepaid cards to which the id is linked.
     """
     read_us = kiosk.now_us() - presented.ago_s * US_PER_S
-    unpaid, refusals = await _unpaid_cars(kiosk, presented, payer, read_us=read_us)
+    unpaid, refusals = await _unpaid_cars(kiosk, presented, payers, read_us=read_us)
 
     # Without an unpaid car, the id's car may be hidden by a sale that knows no cable yet.
     for _ in range(CABLE_NEWS_S):
@@ -114,7 +117,7 @@ def _page_sales(kiosk: Kiosk, presented: PresentedId) -> list[VisitorSale]:
 
 
 async def _unpaid_cars(
-    kiosk: Kiosk, presented: PresentedId, payer: str, *, read_us: int
+    kiosk: Kiosk, presented: PresentedId, payers: Collection[str], *, read_us: int
 ) -> StationCars:
     """Return the unpaid cars, but none that is long abandoned or known to be somebody else's."""
     found = StationCars([], [])
@@ -130,7 +133,8 @@ async def _unpaid_cars(
         since_us = read_us - (PLUG_IN_US if place in presented.served else LEFT_US)
         if price.plugged_us is None or price.plugged_us < since_us:
             continue
-        if not await kiosk.is_others_car(price, payer, since_us=price.plugged_us):
+        is_others_car = kiosk.sales.is_others_car
+        if not all(is_others_car(price, each, since_us=price.plugged_us) for each in payers):
             is_recent = price.plugged_us >= read_us - PLUG_IN_US
             found.cars.append(StationCar(price, price.plugged_us, is_recent, taken_by=None))
     return found

@@ -138,11 +138,28 @@ class SaleQueries:
     def mix_ups_today(self, seller: str) -> int:
         """Return how often the kiosk has paid for a wrong car at a site in the last 24 hours."""
         since_us = self._clock.now_us() - US_PER_DAY
-        return sum(  # Only a part that has charged a wrong car has `at_most`.
-            part.at_most is not None and part.ended_us > since_us
+        return sum(
+            sale.mix_up_reduction > 0 and sale.ended_us > since_us
             for sale in self.latest_first()
             if sale.quote.seller == seller
-            for part in sale.parts.values()
+        )
+
+    def charge_before(self, sale: VisitorSale) -> VisitorSale | None:
+        """Return the payer's latest earlier sale that has charged a car at the same site."""
+        charges = (
+            each
+            for each in self.latest_first()
+            if (each.payer, each.quote.seller) == (sale.payer, sale.quote.seller)
+            and each.charged_until_us
+            and each.began_us < sale.began_us
+        )
+        return max(charges, key=lambda each: each.began_us, default=None)
+
+    def has_charged(self, quote: ShownPrice, *, since_us: int) -> bool:
+        """Return whether any sale has charged a car at an outlet since a time. [µs since 1970]"""
+        return any(
+            sale.charged_until_us > since_us and sale.outlet == quote.outlet
+            for sale in self.latest_first()
         )
 
     # Ids.
@@ -154,6 +171,14 @@ class SaleQueries:
             live
             for live in self._live.values()
             if live.sale.id_hash == id_hash and not live.is_stuck(now_us)
+        ]
+
+    def begun_by(self, id_hash: str, quote: ShownPrice, *, since_us: int) -> list[VisitorSale]:
+        """Return the sales that an id has begun at an outlet since a time. [µs since 1970]"""
+        return [
+            sale
+            for sale in self.latest_first()
+            if sale.id_hash == id_hash and sale.outlet == quote.outlet and sale.began_us >= since_us
         ]
 
     def spending_of(self, id_hash: str, payer: str) -> list[Spending]:

@@ -70,7 +70,7 @@ async def test_cards_links_receipts_and_codes(tmp_path: Path) -> None:
                 await check_the_book(at)
                 assert await ids.payer_of(TAP.token) == (card, 2_000 - sale.paid) != (card, 2_000)
                 (link,) = (await ids.links_of(card)).values()
-                assert link.expires_us == pytest.approx(expires_us, abs=1_000_000)
+                assert link.until_us[card] == pytest.approx(expires_us, abs=1_000_000)
 
                 phone.session.cookie_jar.update_cookies(left["cookies"])
                 assert "Linked card or car" in await phone.load("/at/mill/left")

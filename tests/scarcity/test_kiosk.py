@@ -10,7 +10,7 @@ from charger_agent.drivers.simulated import SimulatedCharger
 from ledger_core import UnavailableError
 from tangleway import limits
 from tangleway.connections import allow_many_files
-from tangleway.kiosk import mix_ups, page_server, past_sales, questions
+from tangleway.kiosk import page_server, past_sales, questions
 from tangleway.kiosk.bank import sales
 from tangleway.runtime import ManualClock, PlaceState
 from tests.bank_cards.conftest import localstripe as localstripe
@@ -131,13 +131,12 @@ async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
 @repeated(limits.KIOSK_MIX_UPS, short=2)
 async def test_mix_ups_that_are_acted_out(flood, town, monkeypatch) -> None:
     """Each of these visitors still gets the charge at the other outlet."""
-    monkeypatch.setattr(mix_ups, "MIX_UPS_MAX", 1)
     async with kiosk_at_cables(town, monkeypatch) as (shop, at):
         cards, paid_by_kiosk = [await at.cards.issue(10**6) for _ in range(flood.keys)], 0
         for number, owner in enumerate(flood.owners()):
             live = await cables.pay(at, str(number), await at.cards.find(cards[owner]))
             await cables.plug(shop)
-            await cables.until_charging(at, live)
+            await town.clock.sleep(200)
             live.move_to("right", now_us=town.clock.now_us())
             await cables.plug(shop, "right")
             await town.clock.sleep(20)
@@ -145,7 +144,7 @@ async def test_mix_ups_that_are_acted_out(flood, town, monkeypatch) -> None:
             await live.is_over.wait()
 
             assert live.purchases.agreements[-1].bill.usage.energy_wh
-            paid_by_kiosk += any(part.at_most is not None for part in live.sale.parts.values())
+            paid_by_kiosk += live.sale.mix_up_reduction > live.purchases.latest.paid // 10
             for outlet in cables.OUTLETS:
                 await cables.plug(shop, outlet, is_in=False)
 

@@ -5,9 +5,7 @@ from contextlib import aclosing
 import msgspec
 import pytest
 
-from ledger_core.units import US_PER_S
 from tangleway.kiosk import LinkedIds
-from tangleway.kiosk.link_requests import TURN_CHOICES, TURN_US, TURNS
 from tangleway.kiosk.readers import CardReaders
 from tangleway.kiosk.seller_offers import QUOTE_S
 from tangleway.runtime import ManualClock, MemoryJournal, SeenCars
@@ -29,32 +27,29 @@ async def test_requests_for_the_id_of_a_car_that_has_a_payer(flood, town, monkey
         async with aclosing(CardReaders(at.kiosk, ids)) as readers:
             await link(ids, readers, driver := await at.card(), car)
             for owner in flood.owners():
-                ids.expect(str(owner), **left, daily_limit=1, by_cable=True, balance=1)
+                ids.expect(str(owner), **left, daily_limit=1)
             await readers.present(car)
 
             assert at.kiosk.sale_at("mill", "left").payer == driver
             for owner in range(flood.keys):
-                assert not await ids.link(str(owner), **left, read_us=town.clock.now_us())
+                read_us = ids.request_of(str(owner), **left).read_us
+                assert await ids.link(str(owner), **left, read_us=read_us)
+            assert (await ids.payer_of(car.token))[0] == driver
 
 
 @repeated(short=100)
 async def test_requests_beside_a_visitor_who_links(flood) -> None:
-    """Their cards are nearly empty. The visitor's turns come as soon as without them."""
-    clock = ManualClock()
-    ids = LinkedIds(MemoryJournal(), clock=clock, secret=b"s" * 32)
+    """All of them link the visitor's id first."""
+    ids = LinkedIds(MemoryJournal(), clock=ManualClock(), secret=b"s" * 32)
+    ids.expect("anna", **OUTLET, daily_limit=300)
     for owner in flood.owners():
-        ids.expect(str(owner), **OUTLET, daily_limit=1, by_cable=True, balance=1)
-    ids.expect("anna", **OUTLET, daily_limit=300, by_cable=True, balance=GRANT)
+        ids.expect(str(owner), **OUTLET, daily_limit=1)
+    ids.note_read(TAG, **AT)
 
-    ids.note_read(TAG, **AT, cables={"2": clock.now_us()})
-    for _ in range(TURNS):
-        wait_us = ids.request_of("anna", **OUTLET).turn_us - clock.now_us()
-        assert wait_us <= (TURN_CHOICES + 1) * TURN_US
-        await clock.advance(wait_us / US_PER_S + 1)
-        ids.note_read(TAG, **AT, cables={"2": clock.now_us()})
-
-    assert not any([await confirm(ids, str(owner)) for owner in range(flood.keys)])
+    for owner in range(flood.keys):
+        await confirm(ids, str(owner))
     assert await confirm(ids, "anna")
+    assert (await ids.allowances(ids.hash_of(TAG)))["anna"] == 300
 
 
 @pytest.mark.heavy

@@ -1,4 +1,4 @@
-"""Only a visitor who is at the outlet links an id; links expire, and show what they spend."""
+"""A visitor links an id by showing it once; links expire, and show what they spend."""
 
 import re
 from collections.abc import AsyncIterator
@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from ledger_core import RefusedError
 from ledger_core.units import US_PER_S
@@ -64,26 +65,33 @@ async def ask_to_link(phone: Phone) -> None:
 
 
 async def test_the_visitor_links_while_a_stranger_asks_too(street: Street) -> None:
-    """The stranger is far away, and answers yes whenever he can."""
-    clock = street.at.town.clock
+    """The stranger is far away, and answers yes first. The card needs no cable."""
     async with phone_of(street.settings) as anna, phone_of(street.settings) as stranger:
         card, _ = await street.hold(anna), await street.hold(stranger)
         await ask_to_link(anna)
         await ask_to_link(stranger)
-        await street.plug_in_and_show()
+        await street.readers.present(replace(TAP, outlets=()))
 
-        for step in (1, 2):
-            assert "Was that yours?" not in await stranger.load()
-            (wait_s,) = re.findall(r"Pull out the cable, and wait (\d+) s", await anna.load())
-            assert f"Step {step} of 2" in anna.text
-            await clock.sleep(int(wait_s))
-            assert "Now plug in" in await anna.load()
-            await street.plug_in_and_show()
+        for phone in (stranger, anna):
+            assert "Was that yours?" in await phone.load()
+            assert "It is linked" in await phone.tap(do="mine")
+        assert card in await street.ids.allowances(street.ids.hash_of(TAP.token))
+        assert "linked to another prepaid card, too" in await anna.load("/at/mill/left")
 
-        assert "Was that yours?" not in await stranger.load()
+
+async def test_a_visitor_is_not_offered_another_drivers_id(street: Street) -> None:
+    """A car beside hers sends its id. Then a thief holds up his card just before hers."""
+    async with phone_of(street.settings) as anna:
+        card = await street.hold(anna)
+        await ask_to_link(anna)
+        await street.readers.present(replace(TAP, token="VID:1", is_car=True, served=("right",)))
+        assert "Was that yours?" not in await anna.load()
+
+        await street.readers.present(replace(TAP, token="the thief's"))
         assert "Was that yours?" in await anna.load()
-        assert "It is linked" in await anna.tap(do="mine")
-        assert (await street.ids.payer_of(TAP.token))[0] == card
+        await street.readers.present(TAP)
+        assert "Nothing was linked" in await anna.tap(do="mine")
+        assert not await street.ids.linked_to(card)
 
 
 async def test_a_link_shows_its_spending_and_expires(street: Street) -> None:

@@ -1,4 +1,4 @@
-"""RFID cards and cars that pay from a prepaid card: one owner each, and a limit for each day."""
+"""RFID cards and cars that pay from prepaid cards, each link with a limit for each day."""
 
 import asyncio
 
@@ -7,7 +7,7 @@ import pytest
 
 from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.kiosk import LinkedIds
-from tangleway.kiosk.link_requests import LINK_S, TURN_US, TURNS
+from tangleway.kiosk.link_requests import LINK_S
 from tangleway.kiosk.linked_ids import LINK_KEPT_US
 from tangleway.runtime import ManualClock, MemoryJournal
 
@@ -86,17 +86,20 @@ async def test_an_id_is_linked_only_as_it_was_confirmed(ids, clock):
 
 
 @pytest.mark.parametrize("is_car", [False, True])
-async def test_a_second_claim_changes_nothing_before_the_staff_agrees(ids, *, is_car):
-    """Otherwise a stranger could keep a card or car from paying, again and again."""
+async def test_a_second_claim_never_takes_away_the_first(ids, *, is_car):
+    """Either may be a stranger's. Each keeps its own limit, and the staff removes both."""
     await linked(ids, "anna", is_car=is_car)
-    assert not await linked(ids, "stranger", limit=1, is_car=is_car)
-    assert await ids.payer_of(TAG) == ("anna", 300)
-    await ids.unlink("stranger")
-    assert await ids.payer_of(TAG) == ("anna", 300)
+    assert await linked(ids, "ben", limit=1, is_car=is_car)
+    assert await linked(ids, "anna", limit=400, is_car=is_car)
+    assert await ids.payer_of(TAG) == ("anna", 400)
+    assert list((await ids.allowances(ids.hash_of(TAG))).items()) == [("anna", 400), ("ben", 1)]
+    assert await ids.is_contested("anna")
+
+    await ids.unlink("anna")
+    assert await ids.payer_of(TAG) == ("ben", 1)
     assert await ids.free(ids.hash_of(TAG))
     assert not await ids.free(ids.hash_of(TAG))
-    assert await linked(ids, "ben", is_car=is_car)
-    assert await ids.payer_of(TAG) == ("ben", 300)
+    assert await ids.payer_of(TAG) == ("", 0)
 
 
 async def test_a_stranger_claims_no_card_that_is_held_up_to_pay(ids):
@@ -113,26 +116,28 @@ async def test_a_stranger_claims_no_card_that_is_held_up_to_pay(ids):
 
 
 async def test_an_id_that_an_earlier_version_linked_twice_serves_one_owner_again(ids, journal):
-    """One of the two unlinks it; if several cars have it, the staff frees it."""
+    """One of the two unlinks it; if several cars have it, it pays only once it is renewed."""
     name = ids.hash_of(TAG)
     both = {"payers": ["anna", "ben"], "limits": {"anna": 300, "ben": 200}}
     for facts in (both, both | {"is_shared": True}):
         await journal.note(f"kiosk id/{name}", msgspec.json.encode(facts))
         assert await ids.payer_of(TAG) == ("", 0)
         assert await ids.is_contested("anna")
-        assert not await linked(ids, "anna")
         await ids.unlink("ben")
         is_shared = "is_shared" in facts
         assert await ids.payer_of(TAG) == (("", 0) if is_shared else ("anna", 300))
-        await ids.free(name)
-        assert await linked(ids, "anna")
+        await ids.renew("anna", name)
+        assert await ids.payer_of(TAG) == ("anna", 300)
 
 
-async def test_two_who_link_at_one_outlet_get_nothing(ids):
-    ids.expect("anna", **OUTLET, daily_limit=300)
-    assert not await linked(ids, "ben")
-    assert not await confirm(ids, "anna")
-    assert await ids.payer_of(TAG) == ("", 0)
+async def test_a_strangers_request_spoils_no_other(ids):
+    """He asks before and after the visitor, and confirms first."""
+    for payer in ("stranger", "anna", "his other card"):
+        ids.expect(payer, **OUTLET, daily_limit=300)
+    ids.note_read(TAG, **AT)
+    assert await confirm(ids, "stranger")
+    assert await confirm(ids, "anna")
+    assert (await ids.allowances(ids.hash_of(TAG)))["anna"] == 300
 
 
 async def test_a_visitor_asks_at_one_outlet_at_a_time(ids):
@@ -204,70 +209,12 @@ async def test_copies_of_an_id_share_its_limit(ids, journal, monkeypatch):
     assert await ids.payer_of(TAG) == ("anna", 0)
 
 
-def ask_from_anywhere(ids, *payers):
-    for payer in payers:
-        ids.expect(payer, **OUTLET, daily_limit=300, by_cable=True)
-
-
-def is_proved(ids, payer):
-    request = ids.request_of(payer, **OUTLET)
-    return request is not None and request.is_proved
-
-
-@pytest.mark.parametrize("is_plugged_anew", [False, True])
-async def test_a_driver_who_tries_again_and_again_proves_nothing(ids, clock, *, is_plugged_anew):
-    """A stranger has asked from far away, and asks again whenever his request has ended."""
-    for pause_s in range(3, 120, 4):
-        plugged_us = clock.now_us()
-        ids.cancel("stranger", **OUTLET)
-        for _ in range(12):
-            if ids.request_of("stranger", **OUTLET) is None:
-                ask_from_anywhere(ids, "stranger")
-            plugged_us = clock.now_us() if is_plugged_anew else plugged_us
-            assert ids.note_read(TAG, **AT, cables={"2": plugged_us})
-            assert not is_proved(ids, "stranger")
-            assert not await confirm(ids, "stranger")
-            await clock.advance(pause_s)
-
-
-@pytest.mark.parametrize("strangers", [1, 12])
-@pytest.mark.parametrize("late_us", [0, TURN_US - 1])
-async def test_strangers_neither_spoil_nor_share_a_proof(ids, clock, strangers, late_us):
-    """They have many cards, and some of them ask again in the middle of it."""
-    others = [f"stranger {number}" for number in range(strangers)]
-    ask_from_anywhere(ids, *others, "anna")
-    ids.note_read(TAG, **AT, cables={"2": clock.now_us()})
-    for _ in range(TURNS):
-        assert not is_proved(ids, "anna")
-        turn_us = ids.request_of("anna", **OUTLET).turn_us
-        await clock.advance((turn_us + late_us - clock.now_us()) / US_PER_S)
-        ask_from_anywhere(ids, *others[1::2])
-        ids.note_read(TAG, **AT, cables={"2": turn_us + late_us})
-    assert not any(is_proved(ids, each) for each in others)
-    assert await confirm(ids, "anna")
-
-
-async def test_a_missed_turn_or_another_id_begins_the_proof_again(ids, clock):
-    async def take_turn(token=TAG, *, late_us=0):
-        at_us = ids.request_of("anna", **OUTLET).turn_us + late_us
-        await clock.advance((at_us - clock.now_us()) / US_PER_S)
-        ids.note_read(token, **AT, cables={"2": at_us})
-        return ids.request_of("anna", **OUTLET).turns_left
-
-    ask_from_anywhere(ids, "anna")
-    ids.note_read(TAG, **AT)
-    assert await take_turn() == TURNS - 1
-    assert await take_turn(late_us=TURN_US) == TURNS
-    assert await take_turn() == TURNS - 1
-    assert await take_turn("another") == TURNS
-
-
-async def test_the_buyer_of_a_car_links_it_when_the_old_link_has_expired(ids, clock):
+async def test_each_link_expires_by_itself(ids, clock):
+    """The buyer of a car links it just before the seller's link ends."""
     await linked(ids, "anna")
     await clock.advance(LINK_KEPT_US / US_PER_S - 1)
-    assert not await linked(ids, "ben")
-    await clock.advance(1)
-    assert await ids.payer_of(TAG) == ("", 0)
     assert await linked(ids, "ben")
-    await ids.renew("anna", ids.hash_of(TAG))
-    assert (await ids.payer_of(TAG), await ids.linked_to("anna")) == (("ben", 300), 0)
+    assert await ids.payer_of(TAG) == ("anna", 300)
+    await clock.advance(1)
+    await ids.renew("stranger", ids.hash_of(TAG))
+    assert await ids.allowances(ids.hash_of(TAG)) == {"ben": 300}

@@ -9,11 +9,11 @@ from charger_agent.drivers import MeterValue
 from charger_agent.drivers.simulated import SimulatedCharger
 from tangleway.kiosk import CardReaders, charges
 from tangleway.kiosk.reasons import Reason
-from tests.market.shops import Shop
+from tests.market.shops import Shop, open_shop
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import town_kiosk
 from tests.unit.tangleway.kiosk import test_cables
-from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging
+from tests.unit.tangleway.kiosk.test_cables import MILL, pay, plug, until_charging
 from tests.unit.tangleway.kiosk.test_readers import TAP, link, linked_ids
 from tests.visitor_phone import phone_of
 
@@ -67,6 +67,49 @@ async def test_the_page_names_a_fault_and_the_charge_goes_on(
         await town.clock.sleep(30)
         assert (live.obstacle, live.is_ending) == (None, False)
         assert live.purchases.energy_wh > energy_wh
+
+
+async def test_the_page_says_that_the_site_is_offline(
+    town: Town, shop: Shop, tmp_path: Path
+) -> None:
+    async with (
+        town_kiosk(town, "mill") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        live = await pay(at, "a", await at.cards.find(code := await at.cards.issue(GRANT)))
+        await plug(shop)
+        await town.clock.sleep(60)
+        assert "you have not paid" in await phone.load("/at/mill/left")
+        assert "does not answer" not in await phone.tap(code=code)
+
+        shop.serving.cancel()
+        await town.clock.sleep(45)
+        assert "these figures may be old" in await phone.load()
+        assert not live.is_waiting
+        assert "the final cost is not known yet" in await phone.tap(do="stop")
+
+
+async def test_an_outlet_is_free_when_its_site_has_given_up_the_charge(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The site comes back without the dialogue, as after a change of its key."""
+    monkeypatch.setattr(SimulatedCharger, "capabilities", frozenset())
+    async with town.playing(100_000, step_s=0.25), town_kiosk(town, "mill") as at:
+        async with open_shop(town, MILL) as shop:
+            forgotten = await pay(at, "a")
+            await plug(shop)
+            await until_charging(at, forgotten)
+        del town.journals["mill"]
+
+        async with open_shop(town, MILL) as shop:
+            await town.clock.sleep(60)
+            assert at.kiosk.sale_at("mill", "left") is None
+            live = await pay(at, "b")
+            await plug(shop)
+            await until_charging(at, live)
+            await town.clock.sleep(90)
+            assert len(forgotten.purchases.agreements) == 1
 
 
 async def test_a_lasting_fault_ends_the_charge(
