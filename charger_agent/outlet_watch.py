@@ -118,18 +118,23 @@ class OutletWatch:
             for name in drivers
         }
         self._retry_at_s: dict[str, float] = {}
+        self._has_tried_all = False
 
     async def open_all(self) -> None:
         """Connect to all devices at the same time; offline ones are out of service.
+
+        A second call returns at once: `run` keeps trying, and the other outlets need not wait.
 
         Raises:
             EndpointInUseError: Another program uses the port to which a device should connect.
             InputError: A driver has found invalid settings.
         """
-        closed = [name for name, checks in self._checks.items() if not checks.is_open]
-        for error in await asyncio.gather(*(self._connect(name) for name in closed)):
+        if self._has_tried_all:
+            return
+        for error in await asyncio.gather(*map(self._connect, self._drivers)):
             if isinstance(error, InputError | EndpointInUseError):
                 raise error
+        self._has_tried_all = True
 
     async def run(self) -> None:
         """Check real devices at intervals, until cancelled; simulated ones do not disconnect."""

@@ -34,6 +34,7 @@ from tangleway.negotiation import Memory, Needs, Service, State, StopReason, Ter
 from tangleway.runtime import DevicePorts, ManualClock, SystemClock, settle
 from tests.market.dialogues import agreed, call_of, memory_of
 from tests.market.shops import charger
+from tests.patience import beside
 
 NEEDS = Needs(energy_wh=10_000, power_w_max=22_000)
 
@@ -303,6 +304,22 @@ async def test_a_car_that_finds_a_dead_outlet_is_the_last_one(site: Site) -> Non
     with pytest.raises(DriverSilentError):
         await site.trade.arrived(memory)
     assert site.offer() == "no outlet is free, 1 out of service: it is away"
+
+
+async def test_a_site_waits_only_once_for_a_device_that_is_away() -> None:
+    """Its devices are opened before it says "ready", and again when it begins to sell."""
+    site = Site(2)
+    away = site.devices["000"]
+    away.answer_s, away.is_away = 2, True
+    await site.lasts(site.trade.open())
+
+    assert await site.lasts(site.trade.open()) < 0.1
+    assert site.offer().place == "001"
+
+    away.answer_s, away.is_away = 0, False
+    async with beside(site.trade.watch()):
+        await site.lasts(site.clock.sleep(2 * WATCH_S))
+        assert not site.trade.site.outlets["000"].fault
 
 
 @pytest.mark.parametrize("outlets", [8, 250])
