@@ -210,7 +210,13 @@ class _Restore:
             yield f"start the site: tangleway {shlex.join(words)}"
         elif program.verb == "kiosk":
             yield f"start the kiosk: tangleway kiosk run {shlex.quote(settings)}"
-            yield "its log then says what may have been spent since; later cards are unknown to it"
+            has_old_ledger = any(item.kind is ItemKind.LEDGER for item in self._missing)
+            spending = (
+                "what visitors have spent since is on their cards again, and no ledger shows it"
+                if has_old_ledger
+                else "its log then says what may have been spent since"
+            )
+            yield f"{spending}; later cards are unknown to it"
         elif program.verb:
             if "store" in read_table(settings):
                 (ledger,) = program.paths(ItemKind.LEDGER)

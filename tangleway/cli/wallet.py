@@ -19,6 +19,7 @@ from tangleway.cli.addresses import NodeAddress, node_address, public_key as pub
 from tangleway.cli.lazy_verbs import lazy_group
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, provisional_amount
+from tangleway.cli.network_folder import KnownNetwork
 from tangleway.cli.options import Json
 from tangleway.cli.wallet_node import pay_written, run_with_node
 from tangleway.node import Account, LedgerClient
@@ -212,7 +213,7 @@ def show(
         Option(
             metavar="FILE",
             help="Write the account's key for an agent (mode 0600); if the file exists, show its"
-            " account instead (needs --network).",
+            " account instead.",
         ),
     ] = None,
     node: NodeEndpoint = "",
@@ -270,7 +271,7 @@ def address(
     ] = None,
     key_file: Annotated[
         Path | None,
-        Option(metavar="FILE", help="Print the address of the key in this file (needs --network)."),
+        Option(metavar="FILE", help="Print the address of the key in this file."),
     ] = None,
     network: Network = None,
     card: CardFile = None,
@@ -309,9 +310,7 @@ def send(
     index: Index = 0,
     key_file: Annotated[
         Path | None,
-        Option(
-            metavar="FILE", help="Pay from the account of the key in this file (needs --network)."
-        ),
+        Option(metavar="FILE", help="Pay from the account of the key in this file."),
     ] = None,
     network: Network = None,
     card: CardFile = None,
@@ -320,7 +319,7 @@ def send(
     json: Json = False,
 ) -> None:
     """Pay, and wait until the payment is durable."""
-    server = _chosen_node(node, node_key, card)
+    server = _chosen_node(node, node_key, card, key_file=key_file)
     adopt_currency(Currency(card.currency if card else None))
     base_units = None if amount == ALL else provisional_amount(amount)
     if base_units == 0:
@@ -361,7 +360,7 @@ def history(
         Path | None,
         Option(
             metavar="FILE",
-            help="List the payments of this key's account, for example a car's (needs --network).",
+            help="List the payments of this key's account, for example a car's.",
         ),
     ] = None,
     network: Network = None,
@@ -374,7 +373,7 @@ def history(
 
     The oldest comes first; the last line has the current balance.
     """
-    server = _chosen_node(node, node_key, card)
+    server = _chosen_node(node, node_key, card, key_file=key_file)
     if card is not None:
         network, key = card.network, card.key_pair.public_key
     elif key_file is not None:
@@ -399,14 +398,18 @@ def history(
     _print_facts("history", facts, report.entry_lines(entries, state, network=network), json=json)
 
 
-def _chosen_node(endpoint: str, key: str, card: PrepaidCard | None) -> NodeAddress:
-    """Return the node's address and key.
+def _chosen_node(
+    endpoint: str, key: str, card: PrepaidCard | None, *, key_file: Path | None = None
+) -> NodeAddress:
+    """Return the node of the card, of the options, or of the key file's folder.
 
     Raises:
         SettingsError: No node was named.
     """
     if card is not None:
         return NodeAddress(card.node, bytes.fromhex(card.node_key))
+    if not endpoint and not key and key_file and (known := KnownNetwork.beside(key_file)):
+        return known.node
     if not endpoint or not key:
         raise SettingsError("name a node with --node and --node-key, or a prepaid card with --card")
     return node_address(endpoint, key)
@@ -414,6 +417,11 @@ def _chosen_node(endpoint: str, key: str, card: PrepaidCard | None) -> NodeAddre
 
 def _show_card(card: PrepaidCard, key_file: Path | None, *, json: bool) -> None:
     """Show the balance of a card; write its key for an agent."""
+    if key_file is not None and key_file.exists():
+        raise SettingsError(
+            f"{key_file}: this key file exists: leave out --card to see its account, or name"
+            " another file to write the card's key"
+        )
     facts = _account_facts(card.key_pair.public_key, card.network, _chosen_node("", "", card))
     if key_file is not None:
         write_key(key_file, card.key_pair)
@@ -424,6 +432,8 @@ def _show_key_file(
     file: Path, network: str | None, server: NodeAddress | None, *, json: bool
 ) -> None:
     """Show the account of a key file that exists."""
+    if network is None and (known := KnownNetwork.beside(file)):
+        network, server = known.name, server or known.node
     if network is None:
         raise SettingsError(
             f"{file}: this key file exists: add --network to see its account, or name another file"
@@ -481,12 +491,14 @@ def _prepare_keystore_path(wallet: Path | None, network: str) -> Path:
 
 
 def _network_name(network: str | None, wallet: Path | None, key_file: Path | None = None) -> str:
-    """Return the network's name, from its option or from the wallet's file.
+    """Return the network's name, from its option, the key file's folder or the wallet's file.
 
     Raises:
-        SettingsError: Only a key file was given, which does not contain the name.
+        SettingsError: Only a key file was given, and its folder does not name a network.
     """
     if network is None and key_file is not None:
+        if known := KnownNetwork.beside(key_file):
+            return known.name
         raise SettingsError("a key file names no network: add --network")
     return network or keystore_network(wallet or usual_keystore())
 

@@ -98,7 +98,7 @@ def test_a_card_buys_after_each_step_of_the_page(tmp_path: Path) -> None:
         shop.stop()
         shutil.rmtree(shop.folder)
         shop.folder = tmp_path
-        follow(shop, "Restore on a new machine", meant)
+        assert "is on their cards again" in follow(shop, "Restore on a new machine", meant)
         assert cards(shop)["owed"] == 10 * TOKEN - earned
 
         shop.stop("charger")
@@ -121,12 +121,21 @@ def test_a_card_buys_after_each_step_of_the_page(tmp_path: Path) -> None:
         assert shop.ask("tangleway ledger supply data") == before | {"address": address}
 
         shop.do(f"tangleway ledger credit data {thief} 5000")
+        [history] = re.findall("`(tangleway wallet history .*?)`", PAGE)
+        assert thief in shop.do(history)
         shop.stop()
         follow(shop, "Move to a new ledger", meant)
         earned += charged(shop, code)
 
         assert shop.ask("tangleway ledger supply data-2")["circulating"] == 101 * TOKEN
         assert cards(shop)["account"] == 101 * TOKEN - earned
+
+        site = "--key-file data-2/charger.key"
+        balance = shop.ask(f"tangleway wallet show {site}")["balance"]
+        shop.do(f"tangleway wallet send {address} 0.001 {site}")
+        assert shop.ask(f"tangleway wallet show {site}")["balance"] == balance - TOKEN // 1_000
+        refused = shop.attempt(f"tangleway wallet show {site} --card kiosk-money.toml")
+        assert (refused.returncode, "leave out --card" in refused.stderr) == (2, True)
 
 
 def test_a_copy_of_a_shared_journal_is_whole(tmp_path: Path) -> None:
