@@ -13,6 +13,7 @@ from scenarios.reporting.summary import earnings_table, privacy, sentences
 from scenarios.reporting.sunshine import sun_figures
 from scenarios.reporting.tables import failed_sessions, findings_table, sessions_table, sign
 from scenarios.reporting.words import safe
+from tangleway.command_name import command_name
 from tangleway.dashboard.headless import count
 
 FOLD_FROM = 60
@@ -65,9 +66,10 @@ def _receipt_help(picture: Picture) -> str:
     if picture.kind == "simulation" or not any(session.row.paid for session in picture.sessions):
         return ""
     return (
-        "<h2>Check a receipt</h2><p>Each buyer has a receipt for each payment. <code>tangleway"
-        " receipt verify</code> checks the last one offline: who paid whom, how much, when and"
-        " for what. Then it changes one letter of the receipt, and the check fails.</p>"
+        "<h2>Check a receipt</h2><p>Each buyer has a receipt for each payment."
+        f" <code>{safe(command_name())} receipt verify</code> checks the last one offline: who"
+        " paid whom, how much, when and for what. Then it changes one letter of the receipt, and"
+        " the check fails.</p>"
     )
 
 

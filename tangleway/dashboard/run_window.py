@@ -1,9 +1,9 @@
 """The dashboard that a run opens on its own terminal, as a separate process.
 
-`python -m tangleway.dashboard.run_window FOLDER`. It is the viewer of `tangleway dashboard`, except
-for its keys: `q` closes it and the run continues, Ctrl+C stops the run. To stop the run, it ends
-with a special exit code, and the runner then stops everything. Because it is a separate process,
-its faults cannot harm the run.
+`python -m tangleway.dashboard.run_window FOLDER PROGRAM`, where PROGRAM is the runner's own file.
+It is the viewer of `tangleway dashboard`, except for its keys: `q` closes it and the run continues,
+Ctrl+C stops the run. To stop the run, it ends with a special exit code, and the runner then stops
+everything. Because it is a separate process, its faults cannot harm the run.
 """
 
 import os
@@ -112,4 +112,6 @@ def _open_run(folder: Path) -> Viewer:
 
 
 if __name__ == "__main__":
-    sys.exit(main(Path(sys.argv[1])))
+    _, run_folder, program = sys.argv
+    sys.argv[0] = program  # `command_name` then recommends commands as the user has typed them.
+    sys.exit(main(Path(run_folder)))

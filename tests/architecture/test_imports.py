@@ -45,6 +45,7 @@ KEEPERS = {
 """They keep a journal, and so load the database's libraries."""
 
 SHARED = {
+    "tangleway.command_name",
     "tangleway.connections",
     "tangleway.limits",
     "tangleway.runtime.sessions.tickets",

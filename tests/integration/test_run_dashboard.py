@@ -1,11 +1,12 @@
 """A run on a terminal: the dashboard opens by itself, and leaving it does not stop the run."""
 
+import os
 import signal
 from pathlib import Path
 
 import pytest
 
-from tests.integration.running_command import all_gone, processes
+from tests.integration.running_command import COMMAND, all_gone, processes
 from tests.integration.terminal import on_a_screen
 from tests.patience import until
 
@@ -32,16 +33,22 @@ def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_run_that_has_ended_leaves_its_page(tmp_path: Path) -> None:
-    """It is there while the end is still looked at, also for who closes the terminal then."""
+async def test_a_run_that_has_ended_leaves_its_page(tmp_path: Path, monkeypatch) -> None:
+    """It is there while the end is still looked at, also for who closes the terminal then.
+
+    The shell does not find `tangleway`, so dashboard and page name it by its path.
+    """
     folder = tmp_path / "run"
+    monkeypatch.setenv("PATH", os.defpath)
+    monkeypatch.chdir(Path(COMMAND).parents[1])
     with on_a_screen("run", "one_charge", "--data", str(folder), state=tmp_path) as typist:
-        typist.wait_for("q closes this")
+        assert "bin/tangleway receipt verify" in typist.wait_for("q closes this")
         page = folder / "report.html"
         await until(page.exists, "the run's page")
         typist.process.send_signal(signal.SIGHUP)
         typist.read_to_the_end()
     assert "checks hold" in page.read_text()
+    assert "<code>bin/tangleway receipt verify" in page.read_text()
 
 
 @pytest.mark.heavy

@@ -9,7 +9,7 @@ from tangleway.dashboard.drawing.bars import gauge
 from tangleway.dashboard.drawing.followed_deal import deal_lines, followed
 from tangleway.dashboard.drawing.page import LABEL_COLUMNS, row
 from tangleway.dashboard.drawing.signs import CHECKED, WRONG, Signs
-from tangleway.dashboard.drawing.spans import Line, Span, Tone
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
 from tangleway.dashboard.model import Model, SourceState, money, tokens
 
 STORY_LINES = 6
@@ -66,27 +66,33 @@ def _summary_lines(model: Model, signs: Signs, columns: int) -> Iterator[Line]:
     sums = f"{len(paid)} purchase{'' if len(paid) == 1 else 's'}, {total}, fee 0"
 
     if run.ok:
-        yield (
-            Span(f" {signs.of(CHECKED)} All is paid: ", CHECKED.tone),
-            Span(f"{sums}, nothing missing{_killed_processes(model)}.", Tone.STRONG),
-        )
+        head = Span(f" {signs.of(CHECKED)} All is paid: ", CHECKED.tone)
+        verdict = f"nothing missing{_killed_processes(model)}."
+        whole = (head, Span(f"{sums}, {verdict}", Tone.STRONG))
+        yield whole if width(whole) <= columns else (head, Span(verdict, Tone.STRONG))
     elif run.ok is None:
         yield (Span(f" {run.end or 'the run was stopped'}: {sums}", Tone.STRONG),)
     else:
         yield (Span(f" {signs.of(WRONG)} {run.end}", WRONG.tone),)
 
     yield from _earnings_lines(model, columns)
-    yield row(
-        "try next",
-        Span(f"{command_name()} receipt verify", Tone.STRONG),
-        Span("   the last payment, proved offline"),
-    )
-    yield row(
-        "",
-        Span(f"{command_name()} run four_operators", Tone.STRONG),
-        Span(f"   one fails, one lies, no {'cent' if currency_in_use() else 'token'} lost"),
-    )
+    yield from _advice_lines(columns)
     yield row("", Span("q closes this; the run's page replays it in any browser", Tone.DIM))
+
+
+def _advice_lines(columns: int) -> Iterator[Line]:
+    """Yield commands to try next. One that would be cut off could not be pasted."""
+    lost = "cent" if currency_in_use() else "token"
+    for label, words, purpose in (
+        ("try next", "receipt verify", "the last payment, proved offline"),
+        ("", "run four_operators", f"one fails, one lies, no {lost} lost"),
+    ):
+        command = Span(f"{command_name()} {words}", Tone.STRONG)
+        choices = [row(label, command, Span(f"   {purpose}")), row(label, command)]
+        if fitting := [line for line in choices if width(line) <= columns]:
+            yield fitting[0]
+        elif label:
+            yield row(label, Span("the commands that are printed when this closes"))
 
 
 def _killed_processes(model: Model) -> str:

@@ -92,7 +92,8 @@ def apply_finality(model: Model, final: RecordsFinal) -> None:
     # The first checkpoint also covers records from before the viewer started.
     model.finals += max(0, final.size - before) if before else len(new)
     model.ledger.record_signatures(names, final.size, final.at_us)
-    if before or not model.run.began_us:  # A run's first records wait for the validators' start.
+    has_waited_for_start = not before and any(name in model.run.processes for name in names)
+    if not has_waited_for_start:  # A run stores its first records before its validators are up.
         model.ledger.record_waits(_waits_us(new, final.ledger_at_us))
 
 

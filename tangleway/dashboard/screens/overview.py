@@ -55,7 +55,8 @@ class OverviewPane(Pane):
         """Update everything."""
         super().update_content()
         model, signs = self.model, self.signs
-        self.query_one("#health", Painted).show([health(model, signs)])
+        checks = self.query_one("#health", Painted)
+        checks.show([health(model, signs, columns=checks.size.width)])
 
         has_run = bool(model.run.began_us)
         is_opening = not model.now_us

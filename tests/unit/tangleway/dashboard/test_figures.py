@@ -82,6 +82,7 @@ def test_whether_all_is_well() -> None:
     assert "✓ the ledger adds up" in text([health(model, Signs())])
     assert "2 of 2 validators sign" in text([health(model, Signs())])
     assert "1 purchase, 3.00 tokens, fee 0" in text([health(model, Signs())])
+    assert text([health(model, Signs(), columns=78)]).endswith("1 purchase, 3.00 tokens")
     take(model, metrics(5, balances=SUPPLY, holds=1))
     assert "✗ THE LEDGER DOES NOT ADD UP" in text([health(model, Signs())])
 

@@ -1,5 +1,6 @@
 """A run for whoever sees it for the first time, and its sales as lines."""
 
+import pytest
 from msgspec.structs import replace
 
 from tangleway.dashboard.activity_lines import ToldLines
@@ -8,7 +9,7 @@ from tangleway.dashboard.drawing.signs import ASCII, Signs
 from tangleway.dashboard.drawing.spans import Line, width
 from tangleway.dashboard.drawing.story_lines import STORY_LINES, story_lines
 from tangleway.dashboard.model import Model, advance, new_model, take
-from tangleway.dashboard.observed import RunEnded
+from tangleway.dashboard.observed import ProcessChanged, RunEnded
 from tests.unit.tangleway.dashboard.heard import BEGIN_US, at, began, model_of, news, said, session
 
 DEAL = (
@@ -74,3 +75,23 @@ def test_what_was_earned_today() -> None:
     assert "3.50 tokens earned in 2 sales, fee 0      this week 21.00 tokens" in shown
     assert "left: 3.50" in shown
     assert "nothing sold yet today" in shown
+
+
+@pytest.mark.parametrize(
+    ("program", "advice"),
+    [
+        (".venv/bin/tangleway", ".venv/bin/tangleway run four_operators"),
+        (f"uvx --from git+https://{'x' * 40} tangleway", "printed when this closes"),
+    ],
+)
+def test_the_end_of_a_run_fits_the_smallest_terminal(monkeypatch, program, advice) -> None:
+    monkeypatch.setattr("tangleway.dashboard.drawing.story_lines.command_name", lambda: program)
+    starts = [ProcessChanged(at_us=at(5), name="berta", state="ready")] * 2
+    model = model_of(*DEAL, *starts, RunEnded(at_us=at(6), ok=True, text="over"))
+
+    lines = story_lines(model, Signs(), columns=80)
+
+    shown = "".join(span.text for line in lines for span in line)
+    assert max(map(width, lines)) <= 80
+    assert "nothing missing, although berta was killed." in shown
+    assert advice in shown

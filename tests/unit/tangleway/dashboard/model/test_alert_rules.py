@@ -149,6 +149,7 @@ def test_a_slow_quorum_is_an_alert() -> None:
 def test_the_slow_start_of_a_run_is_no_alert() -> None:
     """On a busy machine, the validators start long after the first records."""
     model = until(model_of(began(1), records(1, 0, 1)), 16)
+    take(model, ProcessChanged(at_us=at(16), name="city", state="ready"))
     take(model, final(16, 2))
     take(model, records(16, 2, 3))
     assert "finality" not in open_keys(until(model, 28))
