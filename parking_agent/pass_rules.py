@@ -82,10 +82,16 @@ class PassRules:
         """Return whether a stay that has ended may open the exit again for a vehicle."""
         if self.is_own_car(parked, sighting):
             return parked.openings < OPENINGS_MAX
-        is_unknown_plate = sighting.plate is not None and not self.cars_matching(sighting)
-        if parked.was_recognised and is_unknown_plate:  # The own car looks different.
+        if parked.was_recognised and self._is_foreign(sighting, to=parked):
             return False
         return parked.openings <= 1 and not self.may_be_debtor(sighting, payer=parked)
+
+    def _is_foreign(self, sighting: Sighting, *, to: ParkedCar) -> bool:
+        """Return whether a plate matches no stay, and no mix-up at the entry can explain that."""
+        if sighting.plate is None or self.cars_matching(sighting):
+            return False
+        cars = (*self._stays, *self._stays.presumed_gone)
+        return not any(_came_together(car, to) for car in cars)
 
     def allows_unseen_opening(self, parked: ParkedCar, latest_plates: list[Plate | None]) -> bool:
         """Return whether the exit may open for a stay although no sensor detects a vehicle.
@@ -113,7 +119,12 @@ def _may_be_mixed_up(parked: ParkedCar, cars: Sequence[ParkedCar], *, plate: Pla
     """
     if plate.resembles(parked.plate) or all(car.plate != plate for car in cars):
         return True
-    queue_us = STRANGER_S * US_PER_S
-    if parked.plate is None:
-        return all(parked.since_us <= car.since_us + queue_us for car in cars)
-    return all(abs(parked.since_us - car.since_us) <= queue_us for car in cars)
+    return all(
+        _came_together(parked, car) or (parked.plate is None and parked.since_us < car.since_us)
+        for car in cars
+    )
+
+
+def _came_together(one: ParkedCar, other: ParkedCar) -> bool:
+    """Return whether two stays may have been bought in the same queue."""
+    return abs(one.since_us - other.since_us) <= STRANGER_S * US_PER_S

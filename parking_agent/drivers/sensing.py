@@ -7,6 +7,7 @@ Some sensors only send changes, and may be silent for hours. Others report every
 faulty if they do not. So the settings define how long a message is valid (`VehiclePresence`).
 """
 
+import asyncio
 import math
 import random
 from collections.abc import Iterable, Mapping
@@ -176,6 +177,8 @@ class SensedGate:
         self._sensor = sensor
         self._log = log or structlog.get_logger()
         self._is_listening = False
+        self._connecting = asyncio.Lock()
+        """Held while the sensor connects: it may be asked before its gate is online."""
         self._error = ""
         self.is_blind = False
         """Whether the sensor had no data when it was last asked. Then there may be a vehicle that
@@ -265,13 +268,15 @@ class SensedGate:
 
     async def _connect_sensor(self) -> bool:
         """Connect to the sensor; return whether that worked."""
-        try:
-            await self._sensor.open()
-        except DriverError as error:
-            self._log_error(str(error))
-            return False
-        self._is_listening = True
-        return True
+        async with self._connecting:
+            try:
+                if not self._is_listening:
+                    await self._sensor.open()
+            except DriverError as error:
+                self._log_error(str(error))
+                return False
+            self._is_listening = True
+            return True
 
     def _log_error(self, error: str) -> None:
         """Log the first error of a sensor, unless the sensor logs its errors itself."""

@@ -324,6 +324,51 @@ async def test_staff_need_not_name_the_car_that_the_camera_sees(park: CameraPark
     assert park.stays == [anna.dialogue]
 
 
+@pytest.mark.parametrize("seed", [*range(12), 20, 73, 85, 336, 380])
+async def test_all_get_out_whoever_has_paid_for_whom(seed: int) -> None:
+    """Stays are mixed up, and plates misread. In the end, no bill runs without a car."""
+    park = CameraPark(trusted_debt_s=86_400)  # Hours pass in this test, but nobody is a debtor.
+    await park.trade.open()
+    chance, cars = random.Random(seed), [ANNA, BEN, CARL, "B-QW 555"]
+
+    def read(plate: str) -> str:
+        return chance.choice((plate, plate, plate, plate[:-1] + "X", UNREAD))
+
+    async def opens(count: int) -> None:
+        for _ in range(round(NEXT_DRIVER_S) + 1):
+            if park.openings() < count:
+                await park.waits(1)
+
+    terms = {
+        payer: await park.parks(read(car))
+        for car, payer in zip(cars, chance.sample(cars, 4), strict=True)
+    }
+    unpaid = chance.sample(cars, 4)
+    for count, car in enumerate(chance.sample(cars, 4), 1):
+        await park.arrives(read(car))
+        if unpaid and chance.random() < 1 / 2:  # A driver further back is quicker.
+            await park.pays(terms[unpaid.pop()])
+            await opens(count)
+
+        for _ in range(3):
+            parked = park.trade._stays.find(terms[car].dialogue)
+            if park.openings() == count:
+                break
+            if car in unpaid:
+                unpaid.remove(car)
+                await park.pays(terms[car])
+            else:
+                await park.taps(terms[car], has_left=parked.has_left)
+            await opens(count)
+        assert park.openings() == count
+        await park.goes()
+        unpaid = [each for each in unpaid if each != car]  # Its driver forgets the phone.
+
+    await park.skips(TOO_SLOW_S)
+    await park.trade.close()
+    assert park.stays == []
+
+
 # --- at the entry
 
 
