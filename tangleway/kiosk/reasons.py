@@ -118,6 +118,7 @@ class Reason(StrEnum):
     TIME_IS_OVER = translatable("the agreed time is over")
     NO_CAR_AT_BARRIER = translatable("no car is detected: drive up to the barrier")
     NOT_ENTERED = translatable("this car has not entered")
+    HAS_STAY = translatable("this car already has a stay here: pay for it, or call the staff")
     LET_OUT = translatable("staff have let this car out")
     EXIT_OPENED = translatable(
         "the exit has opened for this car: call the staff if it is still inside"
@@ -161,6 +162,7 @@ _SENTENCES = {
     Reason.TIME_IS_OVER: "the agreed time is over",
     Reason.NO_CAR_AT_BARRIER: "drive up to|no car is at the exit",
     Reason.NOT_ENTERED: "has not entered|no car has entered|did not come in time",
+    Reason.HAS_STAY: "already has a stay here",
     Reason.LET_OUT: "staff have let this car out",
     Reason.EXIT_OPENED: "the exit has opened for this car|the way out opens",
     Reason.OTHER_CAR_CAME: "another car may have come",

@@ -110,7 +110,9 @@ def trade_of(settings: Settings, runtime: Runtime) -> tuple[str, Service, Seller
             return (
                 "car_park",
                 Service.PARK,
-                ParkingTrade(settings, GatePorts(clock=clock, random=chance), account=account),
+                ParkingTrade(
+                    settings, GatePorts(clock=clock, random=chance, secret=b"k"), account=account
+                ),
             )
         case _:
             return (

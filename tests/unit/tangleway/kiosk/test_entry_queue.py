@@ -10,6 +10,7 @@ from tests.market.shops import car_park, open_shop
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import SAME_PRICE, town_kiosk
 from tests.parking.loop_gate import LOOP_GATE
+from tests.unit.parking_agent.test_number_plates import BARRIER, BEN
 from tests.unit.tangleway.kiosk.test_locked_in import SENSED
 from tests.visitor_phone import phone_of
 
@@ -46,6 +47,28 @@ async def test_both_cars_of_a_queue_get_in_and_get_a_stay(tmp_path: Path) -> Non
         third = await at.kiosk.begin("third", await at.card(), shown)
         await third.is_over.wait()
         assert "drive up to the barrier" in third.sale.reason
+
+
+async def test_a_car_that_has_a_stay_gets_no_second_one_with_another_card(tmp_path: Path) -> None:
+    town = Town(speed=1.0)
+    async with (
+        town.playing(100_000, step_s=0.25),
+        open_shop(town, car_park(entry=BARRIER, exit=BARRIER)) as shop,
+        town_kiosk(town, "square") as at,
+    ):
+        camera = shop.trade._entry_cameras._lanes["entry"].camera
+        shop.trade._entry.vehicle_comes()
+        camera.plate = BEN
+        await at.park(await at.card())
+        await town.clock.sleep(30)
+
+        camera.plate, code = BEN, await at.cards.issue(GRANT)
+        async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
+            await phone.load("/at/square")
+            await phone.tap(code=code)
+            await phone.until("car already has a stay here: pay for it, or call the staff")
+        assert (shop.trade._entry.pulses, len(shop.trade.cars)) == (1, 1)
+        await shop.trade.close()
 
 
 async def test_a_second_driver_with_the_same_card_ends_no_stay(tmp_path: Path) -> None:
