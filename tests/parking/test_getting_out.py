@@ -111,6 +111,18 @@ def test_a_car_whose_agent_is_dead_keeps_its_bay(tariff):
     assert sum(bench.bills) == (about(200) if tariff is None else HOUR)
 
 
+def test_a_restart_of_the_cars_agent_costs_no_second_entry_fee():
+    async def story(bench):
+        await bench.lose_agent("anna", after_s=15, for_s=20)
+        bench.world.process("anna").start()
+
+    by_the_second = {"kind": "time", "price": HOUR, "whole_stay": True}
+    tariff = [by_the_second, {"kind": "flat", "price": HOUR // 10}]
+    bench = play(car("anna", 100), story=story, tariff=tariff)
+    bench.check()
+    assert sum(bench.bills) - HOUR // 10 == about(100)
+
+
 def test_an_agent_that_comes_back_late_pays_its_debt():
     """The booked time is over; the rest is overstay, and then the way out opens."""
 
