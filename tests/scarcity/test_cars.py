@@ -65,11 +65,11 @@ HONEST = {
 @pytest.mark.parametrize(
     ("role", "loss_max"), [("charger", 4_000), ("charger", 10**7), ("car_park", 10**7)]
 )
-@repeated(limits.DAILY_LOSS, limits.FAILED_TRIES, limits.FREE_TRIES, short=6)
+@repeated(limits.DAILY_LOSS, limits.FAILED_TRIES, limits.FREE_TRIES, short=20)
 async def test_sellers_that_keep_the_money_on_hold(
     flood, town, monkeypatch, role, loss_max
 ) -> None:
-    """They are the cheapest, and agree as often as they are asked."""
+    """They are the cheapest, and agree as often as they are asked. Twenty fill a whole round."""
     monkeypatch.setattr("vehicle_agent.trip.FREE_TRIES_MAX", 1)
     honest, step, false = HONEST[role]
     trip = {"itinerary": (step,), "purse": SpendingLimits(daily_loss_max=loss_max), "again": True}
