@@ -5,7 +5,7 @@ from pathlib import Path
 
 import msgspec
 
-from ledger_core import InputError, TanglewayError, format_money
+from ledger_core import InputError, TanglewayError, UnavailableError, format_money
 from tangleway.kiosk.card_book import number_of
 from tangleway.kiosk.card_cover import CardCover, cover_of
 from tangleway.kiosk.kiosk import Kiosk
@@ -104,6 +104,8 @@ class DeskAnswer(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     error: str = ""
     """The reason if nothing was done."""
+    is_outage: bool = False
+    """Whether that reason is an outage, so that the same request may succeed later."""
     code: str = ""
     """The new card's code."""
     currency: str = ""
@@ -141,7 +143,7 @@ class Desk:
         try:
             answer = await self._carry_out(msgspec.json.decode(question, type=DeskRequest))
         except (TanglewayError, msgspec.DecodeError) as error:
-            answer = DeskAnswer(error=str(error))
+            answer = DeskAnswer(error=str(error), is_outage=isinstance(error, UnavailableError))
         return msgspec.json.encode(answer)
 
     async def _carry_out(self, request: DeskRequest) -> DeskAnswer:

@@ -11,11 +11,15 @@ import pytest
 import structlog
 
 from charger_agent import SharedParts
+from charger_agent.drivers.ocpp import kiosk_link
 from tangleway.runtime import SystemClock, serve_operator_socket
 from tests.patience import until
 from tests.unit.charger_agent.ocpp.point import TOKEN, Point, open_driver, point_at
 
 CARD, CAR = "04656B82EB2CDD", "VID:001122AABBCC"
+
+UNLUCKY_CAR, OUTAGE = "VID:FFFFFFFFFFFF", b'{"error": "no ledger", "is_outage": true}'
+"""A car, and what the kiosk always answers to its id."""
 
 
 @pytest.fixture
@@ -40,7 +44,7 @@ async def station(
 
     async def answer(question: bytes, _user: int) -> bytes:
         ids.append(msgspec.json.decode(question))
-        return b"{}"
+        return OUTAGE if ids[-1]["token"] == UNLUCKY_CAR else b"{}"
 
     path, shared = folder / "kiosk.sock", SharedParts()
     log = structlog.get_logger()
@@ -135,3 +139,25 @@ async def test_a_car_that_has_charged_is_named_until_it_leaves(
         await point.say("Authorize", idTag=CARD)
         await until(lambda: len(ids) > 1, "both ids")
     assert [each["served"] for each in ids] == [["bay 1"], []]
+
+
+async def test_a_cars_id_is_sent_again_after_an_outage_until_the_car_leaves(
+    tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Its driver has walked away. The next car must not charge with this id."""
+    monkeypatch.setattr(kiosk_link, "RETRY_S", 0.01)
+    tasks, process = set(), kiosk_link.KioskLink.process_request
+
+    def note_tasks(link: kiosk_link.KioskLink, *request: Any) -> None:
+        process(link, *request)
+        tasks.update(link._sending.values())
+
+    monkeypatch.setattr(kiosk_link.KioskLink, "process_request", note_tasks)
+    async with station(tmp_path, ids, c1="Preparing") as point:
+        await point.say("Authorize", idTag=UNLUCKY_CAR)
+        await until(lambda: len(ids) > 2, "the id, again and again")
+        (sending,) = tasks
+
+        await point.state("Available")
+        await point.state("Preparing")
+        await until(sending.done, "the end of the attempts")

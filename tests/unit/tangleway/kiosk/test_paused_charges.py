@@ -7,7 +7,8 @@ import pytest
 
 from charger_agent.drivers import MeterValue
 from charger_agent.drivers.simulated import SimulatedCharger
-from tangleway.kiosk import CardReaders, charges
+from tangleway.kiosk import CardReaders, DeskAnswer, charges
+from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.reasons import Reason
 from tests.market.shops import Shop, open_shop
 from tests.market.town import GRANT, Town
@@ -110,6 +111,28 @@ async def test_an_outlet_is_free_when_its_site_has_given_up_the_charge(
             await until_charging(at, live)
             await town.clock.sleep(90)
             assert len(forgotten.purchases.agreements) == 1
+
+
+async def test_a_car_that_comes_while_the_ledger_is_offline_charges_later(
+    town: Town, shop: Shop
+) -> None:
+    """The kiosk says that it is an outage, so the site sends the car's id again."""
+    async with town_kiosk(town, "mill") as at:
+        readers = CardReaders(at.kiosk, ids := linked_ids(at))
+        await link(ids, readers, await at.card())
+
+        async def send(ago_s: int) -> DeskAnswer:
+            car = msgspec.structs.replace(TAP, is_car=True, is_certain=True, ago_s=ago_s)
+            answer = await Desk(at.cards, readers, at.kiosk).answer(msgspec.json.encode(car), 0)
+            return msgspec.json.decode(answer, type=DeskAnswer)
+
+        town.ledger.away = 10**9
+        await plug(shop)
+        assert (await send(0)).is_outage
+        await town.clock.sleep(300)
+        town.ledger.away = 0
+        assert not (await send(330)).error
+        await until_charging(at, at.kiosk.sales.sales_at("mill", "left")[0])
 
 
 async def test_a_lasting_fault_ends_the_charge(
