@@ -14,6 +14,9 @@ from tangleway.limits import Limit
 
 THOUSAND = 1_000
 
+SLOW_TIMEOUT_S = 3_600
+"""A thousand whole visits take several minutes of a core, and longer on a busy machine. [s]"""
+
 TESTED: set[Limit] = set()
 """The rows that the imported modules test."""
 
@@ -44,7 +47,7 @@ def repeated(*rows: Limit, short: int = THOUSAND):
         pytest.param(
             Flood(times, keys),
             id=f"{times} times, {keys} keys",
-            marks=[pytest.mark.slow] if times > short else [],
+            marks=[pytest.mark.slow, pytest.mark.timeout(SLOW_TIMEOUT_S)] if times > short else [],
         )
         for times in sorted({short, THOUSAND})
         for keys in (1, times)

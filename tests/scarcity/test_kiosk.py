@@ -12,7 +12,12 @@ from tangleway import limits
 from tangleway.connections import allow_many_files
 from tangleway.kiosk import page_server, past_sales, questions
 from tangleway.kiosk.bank import sales
-from tangleway.runtime import ManualClock, PlaceState
+from tangleway.runtime import (
+    ManualClock,
+    PlaceState,
+    Telemetry,
+)
+from tangleway.runtime.sessions import meter_polling
 from tests.bank_cards.conftest import localstripe as localstripe
 from tests.bank_cards.street import MILL, open_street
 from tests.integration.servers import free_port
@@ -103,6 +108,10 @@ async def test_purchases_with_empty_cards(flood, town, monkeypatch) -> None:
 async def kiosk_at_cables(town, monkeypatch):
     """Yield a site whose two outlets report their cables, and its kiosk."""
     monkeypatch.setattr(SimulatedCharger, "capabilities", frozenset())
+    # A thousand visits take days of the story: save the routine work.
+    monkeypatch.setattr(meter_polling, "POLL_MAX_S", 2.0)
+    monkeypatch.setattr(Telemetry, "publish", lambda *_, **__: None)
+
     playing = town.playing(limit_s=10**7, step_s=2)
     async with playing, open_shop(town, cables.MILL) as shop, town_kiosk(town, "mill") as at:
         yield shop, at
