@@ -228,7 +228,7 @@ class BetweenBills:
         else:
             # No later gap counts without a register. What is counted stays with the account.
             await self._replace_bill(name, bill, None if bill.is_for_visitor else counted)
-            await self._places.update(name, register=None)
+            await self._places.update(name, register=None, served_in=b"")
 
     async def _replace_bill(self, name: str, before: LastBill, after: LastBill | None) -> None:
         """Save a bill's end, unless a new sale has carried it over while the meter was read."""

@@ -367,7 +367,8 @@ class OutletDelivery:
                 left = fee_left_permille(
                     car.fee_left_permille, visit.terms, visit.meter.delivered_wh
                 )
-                await site.places.update(self._name, fee_left_permille=left)
+                served_in = b"" if visit.is_car_in_doubt else visit.terms.dialogue
+                await site.places.update(self._name, served_in=served_in, fee_left_permille=left)
 
         waited_s = self._now_s() - visit.began_at_s
         if cable := cable_of(self._driver):
@@ -390,10 +391,9 @@ class OutletDelivery:
     async def free(self) -> None:
         """Free the outlet; switch its power off first if that has not happened yet."""
         visit, site = self.visit, self._site
-        is_unproven = visit.car in {CarIdentity.UNSEEN, CarIdentity.DOUBTFUL}
-        if visit.goes_on and (is_unproven or visit.may_have_left):
+        if visit.goes_on and visit.is_car_in_doubt:
             # The car counts as newly plugged in, so the buyer does not buy the rest for a stranger.
-            await site.places.update(self._name, since_us=site.clock.now_us())
+            await site.places.update(self._name, since_us=site.clock.now_us(), served_in=b"")
         if visit.interrupted is not None and tells_cars(self._driver):
             site.chores.add(self._name, Chore.END_SESSION)
         if not visit.has_outlet:

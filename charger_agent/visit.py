@@ -179,6 +179,11 @@ class ChargingVisit:
         return self.outlet.dialogue == self.terms.dialogue
 
     @property
+    def is_car_in_doubt(self) -> bool:
+        """Whether the device has not shown that the buyer's car is still the connected one."""
+        return self.may_have_left or self.car in {CarIdentity.UNSEEN, CarIdentity.DOUBTFUL}
+
+    @property
     def charging_s(self) -> int:
         """The charging time on the bill. [story s]"""
         return 0 if self.reading is None else self.reading.time_s

@@ -98,6 +98,11 @@ def means_complete(code: StopReason | None) -> bool:
     return code is StopReason.ENERGY
 
 
+def means_car_unseen(code: StopReason | None) -> bool:
+    """Return whether a seller that ends a charge with this code has seen no sign of a new car."""
+    return code in {StopReason.RESTART, StopReason.FAULT}
+
+
 def means_leaving(sentence: str) -> bool:
     """Return whether a car wants out whose buyer ends a stay with this reason, and no `stays`."""
     return sentence not in STAYS_ALL_THE_SAME

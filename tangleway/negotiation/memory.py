@@ -115,6 +115,8 @@ class Memory(_NamedState, kw_only=True):
     None if there was no cable, or the seller has not reported it. [real s]"""
     may_have_left_s: int | None = None
     """Only used by buyers: what the offer has said in `Propose.may_have_left_s`. [real s]"""
+    served_in: bytes | None = None
+    """Only used by buyers: what the offer has said in `Propose.served_in`."""
     confirmed: Instant | None = None
     """On the buyer's side: when it accepted the offer. The seller may have reserved the place at
     once, even if its confirmation arrived later."""

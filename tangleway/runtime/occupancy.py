@@ -80,6 +80,8 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     payer: str = msgspec.field(default="", name="buyer")
     """The account that has paid for the car, hexadecimal; empty if nobody has. Only this account
     may buy here until the car has left."""
+    served_in: bytes = b""
+    """The latest sale that has ended for this car; empty if another car may have come since."""
     register: CarRegister | None = None
     """What the device has counted for this car, if it can tell cars apart."""
     last_bill: LastBill | None = None

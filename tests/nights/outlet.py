@@ -20,6 +20,7 @@ from tests.chargers import site as mqtt_site
 from tests.chargers.broker import MemoryBroker, cut_client
 from tests.modbus.boxes import BOXES
 from tests.modbus.site import Wires
+from tests.nights.buyers import agent_type
 from tests.setups import fake_setup
 from tests.stations import site as ocpp_site
 from tests.stations.charge_point import ChargePoint
@@ -78,6 +79,9 @@ class Outlet(VirtualSite):
 
     delivered_wh = None
     """What has really flowed; None if only the site knows it. [Wh]"""
+
+    left_wh = None
+    """What had flowed when the buyer's car left; None while it is there. [Wh]"""
 
     excused = frozenset()
     """The names of the checks that a story is known to break."""
@@ -256,7 +260,7 @@ def kind_of(device):
     return MqttOutlet if device in mqtt_site.NAMES else OcppOutlet
 
 
-def play(device, story, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, **outlet):
+def play(device, story, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, buy=None, **outlet):
     """Play a story at one outlet, and return the `Outlet` as it was at the end.
 
     Args:
@@ -265,6 +269,7 @@ def play(device, story, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, **outlet
         wanted_wh: What the car buys. [Wh]
         limit_s: How long the car may take after the story. [virtual s]
         pricing: The site's table of prices.
+        buy: A function of `tests.nights.buyers`; None for a car on a trip.
         outlet: Further settings of the outlet.
     """
     kind = kind_of(device)
@@ -281,5 +286,8 @@ def play(device, story, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, **outlet
         for module, name, value in SELDOM:
             stack.enter_context(mock.patch.object(module, name, value))
         bench = kind(World(tables, loop=loop), device, stack)
+        bench.wanted_wh = wanted_wh
+        if buy is not None:
+            bench.car.agent_type = agent_type(buy, bench)
         loop.run_until_complete(bench.play(story, limit_s))
     return bench

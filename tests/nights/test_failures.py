@@ -6,7 +6,9 @@ import pytest
 
 from charger_agent import DriverRefusedError
 from tangleway.lab.fakes.outlet_physics import W_US_PER_WH
-from tangleway.runtime import Deal
+from tangleway.negotiation import StopReason
+from tangleway.runtime import Deal, DeliveryOverError
+from tests.nights import buyers
 from tests.nights.outlet import play, price_of
 from tests.virtual_site import NEAR_WH, ROUNDING_WH
 
@@ -75,6 +77,22 @@ def test_a_restart_at_a_device_that_cannot_tell_cars_apart():
         await outlet.restart_site(20)
 
     check_one_start_fee(play("alfen", story, wanted_wh=WANTED_WH), agreements=2)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(
+    ("device", "buy"), [("alfen", None), ("alfen", buyers.command), ("simulated", None)]
+)
+def test_the_site_knows_the_car_for_the_rest(device, buy):
+    """The site ends a sale although it has seen the car all the time."""
+
+    async def story(outlet):
+        assert await outlet.until(lambda: outlet.trade._readings.delivered_wh >= 200)
+        failure = DeliveryOverError("its meter has failed", why=StopReason.METER)
+        with mock.patch.object(outlet.trade._readings, "check_meter_counts", side_effect=failure):
+            assert await outlet.until(lambda: not outlet.trade._deliveries)
+
+    check_one_start_fee(play(device, story, wanted_wh=WANTED_WH, buy=buy), agreements=2)
 
 
 @pytest.mark.heavy

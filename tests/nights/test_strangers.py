@@ -1,8 +1,14 @@
 """After an outage in which another car came, nobody pays for that stranger: for each driver."""
 
+from itertools import product
+from unittest import mock
+
 import pytest
 
-from tests.nights.outlet import POWER_W, TELLS_CARS, play
+from tangleway.negotiation import StopReason
+from tangleway.runtime import DeliveryOverError
+from tests.nights import buyers
+from tests.nights.outlet import POWER_W, STATIONS, TELLS_CARS, play, price_of
 from tests.virtual_site import ROUNDING_WH
 
 DEVICES = (*TELLS_CARS, "alfen", "mennekes_xtra")
@@ -49,6 +55,35 @@ async def router_is_off(outlet):
     outlet.world.network.join("site", "car")
 
 
+async def station_loses_power(outlet):
+    """The stranger comes while the station is dark, so no message reports the change."""
+    outlet.left_wh, outlet.left_us = outlet.delivered_wh, outlet.clock.now_us()
+    outlet.station.later(outlet.station.lose_power(AWAY_S))
+    await outlet.clock.sleep(AWAY_S)
+
+
+QUICK = {("goe", site_is_off), ("alfen", router_is_off)}
+"""The cases that each run plays with all kinds of buyers."""
+
+
+def check_nobody_pays(device, outage, fallback_w, *, buy=None, ahead_s=0):
+    """Check all that the buyer pays, in all its agreements."""
+
+    async def story(outlet):
+        outlet.site.clock.offset_us += ahead_s * 1_000_000
+        await outlet.flowed(60)
+        await outage(outlet)
+        assert await outlet.until(lambda: has_new_cable(outlet), 100)
+
+    outlet = play(device, story, wanted_wh=500, limit_s=900.0, buy=buy, fallback_w=fallback_w)
+    about = outlet.told()
+    assert outlet.cars_done, about
+    assert {state for state, _, _ in outlet.sold.ends} <= {"settled", "released"}, about
+    own_wh = outlet.left_wh + 2 * ROUNDING_WH  # Two registers are rounded.
+    assert outlet.sold.wh <= own_wh, about
+    assert sum(each.paid - each.credited for each in outlet.sides) <= price_of(own_wh), about
+
+
 @pytest.mark.heavy
 @pytest.mark.parametrize("device", DEVICES)
 @pytest.mark.parametrize(
@@ -63,18 +98,54 @@ async def router_is_off(outlet):
     ids=lambda value: getattr(value, "__name__", value),
 )
 def test_nobody_pays_for_a_stranger(device, outage, fallback_w):
-    """With a fallback power, the stranger gets more than the first car had."""
+    """The buyer is on a trip. With a fallback power, the stranger gets more than its car had."""
+    check_nobody_pays(device, outage, fallback_w)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(
+    ("device", "outage", "buy"),
+    [
+        pytest.param(*case, buy, marks=() if case in QUICK else pytest.mark.slow)
+        for case in product(DEVICES, (site_is_off, router_is_off))
+        for buy in (buyers.command, buyers.kiosk, buyers.home_car)
+        # The scripted stations report no cable before a sale, and a home car waits for one.
+        if buy is not buyers.home_car or case[0] not in STATIONS
+    ],
+)
+def test_no_other_buyer_pays_for_a_stranger(device, outage, buy):
+    check_nobody_pays(device, outage, 0, buy=buy)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("device", ["ocpp16", pytest.param("ocpp201", marks=pytest.mark.slow)])
+@pytest.mark.parametrize("buy", [None, buyers.command, buyers.kiosk])
+def test_nobody_pays_after_a_power_cut(device, buy):
+    """The site's clock is ahead, so that the stranger's cable looks older than the last reading."""
+
+    async def unheard_power_cut(outlet):
+        await station_loses_power(outlet)
+        outlet.world.network.part("site", "car")
+        await outlet.clock.sleep(20)
+        outlet.world.network.join("site", "car")
+
+    check_nobody_pays(device, unheard_power_cut, 0, buy=buy, ahead_s=4)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("buy", [buyers.command, buyers.kiosk])
+def test_nobody_pays_for_a_stranger_between_two_sales(buy):
+    """The first sale has ended before the outage, and its buyer has not asked for the rest yet."""
 
     async def story(outlet):
         await outlet.flowed(60)
-        await outage(outlet)
+        outlet.world.network.part("site", "car")
+        failure = DeliveryOverError("its meter has failed", why=StopReason.METER)
+        with mock.patch.object(outlet.trade._readings, "check_meter_counts", side_effect=failure):
+            assert await outlet.until(lambda: not outlet.trade._deliveries)
+        await site_is_off(outlet)
+        outlet.world.network.join("site", "car")
 
-        # Buyers that cannot see their car buy the rest only if the site reports the same cable.
-        assert await outlet.until(lambda: has_new_cable(outlet), 100)
-
-    outlet = play(device, story, wanted_wh=500, limit_s=600.0, fallback_w=fallback_w)
-    state, billed_wh, _ = outlet.sold.ends[0]
-    assert state in {"settled", "released"}, outlet.told()
-    assert billed_wh <= outlet.left_wh + 2 * ROUNDING_WH, (
-        outlet.told()
-    )  # Two registers are rounded.
+    outlet = play("alfen", story, wanted_wh=500, limit_s=900.0, buy=buy)
+    assert outlet.cars_done
+    assert len(outlet.sides) == 1, outlet.told()

@@ -51,6 +51,7 @@ from tangleway.runtime.sessions.tickets import Negotiation, TicketSeal, attach_t
 from tangleway.runtime.sessions.trade import (
     CableWatchingTrade,
     SellerBackend,
+    SupportsCarIdentity,
     SupportsExitSensors,
     SupportsParkedCars,
 )
@@ -136,6 +137,7 @@ class OfferDesk:
 
         # Checking a protocol is slow, so it is done once.
         self._cables = trade if isinstance(trade, CableWatchingTrade) else None
+        self._cars = trade if isinstance(trade, SupportsCarIdentity) else None
         self._exits = trade if isinstance(trade, SupportsExitSensors) else None
         self._car_park = trade if isinstance(trade, SupportsParkedCars) else None
 
@@ -290,6 +292,7 @@ class OfferDesk:
             self._now(),
             plugged_in_s=self._cables.plugged_in_s(answer) if self._cables else None,
             may_have_left_s=self._exits.may_have_left_s(answer) if self._exits else None,
+            served_in=self._cars.served_in(answer) if self._cars and request.call.is_rest else None,
         )
 
     def _terms_or_refusal(self, negotiation: Negotiation, request: Quote) -> Terms | str:
