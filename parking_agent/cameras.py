@@ -3,6 +3,8 @@
 A camera reads a plate while its car approaches, and may say nothing more while the car waits. So a
 lane keeps the latest plate for as long as its vehicle sensor detects a vehicle. The result is a
 *sighting*. A barrier without a camera has sightings, too, but never knows the plate.
+
+While a lane's sensor does not work, the camera stands in for it: a plate counts as a vehicle.
 """
 
 import asyncio
@@ -25,6 +27,10 @@ APPROACH_S = 10.0
 
 PASS_S = 15.0
 """How long after an opening the camera may still read the car that drives through. [real s]"""
+
+WAIT_S = 180.0
+"""How long a plate counts as a waiting vehicle while the sensor does not work: long enough to pay.
+A car that has backed off hides an unread one for no longer than this. [real s]"""
 
 UNREAD_MAX = 3
 """Number of openings in a row without a plate at which a camera is reported: single plates are
@@ -96,9 +102,14 @@ class _Lane:
             )
         return ""
 
-    def note_sensor(self, *, detects_vehicle: bool, now_us: int) -> None:
+    def note_sensor(self, *, detects_vehicle: bool | None, now_us: int) -> None:
+        """Record the sensor's value; None if it does not work."""
         self._update_plate(now_us)
-        if not detects_vehicle:
+        if detects_vehicle is None:
+            if now_us > self._read_us + WAIT_S * US_PER_S:
+                self._plate = None
+            self._occupied_us = None if self._plate is None else max(self._read_us, self._opened_us)
+        elif not detects_vehicle:
             self._occupied_us = None
             if now_us > self._read_us + APPROACH_S * US_PER_S:
                 self._plate = None
@@ -165,6 +176,8 @@ class Cameras:
             if settings.camera is not None
         }
         self._watching: list[asyncio.Task[None]] = []
+        self.ignores_sensors = False
+        """Whether the lanes' sensors answer, but are known to be wrong."""
 
     async def open(self) -> None:
         """Start to watch all lanes."""
@@ -182,6 +195,11 @@ class Cameras:
     def faults(self) -> dict[str, str]:
         """A sentence about each camera that does not work, by the name of its barrier."""
         return {name: lane.fault for name, lane in self._lanes.items() if lane.fault}
+
+    @property
+    def are_working(self) -> bool:
+        """Whether there are cameras, and none has a fault."""
+        return bool(self._lanes) and not self.faults
 
     @property
     def latest_plates(self) -> list[Plate | None]:
@@ -217,6 +235,6 @@ class Cameras:
 
     async def _watch(self, lane: _Lane) -> None:
         while True:
-            is_detected = bool(await vehicle_seen(lane.gate))
+            is_detected = None if self.ignores_sensors else await vehicle_seen(lane.gate)
             lane.note_sensor(detects_vehicle=is_detected, now_us=self._now_us())
             await self._clock.sleep(SENSOR_POLL_INTERVAL_S)

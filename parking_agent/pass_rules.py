@@ -9,7 +9,8 @@ pass:
 - The car of another stay borrows a pass only if the two may have been *mixed up*, and the driver
   who has paid *insists*, by asking again while that car waits.
 
-A pass that may have let a car out already is never lent to a *debtor*, a car that owes much.
+A *debtor* is a car that owes much. It borrows no pass that may have let a car out already, and none
+whose own car could follow it with a second opening.
 """
 
 from collections.abc import Callable, Sequence
@@ -73,7 +74,8 @@ class PassRules:
         if sighting.plate is not None and (cars := self.cars_matching(sighting)):
             insists = insisted_us is not None and insisted_us >= sighting.since_us
             is_mixed_up = _may_be_mixed_up(parked, cars, plate=sighting.plate)
-            return insists and is_mixed_up and waited_s >= NEXT_DRIVER_S
+            may_steal = parked.plate is not None and self.may_be_debtor(sighting, payer=parked)
+            return insists and is_mixed_up and not may_steal and waited_s >= NEXT_DRIVER_S
         if not sighting.has_camera:
             return True
         return waited_s >= (READ_S if parked.plate is None else NEXT_DRIVER_S)

@@ -272,6 +272,7 @@ class ParkingTrade(ParkingOffers):
                 await self._save_all()  # The list of strangers is shorter now.
             else:
                 await self._open_entry(arrival.lane or terms.entry)
+                self._watch_entering(parked)
         except DriverError:
             await self._stays.forget(parked)
             raise

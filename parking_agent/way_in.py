@@ -3,14 +3,15 @@
 The entry opens for the car in front, whoever has paid, and the stay gets that car's plate. If the
 second driver in a queue pays first, that driver asks for a *second opening*. The stay then belongs
 to the second car, and the first one is a *stranger*: it is inside without a stay. Its driver can
-still buy one, although the entry's sensor no longer detects the car.
+still buy one, although the entry's sensor no longer detects the car. Otherwise it owes for its time,
+if a device has seen it enter.
 """
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 
 from ledger_core.units import US_PER_S
-from parking_agent.barriers import detects_no_vehicle
+from parking_agent.barriers import SENSOR_POLL_INTERVAL_S, detects_no_vehicle, vehicle_seen
 from parking_agent.cameras import Cameras
 from parking_agent.drivers import GateDriver
 from parking_agent.errors import PassbackError
@@ -105,6 +106,13 @@ class WayIn:
         self._undetected_cars += 1
         raise PassbackError("the sensor at the entry detects no car: drive up to the barrier")
 
+    async def watch_entering(self, parked: ParkedCar, *, within_us: int) -> None:
+        """Record whether a vehicle goes through the entry, which has just opened for a stay."""
+        until_us = self._now_us() + within_us
+        while (is_detected := await vehicle_seen(self._entry)) and self._now_us() < until_us:
+            await self._ports.clock.sleep(SENSOR_POLL_INTERVAL_S)
+        parked.was_seen_entering = is_detected is False
+
     def may_open_again(self, parked: ParkedCar) -> bool:
         """Return whether the driver of a stay can have a second opening."""
         is_recent = self._now_us() <= parked.since_us + ENTRY_AGAIN_S * US_PER_S
@@ -135,19 +143,22 @@ class WayIn:
         if plate is not None and plate == parked.plate:  # The same car was too slow.
             return False
 
-        is_other_car = plate is not None and not plate.resembles(parked.plate)
-        self._add_stranger(parked.plate if is_other_car else None)
+        if plate is not None and parked.plate is not None:
+            is_other_car = not plate.resembles(parked.plate)
+        else:
+            is_other_car = parked.was_seen_entering
+        self._add_stranger(parked.plate, is_certain=is_other_car)
         parked.plate = plate
         return True
 
-    def _add_stranger(self, plate: Plate | None) -> None:
+    def _add_stranger(self, plate: Plate | None, *, is_certain: bool) -> None:
         site, now_us = self._stays.site, self._now_us()
         site.strangers_us = [*self._recent_strangers_us(), now_us]
-        if plate is not None:
+        if is_certain:
             site.stranger_plates[now_us] = plate
         self._ports.log.warning("the entry opens again: a car may be inside without a stay")
 
-    def take_late_strangers(self) -> dict[int, Plate]:
+    def take_late_strangers(self) -> dict[int, Plate | None]:
         """Remove the strangers that can no longer buy a stay; return their plates by entry time."""
         plates, recent_us = self._stays.site.stranger_plates, self._recent_strangers_us()
         return {at_us: plates.pop(at_us) for at_us in list(plates) if at_us not in recent_us}

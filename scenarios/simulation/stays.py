@@ -11,7 +11,7 @@ import msgspec
 
 from ledger_core import format_amount
 from ledger_core.units import US_PER_S
-from parking_agent import NO_BAY, PAID_LATER, PARKED_NOTE, ParkedCar
+from parking_agent import NO_BAY, PARKED_NOTE, ParkedCar
 from scenarios.books.invariants import Finding, finding_of
 from scenarios.simulation.agent_process import AgentProcess
 from scenarios.story.programs import CAR_PARK, VEHICLE
@@ -60,9 +60,10 @@ class StayWatch:
             if memory is None or memory.terms is None:
                 continue
             bay = (memory.partner, memory.terms.bay)
+            has_bay = memory.terms.place != NO_BAY and not memory.terms.is_paid_later
             if is_free or has_left(memory):
                 self._free[memory.dialogue] = vehicle.name  # also if it parks again elsewhere
-            elif stands_inside(memory) and memory.terms.place not in {NO_BAY, PAID_LATER}:
+            elif stands_inside(memory) and has_bay:
                 other = bays.setdefault(bay, vehicle.name)
                 if other != vehicle.name:
                     self._twice_taken[f"{other} and {vehicle.name} have {bay[1]}"] = None

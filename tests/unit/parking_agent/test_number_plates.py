@@ -11,15 +11,15 @@ from structlog.testing import capture_logs
 
 from ledger_core import InputError
 from parking_agent import BarrierSettings, PassbackError, SensorSetup
-from parking_agent.cameras import APPROACH_S, PASS_S, READ_S, UNREAD_MAX
+from parking_agent.cameras import APPROACH_S, PASS_S, READ_S, UNREAD_MAX, WAIT_S
 from parking_agent.operator_console import ParkingByHand
 from parking_agent.pass_rules import NEXT_DRIVER_S
 from parking_agent.plates import Plate
 from parking_agent.settings import CameraSettings
 from parking_agent.way_in import STRANGER_S
-from parking_agent.way_out import DRIVE_OFF_S, LOCKED_IN_S, TOO_SLOW_S
+from parking_agent.way_out import DRIVE_OFF_S, LOCKED_IN_S, MISSED_MAX, TOO_SLOW_S
 from tangleway.negotiation import ENTRY_OPENS, WAY_IS_FREE, Needs, State, Terms, Usage
-from tangleway.runtime import MemoryJournal, end_tasks
+from tangleway.runtime import DriverSilentError, MemoryJournal, end_tasks
 from tests.market.shops import HOUR_PRICE, car_park, gate
 from tests.parking.loop_gate import LOOP_GATE, RELAY_GATE
 from tests.unit.parking_agent.test_way_out import DAY_S, SensedPark
@@ -555,6 +555,76 @@ async def test_a_car_that_follows_another_is_the_only_one_in_doubt(park: CameraP
     await follows(park, BEN)
     assert [car.stay for car in park.trade.presumed_gone] == [ben.dialogue]
     assert [(car.stay, car.may_have_left_us) for car in park.trade.cars] == [(carl.dialogue, None)]
+
+
+async def test_a_debtor_takes_no_pass_of_a_car_that_came_with_it(park: CameraPark) -> None:
+    """That car would follow with a second opening, for which its own plate is enough."""
+    anna = await park.parks(ANNA)
+    await park.parks_for_days(BEN)
+    await park.arrives(BEN)
+    await park.pays(anna)
+    await park.waits(NEXT_DRIVER_S)
+    await park.taps(anna)
+    await park.goes()
+    assert park.openings() == 0
+    assert await park.arrives(ANNA) == 1
+
+
+# --- without a working sensor
+
+
+def silence_exit_sensor(park: CameraPark) -> None:
+    async def silent() -> bool:
+        raise DriverSilentError("it is silent")
+
+    park.exit.vehicle_present = silent
+
+
+async def test_the_camera_stands_in_for_a_silent_sensor(park: CameraPark) -> None:
+    """A payment in a bay opens nothing, and neither does one for the debtor at the exit."""
+    ben, anna = await park.parks_for_days(BEN), await park.parks(ANNA)
+    silence_exit_sensor(park)
+    await park.pays(anna)
+    await park.arrives(BEN, waits_s=NEXT_DRIVER_S)
+    await park.taps(anna)
+    await park.waits(NEXT_DRIVER_S)
+    assert (park.openings(), len(park.stays)) == (0, 2)
+
+    assert await park.arrives(ANNA) == 1
+    assert park.stays == [ben.dialogue]
+
+
+async def test_a_tight_queue_does_not_switch_the_camera_off(park: CameraPark) -> None:
+    """The sensor sees no gap, so it is ignored in the end."""
+    await park.parks_for_days(BEN)
+    plates = (ANNA, CARL, "B-QW 555", "S-TU 789")
+    *queue, friend = [await park.parks(plate) for plate in plates]
+    for plate, terms in zip(plates, queue, strict=False):
+        await park.arrives(plate, waits_s=PASS_S)
+        await park.pays(terms)
+    assert await park.arrives(BEN, waits_s=NEXT_DRIVER_S) == MISSED_MAX
+    assert "always detects a car" in park.trade.faults["exit"]
+
+    await park.pays(friend)
+    await park.waits(NEXT_DRIVER_S)
+    assert park.openings() == MISSED_MAX
+
+
+async def test_an_unread_car_needs_no_sensor_either(park: CameraPark) -> None:
+    """Its driver asks again. If that was from a bay, the stay resumes when the exit sees it."""
+    await park.parks(BEN)
+    anna = await park.parks(ANNA)
+    silence_exit_sensor(park)
+    await park.arrives(BEN, waits_s=WAIT_S + 1)  # It backs off unnoticed.
+    await park.pays(anna)
+    await park.taps(anna)
+    assert (park.openings(), len(park.stays)) == (1, 1)
+
+    await park.skips(5 * DAY_S)
+    await park.tidies()
+    await park.pays(await park.parks(CARL))
+    assert await park.arrives(ANNA, waits_s=2 * NEXT_DRIVER_S) == 1
+    assert (await park.taps(anna)).tariff.cost(Usage()) > 4 * 24 * HOUR_PRICE
 
 
 # --- personal data, and settings

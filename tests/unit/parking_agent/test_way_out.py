@@ -4,10 +4,13 @@ import asyncio
 
 import pytest
 
-from parking_agent import BarrierSettings, Position
+from parking_agent import BarrierSettings, Position, SensorSettings
 from parking_agent.operator_console import ParkingByHand
+from parking_agent.parking_site import QUEUE_FREE_S, QUEUE_REPORTED_S
 from parking_agent.pass_rules import NEXT_DRIVER_S
+from parking_agent.stays import ONLINE_EVERY_S
 from parking_agent.trade import ParkingTrade
+from parking_agent.way_in import STRANGER_S
 from parking_agent.way_out import DRIVE_OFF_S, MISSED_MAX, TOO_SLOW_S
 from tangleway.negotiation import (
     PAID_LATER,
@@ -20,10 +23,11 @@ from tangleway.negotiation import (
     Terms,
     Usage,
 )
-from tangleway.runtime import DriverSilentError, MemoryJournal, settle
+from tangleway.runtime import DriverSilentError, MemoryJournal, end_tasks, settle
 from tests.market.dialogues import agreed, memory_of
 from tests.market.shops import HOUR_PRICE, car_park
 from tests.parking.loop_gate import LOOP_GATE, RELAY_GATE, LoopGate
+from tests.unit.parking_agent.test_bay_sensors import BaySensor
 from tests.unit.parking_agent.test_trade import SPEED, Park
 
 LEAVE_WITHIN_S = car_park().leave_within_s
@@ -682,6 +686,74 @@ async def test_a_sensor_that_misses_cars_locks_nobody_in(park: SensedPark) -> No
     assert park.exit.pulses == MISSED_MAX + 1
     await park.clock.advance(LEAVE_WITHIN_S)
     assert park.trade.cars == ()
+
+
+async def test_a_sensor_that_falls_silent_ends_no_stay(park: SensedPark) -> None:
+    """The exit has never opened for the car, so its driver must still be able to pay and leave."""
+
+    async def silent() -> bool:
+        raise DriverSilentError("it is silent")
+
+    await park.pays(await park.enter())
+    park.exit.vehicle_present = silent
+    await park.clock.advance(LEAVE_WITHIN_S + 1)
+    assert (park.exit.pulses, len(park.trade.cars)) == (0, 1)
+
+
+async def test_a_queue_at_the_closed_exit_is_free_for_a_while(park: SensedPark) -> None:
+    """The kiosk is down, so no driver can pay. Staff are called."""
+    for number in (1, 2):
+        await park.trade.free(await park.enter(number), State.FAILED)
+    watching = asyncio.create_task(park.trade.watch())
+    await park.comes(waits_s=ONLINE_EVERY_S)
+    owed = park.trade.status["owed"]
+
+    await park.clock.advance(QUEUE_REPORTED_S)
+    assert "check your kiosk" in park.trade.faults["exit"]
+    await park.clock.advance(QUEUE_FREE_S - QUEUE_REPORTED_S)
+    assert park.trade.status["owed"] == pytest.approx(owed, abs=2)
+
+    await park.clock.advance(ONLINE_EVERY_S)
+    assert park.trade.status["owed"] > owed + 2
+    await end_tasks(watching)
+
+
+@pytest.mark.parametrize("is_in_bay", [True, False])
+async def test_a_debtor_in_its_bay_locks_nobody_in(*, is_in_bay: bool) -> None:
+    sensor = SensorSettings(driver=f"{BaySensor.__module__}:BaySensor")
+    park = SensedPark(bays=2, bay_sensors={"bay-1": sensor, "bay-2": sensor})
+    await park.trade.open()
+    debtor = await park.enter(1)
+    await park.trade.free(debtor, State.FAILED)
+    for has_car, seconds in ((True, DAY_S), (is_in_bay, 0)):
+        BaySensor.sees = {debtor.bay: has_car}
+        watching = asyncio.create_task(park.trade.watch())
+        await park.clock.advance(1)
+        await end_tasks(watching)
+        await park.clock.advance(seconds)
+
+    assert (await leaves_twice(park, await park.enter(2), 3) == WAY_IS_FREE) is is_in_bay
+
+
+@pytest.mark.parametrize("was_too_slow", [True, False])
+async def test_a_second_car_through_the_entry_owes_for_its_time(*, was_too_slow: bool) -> None:
+    """The sensor tells whether the first opening has let a car in."""
+    park = SensedPark(entry=BarrierSettings(driver=LOOP_GATE))
+    await park.trade.open()
+    entry = park.trade.gates["entry"]
+    entry.vehicle_comes()
+    terms = await park.enter()
+    if not was_too_slow:
+        entry.vehicle_leaves()
+    await park.clock.advance(2 * DRIVE_OFF_S)
+
+    entry.vehicle_comes()
+    await park.asks(terms, 2, Needs(time_s=60, is_at_entry=True), stay=terms.dialogue)
+    await park.clock.advance(STRANGER_S + 1)
+    watching = asyncio.create_task(park.trade.watch())
+    await park.clock.advance(1)
+    await end_tasks(watching)
+    assert (entry.pulses, len(park.trade.cars)) == (2, 1 if was_too_slow else 2)
 
 
 async def test_asking_again_ends_no_stay_either(park: SensedPark) -> None:
