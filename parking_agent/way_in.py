@@ -3,8 +3,8 @@
 The entry opens for the car in front, whoever has paid, and the stay gets that car's plate. If the
 second driver in a queue pays first, that driver asks for a *second opening*. The stay then belongs
 to the second car, and the first one is a *stranger*: it is inside without a stay. Its driver can
-still buy one, although the entry's sensor no longer detects the car. Otherwise it owes for its time,
-if a device has seen it enter.
+still buy one, although the entry's sensor no longer detects the car. Otherwise it owes for its
+time, if a device has seen it enter.
 """
 
 from collections.abc import Awaitable, Callable

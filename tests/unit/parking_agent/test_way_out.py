@@ -735,6 +735,23 @@ async def test_a_debtor_in_its_bay_locks_nobody_in(*, is_in_bay: bool) -> None:
     assert (await leaves_twice(park, await park.enter(2), 3) == WAY_IS_FREE) is is_in_bay
 
 
+@pytest.mark.parametrize("stays", [True, False])
+async def test_a_bay_s_sensor_contradicts_a_tap_at_an_exit_without_one(*, stays: bool) -> None:
+    sensor = SensorSettings(driver=f"{BaySensor.__module__}:BaySensor")
+    park, BaySensor.sees = Park(bays=1, bay_sensors={"bay-1": sensor}), {}
+    await park.trade.open()
+    terms = await park.enter()
+    BaySensor.sees = {"bay-1": True}
+    watching = asyncio.create_task(park.trade.watch())
+    await park.clock.advance(1)
+    await park.trade.free(terms, State.SETTLED)
+    BaySensor.sees = {"bay-1": stays}
+
+    await park.clock.advance(LEAVE_WITHIN_S + 2 * ONLINE_EVERY_S)
+    await end_tasks(watching)
+    assert ("the one from bay-1" in park.trade.faults.get("books", "")) is stays
+
+
 @pytest.mark.parametrize("was_too_slow", [True, False])
 async def test_a_second_car_through_the_entry_owes_for_its_time(*, was_too_slow: bool) -> None:
     """The sensor tells whether the first opening has let a car in."""
