@@ -15,13 +15,13 @@ from contextlib import suppress
 import msgspec
 
 from ledger_core import TanglewayError
-from ledger_core.units import S_PER_MINUTE, US_PER_S
+from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, US_PER_S
 from tangleway.buying import CardBuyer, Ending, OfferRefusedError, PurchaseOrder
-from tangleway.kiosk.live_sales import LiveSale, save_changes
-from tangleway.kiosk.parked_cars import ParkedCars
+from tangleway.kiosk.past_sales import PastSales
 from tangleway.kiosk.questions import SharedAnswers
 from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.sale_queries import SaleQueries
 from tangleway.kiosk.sales import VisitorSale, bay_of, load_sale
 from tangleway.kiosk.seller_offers import (
     QUESTIONS_MAX,
@@ -30,6 +30,7 @@ from tangleway.kiosk.seller_offers import (
     SellerOffers,
     is_exit_free,
 )
+from tangleway.kiosk.stay_accounts import StayAccounts
 from tangleway.negotiation import Memory, Usage
 
 EXIT_AGAIN_US = 15 * S_PER_MINUTE * US_PER_S
@@ -42,6 +43,10 @@ FOLLOW_PAUSES_S = (15, 30, 60, 120, 240, 480)
 """The pauses between the questions whether a car that has paid has left. Together they last as long
 as the exit waits for it. [real s]"""
 
+FOLLOW_ALL_S = S_PER_HOUR
+"""Interval at which the kiosk asks about all cars inside. Until then, it keeps money for the way
+out of cars that are gone. [real s]"""
+
 UNKNOWN_STAY = "00" * 16
 """Named as the stay in a request for a second opening: the car park then finds the car by its
 account."""
@@ -53,22 +58,31 @@ class CarParkBarriers:
     Args:
         buyer: The kiosk's account.
         offers: Asks the car parks.
-        parked: The cars that are still inside.
+        accounts: The accounts of stays.
+        sales: Knows which cars are inside.
+        past: The ended sales, which record that a car has left.
     """
 
-    def __init__(self, buyer: CardBuyer, *, offers: SellerOffers, parked: ParkedCars) -> None:
+    def __init__(
+        self,
+        buyer: CardBuyer,
+        *,
+        offers: SellerOffers,
+        accounts: StayAccounts,
+        sales: SaleQueries,
+        past: PastSales,
+    ) -> None:
         self._buyer = buyer
         self._offers = offers
-        self._parked = parked
+        self._accounts = accounts
+        self._sales = sales
+        self._past = past
         self._journal = buyer.runtime.journal
         self._clock = buyer.runtime.clock
         self._answers = SharedAnswers[tuple[str, str], bool](
             self._clock, kept_s=QUOTE_S, at_once=QUESTIONS_MAX
         )
         """By the question and the sale's number: a button that is tapped again asks only once."""
-        self._latest_exits: dict[tuple[str, str], tuple[str, int]] = {}
-        """By payer and car park, the oldest first: the number of the sale with which a car has
-        last paid or left, and when that was. [µs since the Unix epoch]"""
 
     async def aclose(self) -> None:
         """Cancel the open questions."""
@@ -76,7 +90,7 @@ class CarParkBarriers:
 
     async def way_out(self, sale: VisitorSale) -> ShownPrice | None:
         """See `Kiosk.way_out`."""
-        if not self._parked.is_inside(sale):
+        if not self._sales.is_inside(sale):
             return None
         try:
             shown = await self._offers.exit_price(sale.quote.seller, sale.stay)
@@ -89,17 +103,16 @@ class CarParkBarriers:
                 is_free = not shown.tariff.cost(Usage())
                 return msgspec.structs.replace(shown, at_most=0) if is_free else shown
 
-        await self._parked.forget(sale.stay)
+        await self._past.record_exit(sale.stay)
         saved = await load_sale(self._journal, sale.number)
         if saved is not None and saved.stay:  # The time for a second opening starts now.
             changes = {"reason": Reason.LEAVES, "stay": "", "left_us": self._clock.now_us()}
-            await save_changes(self._journal, LiveSale(saved), **changes)
-            self._note_exit(saved)
+            await self._past.change(sale.number, **changes)
         return None
 
     def is_leaving(self, sale: VisitorSale) -> bool:
         """Return whether a sale has paid for the exit, and its car may still have to get there."""
-        return self.may_open_again(sale) or (sale.exit_paid_us > 0 and self._parked.is_inside(sale))
+        return self.may_open_again(sale) or (sale.exit_paid_us > 0 and self._sales.is_inside(sale))
 
     async def follow_exit(self, sale: VisitorSale) -> None:
         """Notice when the car of an ended sale leaves, even if nobody looks at the sale's page.
@@ -107,35 +120,39 @@ class CarParkBarriers:
         Until then, the kiosk keeps money for its way out.
         """
         self._offers.add(sale.quote.seller)  # The operator may have removed it.
-        self._note_exit(sale)
         for pause_s in FOLLOW_PAUSES_S:
-            if not self._parked.is_inside(sale):
+            if not self._sales.is_inside(sale):
                 return
             await self._clock.sleep(pause_s)
             with suppress(TanglewayError):
                 await self.way_out(sale)
 
-    def _note_exit(self, sale: VisitorSale) -> None:
-        """Let `just_left` find a sale, and forget those that are too old for a second opening."""
-        exits, now_us = self._latest_exits, self._clock.now_us()
-        exits.pop((sale.payer, sale.quote.seller), None)
-        exits[sale.payer, sale.quote.seller] = (sale.number, now_us)
-        for payer_and_seller, (_, noted_us) in list(exits.items()):  # The oldest first.
-            if noted_us >= now_us - EXIT_AGAIN_US:
-                break
-            del exits[payer_and_seller]
+    async def follow_all(self) -> None:
+        """Notice the cars that leave without a payment, until this is cancelled.
 
-    async def just_left(self, payer: str, seller: str) -> VisitorSale | None:
+        Staff may have let them out, or they have left while the kiosk was offline.
+        """
+        while True:
+            await self._clock.sleep(FOLLOW_ALL_S)
+            oldest_first = reversed(self._sales.inside())
+            for latest in {sale.stay: sale for sale in oldest_first}.values():
+                with suppress(TanglewayError):
+                    await self.way_out(latest)
+
+    def just_left(self, payer: str, seller: str) -> VisitorSale | None:
         """See `Kiosk.just_left`."""
-        latest = self._latest_exits.get((payer, seller))
-        sale = None if latest is None else await load_sale(self._journal, latest[0])
-        return sale if sale is not None and self.may_open_again(sale) else None
+        sales = self._sales.latest_first()
+        own = [each for each in sales if (each.payer, each.quote.seller) == (payer, seller)]
+        if left := [each for each in own if self.may_open_again(each)]:
+            return max(left, key=lambda each: each.left_us)
+        latest = next((each for each in own if each.stay), None)
+        return latest if latest is not None and latest.is_said_left else None
 
     # --- what drivers say
 
     async def confirm_left(self, sale: VisitorSale, *, client: str = "") -> None:
         """See `Kiosk.confirm_left`."""
-        if not self._parked.is_inside(sale):
+        if not self._sales.is_inside(sale):
             return
         order = self._order(sale, time_s=WAY_OUT_S, has_left=True)
         has_left = await self._answers.get(
@@ -145,9 +162,9 @@ class CarParkBarriers:
         )
         self._answers.forget(("inside", sale.number))
         self._offers.forget_exit_price(sale.quote.seller, sale.stay)
-        await self._change_stored_sale(sale, is_said_left=True)
+        await self._past.change(sale.number, is_said_left=True)
         if has_left:
-            await self._parked.forget(sale.stay)
+            await self._past.record_exit(sale.stay)
 
     async def take_back_left(self, sale: VisitorSale, *, client: str = "") -> None:
         """See `Kiosk.take_back_left`."""
@@ -162,13 +179,9 @@ class CarParkBarriers:
         self._answers.forget(("left", sale.number))
         self._offers.forget_exit_price(sale.quote.seller, sale.stay)
         if is_gone:  # It has gone through the exit since.
-            await self._change_stored_sale(sale, is_said_left=False)
+            await self._past.change(sale.number, is_said_left=False)
         else:
-            await self._parked.save_inside_again(sale)
-
-    async def _change_stored_sale(self, sale: VisitorSale, **changes: object) -> None:
-        if (saved := await load_sale(self._journal, sale.number)) is not None:
-            await save_changes(self._journal, LiveSale(saved), **changes)
+            await self._past.change(sale.number, is_inside=True, is_said_left=False)
 
     def may_open_again(self, sale: VisitorSale) -> bool:
         """Return whether a driver may still ask for a second opening of the exit."""
@@ -189,7 +202,7 @@ class CarParkBarriers:
             terms = None if entry is None else Memory.decode(entry.snapshot).terms
             if terms is None:
                 continue
-            buyer, order = await self._parked.buyer_of(terms.buyer), self._order(sale, time_s=0)
+            buyer, order = await self._accounts.buyer_of(terms.buyer), self._order(sale, time_s=0)
             if await self._refuses_with(Ending.EXIT_IS_FREE, order, stay=UNKNOWN_STAY, buyer=buyer):
                 return True
         return False

@@ -28,11 +28,12 @@ from tangleway.buying import (
     ending_of,
 )
 from tangleway.kiosk.live_sales import LiveSale, save_changes
-from tangleway.kiosk.parked_cars import ParkedCars
+from tangleway.kiosk.past_sales import PastSales
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.reservations import Reservations
 from tangleway.kiosk.sales import SALES_KEPT_US, SaleStage, VisitorSale, bay_of
 from tangleway.kiosk.seller_offers import SellerOffers, is_exit_free, is_sellers_refusal
+from tangleway.kiosk.stay_accounts import StayAccounts
 from tangleway.negotiation import WAY_IS_FREE, Memory, Usage
 from tangleway.runtime import DebtEntry, DebtKind
 
@@ -76,7 +77,8 @@ class DeferredPayments:
     Args:
         buyer: The kiosk's account.
         offers: Asks the car parks.
-        parked: The parked cars, with the accounts that pay for them.
+        accounts: The accounts of stays.
+        past: The ended sales, which record that a car has left.
         reservations: The money of the visitors.
     """
 
@@ -85,12 +87,14 @@ class DeferredPayments:
         buyer: CardBuyer,
         *,
         offers: SellerOffers,
-        parked: ParkedCars,
+        accounts: StayAccounts,
+        past: PastSales,
         reservations: Reservations,
     ) -> None:
         self._buyer = buyer
         self._offers = offers
-        self._parked = parked
+        self._accounts = accounts
+        self._past = past
         self._reservations = reservations
         self._journal = buyer.runtime.journal
         self._debts = buyer.runtime.debts
@@ -151,7 +155,7 @@ class DeferredPayments:
         if live.sale.stage is not SaleStage.OWING:
             now_us = self._clock.now_us()
             await save_changes(self._journal, live, stage=SaleStage.OWING, left_us=now_us)
-            await self._parked.forget(live.sale.quote.stay)
+            await self._past.record_exit(live.sale.quote.stay)
 
         return await self._pursue(live.sale, lambda _: self._pay_once(live))
 
@@ -262,8 +266,8 @@ class DeferredPayments:
             nothing_due.why = Ending.EXIT_IS_FREE
             raise nothing_due
 
-        async with self._parked.buyer() as buyer:
-            offer = await self._parked.funded_offer(buyer, request_offer)
+        async with self._accounts.buyer() as buyer:
+            offer = await self._accounts.funded_offer(buyer, request_offer)
             await save_changes(self._journal, live, dialogue=offer.deal.memory.dialogue.hex())
             purchase = await buyer.buy(offer, visit=live.purchases)
             await purchase.stop(Reason.LEAVES)

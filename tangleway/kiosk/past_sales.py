@@ -1,12 +1,16 @@
 """The kiosk's ended sales, which are deleted when nobody needs them any longer.
 
+The car of an ended sale may still be inside a car park (`VisitorSale.is_inside`). The sale is then
+kept, and changes when the car leaves.
+
 A browser can send a form twice, and the second one must buy nothing. So even a *refused* sale, one
 that has bought nothing, is kept as long as its form is valid. But somebody with an empty card could
 fill the disk with them. So only a payer's latest ones are kept, and all older forms are void.
 """
 
-from collections.abc import Collection
 from contextlib import suppress
+
+import msgspec
 
 from ledger_core import UnavailableError
 from tangleway.buying import OfferRefusedError
@@ -15,7 +19,7 @@ from tangleway.kiosk.quotes import FORM_US, ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import SALE_NOTE, SALES_KEPT_US, VisitorSale
 from tangleway.limits import KIOSK_REFUSED_PURCHASES
-from tangleway.runtime import Clock, Journal
+from tangleway.runtime import Clock, Journal, JournalNotes
 
 REFUSED_KEPT_US = 2 * FORM_US
 """How long the record of a refused purchase is kept: its form must be invalid by then, and the
@@ -37,10 +41,11 @@ class PastSales:
 
     def __init__(self, journal: Journal, clock: Clock, payments: Payments) -> None:
         self._journal = journal
+        self._notes = JournalNotes(journal, SALE_NOTE, VisitorSale)
         self._clock = clock
         self._payments = payments
         self.ended: dict[str, VisitorSale] = {}
-        """The sales by number, the oldest first. A stay may have changed in the journal since."""
+        """The sales by number, the oldest first."""
 
     def check_form(self, payer: str, quote: ShownPrice) -> None:
         """Refuse a form that may have been used for a purchase whose record was deleted.
@@ -52,13 +57,36 @@ class PastSales:
         if len(kept) == REFUSED_MAX and quote.shown_us <= kept[-1].quote.shown_us:
             raise OfferRefusedError(Reason.OLD_PRICE)
 
-    async def add(self, sale: VisitorSale, *, needed: Collection[str]) -> None:
-        """Keep a sale that has just ended. If it was refused, delete older ones of that kind.
+    async def add(self, sale: VisitorSale) -> None:
+        """Save a sale that has just ended. If its car has left, save that in the same step."""
+        outside = [] if sale.stay else await self._after_exit(sale.quote.stay)
+        await self._save([*outside, sale])
 
-        Args:
-            needed: The numbers of sales that are needed longer, because they open an exit.
-        """
-        self.ended[sale.number] = sale
+    async def change(self, number: str, **changes: object) -> None:
+        """Change fields of an ended sale, if it is still kept."""
+        if (sale := await self._notes.get(number)) is not None:
+            await self._save([msgspec.structs.replace(sale, **changes)])
+
+    async def record_exit(self, stay: str) -> None:
+        """Save that the car of a stay has left."""
+        if outside := await self._after_exit(stay):
+            await self._save(outside)
+
+    async def _after_exit(self, stay: str) -> list[VisitorSale]:
+        """Return the sales of a stay as they are when its car has left."""
+        inside = [each for each in self.ended.values() if each.is_inside and each.stay == stay]
+        saved = [await self._notes.get(each.number) or each for each in inside]
+        return [msgspec.structs.replace(each, is_inside=False) for each in saved]
+
+    async def _save(self, sales: list[VisitorSale]) -> None:
+        changes: dict[str, bytes | None] = {}
+        for sale in sales:
+            changes |= self._notes.change(sale.number, sale)
+        await self._journal.note_all(changes)
+        self.ended.update({sale.number: sale for sale in sales})
+
+    async def forget_refused_before(self, sale: VisitorSale) -> None:
+        """If a sale that has just ended was refused, delete older ones of that kind."""
         if not sale.was_refused:
             return
 
@@ -68,12 +96,13 @@ class PastSales:
             if not any(part.unused_us for part in each.parts.values())  # `needs_cable` asks these.
         ]
         expired = [each for each in self.ended.values() if each.was_refused and self._is_old(each)]
-        await self._forget_all([*surplus, *expired], needed={sale.number, *needed})
+        await self._forget_all(
+            [each for each in (*surplus, *expired) if each.number != sale.number]
+        )
 
-    async def forget_old(self, *, needed: Collection[str]) -> None:
-        """Delete all sales that have been kept long enough; for `needed`, see `add`."""
-        old = [each for each in self.ended.values() if self._is_old(each)]
-        await self._forget_all(old, needed=needed)
+    async def forget_old(self) -> None:
+        """Delete all sales that have been kept long enough."""
+        await self._forget_all([each for each in self.ended.values() if self._is_old(each)])
 
     def _is_old(self, sale: VisitorSale) -> bool:
         kept_us = REFUSED_KEPT_US if sale.was_refused else SALES_KEPT_US
@@ -84,9 +113,9 @@ class PastSales:
         own = (each for each in self.ended.values() if each.payer == payer and each.was_refused)
         return sorted(own, key=lambda each: each.quote.shown_us)[::-1]
 
-    async def _forget_all(self, sales: list[VisitorSale], *, needed: Collection[str]) -> None:
+    async def _forget_all(self, sales: list[VisitorSale]) -> None:
         for sale in sales:
-            if sale.number not in needed:
+            if not sale.is_inside:
                 await self.forget(sale.number)
 
     async def forget(self, number: str) -> None:

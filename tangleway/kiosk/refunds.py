@@ -27,11 +27,11 @@ from ledger_core import (
     parse_records,
 )
 from tangleway.buying import successor_keys
-from tangleway.kiosk.parked_cars import ParkedCars
 from tangleway.kiosk.past_sales import PastSales
 from tangleway.kiosk.payments import Payments, RefundingPayments, ReportingPayments
 from tangleway.kiosk.sale_queries import SaleQueries
-from tangleway.kiosk.sales import SaleStage, VisitorSale, load_sale, store_sale
+from tangleway.kiosk.sales import SaleStage, VisitorSale, load_sale
+from tangleway.kiosk.stay_accounts import StayAccounts
 from tangleway.negotiation import Memory
 from tangleway.runtime import (
     Absent,
@@ -78,7 +78,7 @@ class SellerRefunds:
         payments: The service with which visitors have paid the kiosk.
         sales: All sales.
         past: The ended sales, which a refund changes.
-        parked: The accounts of stays.
+        accounts: The accounts of stays.
     """
 
     def __init__(
@@ -88,7 +88,7 @@ class SellerRefunds:
         *,
         sales: SaleQueries,
         past: PastSales,
-        parked: ParkedCars,
+        accounts: StayAccounts,
     ) -> None:
         self._runtime = runtime
         self._journal = runtime.journal
@@ -96,7 +96,7 @@ class SellerRefunds:
         self._payments = payments
         self._sales = sales
         self._past = past
-        self._parked = parked
+        self._accounts = accounts
 
     async def start_watching(self, seller: bytes) -> None:
         """Look for refunds of a seller, before the first payment to it.
@@ -178,7 +178,7 @@ class SellerRefunds:
             Whether that is decided. It is not while the refunded sale has not ended.
         """
         account, payment = credit_note["target"].tobytes(), credit_note["digest"].tobytes().hex()
-        if (await self._parked.buyer_of(account)).runtime.wallet.public_key != account:
+        if (await self._accounts.buyer_of(account)).runtime.wallet.public_key != account:
             return True
 
         may_be_unknown = False  # After an outage, a dialogue may not know its payment yet.
@@ -222,7 +222,7 @@ class SellerRefunds:
             raise UnavailableError("the node has lost the seller's refund")
         account = parse_records(debt.record)[0]["target"].tobytes()
         if account != self._runtime.wallet.public_key:
-            await self._parked.collect(account)
+            await self._accounts.collect(account)
         return await self._debts.save(msgspec.structs.replace(debt, is_accepted=True))
 
     async def _refund(self, sale: VisitorSale, debt: DebtEntry) -> None:
@@ -244,10 +244,7 @@ class SellerRefunds:
             except RefusedError as error:
                 reason = str(error)
             else:
-                sale = await load_sale(self._journal, sale.number) or sale  # A car may have left.
-                sale = msgspec.structs.replace(sale, parts=parts, refunded=total)
-                await store_sale(self._journal, sale)
-                self._past.ended[sale.number] = sale
+                await self._past.change(sale.number, parts=parts, refunded=total)
                 return
 
         details = msgspec.json.encode(msgspec.structs.replace(refund, is_left_to_staff=True))

@@ -1,4 +1,4 @@
-"""Questions to the kiosk's sales: who uses an outlet, whose car is there, what an id has spent.
+"""Questions to the kiosk's sales: who uses an outlet, which cars are parked, what ids spend.
 
 Each answer is computed from the sales, so nothing is saved beside them, and a restart changes none.
 The kiosk pays for all visitors from one account, so a site cannot answer these questions.
@@ -161,6 +161,21 @@ class SaleQueries:
             sale.charged_until_us > since_us and sale.outlet == quote.outlet
             for sale in self.latest_first()
         )
+
+    # Cars that are inside a car park after their sales.
+
+    def inside(self) -> list[VisitorSale]:
+        """Return the ended sales whose cars still have to pay their way out, the latest first."""
+        return [sale for sale in reversed(self._ended.values()) if sale.is_inside]
+
+    def is_inside(self, sale: VisitorSale) -> bool:
+        """Return whether the car of an ended sale still has to pay for its way out."""
+        return bool(sale.stay) and any(each.stay == sale.stay for each in self.inside())
+
+    def kept_for_exits(self) -> int:
+        """Return the money kept for cars inside: the price of each dearest sale. [base units]"""
+        cheapest_first = sorted(self.inside(), key=lambda sale: sale.quote.at_most)
+        return sum({sale.stay: sale.quote.at_most for sale in cheapest_first}.values())
 
     # Ids.
 

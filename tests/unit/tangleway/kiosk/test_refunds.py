@@ -107,7 +107,7 @@ async def test_a_service_without_refunds_leaves_them_to_the_operator(
         town_kiosk(town, "square") as at,
     ):
         card, paid = await parked_and_left(at)
-        collect, tries = at.kiosk._parked.collect, []
+        collect, tries = at.kiosk._accounts.collect, []
 
         async def collect_later(account: bytes) -> None:
             tries.append(account)
@@ -115,7 +115,7 @@ async def test_a_service_without_refunds_leaves_them_to_the_operator(
                 raise UnavailableError("the node is away")
             await collect(account)
 
-        monkeypatch.setattr(at.kiosk._parked, "collect", collect_later)
+        monkeypatch.setattr(at.kiosk._accounts, "collect", collect_later)
         with capture_logs() as lines:
             await refund(town, shop.runtime, None)
             while town.balance("kiosk") != GRANT:

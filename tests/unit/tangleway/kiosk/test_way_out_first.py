@@ -6,6 +6,7 @@ import msgspec
 import pytest
 
 from tangleway.kiosk import VisitorSale
+from tangleway.kiosk.barriers import FOLLOW_ALL_S
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import SALE_NOTE
 from tests.market.shops import HOUR_PRICE, car_park, charger, open_shop
@@ -124,6 +125,44 @@ async def test_cars_leave_while_the_broker_is_off() -> None:
             await town.clock.sleep(400)
             await leave(at, stay)
             assert not square.trade.cars
+
+
+async def test_no_money_is_kept_for_a_car_that_staff_have_let_out() -> None:
+    town = Town(speed=1.0)
+    async with town.playing(10_000, step_s=5), open_shop(town, SQUARE) as square:
+        _, number = await park_and_restart(town)
+        async with town_kiosk(town, "square") as at:
+            await ended(at, number)
+            assert at.kiosk.sales.kept_for_exits()
+            await square.trade.note_left(*square.trade.cars)
+            await town.clock.sleep(FOLLOW_ALL_S + 60)
+            assert not at.kiosk.sales.kept_for_exits()
+
+
+async def test_the_code_at_the_exit_leads_to_a_second_opening_after_a_restart() -> None:
+    town = Town(speed=1.0)
+    async with town.playing(10_000, step_s=0.25), open_shop(town, SQUARE):
+        async with town_kiosk(town, "square") as at:
+            live = await at.park(await at.card())
+            live.stop()
+            await live.is_over.wait()
+        async with town_kiosk(town, "square") as at:
+            assert await at.kiosk.just_left(live.sale.payer, "square") == live.sale
+
+
+async def test_a_tap_that_the_car_park_never_received_has_paid_for_no_exit() -> None:
+    town = Town(speed=1.0)
+    async with (
+        town.playing(10_000, step_s=0.25),
+        open_shop(town, SQUARE),
+        town_kiosk(town, "square") as at,
+    ):
+        live = await at.park(await at.card())
+        await town.clock.sleep(30)
+        town.network.carry = lambda *_, **__: None
+        live.stop()
+        await live.is_over.wait()
+        assert (live.sale.is_inside, live.sale.exit_paid_us) == (True, 0)
 
 
 RELEASED_FIELDS = [

@@ -1,22 +1,19 @@
-"""The cars that visitors have parked: an account for each stay, and which are still inside.
+"""The accounts with which a kiosk pays for the stays of its visitors' cars.
 
 Car parks recognize a car by the account that pays. So each stay has an account of its own. It gets
 its money from the kiosk's account when an offer is accepted, and returns the rest at the end.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
-
-import msgspec
 
 from ledger_core import TanglewayError, UnavailableError
 from tangleway.buying import CardBuyer, PricedOffer, TripAccounts
 from tangleway.kiosk.errors import KioskEmptyError
 from tangleway.kiosk.reasons import Reason
-from tangleway.kiosk.sales import SALE_NOTE, VisitorSale
 from tangleway.kiosk.seller_offers import OFFERS_MAX
-from tangleway.runtime import JournalNotes, Wallet
+from tangleway.runtime import Wallet
 
 FUND_S = 30.0
 """How long a visitor at the entry waits for the ledger, as long as a node needs to restart. [real
@@ -32,8 +29,8 @@ CLEAR_S = 300.0
 s]"""
 
 
-class ParkedCars:
-    """All parked cars of a kiosk.
+class StayAccounts:
+    """The accounts of all stays of a kiosk.
 
     Args:
         buyer: Buys with the kiosk's account.
@@ -41,25 +38,11 @@ class ParkedCars:
 
     def __init__(self, buyer: CardBuyer) -> None:
         self._buyer = buyer
-        self._journal = buyer.runtime.journal
-        self._sales = JournalNotes(self._journal, SALE_NOTE, VisitorSale)
         self._accounts = TripAccounts(buyer.runtime)
-        self._inside: dict[str, dict[str, VisitorSale]] = {}
-        """The sales with `is_inside`, by stay and number, the latest first."""
         self._has_money_to_collect = asyncio.Event()
 
-    async def load(self, sales: Iterable[VisitorSale]) -> Mapping[bytes, Wallet]:
-        """Find the cars inside, and return the accounts that earlier stays have used.
-
-        Args:
-            sales: All sales, the oldest first.
-
-        Returns:
-            The accounts by public key.
-        """
-        for sale in sales:
-            if sale.is_inside:
-                self._add(sale)
+    async def load(self) -> Mapping[bytes, Wallet]:
+        """Return the accounts that earlier stays have used, by public key."""
         await self._accounts.load()
         return self._accounts.wallets
 
@@ -149,33 +132,9 @@ class ParkedCars:
         wallet = await self._accounts.wallet_of(account)
         return self._buyer if wallet is None else self._buyer.paying_from(wallet)
 
-    async def save_ended(self, sale: VisitorSale) -> VisitorSale:
-        """Save an ended sale together with what it says about its car, and return it.
-
-        Each card that has paid or promised for the stay can find it, but not one that was refused.
-        `tend` collects the remaining money later.
-        """
-        # A way out that has neither paid nor promised was refused.
-        is_inside = bool(sale.stay and (sale.cost or sale.may_owe or not sale.quote.stay))
-        sale = msgspec.structs.replace(sale, is_inside=is_inside or sale.is_inside)
-        changes = {} if sale.stay else await self._changes_after_exit(sale.quote.stay)
-        await self._journal.note_all(changes | self._sales.change(sale.number, sale))
-
-        if sale.is_inside:
-            self._add(sale)
+    def collect_soon(self) -> None:
+        """Let `tend` look for money that ended stays have left."""
         self._has_money_to_collect.set()
-        return sale
-
-    def _add(self, sale: VisitorSale) -> None:
-        stay = sale.stay or sale.quote.stay
-        self._inside[stay] = {sale.number: sale} | self._inside.get(stay, {})
-
-    @property
-    def kept_for_exits(self) -> int:
-        """Money kept for the cars inside: for each, the price of its dearest sale. [base units]"""
-        return sum(
-            max(sale.quote.at_most for sale in sales.values()) for sales in self._inside.values()
-        )
 
     async def collect(self, account: bytes) -> None:
         """Let `tend` collect the money that was refunded to the account of an ended stay."""
@@ -202,40 +161,3 @@ class ParkedCars:
             with suppress(TimeoutError):
                 async with runtime.clock.timeout(CLEAR_S):
                     await self._has_money_to_collect.wait()
-
-    def is_inside(self, sale: VisitorSale) -> bool:
-        """Return whether the car of an ended sale still has to pay for its way out."""
-        return sale.stay in self._inside
-
-    async def save_inside_again(self, sale: VisitorSale) -> None:
-        """Save that the car of an ended sale has not left after all."""
-        sale = msgspec.structs.replace(sale, is_inside=True, is_said_left=False)
-        await self._journal.note_all(self._sales.change(sale.number, sale))
-        self._add(sale)
-
-    async def forget(self, stay: str) -> None:
-        """Save that a car has left."""
-        if changes := await self._changes_after_exit(stay):
-            await self._journal.note_all(changes)
-
-    async def _changes_after_exit(self, stay: str) -> dict[str, bytes | None]:
-        """Forget a car, and return the journal entries that say that it has left."""
-        changes: dict[str, bytes | None] = {}
-        for number in self._inside.pop(stay, {}):
-            if (sale := await self._sales.get(number)) is not None:
-                outside = msgspec.structs.replace(sale, is_inside=False)
-                changes |= self._sales.change(number, outside)
-        return changes
-
-    def sale_numbers(self, payer: str | None = None) -> list[str]:
-        """Return the numbers (ids) of the sales of cars that still have to pay.
-
-        Args:
-            payer: Only the sales of this payer; None for all.
-        """
-        return [
-            number
-            for sales in self._inside.values()
-            for number, sale in sales.items()
-            if payer in {None, sale.payer}
-        ]
