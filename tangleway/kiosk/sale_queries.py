@@ -166,7 +166,7 @@ class SaleQueries:
 
     def inside(self) -> list[VisitorSale]:
         """Return the ended sales whose cars still have to pay their way out, the latest first."""
-        return [sale for sale in reversed(self._ended.values()) if sale.is_inside]
+        return [sale for sale in self._ended.values() if sale.is_inside][::-1]
 
     def is_inside(self, sale: VisitorSale) -> bool:
         """Return whether the car of an ended sale still has to pay for its way out."""
