@@ -127,6 +127,17 @@ async def test_cars_leave_while_the_broker_is_off() -> None:
             assert not square.trade.cars
 
 
+async def test_a_kiosk_that_starts_without_its_broker_lets_cars_out() -> None:
+    town = Town(speed=1.0)
+    async with town.playing(10_000, step_s=0.25), open_shop(town, SQUARE) as square:
+        _, number = await park_and_restart(town)
+        town.broker.publish = lambda *_, **__: None
+        await town.clock.sleep(400)
+        async with town_kiosk(town, "square") as at:
+            await leave(at, await ended(at, number))
+            assert not square.trade.cars
+
+
 async def test_no_money_is_kept_for_a_car_that_staff_have_let_out() -> None:
     town = Town(speed=1.0)
     async with town.playing(10_000, step_s=5), open_shop(town, SQUARE) as square:
