@@ -20,7 +20,7 @@ MONEY = 5_000_000
 START_S = 10.0
 """When a buyer begins: its car is plugged in by then. [s]"""
 
-HOME_LIFE_S = 500.0
+HOME_LIFE_S = 700.0
 """How long the home car's agent runs. [s]"""
 
 
@@ -49,8 +49,12 @@ async def kiosk(_outlet, _settings, runtime):
         await live.is_over.wait()
 
 
-async def home_car(outlet, settings, runtime):
-    """Buy for a car that reports truly whether it is plugged in, and whether it charges."""
+async def home_car(outlet, settings, runtime, *, misses_drive=False):
+    """Buy for a car that reports whether it charges, and whether it is plugged in.
+
+    Args:
+        misses_drive: Whether its data still says that it is plugged in after it has left.
+    """
     data = CarData(runtime.clock, plugged=1, charging=0)
     topics = CarDataOptions(plugged="p", charging="c", charge="s")
     wish = HomeWish(seller="site", outlet="odd", at_most=MONEY, by="07:00", data=topics)
@@ -66,8 +70,9 @@ async def home_car(outlet, settings, runtime):
             await runtime.clock.sleep(2)
             is_there = outlet.left_wh is None
             charges = is_there and outlet.delivered_wh > before_wh
-            if (is_there, charges) != (data.last(CarValue.PLUGGED), data.last(CarValue.CHARGING)):
-                data.say(plugged=is_there, charging=charges)
+            plugged = is_there or misses_drive
+            if (plugged, charges) != (data.last(CarValue.PLUGGED), data.last(CarValue.CHARGING)):
+                data.say(plugged=plugged, charging=charges)
 
 
 def agent_type(buy, outlet):

@@ -1,15 +1,18 @@
 """After an outage in which another car came, nobody pays for that stranger: for each driver."""
 
+from functools import partial
 from itertools import product
 from unittest import mock
 
 import pytest
 
+from tangleway.buying import NOT_OUR_CAR
 from tangleway.negotiation import StopReason
 from tangleway.runtime import DeliveryOverError
 from tests.nights import buyers
 from tests.nights.outlet import POWER_W, STATIONS, TELLS_CARS, play, price_of
 from tests.virtual_site import ROUNDING_WH
+from vehicle_agent.car_proof import PROOF_S
 
 DEVICES = (*TELLS_CARS, "alfen", "mennekes_xtra")
 """The last two cannot tell cars apart; one of them charges on without its site."""
@@ -132,20 +135,29 @@ def test_nobody_pays_after_a_power_cut(device, buy):
     check_nobody_pays(device, unheard_power_cut, 0, buy=buy, ahead_s=4)
 
 
-@pytest.mark.heavy
-@pytest.mark.parametrize("buy", [buyers.command, buyers.kiosk])
-def test_nobody_pays_for_a_stranger_between_two_sales(buy):
-    """The first sale has ended before the outage, and its buyer has not asked for the rest yet."""
-
-    async def story(outlet):
-        await outlet.flowed(60)
-        outlet.world.network.part("site", "car")
-        failure = DeliveryOverError("its meter has failed", why=StopReason.METER)
-        with mock.patch.object(outlet.trade._readings, "check_meter_counts", side_effect=failure):
-            assert await outlet.until(lambda: not outlet.trade._deliveries)
+async def outage_between_sales(outlet):
+    """The first sale ends before the outage, and its buyer cannot ask for the rest yet."""
+    await outlet.flowed(150)
+    failure = DeliveryOverError("its meter has failed", why=StopReason.METER)
+    with mock.patch.object(outlet.trade._readings, "check_meter_counts", side_effect=failure):
+        assert await outlet.until(lambda: not outlet.trade._deliveries)
+    with mock.patch.object(outlet.trade._offers, "quote", return_value="not now"):
+        await outlet.clock.sleep(5)
         await site_is_off(outlet)
-        outlet.world.network.join("site", "car")
 
-    outlet = play("alfen", story, wanted_wh=500, limit_s=900.0, buy=buy)
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("buy", [None, buyers.command, buyers.kiosk])
+def test_nobody_pays_for_a_stranger_between_two_sales(buy):
+    outlet = play("alfen", outage_between_sales, wanted_wh=500, limit_s=900.0, buy=buy)
     assert outlet.cars_done
     assert len(outlet.sides) == 1, outlet.told()
+
+
+@pytest.mark.heavy
+def test_a_home_car_that_misses_its_drive_needs_a_new_proof():
+    buy = partial(buyers.home_car, misses_drive=True)
+    outlet = play("alfen", outage_between_sales, wanted_wh=500, limit_s=900.0, buy=buy)
+    _, (_, strangers_wh, reason) = outlet.sold.ends
+    assert reason == NOT_OUR_CAR
+    assert strangers_wh <= POWER_W * (PROOF_S + 15) / 3_600  # The bill comes in parts.
