@@ -56,6 +56,9 @@ class CountingJournal(SqlJournal):
             raise error
         return result
 
+    async def release_space(self) -> None:
+        self._vacuum_once()  # In the worker thread, it would race with the transactions above.
+
 
 async def session(town: Town, service: Service, hours: float, stack: AsyncExitStack) -> Any:
     """Begin a charge or a stay of some hours, and return the buyer, its deal and the seller."""

@@ -23,7 +23,7 @@ async def presume_gone(shop: Shop) -> None:
     while not shop.trade.cars:
         await shop.runtime.clock.sleep(0.1)
     await shop.runtime.clock.sleep_story(600)
-    await shop.trade._note_unknown_exit()
+    await shop.trade._note_unknown_exit(None)
     assert shop.trade.presumed_gone
 
 
