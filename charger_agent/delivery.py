@@ -22,6 +22,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterator
 from dataclasses import dataclass
+from typing import Protocol, runtime_checkable
 
 import msgspec
 from structlog.typing import FilteringBoundLogger
@@ -109,6 +110,14 @@ class SiteParts:
     chores: OutletChores
     handle_status: Callable[[str, ChargerStatus], Awaitable[None]]
     """Records what an outlet's device has reported."""
+
+
+@runtime_checkable
+class _StartsOnce(Protocol):
+    """A driver whose device starts no second session for the same cable, see `Everest`."""
+
+    async def keep_for_next_sale(self) -> bool:
+        """Pause the device's session for the next sale; return False if it must be finished."""
 
 
 class OutletDelivery:
@@ -279,7 +288,7 @@ class OutletDelivery:
         visit, site = self.visit, self._site
         reading = await site.readings.read(visit)
         if visit.meter.has_delivered:
-            await site.places.note_served(self._name, visit.terms.buyer)
+            await self._note_served()
         if visit.has_all and self._has_charged_for_fee:
             await self._end_charge_and_idle()
             return reading
@@ -332,7 +341,8 @@ class OutletDelivery:
         visit, site = self.visit, self._site
         site.chores.add(self._name, Chore.SWITCH_OFF)  # until the device has obeyed
         try:
-            await finish_session(self._driver, why)
+            if not await self._keep_session_for_next_payer(why):
+                await finish_session(self._driver, why)
         except Exception as error:  # noqa: BLE001  (whatever its driver raises: it is read)
             visit.record_trouble(str(error) or repr(error))
             self._log.error("could not stop an outlet", outlet=self._name, exc_info=error)
@@ -340,6 +350,18 @@ class OutletDelivery:
             site.chores.discard(self._name, Chore.SWITCH_OFF)
             if visit.is_on:
                 visit.stage = Stage.OFF
+
+    async def _keep_session_for_next_payer(self, why: StopReason) -> bool:
+        """Only pause a device that starts once for each cable; return whether that was done.
+
+        A kiosk's visitor may be a stranger who pays from far away and then stops, or pays little.
+        The car's own driver must be able to take over.
+        """
+        visit = self.visit
+        is_by_payer = why in {StopReason.BUYER, StopReason.CREDIT, StopReason.ENERGY}
+        if not (visit.is_for_visitor and is_by_payer) or visit.trouble is not None:
+            return False
+        return isinstance(self._driver, _StartsOnce) and await self._driver.keep_for_next_sale()
 
     async def _take_final_reading(self) -> bool:
         """Read the meter; return False if that would count what another car may have used."""
@@ -361,7 +383,7 @@ class OutletDelivery:
         if is_other_car or visit.has_left:  # A cable that is in now begins a new record.
             await site.places.see(visit.outlet, has_car=False)
         if not is_other_car and visit.reading is not None and self._was_served:
-            await site.places.note_served(self._name, visit.terms.buyer)
+            await self._note_served()
             await site.between_bills.begin(visit, visit.reading, is_seen=is_seen)
             if (car := site.places.get(self._name)) is not None:
                 left = fee_left_permille(
@@ -380,6 +402,12 @@ class OutletDelivery:
             site.places.note_left(visit.terms.buyer, awaited_s=waited_s / site.clock.speed)
         if visit.has_outlet:
             site.power.release(visit)
+
+    async def _note_served(self) -> None:
+        visit = self.visit
+        await self._site.places.note_served(
+            self._name, visit.terms.buyer, is_for_visitor=visit.is_for_visitor
+        )
 
     @property
     def _was_served(self) -> bool:
@@ -535,7 +563,8 @@ class OutletDelivery:
     async def add_blocking(self, time_s: int) -> None:
         """Add time that is on no bill to the car's blocking time. [story s]"""
         visit = self.visit
-        if not visit.is_for_visitor:
+        if not visit.is_for_visitor and self._was_served:
+            await self._note_served()  # The record may still name a kiosk, which owes no such fee.
             usage = Usage(energy_wh=visit.meter.delivered_wh, time_s=visit.charging_s)
             await self._site.between_bills.add_blocking(
                 self._name, time_s, tariff=visit.terms.tariff, usage=usage

@@ -79,7 +79,9 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Since when the car is known to be there. [µs since the Unix epoch]"""
     payer: str = msgspec.field(default="", name="buyer")
     """The account that has paid for the car, hexadecimal; empty if nobody has. Only this account
-    may buy here until the car has left."""
+    may buy here until the car has left, unless `was_for_visitor` is set."""
+    was_for_visitor: bool = False
+    """Whether a kiosk has paid for the car. Its visitor may be a stranger who is far away."""
     served_in: bytes = b""
     """The latest sale that has ended for this car; empty if another car may have come since."""
     register: CarRegister | None = None

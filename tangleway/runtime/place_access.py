@@ -4,6 +4,9 @@ A cable or a sensor shows that a car has arrived, but not whose car it is. So bu
 place. After a car was served, its place is sold only to the same account until the car has left. A
 buyer that names no place is offered one without a car, unless only one place is possible. A
 simulated device learns about a car from the sale itself, so it shows no car before the sale.
+
+Anybody can pay at a kiosk from far away, and stop again. So a car for which a kiosk has paid is
+*unclaimed*: it is also sold to other accounts, if they name its place or the site has only one.
 """
 
 import math
@@ -80,10 +83,15 @@ class PlaceAccess(Occupancies):
             self._detected_at_s[place.name] = physics_s(self._clock)
         await super().see(place, has_car=has_car)
 
-    async def note_served(self, name: str, buyer: bytes) -> None:
-        """Record that a buyer was served at a place, so the car there belongs to that buyer."""
+    async def note_served(self, name: str, buyer: bytes, *, is_for_visitor: bool = False) -> None:
+        """Record that a buyer was served at a place, so the car there belongs to that buyer.
+
+        Args:
+            is_for_visitor: Whether the buyer is a kiosk. The car is then unclaimed until it leaves.
+        """
         self._absent_buyers.pop(buyer, None)  # It came late, or again.
-        await self.update(name, payer=buyer.hex())
+        was_for_visitor = is_for_visitor or self._is_unclaimed(name)
+        await self.update(name, payer=buyer.hex(), was_for_visitor=was_for_visitor)
 
     def note_left(self, buyer: bytes, *, awaited_s: float | None = None) -> None:
         """Record that a buyer's car has left, or did not come in time.
@@ -129,7 +137,10 @@ class PlaceAccess(Occupancies):
             PlaceTakenError: The place is faulty, or another buyer has reserved or occupied it. Or
                 the car there was served for another account after this buyer's agreement.
         """
-        if self._is_for_others(place.name, buyer):
+        # An agreement that has lost its reservation may be from before this car came.
+        is_current = place.dialogue == dialogue or self.yields(place)
+        is_outdated = self._has_other_payer(place.name, buyer) and not is_current
+        if is_outdated or self._is_for_others(place.name, buyer):
             raise PlaceTakenError(
                 f"{place.kind} {place.name!r} is taken by a car that another account pays for"
             )
@@ -201,9 +212,16 @@ class PlaceAccess(Occupancies):
 
     def _is_for_others(self, name: str, buyer: bytes) -> bool:
         """Return whether a place is only for other accounts, or has the car of another account."""
-        car = self._cars.get(name)
-        is_others = car is not None and car.payer not in {"", buyer.hex()}
+        is_others = self._has_other_payer(name, buyer) and not self._is_unclaimed(name)
         return is_others or not self._admits(name, buyer)
+
+    def _has_other_payer(self, name: str, buyer: bytes) -> bool:
+        car = self._cars.get(name)
+        return car is not None and car.payer not in {"", buyer.hex()}
+
+    def _is_unclaimed(self, name: str) -> bool:
+        car = self._cars.get(name)
+        return car is not None and car.was_for_visitor
 
     def _admits(self, name: str, buyer: bytes) -> bool:
         """Return whether a place is for all accounts, or for a list that includes this buyer."""

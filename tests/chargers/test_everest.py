@@ -5,6 +5,7 @@ Built from EVerest/EVerest at aa8113f, as the fake is.
 
 import pytest
 
+from charger_agent.trade import ChargingTrade
 from tangleway.lab.fakes.everest import FakeEverest
 from tests.chargers.site import play, plug_in
 from tests.chargers.test_openevse import delayed
@@ -72,6 +73,28 @@ def test_a_car_goes_on_after_a_restart_of_the_agent():
         await bench.restart(after_s=6)
 
     play("everest", restart, wanted_wh=200).check(risk_wh=20)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("is_same_car", [True, False])
+def test_another_payer_takes_over_from_a_kiosks_visitor(monkeypatch, is_same_car):
+    """The first may be a stranger who pays little, and EVerest starts only once for a cable."""
+    monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda *_: True)
+
+    async def between_the_sales(bench):
+        await plug_in(bench)
+        await bench.clock.sleep(45)
+        if not is_same_car:
+            await bench.do("unplug")
+            await bench.clock.sleep(5)
+            await bench.plug()
+        before_wh = bench.delivered_wh
+        await bench.clock.sleep(30)
+        assert bench.delivered_wh == before_wh > 0
+
+    bench = play("everest", between_the_sales, cars=(0, 100))
+    bench.check(wanted_wh=2 * bench.wanted_wh, risk_wh=15)
+    assert len(bench.sold.ends) == 2
 
 
 def test_a_slow_network_delays_and_loses_nothing():

@@ -177,6 +177,26 @@ async def test_after_a_sale_the_outlet_is_its_buyers_until_the_cable_was_out(sit
     watching.cancel()
 
 
+async def test_a_kiosks_visitor_keeps_no_agent_from_its_car(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """He pays from far away. But an agreement from before the car came still does not start."""
+    kiosk = key_of("kiosk").public_key
+    monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda _, account: account == kiosk)
+    early, terms = site.ask(EVE, "2", in_s=600)
+    assert isinstance(terms, Terms)
+    assert site.trade.reserve(terms) == ""
+    await site.plug("2")
+    await site.clock.advance(PRESENT_KEPT_S + 1)
+    await site.charge("kiosk", "2")
+
+    with pytest.raises(PlaceTakenError, match="another account pays for"):
+        await site.trade.arrived(early)
+    assert site.place(ANNA) == "1"
+    await site.charge(ANNA, "2")
+    await site.charge("kiosk", "2")  # Nor can an agent keep a visitor from the rest of a charge.
+
+
 async def test_who_has_paid_for_nothing_keeps_nobody_from_buying(site: Site) -> None:
     """A session in which nothing has flowed says nothing about a car."""
     await site.plug("2")
