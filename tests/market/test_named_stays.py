@@ -6,6 +6,7 @@ from functools import partial
 import pytest
 
 from charger_agent import OutletSettings
+from charger_agent.trade import ChargingTrade
 from tangleway.negotiation import Booking, Needs, Service, State
 from tangleway.runtime import Deal
 from tests.market.shopper import CHARGE, PARK, ROLES, Shopper, shopper
@@ -68,6 +69,18 @@ async def test_a_blocked_buyer_stays_blocked(
         await block(shop, "mallory")
         deal = await ask(buyer, service, needs, INVENTED)
         assert deal.memory.reason.startswith("you owe ")
+
+
+async def test_a_sites_own_kiosk_is_never_blocked(monkeypatch: pytest.MonkeyPatch) -> None:
+    """All visitors share its account, and earlier releases have blocked it by mistake."""
+    monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda *_: True)
+    town = Town(speed=1)
+    await town.grant("kiosk")
+
+    async with town.playing(), open_shop(town, charger()) as shop, shopper(town, "kiosk") as kiosk:
+        await block(shop, "kiosk")
+        deal = await kiosk.agree(Service.CHARGE, CHARGE)
+        await deal.withdraw("it was only a question")
 
 
 async def test_a_feeder_reserves_nothing_without_money() -> None:

@@ -53,6 +53,7 @@ from tangleway.runtime.sessions.trade import (
     SellerBackend,
     SupportsCarIdentity,
     SupportsExitSensors,
+    SupportsKiosks,
     SupportsParkedCars,
 )
 from tangleway.sparse_log import SparseLog
@@ -275,7 +276,7 @@ class OfferDesk:
     ) -> list[Command]:
         """Make an offer, or refuse one."""
         memory, log = negotiation.memory, self._runtime.log
-        why_blocked = self._blocklist.why(memory.partner)
+        why_blocked = self._why_blocked(memory.partner)
         answer: Terms | str = why_blocked
         # A blocked buyer whose car is inside may still pay to leave.
         if not why_blocked or await is_inside(request.call, self._runtime.journal):
@@ -294,6 +295,14 @@ class OfferDesk:
             may_have_left_s=self._exits.may_have_left_s(answer) if self._exits else None,
             served_in=self._cars.served_in(answer) if self._cars and request.call.is_rest else None,
         )
+
+    def _why_blocked(self, buyer: bytes) -> str:
+        """Return why a buyer gets no offer, or an empty text.
+
+        A kiosk of the seller is never blocked, because all visitors share its account.
+        """
+        is_kiosk = isinstance(self._trade, SupportsKiosks) and self._trade.is_own_kiosk(buyer)
+        return "" if is_kiosk else self._blocklist.why(buyer)
 
     def _terms_or_refusal(self, negotiation: Negotiation, request: Quote) -> Terms | str:
         # The trade negotiates its own terms, without the additions for this buyer.
