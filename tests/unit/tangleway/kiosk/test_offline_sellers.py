@@ -36,6 +36,21 @@ async def test_a_dead_site_keeps_no_card_from_charging_elsewhere(town: Town) -> 
         assert await at.kiosk.begin("second", first.sale.payer, shown) is not None
 
 
+async def test_visitors_buy_while_only_the_broker_is_off() -> None:
+    """The site's advert has expired since the kiosk has started."""
+    town = Town(speed=1.0)
+    async with (
+        town.playing(10_000, step_s=1),
+        open_shop(town, charger()),
+        town_kiosk(town, "mill") as at,
+    ):
+        await town.clock.sleep(20)
+        town.broker.publish = lambda *_, **__: None
+        await town.clock.sleep(400)
+        assert not at.kiosk._buyer.runtime.discovery.adverts
+        assert (await charge(at, "first", "left")).is_charging.is_set()
+
+
 async def test_a_car_that_was_let_in_finds_its_way_out(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
