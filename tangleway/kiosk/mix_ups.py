@@ -66,7 +66,8 @@ class MixUps:
             if each.terms is not None and each.terms.place != live.sale.quote.place
         )
         loss = cost - terms.slice_amount
-        if loss > 0 and await self._has_car(sale.quote.seller, terms.place):
+        until_us = charges[-1].bill.chunks[-1].end.at_us
+        if loss > 0 and await self._has_car(sale.quote.seller, terms.place, by_us=until_us):
             await save_changes(self._runtime.journal, live, mix_up_loss=loss)
 
     async def _earlier_charges(self, live: LiveSale) -> tuple[VisitorSale, list[Memory]]:
@@ -85,18 +86,23 @@ class MixUps:
         entries = [await self._runtime.journal.session(each) for each in before.dialogues]
         return before, _with_energy(Memory.decode(each.snapshot) for each in entries if each)
 
-    async def _has_car(self, seller: str, place: str) -> bool:
-        """Return whether a device shows a car at an outlet.
+    async def _has_car(self, seller: str, place: str, *, by_us: int) -> bool:
+        """Return whether the car that has charged at an outlet is still there, or now pays there.
 
-        A refusal shows none: a thief can cause one with a second purchase. So the site is asked
-        again, for as long as the moved sale charges.
+        A later cable that nobody pays for is another car: the visitor's own may have had the
+        energy. A refusal shows nothing, because a thief can cause one with a second purchase. So
+        the site is asked again, for as long as the moved sale charges.
+
+        Args:
+            by_us: When that charge has ended. [µs since the Unix epoch]
         """
         while True:
             user = self._sales.user_of(seller, place)
             if user is not None and user.sale.plugged_us and not user.is_ending:
                 return True
             with suppress(TanglewayError):
-                return (await self._offers.quote(seller, place)).plugged_us is not None
+                plugged_us = (await self._offers.quote(seller, place)).plugged_us
+                return plugged_us is not None and plugged_us <= by_us
             await self._runtime.clock.sleep(ASK_AGAIN_S)
 
 

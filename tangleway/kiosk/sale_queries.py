@@ -77,6 +77,21 @@ class SaleQueries:
         """Return the sale that uses an outlet or bay; one that waits for a cable uses none."""
         return next((each for each in self.sales_at(seller, place) if not each.is_waiting), None)
 
+    def awaits_confirmation(self, live: LiveSale) -> bool:
+        """Return whether a payer can and must confirm that the right car charges.
+
+        Nobody can know that before energy flows. For the sale of an id, the energy counts that
+        another sale buys for the same cable.
+        """
+        sale = live.sale
+        user = self.user_of(sale.quote.seller, sale.quote.place) if sale.id_hash else None
+        is_behind_charge = (
+            user is not None
+            and user.is_charging.is_set()
+            and user.sale.plugged_us <= sale.cable_by_us
+        )
+        return not live.is_proved.is_set() and (live.is_charging.is_set() or is_behind_charge)
+
     def needs_cable(self, quote: ShownPrice) -> bool:
         """Return whether an outlet is only bought for a car that is already plugged in.
 

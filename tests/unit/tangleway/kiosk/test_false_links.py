@@ -108,6 +108,40 @@ async def test_a_stranger_confirms_no_car_for_the_owner(town: Town, shop: Shop) 
         assert live.is_ending
 
 
+@pytest.mark.parametrize("trick", ["never confirms", "confirms and stops", "pays on the page"])
+async def test_the_owner_confirms_her_car_although_a_stranger_pays(
+    town: Town, shop: Shop, tmp_path: Path, trick: str
+) -> None:
+    """The station cannot tell which car has sent the id, so only a phone can confirm it."""
+    async with (
+        town_kiosk(town, "mill") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        stranger, owner = await at.card(), await at.cards.find(code := await at.cards.issue(GRANT))
+        if trick == "pays on the page":
+            readers = await readers_with_links(at, owner)
+            await pay(at, "stranger", stranger)
+        else:
+            readers = await readers_with_links(at, stranger, owner)
+        await plug(shop)
+        await readers.present(TAP)
+        first = await until_paying(at, stranger)
+
+        await phone.load("/at/mill/left")
+        assert "Is your car charging?" in await phone.tap(code=code)
+        await phone.tap(do="proved")
+        await phone.until("do nothing")
+        assert first.is_proved.is_set() is (trick == "pays on the page")
+        if trick != "never confirms":
+            first.is_proved.set()
+            first.stop()
+
+        live = await until_paying(at, owner)
+        await town.clock.sleep(PROOF_S + 5)
+        assert not live.is_ending
+
+
 @pytest.mark.parametrize("end", ["full", "unplugged"])
 async def test_a_later_link_sees_nothing(town: Town, shop: Shop, tmp_path: Path, end: str) -> None:
     async with (
