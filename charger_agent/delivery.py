@@ -114,7 +114,7 @@ class SiteParts:
 
 @runtime_checkable
 class _StartsOnce(Protocol):
-    """A driver whose device starts no second session for the same cable, see `Everest`."""
+    """A driver whose device may start no second session for the same cable."""
 
     async def keep_for_next_sale(self) -> bool:
         """Pause the device's session for the next sale; return False if it must be finished."""

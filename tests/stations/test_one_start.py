@@ -1,0 +1,66 @@
+"""Stations that start only once for each cable, as EVerest does: a second payer takes over."""
+
+import pytest
+
+from charger_agent.trade import ChargingTrade
+from tests.stations import site
+from tests.stations.charge_point import ChargePoint
+from tests.stations.charging_station import ChargingStation
+from tests.stations.site import WANTED_WH, play
+from tests.virtual_site import site_story
+
+pytestmark = pytest.mark.heavy
+
+SECOND_PAYER_S = 150
+"""When the second payer comes: long after the first one's sale has ended. [s]"""
+
+
+@pytest.fixture(autouse=True)
+def two_payers(monkeypatch):
+    """Let two of the site's kiosks buy at the same outlet, one after the other."""
+
+    def with_second_payer(outlets, cars, **more):
+        return site_story(outlets, [*cars, ("second", WANTED_WH, SECOND_PAYER_S)], **more)
+
+    monkeypatch.setattr(site, "site_story", with_second_payer)
+    monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda *_: True)
+
+
+def starts_of(bench):
+    starts = {"RemoteStartTransaction", "RequestStartTransaction"}
+    return sum(each.action in starts for each in bench.station.asked)
+
+
+@pytest.mark.parametrize("kind", [ChargePoint, ChargingStation])
+@pytest.mark.parametrize("restarts", [False, True])
+def test_two_sales_share_one_transaction(kind, restarts):
+    """Nothing flows between them, and the second one outlasts a restart of the agent."""
+
+    async def story(bench):
+        await bench.clock.sleep(SECOND_PAYER_S - 60)
+        bench.station.run()
+        first_wh = bench.plug.delivered_wh
+        await bench.clock.sleep(55)
+        bench.station.run()
+        assert bench.plug.delivered_wh == first_wh > 0
+        if restarts:
+            await bench.until(lambda: bench.plug.delivered_wh > first_wh + WANTED_WH / 3)
+            await bench.restart(after_s=5)
+
+    bench = play(kind, story, starts_once=True)
+    bench.check(wanted_wh=2 * WANTED_WH)
+    assert (len(bench.sold["odd"].ends), starts_of(bench)) == (2, 1)
+
+
+@pytest.mark.parametrize("kind", [ChargePoint, ChargingStation])
+def test_the_next_car_gets_its_own_transaction(kind):
+    async def story(bench):
+        await bench.clock.sleep(SECOND_PAYER_S - 60)
+        reason = ("EVDisconnected",) if kind is ChargePoint else ("EVDisconnected", "EVDeparted")
+        await bench.station.stop(bench.plug, *reason)
+        await bench.clock.sleep(15)
+        assert not bench.trade._drivers["odd"]._connector.token
+
+    bench = play(kind, story, starts_once=True)
+    bench.check(wanted_wh=2 * WANTED_WH)
+    assert starts_of(bench) == 2
