@@ -1,10 +1,18 @@
 """A car park and a toll gate make themselves known, and sell until they are told to stop."""
 
 import asyncio
+import random
+from pathlib import Path
 
-from parking_agent.agent import ParkingAgent
+import pytest
+import structlog
+
+from ledger_core import KeyPair
+from parking_agent.agent import ParkingAgent, parking_household
+from parking_agent.drivers.simulated import SimulatedGate
 from parking_agent.toll import TollAgent
 from tangleway.negotiation import Needs, Service, State
+from tangleway.runtime import EarlyPorts, MemoryJournal, SystemClock, settle
 from tests.market.shopper import PARK, shopper
 from tests.market.shops import TOLL, car_park, gate
 from tests.market.town import Town
@@ -44,6 +52,28 @@ async def test_a_car_park_lacks_its_network_only_without_both_broker_and_node(to
         town.ledger.away = 0
         serving.cancel()
         await asyncio.gather(serving, return_exceptions=True)
+
+
+async def test_a_car_park_is_ready_only_when_its_barriers_are_connected(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The agent says "ready" as soon as its household is open and its node has answered."""
+    connected: list[SimulatedGate] = []
+
+    async def connect_slowly(barrier: SimulatedGate) -> None:
+        await settle()
+        connected.append(barrier)
+
+    monkeypatch.setattr(SimulatedGate, "open", connect_slowly)
+    early = EarlyPorts(
+        KeyPair.generate(),
+        clock=SystemClock(),
+        random=random.Random(1),
+        journal=MemoryJournal(),
+        log=structlog.get_logger(),
+    )
+    async with parking_household(car_park(key_file=str(tmp_path / "site.key"))).open(early):
+        assert len(connected) == 2
 
 
 async def test_a_toll_gate_sells(town: Town) -> None:
