@@ -52,8 +52,9 @@ class PassRules:
         self._now_us = now_us
 
     def is_own_car(self, parked: ParkedCar, sighting: Sighting) -> bool:
-        """Return whether a vehicle has the plate of a stay."""
-        return parked in self._stays.with_plate(sighting.plate)
+        """Return whether a vehicle has the plate of a stay, or of the one that it pays for."""
+        cars = self._stays.with_plate(sighting.plate)
+        return any(car.stay in {parked.stay, parked.pays_for} for car in cars)
 
     def cars_matching(self, sighting: Sighting) -> list[ParkedCar]:
         """Return the cars that have the plate of a vehicle, and may still be inside."""
@@ -65,6 +66,8 @@ class PassRules:
         Args:
             insisted_us: When the driver has last asked again; None if never. [µs since 1970]
         """
+        if parked.pays_for is not None:  # A lost ticket with the price of one car.
+            return False
         if parked.is_out and not self.allows_second_opening(parked, sighting):
             return False
         if parked.may_have_passed and self.may_be_debtor(sighting, payer=parked):

@@ -63,6 +63,8 @@ class ParkingTrade(ParkingOffers):
             return
 
         parked = self._stays.find(memory.dialogue)
+        if parked is None and memory.call is not None and memory.call.has_no_ticket:
+            return  # Nobody knows any longer for which car it was offered: `arrived` refuses it.
         if parked is None and memory.first is not None:  # It has a first reading, so it entered.
             parked = self._parked_from_memory(memory, terms)
             self._stays.add(parked)
@@ -73,7 +75,7 @@ class ParkingTrade(ParkingOffers):
         elif parked is None or not (parked.is_in or parked.is_out):
             self.reserve(terms)  # The car has not entered yet.
         elif not parked.has_left:  # This dialogue was counting the car's time.
-            if not parked.is_presumed_gone:
+            if not parked.is_presumed_gone and parked.ticket is None:
                 self._assign_bays()
                 self.inside.enter(terms.buyer, parked.stay)
             self._visits[memory.dialogue] = self._resume_visit(parked, memory, terms)
@@ -91,9 +93,9 @@ class ParkingTrade(ParkingOffers):
 
         An agreement that continues a stay does not open the entry or use another bay.
         """
-        if terms.place == NO_BAY:
-            return self._new_car_without_entry(memory)
         parked = self._car_named_in_call(memory)
+        if parked is None and terms.place == NO_BAY:
+            return self._new_car_without_entry(memory)
         if parked is None:  # Old releases cannot name their stay; such a car keeps its bay.
             same_bay = (
                 other
@@ -164,6 +166,8 @@ class ParkingTrade(ParkingOffers):
         self._memories[memory.dialogue] = memory
         if memory.dialogue in self._quoted_debts:
             return
+        if memory.terms.place == NO_BAY:
+            raise PassbackError("the car park has restarted: ask again")
         if self.turned_away:
             raise SiteClosedError(self.turned_away)
 
@@ -229,7 +233,7 @@ class ParkingTrade(ParkingOffers):
     def _take_over_billing(self, parked: ParkedCar, debt: Debt, terms: Terms) -> None:
         """Let a new dialogue take over the billing of a car that has entered earlier."""
         self._resume_if_presumed_gone(parked)
-        if not parked.is_out and parked.car != terms.buyer:
+        if not parked.is_out and parked.ticket is None and parked.car != terms.buyer:
             # It pays from a new account, but is the same car.
             self.inside.leave(parked.car, parked.stay)
             self.inside.enter(terms.buyer, parked.stay)
@@ -375,7 +379,10 @@ class ParkingTrade(ParkingOffers):
 
         self._record_paid_time(visit, terms, state)
         stays_inside = state not in ENDS or not _is_leaving(memory)
-        if stays_inside:
+        is_unpaid_ticket = parked.ticket is not None and not parked.ticket.has_cost_money
+        if is_unpaid_ticket and not parked.exit_by_us:
+            await self._stays.forget(parked)
+        elif stays_inside:
             self._way_out.revoke_exit(parked)
             await self._save(parked)
             if parked.may_have_left_us is None:
@@ -402,7 +409,8 @@ class ParkingTrade(ParkingOffers):
     async def _let_out(self, parked: ParkedCar) -> None:
         """Let out a car that may leave."""
         self._resume_if_presumed_gone(parked)
-        self._log_problem(self.inside.check_exit(parked.car, parked.stay), parked.stay)
+        if parked.ticket is None:
+            self._log_problem(self.inside.check_exit(parked.car, parked.stay), parked.stay)
         await self._way_out.let_out(parked)
 
     def _log_problem(self, complaint: str, dialogue: bytes) -> None:

@@ -158,6 +158,16 @@ class WayIn:
             site.stranger_plates[now_us] = plate
         self._ports.log.warning("the entry opens again: a car may be inside without a stay")
 
+    def forget_stranger(self, plate: Plate | None) -> bool:
+        """Forget a stranger that has left; return whether one has this plate (None: unread)."""
+        site = self._stays.site
+        at_us = next((key for key, each in site.stranger_plates.items() if each == plate), None)
+        if at_us is None:
+            return False
+        del site.stranger_plates[at_us]
+        site.strangers_us = [each for each in site.strangers_us if each != at_us]
+        return True
+
     def take_late_strangers(self) -> dict[int, Plate | None]:
         """Remove the strangers that can no longer buy a stay; return their plates by entry time."""
         plates, recent_us = self._stays.site.stranger_plates, self._recent_strangers_us()

@@ -1,0 +1,220 @@
+"""A car without a stay of its own gets out, and a lost ticket gives a thief nothing."""
+
+import asyncio
+from collections.abc import AsyncIterator
+
+import pytest
+
+from parking_agent import PassbackError
+from parking_agent.cameras import READ_S
+from parking_agent.lost_tickets import NO_CAR_AT_EXIT
+from parking_agent.parking_offers import NOT_ENTERED
+from parking_agent.parking_site import EXIT_POLL_INTERVAL_S
+from parking_agent.pass_rules import NEXT_DRIVER_S
+from parking_agent.stays import NO_BAY, Passback
+from tangleway.negotiation import WAY_IS_FREE, Cfp, Memory, Needs, Service, State, Terms, Usage
+from tangleway.runtime import MemoryJournal, end_tasks
+from tests.market.dialogues import agreed, memory_of
+from tests.market.shops import HOUR_PRICE
+from tests.unit.parking_agent.test_number_plates import ANNA, BEN, CARL, UNREAD, CameraPark
+from tests.unit.parking_agent.test_way_out import DAY_S, LEAVE_WITHIN_S, SensedPark
+
+DAY_PRICE = 24 * HOUR_PRICE
+
+
+def call(number: int) -> Memory:
+    """Return a request for a lost ticket, from an account that has no car."""
+    memory = memory_of(Service.PARK, Needs(), number)
+    memory.partner, ticket = b"s" * 32, bytes([number, 0]) * 8
+    memory.call = Cfp(service=Service.PARK, needs=Needs(), stay=ticket, has_no_ticket=True)
+    return memory
+
+
+def price(park: SensedPark) -> int | str:
+    """Return the price of a lost ticket, or the refusal."""
+    memory = call(250)
+    answer = park.trade.quote(memory, memory.call, None)
+    park.trade.forget_offer(memory.dialogue)
+    return answer if isinstance(answer, str) else answer.tariff.cost(Usage())
+
+
+async def accept(park: SensedPark, number: int = 240) -> Terms:
+    memory = call(number)
+    terms = agreed(memory, park.trade.quote(memory, memory.call, None))
+    assert (terms.place, park.trade.reserve(terms)) == (NO_BAY, "")
+    await park.trade.arrived(memory)
+    await park.trade.deliver(terms, 0)
+    await park.trade.read(terms)
+    return terms
+
+
+async def buy(park: SensedPark) -> Terms:
+    terms = await accept(park)
+    await park.pays(terms)
+    return terms
+
+
+async def look(park: SensedPark) -> None:
+    """Let the car park read its exit's sensor."""
+    watching = asyncio.create_task(park.trade.watch())
+    await park.clock.advance(EXIT_POLL_INTERVAL_S)
+    await end_tasks(watching)
+
+
+@pytest.fixture
+async def park() -> AsyncIterator[SensedPark]:
+    """Return a car park without cameras that has been open for days."""
+    park = SensedPark(MemoryJournal())
+    await park.trade.open()
+    await park.clock.advance(2 * DAY_S)
+    yield park
+    await park.trade.close()
+
+
+@pytest.fixture
+async def seeing() -> AsyncIterator[CameraPark]:
+    """Return such a car park with cameras."""
+    park = CameraPark(MemoryJournal())
+    await park.trade.open()
+    await park.skips(2 * DAY_S)
+    yield park
+    await park.trade.close()
+
+
+async def test_a_car_that_staff_let_in_pays_for_a_day(park: SensedPark) -> None:
+    other = await park.enter()
+    await park.trade.note_entered()
+    await look(park)
+    assert price(park) == NO_CAR_AT_EXIT
+
+    await park.comes()
+    await look(park)
+    assert price(park) == DAY_PRICE * 1.2  # Two of five bays are taken.
+    await buy(park)
+    assert (park.exit.pulses, len(park.trade.cars), price(park)) == (1, 2, NO_CAR_AT_EXIT)
+
+    await park.drives_off()
+    assert [(car.stay, car.may_have_left_us) for car in park.trade.cars] == [(other.dialogue, None)]
+    assert park.trade.faults == {}
+
+
+async def test_a_debtor_pays_no_less_than_its_debt(park: SensedPark) -> None:
+    await park.trade.free(await park.enter(), State.FAILED)
+    await park.clock.advance(5 * DAY_S)
+    await park.comes()
+    await look(park)
+    assert price(park) == park.trade.status["owed"] > 4 * DAY_PRICE
+
+
+async def test_the_bill_of_a_lost_card_stops_when_its_car_has_gone(park: SensedPark) -> None:
+    await park.enter()
+    (parked,) = park.trade.cars
+    await park.comes()
+    await look(park)
+    await buy(park)
+    assert parked.may_have_left_us is None
+
+    await park.drives_off()
+    assert (park.trade.cars, park.trade.presumed_gone) == ((), (parked,))
+
+
+async def test_the_camera_knows_the_price_and_the_stay(seeing: CameraPark) -> None:
+    debtor = await seeing.parks_for_days(BEN)
+    await seeing.arrives(ANNA, "entry")
+    anna = await seeing.trade.note_entered()
+    await seeing.goes("entry")
+    await seeing.skips(DAY_S / 24)
+
+    await seeing.arrives(ANNA)
+    assert price(seeing) == seeing.trade.owed(anna) < DAY_PRICE / 4
+    ticket = await buy(seeing)
+    await seeing.goes()
+    assert (seeing.openings(), seeing.stays, seeing.trade.faults) == (1, [debtor.dialogue], {})
+
+    await seeing.tidies()
+    await seeing.arrives(ANNA)  # She was too slow.
+    assert await seeing.taps(ticket, has_left=True) == WAY_IS_FREE
+    await seeing.waits(1)
+    assert seeing.openings() == 2
+
+
+@pytest.mark.parametrize("plate", [BEN, CARL, UNREAD])
+async def test_a_friends_cheap_ticket_lets_no_debtor_out(seeing: CameraPark, plate: str) -> None:
+    await seeing.parks_for_days(BEN)
+    await seeing.parks(ANNA)
+    await seeing.arrives(ANNA)
+    ticket = await accept(seeing)
+    await seeing.goes()
+    await seeing.pays(ticket)
+
+    assert await seeing.arrives(plate, waits_s=2 * NEXT_DRIVER_S) == 0
+    assert price(seeing) == seeing.trade.status["owed"] > 4 * DAY_PRICE
+
+
+async def test_a_stranger_who_does_not_pay_changes_nothing(seeing: CameraPark) -> None:
+    anna = await seeing.parks(ANNA)
+    await seeing.arrives(ANNA)
+    (parked,) = seeing.trade.cars
+    before = repr(parked)
+    ticket = await accept(seeing)
+    assert isinstance(price(seeing), int)
+    assert (repr(parked), seeing.openings()) == (before, 0)
+
+    await seeing.pays(anna)
+    assert seeing.openings() == 1
+    await seeing.trade.free(ticket, State.RELEASED)
+    await seeing.goes()
+    assert (list(seeing.trade._stays), seeing.trade.faults) == ([], {})
+
+
+async def test_an_unused_ticket_ends_no_stay(seeing: CameraPark) -> None:
+    anna = await seeing.parks(ANNA)
+    await seeing.arrives(ANNA)
+    ticket = await accept(seeing)
+    await seeing.goes()
+    await seeing.pays(ticket)
+    await seeing.skips(LEAVE_WITHIN_S + 1)
+    assert (seeing.stays, seeing.openings(), seeing.trade.faults) == ([anna.dialogue], 0, {})
+
+
+async def test_hard_passback_sells_only_to_known_cars() -> None:
+    park = CameraPark(passback=Passback.HARD)
+    await park.trade.open()
+    await park.parks(ANNA)
+    await park.arrives(UNREAD)
+    assert price(park) == NO_CAR_AT_EXIT  # The camera may still read it.
+    await park.waits(READ_S + 1)
+    assert price(park) == NOT_ENTERED
+
+    await park.arrives(ANNA)
+    await buy(park)
+    await park.goes()
+    assert (park.openings(), park.stays) == (1, [])
+    await park.trade.close()
+
+
+async def test_a_restart_keeps_a_paid_ticket_and_voids_an_offer() -> None:
+    journal = MemoryJournal()
+    before = CameraPark(journal)
+    await before.trade.open()
+    await before.parks(ANNA)
+    await before.arrives(ANNA)
+    offered = call(230)
+    agreed(offered, before.trade.quote(offered, offered.call, None))
+    offered.state = State.CONFIRMED
+    ticket = await accept(before)
+    await before.goes()
+    await before.pays(ticket)
+    await before.trade.close()
+
+    park = CameraPark(journal)
+    await park.trade.open()
+    assert offered.keeps_place
+    park.trade.restore(offered)
+    with pytest.raises(PassbackError, match="restarted"):
+        await park.trade.arrived(offered)
+
+    assert await park.arrives(ANNA, waits_s=2) == 1
+    await park.goes()
+    assert park.stays == []
+    await park.trade.close()

@@ -1,0 +1,125 @@
+"""A driver without a stay of their own pays on the kiosk's page, and gets out."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from parking_agent import ParkingPricing
+from parking_agent.agent import ParkingAgent
+from tangleway.buying import OfferRefusedError
+from tests.market.shops import HOUR_PRICE, car_park, open_shop, tariff
+from tests.market.town import GRANT, Town
+from tests.market.town_kiosk import town_kiosk
+from tests.patience import beside
+from tests.unit.tangleway.kiosk.test_exit_queue import SQUARE, pass_exit
+from tests.unit.tangleway.kiosk.test_locked_in import SENSED
+from tests.visitor_phone import phone_of
+
+pytestmark = pytest.mark.heavy
+
+
+async def test_a_car_that_staff_let_in_gets_out(tmp_path: Path) -> None:
+    town = Town(speed=1.0)
+    async with (
+        town.playing(10_000, step_s=0.25),
+        open_shop(town, SQUARE) as shop,
+        beside(shop.trade.watch()),
+        town_kiosk(town, "square") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        code = await at.cards.issue(GRANT)
+        parked = await shop.trade.note_entered()
+        await town.clock.sleep(600)
+        assert 'href="/no-ticket/square"' in await phone.load("/at/square")
+        assert "No car is detected" in await phone.load("/no-ticket/square")
+        assert "<form" not in phone.text
+
+        shop.trade._exit.vehicle_comes()
+        await town.clock.sleep(10)
+        owed = shop.trade.owed(parked)
+        assert "Pay up to" in await phone.load()
+        assert "This code is not known" in await phone.tap(code="WRONG")
+        await phone.tap(code=code)
+        await pass_exit(shop, 1)
+        await phone.until("You have left")
+
+        paid = GRANT - await at.cards.balance(await at.cards.find(code))
+        assert owed <= paid <= owed + HOUR_PRICE / 6
+        assert (shop.trade.cars, shop.trade.faults) == ((), {})
+
+
+async def test_a_ticket_survives_a_restart_of_the_kiosk_and_needs_its_car() -> None:
+    town = Town(speed=1.0)
+    async with (
+        town.playing(10_000, step_s=0.25),
+        open_shop(town, SQUARE) as shop,
+        beside(shop.trade.watch()),
+    ):
+        async with town_kiosk(town, "square") as at:
+            card = await at.card()
+            await shop.trade.note_entered()
+            shop.trade._exit.vehicle_comes()
+            await town.clock.sleep(120)
+            shown, other = [await at.kiosk.lost_ticket("square") for _ in range(2)]
+            assert shown.stay != other.stay
+
+        async with town_kiosk(town, "square") as at:
+            await at.kiosk.begin("out", card, shown)
+            await pass_exit(shop, 1)
+            await town.clock.sleep(30)
+            balance = await at.cards.balance(card)
+            assert (balance < GRANT, shop.trade.cars) == (True, ())
+
+            late = await at.kiosk.begin("late", card, other)
+            await late.is_over.wait()
+            assert "no car is at the exit" in late.sale.reason
+            assert (await at.cards.balance(card), await at.kiosk.parked_by(card)) == (balance, None)
+
+
+async def test_a_car_park_that_does_not_advertise_them_is_not_asked(tmp_path: Path) -> None:
+    town = Town(speed=1.0)
+    async with (
+        town.playing(1_000, step_s=0.25),
+        open_shop(town, car_park()),
+        town_kiosk(town, "square") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        assert "no-ticket" not in await phone.load("/at/square")
+        with pytest.raises(OfferRefusedError, match="cannot sell"):
+            await at.kiosk.lost_ticket("square")
+
+
+async def test_a_lost_card_pays_only_until_its_car_has_gone() -> None:
+    """With the real agent, which advertises lost tickets and reads the sensor."""
+    town = Town(speed=1.0)
+    async with town.playing(10_000, step_s=0.25), town.runtime(SQUARE, "car_park") as runtime:
+        agent = ParkingAgent(SQUARE, runtime)
+        async with beside(agent.run()), town_kiosk(town, "square") as at:
+            lost = await at.park(await at.card())
+            leaving = asyncio.create_task(agent._trade._exit.drive_through())
+            await town.clock.sleep(60)
+            await at.kiosk.begin("out", await at.card(), await at.kiosk.lost_ticket("square"))
+            await leaving
+            await lost.is_over.wait()
+            assert (agent._trade.cars, lost.sale.paid < HOUR_PRICE / 20) == ((), True)
+
+
+async def test_a_ticket_that_costs_nothing_opens_the_exit() -> None:
+    town = Town(speed=1.0)
+    free = ParkingPricing(tariff=tariff(time=0, parking_time=0))
+    async with (
+        town.playing(10_000, step_s=0.25),
+        open_shop(town, car_park(pricing=free, exit=SENSED)) as shop,
+        beside(shop.trade.watch()),
+        town_kiosk(town, "square") as at,
+    ):
+        await shop.trade.note_entered()
+        leaving = asyncio.create_task(shop.trade._exit.drive_through())
+        await town.clock.sleep(10)
+        live = await at.kiosk.begin("out", await at.card(), await at.kiosk.lost_ticket("square"))
+        await leaving
+        await live.is_over.wait()
+        assert (shop.trade.cars, live.sale.paid, live.sale.stay) == ((), 0, "")
