@@ -32,18 +32,20 @@ def starts_of(bench):
 
 
 @pytest.mark.parametrize("kind", [ChargePoint, ChargingStation])
-@pytest.mark.parametrize("restarts", [False, True])
-def test_two_sales_share_one_transaction(kind, restarts):
-    """Nothing flows between them, and the second one outlasts a restart of the agent."""
+@pytest.mark.parametrize("restart", ["never", "between them", "in the second"])
+def test_two_sales_share_one_transaction(kind, restart):
+    """Nothing flows between them, and the transaction outlasts a restart of the agent."""
 
     async def story(bench):
         await bench.clock.sleep(SECOND_PAYER_S - 60)
         bench.station.run()
         first_wh = bench.plug.delivered_wh
+        if restart == "between them":
+            await bench.restart(after_s=0)
         await bench.clock.sleep(55)
         bench.station.run()
         assert bench.plug.delivered_wh == first_wh > 0
-        if restarts:
+        if restart == "in the second":
             await bench.until(lambda: bench.plug.delivered_wh > first_wh + WANTED_WH / 3)
             await bench.restart(after_s=5)
 

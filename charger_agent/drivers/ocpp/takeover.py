@@ -44,6 +44,8 @@ class SavedSession(msgspec.Struct, frozen=True, kw_only=True):
     """The date of the station's newest value, by its own clock. [µs since 1970]"""
     at_us: int
     """When this was saved. [µs since 1970]"""
+    is_kept: bool = False
+    """Whether the session's sale has ended, and the transaction waits for the next one."""
 
 
 class Takeover:
@@ -89,8 +91,16 @@ class Takeover:
             station_wh=station_wh,
             dated_us=connector.measured_at_us,
             at_us=now_us,
+            is_kept=connector.is_kept,
         )
         await self._notes.note(self._name, msgspec.json.encode(self._saved))
+
+    async def save_owner(self) -> None:
+        """Save that the transaction is kept for the next session, or has passed to it."""
+        if self._saved is not None:
+            token, is_kept = self._connector.token, self._connector.is_kept
+            self._saved = msgspec.structs.replace(self._saved, token=token, is_kept=is_kept)
+            await self._notes.note(self._name, msgspec.json.encode(self._saved))
 
     async def forget(self) -> None:
         """Delete the saved session, if there is one."""
@@ -113,6 +123,7 @@ class Takeover:
         connector = self._connector
         connector.register.energy_wh = saved.reported_wh
         connector.begin(saved.token)
+        connector.is_kept = saved.is_kept
         connector.inherit(
             StationTransaction(saved.transaction, saved.token),
             saved.station_wh,
