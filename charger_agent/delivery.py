@@ -391,6 +391,7 @@ class OutletDelivery:
                 )
                 served_in = b"" if visit.is_car_in_doubt else visit.terms.dialogue
                 await site.places.update(self._name, served_in=served_in, fee_left_permille=left)
+        await site.places.note_charged(self._name, visit.terms.buyer, visit.meter.delivered_wh)
 
         waited_s = self._now_s() - visit.began_at_s
         if cable := cable_of(self._driver):

@@ -79,7 +79,11 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Since when the car is known to be there. [µs since the Unix epoch]"""
     payer: str = msgspec.field(default="", name="buyer")
     """The account that has paid for the car, hexadecimal; empty if nobody has. Only this account
-    may buy here until the car has left, unless `was_for_visitor` is set."""
+    may buy here until `claimed_until_us`, unless `was_for_visitor` is set."""
+    claimed_until_us: int | None = None
+    """When other accounts may buy for the car; None if never. [µs since the Unix epoch]"""
+    bought_wh: int = 0
+    """The energy of all sales that have ended for this car. [Wh]"""
     was_for_visitor: bool = False
     """Whether a kiosk has paid for the car. Its visitor may be a stranger who is far away."""
     served_in: bytes = b""

@@ -1,22 +1,24 @@
 """Which buyer may have which place, given the cars that are there.
 
 A cable or a sensor shows that a car has arrived, but not whose car it is. So buyers name their
-place. After a car was served, its place is sold only to the same account until the car has left. A
+place. After a car was served, its payer has a *claim*: the place is sold only to that account. A
 buyer that names no place is offered one without a car, unless only one place is possible. A
 simulated device learns about a car from the sale itself, so it shows no car before the sale.
 
-Anybody can pay at a kiosk from far away, and stop again. So a car for which a kiosk has paid is
-*unclaimed*: it is also sold to other accounts, if they name its place or the site has only one.
+Anybody can pay from far away, and stop again. So a small charge gives only a short claim, in
+proportion to its energy, and a kiosk's payment none. An *unclaimed* car is also sold to other
+accounts, if they name its place or the site has only one.
 """
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
+from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.errors import PlaceTakenError
 from tangleway.runtime.notes import NoteStore
-from tangleway.runtime.occupancy import Occupancies
+from tangleway.runtime.occupancy import Occupancies, Occupancy
 from tangleway.runtime.places import PlaceState, PlaceT, ServicePlace
 
 PRESENT_KEPT_S = 30
@@ -30,6 +32,14 @@ LEFT_S = 600.0
 only offered places where a car is present, unless it names a place. The reason: its agent may still
 send requests for some minutes. It could reserve an empty place, and then pay for the next car that
 comes there. [real s]"""
+
+CLAIM_US_PER_WH = US_PER_S
+"""How long each watt-hour keeps other accounts from buying for a car. A stranger who wants to keep
+the car's driver from buying must so charge the car at 3.6 kW. [real µs]"""
+
+LASTING_CLAIM_WH = 3_600
+"""After this much energy, an hour's claim, the payer counts as the car's owner until the car has
+left. A stranger who pays that much gives the driver about 20 km. [Wh]"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,8 +100,19 @@ class PlaceAccess(Occupancies):
             is_for_visitor: Whether the buyer is a kiosk. The car is then unclaimed until it leaves.
         """
         self._absent_buyers.pop(buyer, None)  # It came late, or again.
-        was_for_visitor = is_for_visitor or self._is_unclaimed(name)
+        car = self._cars.get(name)
+        was_for_visitor = is_for_visitor or (car is not None and car.was_for_visitor)
         await self.update(name, payer=buyer.hex(), was_for_visitor=was_for_visitor)
+
+    async def note_charged(self, name: str, buyer: bytes, energy_wh: int) -> None:
+        """Set the end of a payer's claim after a sale: its energy adds to the time that is left."""
+        if not self._has_car_of(name, buyer):
+            return
+        car = self._cars[name]
+        bought_wh = car.bought_wh + energy_wh
+        from_us = max(self._clock.now_us(), car.claimed_until_us or 0)
+        until_us = from_us + energy_wh * CLAIM_US_PER_WH if bought_wh < LASTING_CLAIM_WH else None
+        await self.update(name, bought_wh=bought_wh, claimed_until_us=until_us)
 
     def note_left(self, buyer: bytes, *, awaited_s: float | None = None) -> None:
         """Record that a buyer's car has left, or did not come in time.
@@ -205,23 +226,30 @@ class PlaceAccess(Occupancies):
         if not self._admits(place.name, buyer):
             return f"{title} is reserved for other accounts"
         if self._is_for_others(place.name, buyer):
-            return f"the car at {title} was served for another account: {self._texts.served}"
+            return f"the car at {title} was served for another account: {self._advice(place.name)}"
         if place.state is PlaceState.FREE or self.yields(place):
             return ""
         return f"{title} is {place.state}" + (place.fault and f": {place.fault}")
 
+    def _advice(self, name: str) -> str:
+        """Return what the driver of a claimed car can do."""
+        if (until_us := self._cars[name].claimed_until_us) is None:
+            return self._texts.served
+        minutes = math.ceil((until_us - self._clock.now_us()) / US_PER_S / S_PER_MINUTE)
+        return f"{self._texts.served}, or wait {minutes} min"
+
     def _is_for_others(self, name: str, buyer: bytes) -> bool:
         """Return whether a place is only for other accounts, or has the car of another account."""
-        is_others = self._has_other_payer(name, buyer) and not self._is_unclaimed(name)
+        is_others = self._has_other_payer(name, buyer) and self._is_claimed(self._cars[name])
         return is_others or not self._admits(name, buyer)
 
     def _has_other_payer(self, name: str, buyer: bytes) -> bool:
         car = self._cars.get(name)
         return car is not None and car.payer not in {"", buyer.hex()}
 
-    def _is_unclaimed(self, name: str) -> bool:
-        car = self._cars.get(name)
-        return car is not None and car.was_for_visitor
+    def _is_claimed(self, car: Occupancy) -> bool:
+        is_over = car.claimed_until_us is not None and car.claimed_until_us <= self._clock.now_us()
+        return not (is_over or car.was_for_visitor)
 
     def _admits(self, name: str, buyer: bytes) -> bool:
         """Return whether a place is for all accounts, or for a list that includes this buyer."""

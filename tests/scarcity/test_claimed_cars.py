@@ -1,0 +1,87 @@
+"""A far-away account buys a little energy whenever a cable appears: the driver still charges."""
+
+import pytest
+
+from tangleway.kiosk.seller_offers import QUOTE_S
+from tangleway.negotiation import Needs, Service, State, StopReason, Terms
+from tangleway.runtime.place_access import LASTING_CLAIM_WH
+from tests.market.shopper import shopper
+from tests.market.town_kiosk import town_kiosk
+from tests.scarcity.repeating import repeated
+from tests.unit.charger_agent import test_plugged_cars
+from tests.unit.charger_agent.test_plugged_cars import ANNA, Site
+from tests.unit.tangleway.kiosk import test_cables
+from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging
+
+town, shop, site = test_cables.town, test_cables.shop, test_plugged_cars.site
+
+TINY_WH = 30
+
+
+async def buy(site: Site, buyer: str, energy_wh: int) -> None:
+    memory, terms = site.ask(buyer, "2")
+    assert isinstance(terms, Terms), terms
+    await site.trade.arrived(memory)
+    await site.trade.deliver(terms, 22_000)
+    before_wh = (await site.trade.read(terms)).energy_wh
+    while (await site.trade.read(terms)).energy_wh < before_wh + energy_wh:
+        await site.clock.advance(1)
+    await site.trade.end(terms, StopReason.BUYER)
+    await site.trade.free(terms, State.SETTLED)
+
+
+@repeated(short=10)
+async def test_a_driver_with_her_own_account(flood, site) -> None:
+    """Each time, she can buy less than a minute later, without touching the cable."""
+    for owner in flood.owners():
+        await site.plug("2")
+        await buy(site, f"stranger {owner}", TINY_WH)
+        assert "wait 1 min" in site.place(ANNA, "2")
+
+        await site.clock.advance(45)
+        await site.charge(ANNA, "2")
+        assert "served for another account" in site.place(f"stranger {owner}", "2")
+        await site.plug("2", has_cable=False)
+
+
+async def test_a_sale_without_energy_renews_no_claim(site) -> None:
+    await site.plug("2")
+    await buy(site, "stranger", TINY_WH)
+    await site.clock.advance(25)
+    await buy(site, "stranger", 0)
+    await site.clock.advance(20)
+    assert site.place(ANNA, "2") == "2"
+
+
+async def test_the_claim_of_a_real_charge_lasts(site) -> None:
+    await site.plug("2")
+    await buy(site, ANNA, LASTING_CLAIM_WH)
+    await buy(site, ANNA, TINY_WH)
+    await site.clock.advance(LASTING_CLAIM_WH + 100)
+    assert site.place("stranger", "2").endswith("plug it in again")
+
+
+@pytest.mark.heavy
+@repeated(short=2)
+async def test_a_visitor_of_the_kiosk(flood, town, shop) -> None:
+    """She plugs in at the end of her three minutes, and the stranger is quicker than the kiosk."""
+    async with town_kiosk(town, "mill") as at:
+        await town.clock.sleep(1)
+        for number, owner in enumerate(flood.owners()):
+            await plug(shop)  # With an older cable, the kiosk leaves the outlet to others.
+            await town.clock.sleep(QUOTE_S)
+            live = await pay(at, str(number))
+            await town.grant(name := f"stranger{owner}")
+            async with shopper(town, name) as stranger:
+                await town.clock.sleep(165)
+                await plug(shop, is_in=False)
+                await plug(shop)
+                deal = await stranger.agree(Service.CHARGE, Needs(energy_wh=TINY_WH, place="left"))
+                assert await deal.begin(22_000)
+                assert (await deal.result()).bill.usage.energy_wh >= TINY_WH
+
+            await until_charging(at, live)
+            assert live.is_proved.is_set()
+            live.stop()
+            await live.is_over.wait()
+            await plug(shop, is_in=False)
