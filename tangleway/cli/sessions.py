@@ -108,6 +108,7 @@ verbs = typer.Typer(
     name="sessions",
     cls=lazy_group(
         {
+            "blocked": ("sessions_blocked", "List a seller's blocked buyers, or remove one."),
             "replay": (
                 "sessions_replay",
                 "Replay a site's past with other charging strategies.",

@@ -4,15 +4,12 @@ Each step is complete or has no effect, and can be repeated. So a crash loses no
 start continues.
 """
 
-import glob
 from collections.abc import Callable
-from contextlib import AsyncExitStack
 from pathlib import Path
 
 from tangleway.negotiation import Performative
-from tangleway.process_lock import LockHeldError, ProcessLock
-from tangleway.runtime.errors import JournalInUseError, JournalUnavailableError
 from tangleway.runtime.journal import Journal
+from tangleway.runtime.journal_access import stopped_journal
 from tangleway.runtime.journal_archive import ArchivingJournal
 from tangleway.runtime.ledger import ReceiptFolder, ReceiptStore
 
@@ -48,34 +45,11 @@ async def shrink_journal(path: Path, receipts: Path, *, report: Callable[[int, i
         JournalUnavailableError: The journal cannot be written.
         JournalDamagedError: The journal is damaged.
     """
-    # Imported late, because it needs 25 MB of memory, which simulations can save.
-    from tangleway.runtime.sql_journal import SqlJournal
-
-    async with AsyncExitStack() as stack:
-        _lock_out_agents(path, stack)
-        journal = await SqlJournal.open(path)
-        stack.push_async_callback(journal.close)
-
+    advice = "it shrinks the journal by itself, so wait for that, or stop the agent"
+    async with stopped_journal(path, advice=advice) as journal:
         dialogues = await journal.archivable()
         for done, dialogue in enumerate(dialogues, 1):
             await shrink_session(journal, ReceiptFolder(receipts), dialogue)
             report(done, len(dialogues))
         await journal.release_space()
     return len(dialogues)
-
-
-def _lock_out_agents(journal: Path, stack: AsyncExitStack) -> None:
-    """Take the locks of all agents that have used a journal, until the stack is closed."""
-    file = journal.resolve()
-    for lock in file.parent.glob(f"{glob.escape(file.name)}.*.lock"):
-        try:
-            stack.callback(ProcessLock(lock).close)
-        except LockHeldError as error:
-            raise JournalInUseError(
-                f"{journal} is used by a running agent (process {error.process_id}), which shrinks"
-                " it by itself: wait for that, or stop the agent"
-            ) from error
-        except OSError as error:
-            raise JournalUnavailableError(
-                f"cannot lock {journal} ({error.strerror}): run this as the agent's user"
-            ) from error

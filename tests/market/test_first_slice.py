@@ -1,5 +1,6 @@
 """Buyers that a seller does not know pay for the first slice before anything flows."""
 
+import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager
 from copy import deepcopy
@@ -274,6 +275,36 @@ async def test_a_site_that_submits_an_earlier_voucher_blocks_nobody(
         deal = await anna.agree(Service.CHARGE, CHARGE)
         assert deal.memory.owed == memory.bill.total - memory.paid > 0
         await deal.withdraw("it was only a question")
+
+
+async def test_a_site_that_crashes_after_an_earlier_voucher_blocks_nobody(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    collect, refused, is_collected = LedgerChecks.collect, [], asyncio.Event()
+
+    async def hang_after_the_second(checks: LedgerChecks, record: bytes) -> SubmissionOutcome:
+        if not refused:
+            refused.append(record)
+            return SubmissionOutcome(bytes(32), None, "refused", Verdict.UNKNOWN_PARENT)
+        outcome = await collect(checks, record)
+        if not is_collected.is_set():
+            is_collected.set()
+            await asyncio.Event().wait()
+        return outcome
+
+    monkeypatch.setattr(LedgerChecks, "collect", hang_after_the_second)
+    async with town.playing(), shopper(town) as anna:
+        async with open_shop(town, charger()):
+            deal = await anna.agree(Service.CHARGE, CHARGE)
+            assert await deal.begin(22_000)
+            await is_collected.wait()
+
+        async with open_shop(town, charger()) as shop:
+            memory = await deal.result()
+            await town.until_idle(shop.desk)
+            deal = await anna.agree(Service.CHARGE, CHARGE)
+            assert deal.memory.owed == memory.bill.total - memory.paid > 0
+            await deal.withdraw("it was only a question")
 
 
 async def test_a_payment_that_is_refunded_pays_no_debt(

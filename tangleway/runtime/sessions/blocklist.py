@@ -34,8 +34,8 @@ class BlockedNote(msgspec.Struct, frozen=True, kw_only=True):
 class Blocklist:
     """Buyers that are blocked because they paid less than their vouchers.
 
-    They are saved in the journal, so a restart forgets none. They stay blocked as long as the
-    journal exists: they owe money, and people must ask them for it.
+    They are saved in the journal, so a restart forgets none. They stay blocked until staff
+    removes them: they owe money, and people must ask them for it.
 
     Args:
         journal: The agent's journal.
@@ -52,6 +52,11 @@ class Blocklist:
             JournalDamagedError: An entry is damaged.
         """
         self._owed.update((key, note.amount) for key, note in (await self._notes.all()).items())
+
+    @property
+    def owed(self) -> dict[str, int]:
+        """What each blocked buyer owes, by its account key in hexadecimal. [base units]"""
+        return dict(self._owed)
 
     def why(self, buyer: bytes) -> str:
         """Return why a buyer is blocked, as a sentence, or an empty text.
@@ -80,3 +85,11 @@ class Blocklist:
             return
         await self._notes.set(key, BlockedNote(dialogue=dialogue.hex(), amount=amount))
         self._owed[key] = amount
+
+    async def remove(self, buyer: bytes) -> bool:
+        """Serve a buyer again; return False if it was not blocked."""
+        if buyer.hex() not in self._owed:
+            return False
+        await self._notes.set(buyer.hex(), None)
+        del self._owed[buyer.hex()]
+        return True

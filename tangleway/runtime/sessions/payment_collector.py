@@ -11,7 +11,7 @@ from functools import partial
 
 from structlog.typing import FilteringBoundLogger
 
-from ledger_core import TanglewayError, UnavailableError, Verdict, parse_records
+from ledger_core import TanglewayError, UnavailableError, Verdict, id_of_record, parse_records
 from tangleway.negotiation import (
     UNSEEN,
     Command,
@@ -28,6 +28,7 @@ from tangleway.runtime.errors import (
     ReceiptUnwritableError,
 )
 from tangleway.runtime.ledger import KnownParents, LedgerChecks, SubmissionOutcome, TransactionLike
+from tangleway.runtime.notes import JournalNotes
 from tangleway.runtime.runtime import Runtime
 from tangleway.runtime.sessions.blocklist import Blocklist
 from tangleway.runtime.sessions.session import (
@@ -35,6 +36,10 @@ from tangleway.runtime.sessions.session import (
 )
 
 CLOSED_BY_BUYER = "the buyer has closed the hold itself"
+
+EARLIER_VOUCHER_NOTE = "earlier voucher/"
+"""Prefix of the journal key that marks a voucher which the seller has submitted instead of the
+latest one, so that it proves no cheating. The voucher's id follows it, in hexadecimal."""
 
 
 def stop_if_delivering(
@@ -87,7 +92,7 @@ class PaymentCollector:
         self._log = log
         self._checks = LedgerChecks(runtime.ledger, runtime.wallet, runtime.clock)
         self._collect = collect or self._checks.collect
-        self._earlier_voucher = b""  # Submitted by this seller itself, so it proves no cheating.
+        self._earlier_vouchers = JournalNotes(runtime.journal, EARLIER_VOUCHER_NOTE, bool)
         self._parents = KnownParents(runtime.ledger)
         if self._memory.voucher:  # from before a restart
             self._parents.remember(self._memory.voucher)
@@ -194,7 +199,7 @@ class PaymentCollector:
             if outcome.verdict is not Verdict.UNKNOWN_PARENT:
                 return
             if voucher.record != record:
-                self._earlier_voucher = voucher.record
+                await self._earlier_vouchers.set(id_of_record(voucher.record).hex(), True)
                 outcome = await self._checks.collect(voucher.record)
 
     async def salvage(self) -> None:
@@ -247,7 +252,7 @@ class PaymentCollector:
         That SETTLE is the buyer's doing, unless `_collect_earlier` has submitted it.
         """
         memory, record = self._memory, settle.record.tobytes()
-        is_own = record == self._earlier_voucher
+        is_own = bool(await self._earlier_vouchers.get(id_of_record(record).hex()))
         if memory.vouched_amount > int(settle.record["amount"]) and not is_own:
             shortfall = Shortfall(voucher=memory.voucher, settle=record)
             shortfall.check()

@@ -1,0 +1,62 @@
+"""The verb `sessions blocked`: lists the buyers that a seller has blocked, or removes one."""
+
+import asyncio
+from pathlib import Path
+from typing import Annotated
+
+import typer
+from typer import Option
+
+from ledger_core import InputError, format_money
+from tangleway.cli.addresses import public_key
+from tangleway.cli.lines import say, say_json
+from tangleway.cli.network_currency import adopt_currency, journals_currency
+from tangleway.cli.options import Json
+from tangleway.cli.own_sales import sales_files
+from tangleway.runtime import stopped_journal
+from tangleway.runtime.sessions import Blocklist
+
+verbs = typer.Typer(rich_markup_mode=None)
+
+
+@verbs.command(epilog="Example: tangleway sessions blocked --data site.toml")
+def blocked(
+    *,
+    data: Annotated[
+        Path, Option(metavar="PATH", help="A seller's settings file or folder, or its journal.")
+    ],
+    remove: Annotated[
+        str | None, Option(metavar="KEY", help="Serve this buyer again; the list shows its key.")
+    ] = None,
+    json: Json = False,
+) -> None:
+    """List a seller's blocked buyers, or remove one.
+
+    They have paid less than their vouchers, and get no offers. Stop the seller first.
+    """
+    buyer = None if remove is None else public_key(remove, option="--remove")
+    journals = [each.journal for each in sales_files(data) if each.journal.is_file()]
+    if len(journals) != 1:
+        raise InputError(f"{data} has {len(journals)} journals: name the seller's journal")
+    adopt_currency(journals_currency(journals))
+
+    owed = asyncio.run(_owed_after_removal(journals[0], buyer))
+
+    if json:
+        buyers = [{"key": key, "owed": amount} for key, amount in owed.items()]
+        say_json({"schema": "tangleway.sessions.blocked/1", "buyers": buyers})
+        return
+    for key, amount in owed.items():
+        say(f"{key} owes {format_money(amount)}")
+    if not owed:
+        say("no buyer is blocked")
+
+
+async def _owed_after_removal(path: Path, buyer: bytes | None) -> dict[str, int]:
+    """Remove a buyer, if one is given; return what the others owe, by key. [base units]"""
+    async with stopped_journal(path, advice="stop it first") as journal:
+        blocklist = Blocklist(journal)
+        await blocklist.load()
+        if buyer is not None and not await blocklist.remove(buyer):
+            raise InputError("this buyer is not blocked: run this without --remove for the list")
+        return blocklist.owed
