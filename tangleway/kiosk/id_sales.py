@@ -14,13 +14,10 @@ from contextlib import suppress
 import msgspec
 
 from ledger_core import RefusedError, TanglewayError
-from tangleway.buying import Ending
-from tangleway.kiosk.errors import NotAsAgreedError
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.linked_ids import LinkedIds
 from tangleway.kiosk.live_sales import LiveSale
 from tangleway.kiosk.quotes import ShownPrice
-from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import PLUG_SLACK_US, VisitorSale
 
 NUMBER_SIZE = 16
@@ -79,13 +76,11 @@ class IdSales:
                     refusal = error
             raise refusal
 
-    async def hand_over(self, ended: LiveSale) -> None:
+    async def hand_over(self, ended: VisitorSale) -> None:
         """Let the next payer of an id continue a charge that its payer has given up."""
-        if not _is_given_up(ended):
-            return
-        live = await self._follow(ended.sale)
+        live = await self._follow(ended)
         # A confirmation on the page does not count: a stranger may have given it.
-        if live is not None and ended.sale.is_confirmed_by_id:
+        if live is not None and ended.is_confirmed_by_id:
             live.confirm_by_id()
 
     async def join(self, payer: str, *, seller: str, place: str) -> VisitorSale | None:
@@ -117,12 +112,3 @@ class IdSales:
                 skipped={sale.payer, *skipped, *(each.payer for each in earlier)},
             )
         return None
-
-
-def _is_given_up(ended: LiveSale) -> bool:
-    """Return whether a sale has ended because of its payer, and not because of car or outlet."""
-    is_gone = isinstance(ended.obstacle, NotAsAgreedError) and ended.obstacle.is_other_car
-    may_be_wrong = ended.stop_reason in {Reason.UNPROVED, Reason.OTHER_CAR_WAITS}
-    if is_gone or may_be_wrong or ended.is_full:
-        return False
-    return ended.purchases.ending in {None, Ending.STOPPED, Ending.USED_UP, Ending.INTERRUPTED}

@@ -211,6 +211,20 @@ class SaleQueries:
             if sale.id_hash == id_hash and sale.outlet == quote.outlet and sale.began_us >= since_us
         ]
 
+    def not_handed_over(self, *, since_us: int) -> list[VisitorSale]:
+        """Return the sales given up since a time, after which their id has begun no other one."""
+        return [
+            sale
+            for sale in self._ended.values()
+            if sale.is_given_up
+            and sale.ended_us >= since_us
+            and sale.number not in self._live
+            and not any(
+                each.number != sale.number and each.quote.shown_us >= sale.ended_us
+                for each in self.begun_by(sale.id_hash, sale.quote, since_us=0)
+            )
+        ]
+
     def spending_of(self, id_hash: str, payer: str) -> list[Spending]:
         """Return what an id has spent from a prepaid card, as far as sales are kept."""
         return [

@@ -1,5 +1,6 @@
 """A stranger who links another driver's id only pays for that driver."""
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -89,6 +90,28 @@ async def test_the_owner_takes_over_after_a_restart(town: Town, shop: Shop) -> N
         CardReaders(at.kiosk, linked_ids(at))
         (await until_paying(at, stranger)).stop()
         assert (await until_paying(at, owner)).is_proved.is_set()
+
+
+async def test_the_owner_takes_over_after_a_crash_between_the_payers(
+    town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Another restart then gives the third payer no turn."""
+    async with town_kiosk(town, "mill") as at:
+        stranger, owner, third = [await at.card() for _ in range(3)]
+        readers = await readers_with_links(at, stranger, owner, third)
+        await plug(shop)
+        await readers.present(CAR)
+        first = await until_paying(at, stranger)
+        monkeypatch.setattr(at.kiosk, "begin", lambda *_, **__: asyncio.Event().wait())
+        first.stop()
+        await first.is_over.wait()
+
+    for _ in range(2):
+        async with town_kiosk(town, "mill") as at:
+            CardReaders(at.kiosk, linked_ids(at))
+            assert (await until_paying(at, owner)).is_proved.is_set()
+            await town.clock.sleep(5)
+            assert [sale.payer for sale in at.kiosk.sales.latest_first()] == [owner, stranger]
 
 
 async def test_a_stranger_confirms_no_car_for_the_owner(town: Town, shop: Shop) -> None:
