@@ -202,12 +202,17 @@ class ParkingTrade(ParkingOffers):
             raise PassbackError("this car already has a stay here: pay for it, or call the staff")
 
     async def deliver(self, terms: Terms, demand_w: int) -> None:
-        """Let the car in; if it is inside, continue to count its time."""
+        """Let the car in; if it is inside, continue to count its time.
+
+        Raises:
+            DeliveryOverError: A lost ticket and a stay would have the same id.
+        """
         now_s = self._clock.story_s()
         if visit := self._visits.get(terms.dialogue):
             visit.time.go_on(now_s)
             return
 
+        self._check_id_is_unshared(terms.dialogue)
         memory = self._memories.get(terms.dialogue)
         if terms.dialogue in self._quoted_debts:
             parked, debt = self._quoted_debts[terms.dialogue]
@@ -229,6 +234,21 @@ class ParkingTrade(ParkingOffers):
         if is_continued and parked.may_have_left_us is None:
             # This car is known to be inside, so an unidentified car at the exit was another one.
             await self._match_unknown_exits()
+
+    def _check_id_is_unshared(self, dialogue: bytes) -> None:
+        """Keep a lost ticket from replacing another record, and a new stay from adopting a ticket.
+
+        Buyers choose the ids of both.
+        """
+        if dialogue in self._quoted_debts:
+            parked, _ = self._quoted_debts[dialogue]
+            saved = self._stays.find(parked.stay)
+            is_shared = parked.ticket is not None and saved is not None and saved is not parked
+        else:
+            saved = self._stays.find(dialogue)
+            is_shared = saved is not None and saved.ticket is not None
+        if is_shared:
+            raise DeliveryOverError("this id is in use: ask again", why=StopReason.LOCAL)
 
     def _take_over_billing(self, parked: ParkedCar, debt: Debt, terms: Terms) -> None:
         """Let a new dialogue take over the billing of a car that has entered earlier."""

@@ -13,7 +13,7 @@ from parking_agent.parking_site import EXIT_POLL_INTERVAL_S
 from parking_agent.pass_rules import NEXT_DRIVER_S
 from parking_agent.stays import NO_BAY, Passback
 from tangleway.negotiation import WAY_IS_FREE, Cfp, Memory, Needs, Service, State, Terms, Usage
-from tangleway.runtime import MemoryJournal, end_tasks
+from tangleway.runtime import DeliveryOverError, MemoryJournal, end_tasks
 from tests.market.dialogues import agreed, memory_of
 from tests.market.shops import HOUR_PRICE
 from tests.unit.parking_agent.test_number_plates import ANNA, BEN, CARL, UNREAD, CameraPark
@@ -165,6 +165,37 @@ async def test_a_stranger_who_does_not_pay_changes_nothing(seeing: CameraPark) -
     await seeing.trade.free(ticket, State.RELEASED)
     await seeing.goes()
     assert (list(seeing.trade._stays), seeing.trade.faults) == ([], {})
+
+
+async def offer_with_id(park: SensedPark, ticket: bytes) -> tuple[Memory, Terms]:
+    await park.comes()
+    await look(park)
+    memory = call(240)
+    memory.call = Cfp(service=Service.PARK, needs=Needs(), stay=ticket, has_no_ticket=True)
+    terms = agreed(memory, park.trade.quote(memory, memory.call, None))
+    await park.trade.arrived(memory)
+    return memory, terms
+
+
+async def test_a_new_stay_cannot_adopt_an_unpaid_ticket(park: SensedPark) -> None:
+    memory, entry = park.agree(7)
+    _, ticket = await offer_with_id(park, entry.dialogue)
+    await park.trade.deliver(ticket, 0)
+
+    await park.trade.arrived(memory)
+    with pytest.raises(DeliveryOverError, match="id is in use"):
+        await park.trade.deliver(entry, 0)
+
+
+async def test_a_ticket_cannot_replace_a_stay(park: SensedPark) -> None:
+    memory, entry = park.agree(7)
+    _, ticket = await offer_with_id(park, entry.dialogue)
+    await park.trade.arrived(memory)
+    await park.trade.deliver(entry, 0)
+
+    with pytest.raises(DeliveryOverError, match="id is in use"):
+        await park.trade.deliver(ticket, 0)
+    assert [car.stay for car in park.trade.cars] == [entry.dialogue]
 
 
 async def test_an_unused_ticket_ends_no_stay(seeing: CameraPark) -> None:
