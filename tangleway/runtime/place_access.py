@@ -102,7 +102,10 @@ class PlaceAccess(Occupancies):
         self._absent_buyers.pop(buyer, None)  # It came late, or again.
         car = self._cars.get(name)
         was_for_visitor = is_for_visitor or (car is not None and car.was_for_visitor)
-        await self.update(name, payer=buyer.hex(), was_for_visitor=was_for_visitor)
+        bought_wh = car.bought_wh if car is not None and car.payer == buyer.hex() else 0
+        await self.update(
+            name, payer=buyer.hex(), was_for_visitor=was_for_visitor, bought_wh=bought_wh
+        )
 
     async def note_charged(self, name: str, buyer: bytes, energy_wh: int) -> None:
         """Set the end of a payer's claim after a sale: its energy adds to the time that is left."""

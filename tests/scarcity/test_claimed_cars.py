@@ -21,6 +21,7 @@ TINY_WH = 30
 async def buy(site: Site, buyer: str, energy_wh: int) -> None:
     memory, terms = site.ask(buyer, "2")
     assert isinstance(terms, Terms), terms
+    assert not site.trade.reserve(terms)
     await site.trade.arrived(memory)
     await site.trade.deliver(terms, 22_000)
     before_wh = (await site.trade.read(terms)).energy_wh
@@ -61,6 +62,15 @@ async def test_the_claim_of_a_real_charge_lasts(site) -> None:
     assert site.place("stranger", "2").endswith("plug it in again")
 
 
+async def test_a_stranger_gets_no_claim_from_another_payers_energy(site) -> None:
+    await site.plug("2")
+    await buy(site, ANNA, LASTING_CLAIM_WH - 100)
+    await site.clock.advance(LASTING_CLAIM_WH)
+    await buy(site, "stranger", 200)
+    await site.clock.advance(300)
+    assert site.place(ANNA, "2") == "2"
+
+
 @pytest.mark.heavy
 @repeated(short=2)
 async def test_a_visitor_of_the_kiosk(flood, town, shop) -> None:
@@ -81,7 +91,7 @@ async def test_a_visitor_of_the_kiosk(flood, town, shop) -> None:
                 assert (await deal.result()).bill.usage.energy_wh >= TINY_WH
 
             await until_charging(at, live)
-            assert live.is_proved.is_set()
+            assert not live.is_proved.is_set(), "the car may be that account's own"
             live.stop()
             await live.is_over.wait()
             await plug(shop, is_in=False)
