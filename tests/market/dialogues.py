@@ -9,7 +9,7 @@ def memory_of(service: Service, needs: Needs, dialogue: int = 1) -> Memory:
     """Return what a seller knows of a dialogue that has just begun."""
     return Memory(
         role=Role.SELLER,
-        dialogue=bytes([dialogue] * 16),
+        dialogue=bytes([dialogue % 256] * 15 + [sum(divmod(dialogue, 256)) % 256]),
         partner=key_of(f"buyer {dialogue}").public_key,
         service=service,
         network=NETWORK,

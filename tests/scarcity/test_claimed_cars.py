@@ -6,14 +6,13 @@ from tangleway.kiosk.seller_offers import QUOTE_S
 from tangleway.negotiation import Needs, Service, State, StopReason, Terms
 from tangleway.runtime.place_access import LASTING_CLAIM_WH
 from tests.market.shopper import shopper
-from tests.market.town_kiosk import town_kiosk
 from tests.scarcity.repeating import repeated
+from tests.scarcity.test_kiosk import kiosk_at_cables
 from tests.unit.charger_agent import test_plugged_cars
 from tests.unit.charger_agent.test_plugged_cars import ANNA, Site
-from tests.unit.tangleway.kiosk import test_cables
 from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging
 
-town, shop, site = test_cables.town, test_cables.shop, test_plugged_cars.site
+site = test_plugged_cars.site
 
 TINY_WH = 30
 
@@ -73,15 +72,15 @@ async def test_a_stranger_gets_no_claim_from_another_payers_energy(site) -> None
 
 @pytest.mark.heavy
 @repeated(short=2)
-async def test_a_visitor_of_the_kiosk(flood, town, shop) -> None:
+async def test_a_visitor_of_the_kiosk(flood, town, monkeypatch) -> None:
     """She plugs in at the end of her three minutes, and the stranger is quicker than the kiosk."""
-    async with town_kiosk(town, "mill") as at:
+    async with kiosk_at_cables(town, monkeypatch) as (shop, at):
         await town.clock.sleep(1)
         for number, owner in enumerate(flood.owners()):
             await plug(shop)  # With an older cable, the kiosk leaves the outlet to others.
             await town.clock.sleep(QUOTE_S)
             live = await pay(at, str(number))
-            await town.grant(name := f"stranger{owner}")
+            await town.grant(name := f"stranger{owner}", 5_000)
             async with shopper(town, name) as stranger:
                 await town.clock.sleep(165)
                 await plug(shop, is_in=False)
