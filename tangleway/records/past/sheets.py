@@ -48,7 +48,7 @@ def table_text(content: bytes, *, name: str) -> str:
         name: The file's name, for error messages.
 
     Raises:
-        PastFileError: The file is a workbook that cannot be read.
+        PastFileError: The file is a workbook or a UTF-16 text that cannot be read.
     """
     if content.startswith(WORKBOOKS):
         from tangleway.records.past.workbooks import workbook_text  # charging sites do not need it
@@ -56,7 +56,13 @@ def table_text(content: bytes, *, name: str) -> str:
         return workbook_text(content, name=name)
     try:
         return text_of(content)
-    except UnicodeDecodeError:
+    except UnicodeDecodeError as error:
+        if error.encoding != "utf-8":
+            raise PastFileError(
+                f"{name} begins as {error.encoding.upper()} text, but is damaged or cut off: export"
+                " it again"
+            ) from error
+
         text = content.decode("utf-8", "replace")
         beyond_ascii = len(text) - len(content.decode("ascii", "ignore"))
         if text.count("\ufffd") * 2 > beyond_ascii:  # Most of them are invalid: this is not UTF-8.

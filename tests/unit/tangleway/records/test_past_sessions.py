@@ -252,6 +252,12 @@ def test_what_was_paid_in_any_encoding(cell: str) -> None:
         assert read_sessions(text).sessions[0].paid == 12.4, encoding
 
 
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-be", "utf-16-le"])
+def test_a_utf_16_file_that_is_cut_off(encoding: str) -> None:
+    with pytest.raises(PastFileError, match="damaged or cut off"):
+        table_text("Start,End,kWh\n".encode(encoding)[:-1], name="sessions.csv")
+
+
 @pytest.mark.parametrize("cell", ["12,-", "12,--", "€ 12,\u2013", "12,- €", "12.- CHF"])
 def test_prices_without_cents(cell: str) -> None:
     """Their dash is no minus."""
