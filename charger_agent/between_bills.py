@@ -5,7 +5,8 @@ first, the site bears a small loss. A larger amount, from a tiny order or from a
 debt of the account.
 
 **A blocking fee** runs until the cable is out. After the bill, no money is on hold for it, so it
-becomes a debt of the account, too.
+becomes a debt, too. It belongs to the cable, not to the latest sale: the car's *main payer*, the
+account that has bought the most energy for it, owes the fee whoever buys a little in between.
 
 A kiosk's account gets no debts: its next visitor is a stranger. After a *gap*, in which the site
 did not see the outlet, counting goes on only if the device shows that it has the same car.
@@ -28,13 +29,15 @@ from charger_agent.policy import WH_PER_KWH
 from charger_agent.site import Outlet
 from charger_agent.visit import ChargingVisit
 from ledger_core.units import S_PER_HOUR
-from tangleway.negotiation import ElementKind, Reading, Tariff, Usage
+from tangleway.negotiation import ElementKind, Reading, Usage
 from tangleway.runtime import (
     DEVICE_ERRORS,
+    CarPurchases,
     CarRegister,
     DeviceCallQueue,
     DevicePorts,
     LastBill,
+    Occupancy,
     PlaceAccess,
     PlaceState,
 )
@@ -101,19 +104,15 @@ class BetweenBills:
         """
         name, delivered_wh = visit.outlet.name, visit.meter.delivered_wh
         undelivered_wh = 0 if is_seen else max(0, visit.agreed_wh - delivered_wh)
+        usage = Usage(energy_wh=delivered_wh, time_s=last.time_s, idle_s=last.idle_s)
         bill = LastBill(
             dialogue=visit.terms.dialogue,
+            buyer=visit.terms.buyer,
             tariff=visit.terms.tariff,
-            usage=Usage(
-                energy_wh=delivered_wh,
-                time_s=last.time_s,
-                idle_s=last.idle_s,
-                reserved_s=last.reserved_s,
-            ),
+            usage=usage,
             billed_to_wh=visit.meter.energy_wh - visit.carried_wh,
             counted_to_wh=visit.meter.energy_wh,
             ordered_to_wh=visit.meter.energy_wh + undelivered_wh + _stopping_wh(visit.outlet),
-            has_blocking_fee=visit.has_blocking_fee and visit.trouble is None,
             is_for_visitor=visit.is_for_visitor,
         )
 
@@ -121,10 +120,11 @@ class BetweenBills:
         if is_seen:
             offset_wh = visit.meter.energy_wh - visit.meter.driver_wh
             self._watches[name] = _Watch(seen_at_s=self._clock.story_s(), offset_wh=offset_wh)
-        if self._places.has_car(name):
-            await self._places.update(name, last_bill=bill, carried_wh=0)
+        if (car := self._places.get(name)) is None:
+            await self._charge_energy(visit.outlet, bill)
         else:
-            await self._charge_energy(visit.outlet, bill, payer=visit.terms.buyer)
+            purchases = {} if visit.is_car_in_doubt else _purchases_with(car, visit, usage)
+            await self._places.update(name, last_bill=bill, carried_wh=0, purchases=purchases)
 
     async def see(self, outlet: Outlet, status: ChargerStatus) -> None:
         """Count what an outlet's billed car has used; call this before its record may end."""
@@ -144,10 +144,14 @@ class BetweenBills:
                 await self._save(outlet.name, car.last_bill, watch)
 
         if has_left and (bill := await self._take_bill(outlet.name)) is not None:
-            await self._charge_energy(outlet, bill, payer=bytes.fromhex(car.payer))
+            await self._charge_energy(outlet, bill)
 
-    async def carry_over_wh(self, name: str) -> int:
-        """Close an outlet's last bill, and return the energy with which the next begins. [Wh]"""
+    async def carry_over_wh(self, outlet: Outlet, buyer: bytes) -> int:
+        """Close an outlet's last bill, and return the energy with which a buyer's next begins. [Wh]
+
+        The energy of an outage stays with the account that has ordered it.
+        """
+        name = outlet.name
         car, watch = self._places.get(name), self._unbroken_watch(name)
         if car is not None and car.last_bill is not None and watch is not None:
             await self._save(name, car.last_bill, watch)
@@ -158,27 +162,42 @@ class BetweenBills:
 
         self._watches.pop(name, None)
         car = self._places.get(name)
-        carried_wh = car.last_bill.unbilled_wh if car is not None and car.last_bill else 0
+        if car is None or (bill := car.last_bill) is None:
+            await self._places.update(name, carried_wh=0)
+            return 0
+
+        is_from_outage = bill.unbilled_wh > _stopping_wh(outlet)
+        is_debt = is_from_outage and bill.buyer != buyer and not bill.is_for_visitor
+        carried_wh = 0 if is_debt else bill.unbilled_wh
         await self._places.update(name, last_bill=None, carried_wh=carried_wh)
+        if is_debt:
+            await self._charge_energy(outlet, bill)
         return carried_wh
 
-    async def add_blocking(self, name: str, time_s: int, *, tariff: Tariff, usage: Usage) -> None:
-        """Add blocking time to an outlet's record, and its price to the payer's debt.
+    async def add_blocking(self, name: str, time_s: int, *, during: ChargingVisit | None) -> None:
+        """Add blocking time to an outlet's record, and its price to the main payer's debt.
 
         Args:
             time_s: The further time. [story s]
-            usage: What is on the car's bill, since the price may depend on it.
+            during: The sale that runs at the outlet, if any; its energy counts, too.
         """
         if (car := self._places.get(name)) is None:
             return
+        if during is not None:
+            usage = Usage(energy_wh=during.meter.delivered_wh, time_s=during.charging_s)
+            car = replace(car, purchases=_purchases_with(car, during, usage))
+        bought = car.purchases.get(car.main_payer)
+        if bought is None or (tariff := bought.blocking_tariff) is None:
+            return
 
         def cost(blocking_s: int) -> int:
-            return tariff.cost(replace(usage, idle_s=usage.idle_s + max(0, blocking_s - UNPLUG_S)))
+            idle_s = bought.usage.idle_s + max(0, blocking_s - UNPLUG_S)
+            return tariff.cost(replace(bought.usage, idle_s=idle_s))
 
         # In this order, so that a crash between the two writes charges nothing twice.
         await self._places.update(name, blocking_s=car.blocking_s + time_s)
         fee = cost(car.blocking_s + time_s) - cost(car.blocking_s)
-        await self._add_debt(bytes.fromhex(car.payer), fee)
+        await self._add_debt(bytes.fromhex(car.main_payer), fee)
 
     def _unbroken_watch(self, name: str) -> _Watch | None:
         """Return an outlet's watch; None if it has none, or if cars may have changed unseen."""
@@ -194,8 +213,7 @@ class BetweenBills:
         time_s = math.floor(watch.unsaved_s)
         watch.unsaved_s -= time_s
         await self._replace_bill(name, bill, await self._with_late_energy(name, bill, watch))
-        if bill.has_blocking_fee and not bill.is_for_visitor:
-            await self.add_blocking(name, time_s, tariff=bill.tariff, usage=bill.usage)
+        await self.add_blocking(name, time_s, during=None)
 
     async def _with_late_energy(self, name: str, bill: LastBill, watch: _Watch) -> LastBill:
         """Return a bill's end with the energy that the driver has counted since."""
@@ -228,7 +246,7 @@ class BetweenBills:
         else:
             # No later gap counts without a register. What is counted stays with the account.
             await self._replace_bill(name, bill, None if bill.is_for_visitor else counted)
-            await self._places.update(name, register=None, served_in=b"")
+            await self._places.update(name, register=None, purchases={})
 
     async def _replace_bill(self, name: str, before: LastBill, after: LastBill | None) -> None:
         """Save a bill's end, unless a new sale has carried it over while the meter was read."""
@@ -243,17 +261,17 @@ class BetweenBills:
         self._watches.pop(name, None)
         return None if car is None else car.last_bill
 
-    async def _charge_energy(self, outlet: Outlet, bill: LastBill, *, payer: bytes) -> None:
-        """Add the unbilled energy of a car that has left to its payer's debt, unless little."""
+    async def _charge_energy(self, outlet: Outlet, bill: LastBill) -> None:
+        """Add the energy that will be on no bill to its buyer's debt, unless it is little."""
         if (watch := self._watches.pop(outlet.name, None)) is not None:
             bill = await self._with_late_energy(outlet.name, bill, watch)
         free_wh = min(bill.usage.energy_wh, _stopping_wh(outlet))
         if bill.unbilled_wh > free_wh and not bill.is_for_visitor:
             price = bill.tariff.price(ElementKind.ENERGY)
-            await self._add_debt(payer, price * bill.unbilled_wh // WH_PER_KWH)
+            await self._add_debt(bill.buyer, price * bill.unbilled_wh // WH_PER_KWH)
 
     async def _add_debt(self, payer: bytes, amount: int) -> None:
-        if payer and amount > 0 and self.add_debt is not None:
+        if amount > 0 and self.add_debt is not None:
             await self.add_debt(payer, amount)
 
     async def _read_meter(self, name: str) -> tuple[int, float | None]:
@@ -268,6 +286,17 @@ class BetweenBills:
     def _take_pending_wh(self, name: str) -> int:
         driver = self._drivers[name]
         return driver.take_pending_wh() if isinstance(driver, _HasPendingEnergy) else 0
+
+
+def _purchases_with(car: Occupancy, visit: ChargingVisit, usage: Usage) -> dict[str, CarPurchases]:
+    """Return what each account has bought for a car, including a sale with this usage."""
+    owes_fee = visit.has_blocking_fee and visit.trouble is None and not visit.is_for_visitor
+    sale = CarPurchases(
+        dialogue=visit.terms.dialogue,
+        usage=usage,
+        blocking_tariff=visit.terms.tariff if owes_fee else None,
+    )
+    return car.purchases_with(visit.terms.buyer.hex(), sale)
 
 
 def _counted_to(bill: LastBill, register_wh: int) -> LastBill:

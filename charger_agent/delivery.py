@@ -15,7 +15,7 @@ A *voucher* is the buyer's signed payment for the bill so far. Each one leads to
 `deliver`; `pause` is called when the next one is late.
 
 The rare cases follow the usual one, each in its own section: a car that takes no power, blocking
-fees, a failing device, and a restart of the site.
+fees, a buyer that keeps the power from the car, a failing device, and a restart of the site.
 """
 
 import asyncio
@@ -60,7 +60,7 @@ from charger_agent.visit import (
     TroubleKind,
     Withdrawal,
 )
-from tangleway.negotiation import Reading, StopReason, Usage, is_fully_charged
+from tangleway.negotiation import Reading, StopReason, is_fully_charged
 from tangleway.runtime import (
     Clock,
     DeliveryOverError,
@@ -78,9 +78,27 @@ OFFER_S = 30.0
 WITHDRAWAL_MIN_S, WITHDRAWAL_MAX_S = 120.0, 3_600.0
 """The first and the longest time between two such offers; it doubles each time. [story s]"""
 
+CLAIM_S_PER_WH = 1
+"""How long each watt-hour keeps other accounts from buying for a car. A stranger who wants to keep
+the car's driver from buying must so charge the car at 3.6 kW. [real s]"""
+
+CAR_GRACE_S = 600
+"""How long sales keep a car's outlet without any energy: buyers pause to check their car, and
+garages lose their connection for minutes. [real s]"""
+
+SALE_GRACE_S = 30
+"""How long each sale keeps it at least: the time to start. [real s]"""
+
+ENDS_BY_PAYER = frozenset(
+    {StopReason.BUYER, StopReason.CREDIT, StopReason.ENERGY, StopReason.TIME, StopReason.UNPAID}
+)
+"""The ends of a sale that its buyer can bring about from far away."""
+
 NO_CABLE = f"no cable was plugged in within {PLUG_IN_TIMEOUT_S:.0f} s"
 
 CAR_TAKES_NOTHING = "the car takes no more power"
+
+GIVES_WAY = "another account has taken over, because this buyer kept the power from the car"
 
 DEVICE_SILENT = "the device does not answer"
 
@@ -129,6 +147,7 @@ class OutletDelivery:
         self._driver = driver
         self._site = site
         self._log = site.log
+        self._is_giving_way = False
 
     async def opening(self) -> Reading:
         """Return the registers before the delivery; see `ChargingTrade.opening`."""
@@ -217,6 +236,8 @@ class OutletDelivery:
     async def read(self) -> Reading:
         """Return the registers, and check the outlet; see `ChargingTrade.read`."""
         visit, readings = self.visit, self._site.readings
+        if self._is_giving_way:
+            raise DeliveryOverError(GIVES_WAY, why=StopReason.UNPAID)
         if visit.reading is None:
             return await readings.read(visit)
         if readings.is_fresh(visit):
@@ -287,8 +308,8 @@ class OutletDelivery:
         """Return the reading of a charging car, check its outlet, and keep its power flowing."""
         visit, site = self.visit, self._site
         reading = await site.readings.read(visit)
-        if visit.meter.has_delivered:
-            await self._note_served()
+        if visit.meter.has_delivered and not site.places.has_car_of(self._name, visit.terms.buyer):
+            await site.places.extend_claim(self._name, visit.terms.buyer, time_s=0)
         if visit.has_all and self._has_charged_for_fee:
             await self._end_charge_and_idle()
             return reading
@@ -341,8 +362,7 @@ class OutletDelivery:
         visit, site = self.visit, self._site
         site.chores.add(self._name, Chore.SWITCH_OFF)  # until the device has obeyed
         try:
-            if not await self._keep_session_for_next_payer(why):
-                await finish_session(self._driver, why)
+            await self._finish_or_keep_session(why)
         except Exception as error:  # noqa: BLE001  (whatever its driver raises: it is read)
             visit.record_trouble(str(error) or repr(error))
             self._log.error("could not stop an outlet", outlet=self._name, exc_info=error)
@@ -351,17 +371,15 @@ class OutletDelivery:
             if visit.is_on:
                 visit.stage = Stage.OFF
 
-    async def _keep_session_for_next_payer(self, why: StopReason) -> bool:
-        """Only pause a device that starts once for each cable; return whether that was done.
+    async def _finish_or_keep_session(self, why: StopReason) -> None:
+        """End the device's session; only pause it if the device starts once for each cable.
 
-        A kiosk's visitor may be a stranger who pays from far away and then stops, or pays little.
-        The car's own driver must be able to take over.
+        The buyer may be a stranger who pays from far away and then stops, or pays little. The car's
+        own driver must be able to take over.
         """
-        visit = self.visit
-        is_by_payer = why in {StopReason.BUYER, StopReason.CREDIT, StopReason.ENERGY}
-        if not (visit.is_for_visitor and is_by_payer) or visit.trouble is not None:
-            return False
-        return isinstance(self._driver, _StartsOnce) and await self._driver.keep_for_next_sale()
+        driver, may_keep = self._driver, why in ENDS_BY_PAYER and self.visit.trouble is None
+        if not (may_keep and isinstance(driver, _StartsOnce) and await driver.keep_for_next_sale()):
+            await finish_session(driver, why)
 
     async def _take_final_reading(self) -> bool:
         """Read the meter; return False if that would count what another car may have used."""
@@ -383,15 +401,7 @@ class OutletDelivery:
         if is_other_car or visit.has_left:  # A cable that is in now begins a new record.
             await site.places.see(visit.outlet, has_car=False)
         if not is_other_car and visit.reading is not None and self._was_served:
-            await self._note_served()
-            await site.between_bills.begin(visit, visit.reading, is_seen=is_seen)
-            if (car := site.places.get(self._name)) is not None:
-                left = fee_left_permille(
-                    car.fee_left_permille, visit.terms, visit.meter.delivered_wh
-                )
-                served_in = b"" if visit.is_car_in_doubt else visit.terms.dialogue
-                await site.places.update(self._name, served_in=served_in, fee_left_permille=left)
-        await site.places.note_charged(self._name, visit.terms.buyer, visit.meter.delivered_wh)
+            await self._record_purchase(visit.reading, is_seen=is_seen)
 
         waited_s = self._now_s() - visit.began_at_s
         if cable := cable_of(self._driver):
@@ -404,25 +414,36 @@ class OutletDelivery:
         if visit.has_outlet:
             site.power.release(visit)
 
-    async def _note_served(self) -> None:
-        visit = self.visit
-        await self._site.places.note_served(
-            self._name, visit.terms.buyer, is_for_visitor=visit.is_for_visitor
-        )
+    async def _record_purchase(self, last: Reading, *, is_seen: bool) -> None:
+        """Add an ended sale to its car's record, with the claim that its energy has earned."""
+        visit, places = self.visit, self._site.places
+        delivered_wh = visit.meter.delivered_wh
+        if (car := places.get(self._name)) is not None and car.purchases and visit.trouble is None:
+            await self._count_blocking(at_least_s=1)  # Or short sales in a row would cost nothing.
+        await self._site.between_bills.begin(visit, last, is_seen=is_seen)
+
+        if delivered_wh:
+            # A kiosk's visitors share its account, so a claim would show nothing about the car.
+            earns_claim = not (visit.is_for_visitor or self._is_giving_way)
+            time_s = delivered_wh * CLAIM_S_PER_WH if earns_claim else 0
+            await places.extend_claim(self._name, visit.terms.buyer, time_s=time_s)
+        if car is not None:
+            left = fee_left_permille(car.fee_left_permille, visit.terms, delivered_wh)
+            await places.update(self._name, fee_left_permille=left)
 
     @property
     def _was_served(self) -> bool:
-        """Whether the car has got energy from this buyer's account, in this sale or before."""
+        """Whether the car has got energy, in this sale or in an earlier one of any account."""
         visit, car = self.visit, self._site.places.get(self._name)
-        is_payers = car is not None and car.payer == visit.terms.buyer.hex()
-        return visit.meter.has_delivered or visit.carried_wh > 0 or is_payers
+        has_earlier_sale = car is not None and bool(car.purchases)
+        return visit.meter.has_delivered or visit.carried_wh > 0 or has_earlier_sale
 
     async def free(self) -> None:
         """Free the outlet; switch its power off first if that has not happened yet."""
         visit, site = self.visit, self._site
         if visit.goes_on and visit.is_car_in_doubt:
             # The car counts as newly plugged in, so the buyer does not buy the rest for a stranger.
-            await site.places.update(self._name, since_us=site.clock.now_us(), served_in=b"")
+            await site.places.update(self._name, since_us=site.clock.now_us(), purchases={})
         if visit.interrupted is not None and tells_cars(self._driver):
             site.chores.add(self._name, Chore.END_SESSION)
         if not visit.has_outlet:
@@ -477,7 +498,7 @@ class OutletDelivery:
             raise DeliveryOverError(visit.obstacle, why=why)
 
         if is_blocking:
-            await self._count_blocking()
+            await self._count_blocking(at_least_s=SAVE_S)
         elif fault and not visit.meter.has_delivered and bounds_keeper_of(self._driver):
             await self._withdraw_power()
 
@@ -527,7 +548,7 @@ class OutletDelivery:
     async def _end_charge_and_idle(self) -> None:
         """End the device's session and unlock the cable; from now on, only time is counted."""
         visit = self.visit
-        await finish_session(self._driver, StopReason.ENERGY)
+        await self._finish_or_keep_session(StopReason.ENERGY)
         visit.car, visit.obstacle = CarIdentity.KNOWN, ""
         self._begin_idle_time()
         self._site.power.release(visit)
@@ -538,38 +559,67 @@ class OutletDelivery:
         if not self.visit.awaits_voucher:
             self.visit.clock.go_on(self._now_s())
 
-    async def _count_blocking(self) -> None:
+    async def _count_blocking(self, *, at_least_s: int) -> None:
         """Count the standstill of a full car as blocking time outside of the bill.
 
         Buyers sign for no idle time while they ask for power, so its price becomes a debt.
+
+        Args:
+            at_least_s: The shortest time that is worth a write to the journal. [story s]
         """
         visit = self.visit
         time_s = int(visit.meter.no_power_s) - visit.blocking_s
-        if time_s >= SAVE_S:
+        if time_s >= at_least_s:
             visit.blocking_s += time_s
             await self.add_blocking(time_s)
 
-    @property
-    def is_stalled_by_buyer(self) -> bool:
-        """Whether a served car blocks its outlet, and its buyer keeps both power and fee away.
-
-        Such a buyer sends no voucher, or asks for so little power that its car cannot charge.
-        """
-        visit = self.visit
-        if not (visit.has_blocking_fee and self._was_served) or visit.trouble is not None:
-            return False
-        asks_too_little = 0 < visit.demand_w < USABLE_W and not self._site.power.has_to_wait(visit)
-        return visit.awaits_voucher or (asks_too_little and visit.stage is not Stage.CHARGED)
-
     async def add_blocking(self, time_s: int) -> None:
         """Add time that is on no bill to the car's blocking time. [story s]"""
+        await self._site.between_bills.add_blocking(self._name, time_s, during=self.visit)
+
+    # A buyer that keeps the power from the car.
+
+    @property
+    def _is_power_kept_back(self) -> bool:
+        """Whether the buyer sends no voucher, or asks for too little power for a car to charge."""
         visit = self.visit
-        if not visit.is_for_visitor and self._was_served:
-            await self._note_served()  # The record may still name a kiosk, which owes no such fee.
-            usage = Usage(energy_wh=visit.meter.delivered_wh, time_s=visit.charging_s)
-            await self._site.between_bills.add_blocking(
-                self._name, time_s, tariff=visit.terms.tariff, usage=usage
-            )
+        if visit.trouble is not None:
+            return False
+        asks_too_little = visit.demand_w < USABLE_W and not self._site.power.has_to_wait(visit)
+        return visit.awaits_voucher or (asks_too_little and visit.stage is not Stage.CHARGED)
+
+    @property
+    def is_stalled_by_buyer(self) -> bool:
+        """Whether a served car blocks its outlet, and its buyer keeps both power and fee away."""
+        visit = self.visit
+        is_billed_as_idle = not visit.demand_w and not visit.awaits_voucher
+        has_fee = visit.has_blocking_fee and self._was_served
+        return has_fee and self._is_power_kept_back and not is_billed_as_idle
+
+    def yields_to(self, buyer: bytes) -> bool:
+        """Return whether another account may take the outlet from this sale.
+
+        That is so while the buyer keeps the power back, and both the car's stay and this sale have
+        lasted longer than their energy has earned. Otherwise a stranger could keep the car's driver
+        from buying at no cost.
+        """
+        visit, places = self.visit, self._site.places
+        car = places.get(self._name)
+        if car is None or buyer == visit.terms.buyer or not places.admits(self._name, buyer):
+            return False
+
+        sale_earned_s = visit.meter.delivered_wh * CLAIM_S_PER_WH
+        car_earned_s = sale_earned_s + car.energy_wh * CLAIM_S_PER_WH
+        sale_s = (self._now_s() - visit.began_at_s) / self._site.clock.speed
+        return (
+            self._is_power_kept_back
+            and sale_s > SALE_GRACE_S + sale_earned_s
+            and (places.present_s(self._name) or 0) > CAR_GRACE_S + car_earned_s
+        )
+
+    def give_way(self) -> None:
+        """End the sale at its next reading, without a claim, because another account takes over."""
+        self._is_giving_way = True
 
     # A failing device.
 

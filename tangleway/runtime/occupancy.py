@@ -3,6 +3,9 @@
 Only the place's device begins and ends a record: a cable is plugged in, or a sensor detects a car.
 So a record may outlast several sales, and lets each bill begin where the last one has ended. A
 *register* is a counter of energy. Outlets and bays have the same record; a bay has no register.
+
+Anybody can pay for any car, so several accounts may buy for the same one. Its *main payer* is the
+account that has bought the most energy for it, and so counts as its owner.
 """
 
 import math
@@ -17,6 +20,10 @@ from tangleway.runtime.places import ServicePlace
 
 OCCUPANCY_NOTE = "seen/"
 """Prefix of the journal key for a place's record. The place's name follows it."""
+
+ACCOUNTS_MAX = 8
+"""Number of accounts whose purchases a record keeps, because accounts cost nothing. A further one
+replaces the account that has bought least."""
 
 
 class CarRegister(msgspec.Struct, frozen=True, kw_only=True):
@@ -52,6 +59,7 @@ class LastBill(msgspec.Struct, frozen=True, kw_only=True):
     """The end of a car's latest bill. The energy values are those of that bill's register."""
 
     dialogue: bytes
+    buyer: bytes
     tariff: Tariff
     usage: Usage
     """What is on the bill."""
@@ -61,8 +69,6 @@ class LastBill(msgspec.Struct, frozen=True, kw_only=True):
     """Up to which value the car has got energy. [Wh]"""
     ordered_to_wh: int
     """Up to which value energy can be the result of the buyer's order; no more is counted. [Wh]"""
-    has_blocking_fee: bool
-    """Whether the time until the car leaves has a price."""
     is_for_visitor: bool
     """Whether a kiosk has bought for the car, so that the account is not its user's."""
 
@@ -72,22 +78,28 @@ class LastBill(msgspec.Struct, frozen=True, kw_only=True):
         return self.counted_to_wh - self.billed_to_wh
 
 
+class CarPurchases(msgspec.Struct, frozen=True, kw_only=True):
+    """All that one account has bought for a car."""
+
+    dialogue: bytes
+    """The latest sale."""
+    usage: Usage
+    """The sum of the bills."""
+    blocking_tariff: Tariff | None
+    """The tariff for the time until the car leaves; None if that is free for this account."""
+
+
 class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The record of one car at one place."""
 
     since_us: int
     """Since when the car is known to be there. [µs since the Unix epoch]"""
     payer: str = msgspec.field(default="", name="buyer")
-    """The account that has paid for the car, hexadecimal; empty if nobody has. Only this account
-    may buy here until `claimed_until_us`, unless `was_for_visitor` is set."""
+    """The account that has last paid for the car, hexadecimal; empty if nobody has."""
     claimed_until_us: int | None = None
-    """When other accounts may buy for the car; None if never. [µs since the Unix epoch]"""
-    bought_wh: int = 0
-    """The energy of all sales that have ended for this car. [Wh]"""
-    was_for_visitor: bool = False
-    """Whether a kiosk has paid for the car. Its visitor may be a stranger who is far away."""
-    served_in: bytes = b""
-    """The latest sale that has ended for this car; empty if another car may have come since."""
+    """The end of that payer's claim; None if it lasts until the car leaves. [µs since 1970]"""
+    purchases: dict[str, CarPurchases] = {}
+    """The ended sales by account, hexadecimal; empty if another car may have come since."""
     register: CarRegister | None = None
     """What the device has counted for this car, if it can tell cars apart."""
     last_bill: LastBill | None = None
@@ -96,10 +108,37 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """During a sale: the energy from after the last bill, with which this one begins. [Wh]"""
     blocking_s: int = 0
     """How long the car has blocked the place outside of its bills. [story s]"""
+    stalled_s: int = 0
+    """How long buyers have kept the power from the car, where blocking has a fee. [real s]"""
     fee_left_permille: int = 1_000
     """The share of the start fee that is due for the rest of the payer's unfinished order. [‰]"""
     was_missed: bool = False
     """Whether a buyer has reserved the place while this car was there, and did not start."""
+
+    @property
+    def main_payer(self) -> str:
+        """The account with the most energy, or the first of them; empty if none has bought."""
+        return max(self.purchases, key=lambda key: self.purchases[key].usage.energy_wh, default="")
+
+    @property
+    def energy_wh(self) -> int:
+        """The energy of all `purchases`. [Wh]"""
+        return sum(each.usage.energy_wh for each in self.purchases.values())
+
+    def purchases_with(self, account: str, sale: CarPurchases) -> dict[str, CarPurchases]:
+        """Return `purchases` with a further sale; a sale that is in them already counts once."""
+        if (before := self.purchases.get(account)) is None:
+            largest = sorted(self.purchases.items(), key=lambda item: -item[1].usage.energy_wh)
+            return dict(largest[: ACCOUNTS_MAX - 1]) | {account: sale}
+        if before.dialogue == sale.dialogue:
+            return self.purchases
+
+        usage = Usage(
+            energy_wh=before.usage.energy_wh + sale.usage.energy_wh,
+            time_s=before.usage.time_s + sale.usage.time_s,
+            idle_s=before.usage.idle_s + sale.usage.idle_s,
+        )
+        return self.purchases | {account: msgspec.structs.replace(sale, usage=usage)}
 
 
 class Occupancies:

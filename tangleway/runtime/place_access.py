@@ -5,9 +5,10 @@ place. After a car was served, its payer has a *claim*: the place is sold only t
 buyer that names no place is offered one without a car, unless only one place is possible. A
 simulated device learns about a car from the sale itself, so it shows no car before the sale.
 
-Anybody can pay from far away, and stop again. So a small charge gives only a short claim, in
-proportion to its energy, and a kiosk's payment none. An *unclaimed* car is also sold to other
-accounts, if they name its place or the site has only one.
+Anybody can pay from far away, and stop again. So a seller can limit a claim to the time that its
+payer has earned (`extend_claim`). After that, the car is also sold to other accounts that are at
+the site, if they name its place or the site has only one. No claim excludes the car's main payer
+(see `occupancy.py`).
 """
 
 import math
@@ -18,7 +19,7 @@ from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.errors import PlaceTakenError
 from tangleway.runtime.notes import NoteStore
-from tangleway.runtime.occupancy import Occupancies, Occupancy
+from tangleway.runtime.occupancy import Occupancies
 from tangleway.runtime.places import PlaceState, PlaceT, ServicePlace
 
 PRESENT_KEPT_S = 30
@@ -32,14 +33,6 @@ LEFT_S = 600.0
 only offered places where a car is present, unless it names a place. The reason: its agent may still
 send requests for some minutes. It could reserve an empty place, and then pay for the next car that
 comes there. [real s]"""
-
-CLAIM_US_PER_WH = US_PER_S
-"""How long each watt-hour keeps other accounts from buying for a car. A stranger who wants to keep
-the car's driver from buying must so charge the car at 3.6 kW. [real µs]"""
-
-LASTING_CLAIM_WH = 3_600
-"""After this much energy, an hour's claim, the payer counts as the car's owner until the car has
-left. A stranger who pays that much gives the driver about 20 km. [Wh]"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -93,29 +86,22 @@ class PlaceAccess(Occupancies):
             self._detected_at_s[place.name] = physics_s(self._clock)
         await super().see(place, has_car=has_car)
 
-    async def note_served(self, name: str, buyer: bytes, *, is_for_visitor: bool = False) -> None:
-        """Record that a buyer was served at a place, so the car there belongs to that buyer.
+    async def note_served(self, name: str, buyer: bytes) -> None:
+        """Record that a buyer was served at a place, with a claim until the car there has left."""
+        self._absent_buyers.pop(buyer, None)  # It came late, or again.
+        await self.update(name, payer=buyer.hex(), claimed_until_us=None)
+
+    async def extend_claim(self, name: str, buyer: bytes, *, time_s: int) -> None:
+        """Record that a buyer was served at a place, and add time to what is left of its claim.
 
         Args:
-            is_for_visitor: Whether the buyer is a kiosk. The car is then unclaimed until it leaves.
+            time_s: The time that the buyer has earned. [real s]
         """
-        self._absent_buyers.pop(buyer, None)  # It came late, or again.
-        car = self._cars.get(name)
-        was_for_visitor = is_for_visitor or (car is not None and car.was_for_visitor)
-        bought_wh = car.bought_wh if car is not None and car.payer == buyer.hex() else 0
-        await self.update(
-            name, payer=buyer.hex(), was_for_visitor=was_for_visitor, bought_wh=bought_wh
-        )
-
-    async def note_charged(self, name: str, buyer: bytes, energy_wh: int) -> None:
-        """Set the end of a payer's claim after a sale: its energy adds to the time that is left."""
-        if not self._has_car_of(name, buyer):
-            return
-        car = self._cars[name]
-        bought_wh = car.bought_wh + energy_wh
-        from_us = max(self._clock.now_us(), car.claimed_until_us or 0)
-        until_us = from_us + energy_wh * CLAIM_US_PER_WH if bought_wh < LASTING_CLAIM_WH else None
-        await self.update(name, bought_wh=bought_wh, claimed_until_us=until_us)
+        self._absent_buyers.pop(buyer, None)
+        from_us = self._clock.now_us()
+        if self.has_car_of(name, buyer):
+            from_us = max(from_us, self._cars[name].claimed_until_us or 0)
+        await self.update(name, payer=buyer.hex(), claimed_until_us=from_us + time_s * US_PER_S)
 
     def note_left(self, buyer: bytes, *, awaited_s: float | None = None) -> None:
         """Record that a buyer's car has left, or did not come in time.
@@ -164,7 +150,7 @@ class PlaceAccess(Occupancies):
         # An agreement that has lost its reservation may be from before this car came.
         is_current = place.dialogue == dialogue or self.yields(place)
         is_outdated = self._has_other_payer(place.name, buyer) and not is_current
-        if is_outdated or self._is_for_others(place.name, buyer):
+        if is_outdated or self._why_for_others(place, buyer, is_on_its_way=False):
             raise PlaceTakenError(
                 f"{place.kind} {place.name!r} is taken by a car that another account pays for"
             )
@@ -181,7 +167,7 @@ class PlaceAccess(Occupancies):
     # Offers.
 
     def choices(
-        self, buyer: bytes, name: str, places: Iterable[PlaceT]
+        self, buyer: bytes, name: str, places: Iterable[PlaceT], *, is_on_its_way: bool = False
     ) -> tuple[Sequence[PlaceT], ...] | str:
         """Return the places that may be sold to a buyer, or the reason why there are none.
 
@@ -189,6 +175,7 @@ class PlaceAccess(Occupancies):
             buyer: The account that asks.
             name: The place that it names, or empty.
             places: All places of the site, the best first.
+            is_on_its_way: Whether the buyer arrives later, so that no other payer's car is its own.
 
         Returns:
             Groups of places. A place is offered only if all places in earlier groups are taken.
@@ -197,21 +184,25 @@ class PlaceAccess(Occupancies):
             own. A buyer whose car has recently left or did not come gets only places with a car.
         """
         site_places = list(places)
+        reasons = {
+            place.name: self._why_for_others(place, buyer, is_on_its_way=is_on_its_way)
+            for place in site_places
+        }
         if name:
             named = [place for place in site_places if place.name == name]
             if not named:
                 kind = site_places[0].kind if site_places else "place"
                 return f"there is no {kind} {name!r} here"
-            return self._why_not_sold(named[0], buyer) or (named,)
+            return reasons[name] or self._why_not_free(named[0]) or (named,)
 
-        allowed = [place for place in site_places if not self._is_for_others(place.name, buyer)]
+        allowed = [place for place in site_places if not reasons[place.name]]
         empty = [place for place in allowed if place.name not in self._cars]
         if self._is_absent(buyer):
             allowed = [place for place in allowed if place.name in self._cars]
             empty = []
         is_only_place = len(site_places) == 1
         only_for_account = [place for place in allowed if place.name in self._accounts]
-        with_own_car = [place for place in allowed if self._has_car_of(place.name, buyer)]
+        with_own_car = [place for place in allowed if self._is_own_car(place.name, buyer)]
         with_likely_car = allowed if is_only_place else self._places_of_late_car(buyer, allowed)
         groups = (only_for_account, with_own_car, empty, with_likely_car)
 
@@ -220,45 +211,47 @@ class PlaceAccess(Occupancies):
         if self._is_absent(buyer):
             return self._texts.left
         if is_only_place:
-            return self._why_not_sold(site_places[0], buyer)
+            return reasons[site_places[0].name]
         return f"every {site_places[0].kind} has a car: name the one where yours is"
 
-    def _why_not_sold(self, place: ServicePlace, buyer: bytes) -> str:
-        """Return why a place cannot be sold to a buyer; empty if it can."""
-        title = f"{place.kind} {place.name!r}"
-        if not self._admits(place.name, buyer):
-            return f"{title} is reserved for other accounts"
-        if self._is_for_others(place.name, buyer):
-            return f"the car at {title} was served for another account: {self._advice(place.name)}"
+    def _why_not_free(self, place: ServicePlace) -> str:
+        """Return why a place is sold to nobody now; empty if it is free."""
         if place.state is PlaceState.FREE or self.yields(place):
             return ""
-        return f"{title} is {place.state}" + (place.fault and f": {place.fault}")
+        return f"{place.kind} {place.name!r} is {place.state}" + (
+            place.fault and f": {place.fault}"
+        )
 
-    def _advice(self, name: str) -> str:
-        """Return what the driver of a claimed car can do."""
-        if (until_us := self._cars[name].claimed_until_us) is None:
-            return self._texts.served
+    def _why_for_others(self, place: ServicePlace, buyer: bytes, *, is_on_its_way: bool) -> str:
+        """Return why a place is only sold to other accounts; empty if it is not."""
+        title = f"{place.kind} {place.name!r}"
+        if not self.admits(place.name, buyer):
+            return f"{title} is reserved for other accounts"
+        if not self._has_other_payer(place.name, buyer):
+            return ""
+
+        served = f"the car at {title} was served for another account: {self._texts.served}"
+        until_us = self._cars[place.name].claimed_until_us
+        if until_us is None or is_on_its_way:
+            return served
         minutes = math.ceil((until_us - self._clock.now_us()) / US_PER_S / S_PER_MINUTE)
-        return f"{self._texts.served}, or wait {minutes} min"
-
-    def _is_for_others(self, name: str, buyer: bytes) -> bool:
-        """Return whether a place is only for other accounts, or has the car of another account."""
-        is_others = self._has_other_payer(name, buyer) and self._is_claimed(self._cars[name])
-        return is_others or not self._admits(name, buyer)
+        return f"{served}, or wait {minutes} min" if minutes > 0 else ""
 
     def _has_other_payer(self, name: str, buyer: bytes) -> bool:
+        """Return whether a place has a car that was served, and does not count as a buyer's."""
         car = self._cars.get(name)
-        return car is not None and car.payer not in {"", buyer.hex()}
+        return car is not None and bool(car.payer) and not self._is_own_car(name, buyer)
 
-    def _is_claimed(self, car: Occupancy) -> bool:
-        is_over = car.claimed_until_us is not None and car.claimed_until_us <= self._clock.now_us()
-        return not (is_over or car.was_for_visitor)
+    def _is_own_car(self, name: str, buyer: bytes) -> bool:
+        car = self._cars.get(name)
+        return car is not None and buyer.hex() in {car.payer, car.main_payer}
 
-    def _admits(self, name: str, buyer: bytes) -> bool:
+    def admits(self, name: str, buyer: bytes) -> bool:
         """Return whether a place is for all accounts, or for a list that includes this buyer."""
         return name not in self._accounts or buyer in self._accounts[name]
 
-    def _has_car_of(self, name: str, buyer: bytes) -> bool:
+    def has_car_of(self, name: str, buyer: bytes) -> bool:
+        """Return whether a buyer is the latest payer of the car at a place."""
         car = self._cars.get(name)
         return car is not None and car.payer == buyer.hex()
 

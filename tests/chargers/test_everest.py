@@ -5,7 +5,6 @@ Built from EVerest/EVerest at aa8113f, as the fake is.
 
 import pytest
 
-from charger_agent.trade import ChargingTrade
 from tangleway.lab.fakes.everest import FakeEverest
 from tests.chargers.site import play, plug_in
 from tests.chargers.test_openevse import delayed
@@ -77,9 +76,9 @@ def test_a_car_goes_on_after_a_restart_of_the_agent():
 
 @pytest.mark.heavy
 @pytest.mark.parametrize("is_same_car", [True, False])
-def test_another_payer_takes_over_from_a_kiosks_visitor(monkeypatch, is_same_car):
+def test_another_payer_takes_over(monkeypatch, is_same_car):
     """The first may be a stranger who pays little, and EVerest starts only once for a cable."""
-    monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda *_: True)
+    monkeypatch.setattr("charger_agent.delivery.CLAIM_S_PER_WH", 0)
 
     async def between_the_sales(bench):
         await plug_in(bench)

@@ -182,14 +182,14 @@ async def test_the_link_is_cut(scene: Scene) -> None:
 @pytest.mark.heavy
 @at("everest")
 async def test_the_credit_runs_out(scene: Scene) -> None:
-    """The car has agreed to less than it takes: the charger is stopped for that reason."""
+    """The car has agreed to less than it takes: EVerest is paused, so that it can buy more."""
     credit = 300 * ENERGY_PRICE // 1_000
     await scene.street.buy_for(credit, Needs(energy_wh=1_000, power_w_max=CAR_W))
     (sold,) = await scene.settled()
     assert (sold.reason, sold.paid <= credit) == ("the agreed amount is reached", True)
     scene.check_paid([sold])
     if isinstance(scene.charger, FakeEverest):
-        assert scene.charger.stop_reasons == ["LocalOutOfCredit"]
+        assert scene.charger.stop_reasons == []
 
 
 @pytest.mark.heavy

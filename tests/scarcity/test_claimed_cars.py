@@ -4,7 +4,6 @@ import pytest
 
 from tangleway.kiosk.seller_offers import QUOTE_S
 from tangleway.negotiation import Needs, Service, State, StopReason, Terms
-from tangleway.runtime.place_access import LASTING_CLAIM_WH
 from tests.market.shopper import shopper
 from tests.scarcity.repeating import repeated
 from tests.scarcity.test_kiosk import kiosk_at_cables
@@ -15,6 +14,7 @@ from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging
 site = test_plugged_cars.site
 
 TINY_WH = 30
+LARGE_WH = 3_600
 
 
 async def buy(site: Site, buyer: str, energy_wh: int) -> None:
@@ -53,21 +53,26 @@ async def test_a_sale_without_energy_renews_no_claim(site) -> None:
     assert site.place(ANNA, "2") == "2"
 
 
-async def test_the_claim_of_a_real_charge_lasts(site) -> None:
+async def test_a_claim_lasts_as_long_as_its_energy_has_earned(site) -> None:
+    """Afterwards, a car that is still on its way is not sent to that outlet either."""
     await site.plug("2")
-    await buy(site, ANNA, LASTING_CLAIM_WH)
-    await buy(site, ANNA, TINY_WH)
-    await site.clock.advance(LASTING_CLAIM_WH + 100)
-    assert site.place("stranger", "2").endswith("plug it in again")
+    await buy(site, "stranger", LARGE_WH)
+    await buy(site, "stranger", TINY_WH)
+    await site.clock.advance(LARGE_WH - 100)
+    assert site.place(ANNA, "2").endswith("or wait 3 min")
 
-
-async def test_a_stranger_gets_no_claim_from_another_payers_energy(site) -> None:
-    await site.plug("2")
-    await buy(site, ANNA, LASTING_CLAIM_WH - 100)
-    await site.clock.advance(LASTING_CLAIM_WH)
-    await buy(site, "stranger", 200)
-    await site.clock.advance(300)
+    await site.clock.advance(200)
     assert site.place(ANNA, "2") == "2"
+    assert site.place(ANNA, "2", in_s=600).endswith("plug it in again")
+
+
+async def test_no_claim_excludes_the_account_that_has_bought_most(site) -> None:
+    await site.plug("2")
+    await buy(site, ANNA, 300)
+    await site.clock.advance(400)
+    await buy(site, "stranger", 200)
+    assert site.place(ANNA, "2") == site.place(ANNA) == "2"
+    assert site.place("neighbour", "2").endswith("or wait 4 min")
 
 
 @pytest.mark.heavy

@@ -2,7 +2,6 @@
 
 import pytest
 
-from charger_agent.trade import ChargingTrade
 from tests.stations import site
 from tests.stations.charge_point import ChargePoint
 from tests.stations.charging_station import ChargingStation
@@ -17,13 +16,13 @@ SECOND_PAYER_S = 150
 
 @pytest.fixture(autouse=True)
 def two_payers(monkeypatch):
-    """Let two of the site's kiosks buy at the same outlet, one after the other."""
+    """Let two accounts buy at the same outlet, one after the other."""
 
     def with_second_payer(outlets, cars, **more):
         return site_story(outlets, [*cars, ("second", WANTED_WH, SECOND_PAYER_S)], **more)
 
     monkeypatch.setattr(site, "site_story", with_second_payer)
-    monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda *_: True)
+    monkeypatch.setattr("charger_agent.delivery.CLAIM_S_PER_WH", 0)
 
 
 def starts_of(bench):

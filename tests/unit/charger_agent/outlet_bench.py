@@ -116,6 +116,7 @@ class Bench:
         )
         self._dialogues = 0
         self.debt = 0
+        self.debtors: set[bytes] = set()
 
     async def __aenter__(self) -> Self:
         ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=self._journal)
@@ -129,8 +130,9 @@ class Bench:
         await end_tasks(self._watching)
         await self.trade.close()
 
-    async def _add_debt(self, _buyer: bytes, amount: int) -> None:
+    async def _add_debt(self, buyer: bytes, amount: int) -> None:
         self.debt += amount
+        self.debtors.add(buyer)
 
     async def restart(self, *, off_s: int) -> None:
         await self.__aexit__()

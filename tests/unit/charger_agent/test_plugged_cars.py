@@ -194,7 +194,7 @@ async def test_a_kiosks_visitor_keeps_no_agent_from_its_car(
         await site.trade.arrived(early)
     assert site.place(ANNA) == "1"
     await site.charge(ANNA, "2")
-    await site.charge("kiosk", "2")  # Nor can an agent keep a visitor from the rest of a charge.
+    await site.charge("kiosk", "2")  # The agent has bought no more than the visitor.
 
 
 async def test_who_has_paid_for_nothing_keeps_nobody_from_buying(site: Site) -> None:
