@@ -172,6 +172,6 @@ async def test_a_sale_that_goes_on_in_time_keeps_its_outlet() -> None:
         await bench.wait(CAR_GRACE_S + 100, stalled)
         agreed = bench.ask("anna")
         await bench.trade.deliver(stalled.terms, 11_000)
-        with pytest.raises(PlaceTakenError, match="is occupied"):
+        with pytest.raises(PlaceTakenError, match="another account pays for"):
             await bench.trade.arrived(agreed)
         await bench.wait(1, stalled)
