@@ -86,8 +86,8 @@ CAR_GRACE_S = 600
 """How long sales keep a car's outlet without any energy: buyers pause to check their car, and
 garages lose their connection for minutes. [real s]"""
 
-SALE_GRACE_S = 30
-"""How long each sale keeps it at least: the time to start. [real s]"""
+SALE_GRACE_S = 3
+"""How long each sale keeps it at least: the time for its first voucher. [real s]"""
 
 ENDS_BY_PAYER = frozenset(
     {StopReason.BUYER, StopReason.CREDIT, StopReason.ENERGY, StopReason.TIME, StopReason.UNPAID}

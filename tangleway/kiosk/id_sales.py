@@ -43,6 +43,7 @@ class IdSales:
         price: ShownPrice,
         *,
         window_us: tuple[int, int] | None,
+        is_confirmed: bool,
         skipped: Collection[str] = (),
     ) -> LiveSale | None:
         """Begin a sale for the first payer of an id who can pay, within that link's daily limit.
@@ -50,6 +51,7 @@ class IdSales:
         Args:
             window_us: If the sale follows another one: the first and the last time at which the
                 cable was plugged in. The tariff in `price` is then that of another payer's group.
+            is_confirmed: Whether a station has shown that the car belongs to the id.
             skipped: The payers to leave out.
 
         Raises:
@@ -70,7 +72,12 @@ class IdSales:
                 number = secrets.token_urlsafe(NUMBER_SIZE)
                 try:
                     return await self._kiosk.begin(
-                        number, payer, quote, cable_window_us=window_us, id_hash=id_hash
+                        number,
+                        payer,
+                        quote,
+                        cable_window_us=window_us,
+                        id_hash=id_hash,
+                        is_confirmed_by_id=is_confirmed,
                     )
                 except RefusedError as error:
                     refusal = error
@@ -78,10 +85,7 @@ class IdSales:
 
     async def hand_over(self, ended: VisitorSale) -> None:
         """Let the next payer of an id continue a charge that its payer has given up."""
-        live = await self._follow(ended)
-        # A confirmation on the page does not count: a stranger may have given it.
-        if live is not None and ended.is_confirmed_by_id:
-            live.confirm_by_id()
+        await self._follow(ended)
 
     async def join(self, payer: str, *, seller: str, place: str) -> VisitorSale | None:
         """Begin a payer's own sale behind another payer's, which the station has not confirmed.
@@ -109,6 +113,8 @@ class IdSales:
                 sale.id_hash,
                 sale.quote,
                 window_us=(from_us, sale.cable_by_us),
+                # A confirmation on the page does not count: a stranger may have given it.
+                is_confirmed=sale.is_confirmed_by_id,
                 skipped={sale.payer, *skipped, *(each.payer for each in earlier)},
             )
         return None

@@ -3,8 +3,9 @@
 An *id* names an RFID card, or a car that identifies itself. A station reports the id, but not which
 of its cars is meant. So the kiosk looks at the cables. A car there is
 
-- *unpaid* if no sale runs for it, or
-- *taken* if a sale from a web page runs for it. That payer may be a stranger who is far away.
+- *unpaid* if the kiosk can buy for it now, or
+- *taken* if a sale from a web page runs for it, or the site keeps it for another account. That
+  payer may be a stranger who is far away. A car at a faulty outlet has to wait in the same way.
 """
 
 from collections.abc import Collection
@@ -16,7 +17,8 @@ from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.buying import OfferRefusedError
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.quotes import ShownPrice
-from tangleway.kiosk.sales import VisitorSale
+from tangleway.kiosk.sales import PLUG_SLACK_US, VisitorSale
+from tangleway.negotiation import Element, ElementKind, Tariff
 
 PLUG_IN_US = 3 * S_PER_MINUTE * US_PER_S
 """Maximum time between connecting a car and presenting the card that starts charging. A car that
@@ -29,6 +31,9 @@ abandoned cable would keep all cards from paying at a station. [µs]"""
 CABLE_NEWS_S = 20
 """How long to wait for a sale that was bought before its cable came, and learns of it only from the
 first energy. Sites wait 30 s for the kiosk's answer. [real s]"""
+
+NO_TARIFF = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=0),))
+"""Stands for the price at an outlet for which the site makes no offer now."""
 
 
 class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field="do"):
@@ -52,6 +57,8 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
     in, or if somebody may pay for the owner's car in another way."""
     is_car: bool = False
     """Whether the station has read the id from a car, not from a card."""
+    plugged_before_s: dict[str, int] = {}
+    """For the outlets with a car, paid or not: how long before the reading its cable came. [s]"""
 
 
 class StationCar(NamedTuple):
@@ -63,8 +70,9 @@ class StationCar(NamedTuple):
     """When its cable was plugged in. [µs since the Unix epoch]"""
     is_recent: bool
     """Whether that was within `PLUG_IN_US` before the id was read."""
-    taken_by: VisitorSale | None
-    """The sale that runs for it; None if it is unpaid."""
+    is_taken: bool = False
+    cable_from_us: int = 0
+    """For a taken car: the earliest time that the site may give for its cable. [µs since 1970]"""
 
     @property
     def place(self) -> str:
@@ -74,8 +82,8 @@ class StationCar(NamedTuple):
 class StationCars(NamedTuple):
     cars: list[StationCar]
     """The cars, the latest cable first."""
-    refusals: list[str]
-    """Why the site sells nothing at other outlets with a car."""
+    refusals: dict[str, str]
+    """Why the site sells nothing at outlets with a car, by outlet."""
 
 
 async def cars_at_station(
@@ -99,14 +107,38 @@ async def cars_at_station(
         await kiosk.clock.sleep(1)
 
     taken = [
-        StationCar(sale.quote, sale.plugged_us, is_recent=True, taken_by=sale)
+        _car_of_sale(sale, plugged_us=sale.plugged_us)
         for sale in sales
         if sale.plugged_us >= read_us - PLUG_IN_US
     ]
+    not_for_sale = (set(presented.plugged_before_s) - set(presented.outlets)) | set(refusals)
+    taken += _cars_not_for_sale(kiosk, presented, not_for_sale, read_us=read_us)
     if presented.is_car and not unpaid and not taken:  # It is connected, but takes no energy yet.
-        hiding = [sale for sale in sales if not sale.plugged_us]
-        taken = [StationCar(sale.quote, read_us, is_recent=True, taken_by=sale) for sale in hiding]
+        taken = [_car_of_sale(sale, plugged_us=read_us) for sale in sales if not sale.plugged_us]
     return StationCars(sorted(unpaid + taken, key=lambda car: -car.plugged_us), refusals)
+
+
+def _car_of_sale(sale: VisitorSale, *, plugged_us: int) -> StationCar:
+    return StationCar(
+        sale.quote, plugged_us, is_recent=True, is_taken=True, cable_from_us=sale.cable_from_us
+    )
+
+
+def _cars_not_for_sale(
+    kiosk: Kiosk, presented: PresentedId, places: Collection[str], *, read_us: int
+) -> list[StationCar]:
+    """Return the recent cars at outlets that the site does not sell to the kiosk now."""
+    cars = []
+    for place, before_s in presented.plugged_before_s.items():
+        plugged_us = read_us - before_s * US_PER_S
+        is_recent = plugged_us >= read_us - PLUG_IN_US
+        if is_recent and place in places and kiosk.sale_at(presented.seller, place) is None:
+            price = ShownPrice(seller=presented.seller, place=place, tariff=NO_TARIFF, at_most=0)
+            from_us = plugged_us - 2 * PLUG_SLACK_US  # Both durations are whole seconds.
+            cars.append(
+                StationCar(price, plugged_us, is_recent, is_taken=True, cable_from_us=from_us)
+            )
+    return cars
 
 
 def _page_sales(kiosk: Kiosk, presented: PresentedId) -> list[VisitorSale]:
@@ -120,14 +152,14 @@ async def _unpaid_cars(
     kiosk: Kiosk, presented: PresentedId, payers: Collection[str], *, read_us: int
 ) -> StationCars:
     """Return the unpaid cars, but none that is long abandoned or known to be somebody else's."""
-    found = StationCars([], [])
+    found = StationCars([], {})
     for place in presented.outlets:
         if kiosk.sale_at(presented.seller, place) is not None:
             continue
         try:
             price = await kiosk.quote(presented.seller, place, has_cable=True)
         except OfferRefusedError as error:
-            found.refusals.append(str(error))
+            found.refusals[place] = str(error)
             continue
 
         since_us = read_us - (PLUG_IN_US if place in presented.served else LEFT_US)
@@ -136,5 +168,5 @@ async def _unpaid_cars(
         is_others_car = kiosk.sales.is_others_car
         if not all(is_others_car(price, each, since_us=price.plugged_us) for each in payers):
             is_recent = price.plugged_us >= read_us - PLUG_IN_US
-            found.cars.append(StationCar(price, price.plugged_us, is_recent, taken_by=None))
+            found.cars.append(StationCar(price, price.plugged_us, is_recent))
     return found

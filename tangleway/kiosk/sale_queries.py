@@ -13,6 +13,7 @@ from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.buying import Ending
 from tangleway.kiosk.live_sales import LiveSale
 from tangleway.kiosk.quotes import ShownPrice
+from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
 from tangleway.limits import KIOSK_UNPAID_OUTLET_S
 from tangleway.runtime import Clock
@@ -77,20 +78,39 @@ class SaleQueries:
         """Return the sale that uses an outlet or bay; one that waits for a cable uses none."""
         return next((each for each in self.sales_at(seller, place) if not each.is_waiting), None)
 
+    def ahead_of(self, live: LiveSale) -> LiveSale | None:
+        """Return the sale for which a charge has to wait at its outlet, if any.
+
+        That is the outlet's user, or a sale for the same cable that waits for its rest. Otherwise a
+        stranger's waiting purchase could get between the two parts of an interrupted charge.
+        """
+        sale = live.sale
+        others = [
+            each for each in self.sales_at(sale.quote.seller, sale.quote.place) if each is not live
+        ]
+        users = [each for each in others if not each.is_waiting]
+        interrupted = [
+            each
+            for each in others
+            if each.sale.charged_until_us > sale.cable_from_us and not each.is_ending
+        ]
+        return next(iter(users if sale.charged_until_us else users + interrupted), None)
+
     def awaits_confirmation(self, live: LiveSale) -> bool:
         """Return whether a payer can and must confirm that the right car charges.
 
         Nobody can know that before energy flows. For the sale of an id, the energy counts that
-        another sale buys for the same cable.
+        another payer buys for the same cable.
         """
-        sale = live.sale
-        user = self.user_of(sale.quote.seller, sale.quote.place) if sale.id_hash else None
-        is_behind_charge = (
-            user is not None
-            and user.is_charging.is_set()
-            and user.sale.plugged_us <= sale.cable_by_us
-        )
+        is_behind_charge = bool(live.sale.id_hash) and self.is_behind_charge(live)
         return not live.is_proved.is_set() and (live.is_charging.is_set() or is_behind_charge)
+
+    def is_behind_charge(self, live: LiveSale) -> bool:
+        """Return whether a sale waits while another payer charges the car at its outlet."""
+        sale = live.sale
+        if (user := self.user_of(sale.quote.seller, sale.quote.place)) is None:
+            return live.obstacle is Reason.QUICKER  # That payer buys at the site itself.
+        return user.is_charging.is_set() and user.sale.plugged_us <= sale.cable_by_us
 
     def needs_cable(self, quote: ShownPrice) -> bool:
         """Return whether an outlet is only bought for a car that is already plugged in.
@@ -170,13 +190,6 @@ class SaleQueries:
         )
         return max(charges, key=lambda each: each.began_us, default=None)
 
-    def has_charged(self, quote: ShownPrice, *, since_us: int) -> bool:
-        """Return whether any sale has charged a car at an outlet since a time. [µs since 1970]"""
-        return any(
-            sale.charged_until_us > since_us and sale.outlet == quote.outlet
-            for sale in self.latest_first()
-        )
-
     # Cars that are inside a car park after their sales.
 
     def inside(self) -> list[VisitorSale]:
@@ -208,7 +221,8 @@ class SaleQueries:
         return [
             sale
             for sale in self.latest_first()
-            if sale.id_hash == id_hash and sale.outlet == quote.outlet and sale.began_us >= since_us
+            if (sale.id_hash, sale.outlet) == (id_hash, quote.outlet)
+            and sale.quote.shown_us >= since_us
         ]
 
     def not_handed_over(self, *, since_us: int) -> list[VisitorSale]:
@@ -220,8 +234,8 @@ class SaleQueries:
             and sale.ended_us >= since_us
             and sale.number not in self._live
             and not any(
-                each.number != sale.number and each.quote.shown_us >= sale.ended_us
-                for each in self.begun_by(sale.id_hash, sale.quote, since_us=0)
+                each.number != sale.number
+                for each in self.begun_by(sale.id_hash, sale.quote, since_us=sale.ended_us)
             )
         ]
 

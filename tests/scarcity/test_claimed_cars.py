@@ -95,7 +95,7 @@ async def test_a_visitor_of_the_kiosk(flood, town, monkeypatch) -> None:
                 assert (await deal.result()).bill.usage.energy_wh >= TINY_WH
 
             await until_charging(at, live)
-            assert not live.is_proved.is_set(), "the car may be that account's own"
+            assert live.is_proved.is_set(), "she needs no third tap"
             live.stop()
             await live.is_over.wait()
             await plug(shop, is_in=False)

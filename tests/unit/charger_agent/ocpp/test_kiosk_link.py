@@ -122,6 +122,19 @@ async def test_a_start_at_an_outlet_proves_no_car(
     assert (ids[0]["outlets"], ids[0]["is_certain"]) == (outlets, False)
 
 
+async def test_a_start_with_a_cars_id_proves_that_car(
+    tmp_path: Path, ids: list[dict[str, Any]]
+) -> None:
+    """The id has come through this outlet's cable, so its driver needs no phone."""
+    async with station(tmp_path, ids, c1="Preparing", c2="Preparing") as point:
+        now = {"timestamp": datetime.now(UTC).isoformat()}
+        begun = await point.say("StartTransaction", connectorId=2, idTag=CAR, meterStart=0, **now)
+        end = {"transactionId": begun["transactionId"], "reason": "DeAuthorized"}
+        await point.say("StopTransaction", meterStop=0, **end, **now)
+        await until(lambda: ids, "the id")
+    assert (ids[0]["outlets"], ids[0]["is_certain"]) == (["bay 2"], True)
+
+
 async def test_a_car_that_has_charged_is_named_until_it_leaves(
     tmp_path: Path, ids: list[dict[str, Any]]
 ) -> None:
@@ -139,6 +152,17 @@ async def test_a_car_that_has_charged_is_named_until_it_leaves(
         await point.say("Authorize", idTag=CARD)
         await until(lambda: len(ids) > 1, "both ids")
     assert [each["served"] for each in ids] == [["bay 1"], []]
+
+
+async def test_an_id_comes_with_the_age_of_each_cable(
+    tmp_path: Path, ids: list[dict[str, Any]]
+) -> None:
+    """A stranger may already pay for the car of the card's owner."""
+    async with station(tmp_path, ids, paid=2, c1="Available", c2="Charging") as point:
+        await point.say("Authorize", idTag=CARD)
+        await until(lambda: ids, "the id")
+    assert list(ids[0]["plugged_before_s"]) == ["bay 2"]
+    assert 0 <= ids[0]["plugged_before_s"]["bay 2"] < 60
 
 
 async def test_a_cars_id_is_sent_again_after_an_outage_until_the_car_leaves(

@@ -1,0 +1,162 @@
+"""An account that buys at the site itself takes a visitor's cable: the kiosk's sale takes over."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from ledger_core import RefusedError
+from tangleway.kiosk import kiosk
+from tangleway.kiosk.live_sales import LiveSale
+from tangleway.kiosk.sales import VisitorSale
+from tangleway.kiosk.visitor_purchases import PROOF_S
+from tangleway.negotiation import Needs, Service
+from tangleway.runtime import Deal
+from tests.market.shopper import shopper
+from tests.market.shops import Shop
+from tests.market.town import GRANT, Town
+from tests.market.town_kiosk import town_kiosk
+from tests.unit.tangleway.kiosk import test_cables
+from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging
+from tests.unit.tangleway.kiosk.test_false_links import CAR, readers_with_links, until_paying
+from tests.unit.tangleway.kiosk.test_readers import TAP
+from tests.visitor_phone import phone_of
+
+pytestmark = pytest.mark.heavy
+
+town, shop = test_cables.town, test_cables.shop
+
+SOLD = {"outlets": (), "plugged_before_s": {"left": 1}}
+"""What a station reports if somebody has bought for the cable that has just come."""
+
+
+@asynccontextmanager
+async def strangers_charge(town: Town, shop: Shop, energy_wh: int) -> AsyncIterator[Deal]:
+    """Plug in at the left outlet, where a far-away account buys at once."""
+    await town.grant("stranger")
+    async with shopper(town, "stranger") as stranger:
+        stranger.desk.goes_on = True
+        await plug(shop)
+        deal = await stranger.agree(Service.CHARGE, Needs(energy_wh=energy_wh, place="left"))
+        assert await deal.begin(11_000)
+        yield deal
+
+
+@pytest.mark.parametrize("has_ended", [False, True])
+async def test_a_car_that_identifies_itself_takes_over(
+    town: Town, shop: Shop, *, has_ended: bool
+) -> None:
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        async with strangers_charge(town, shop, 30) as deal:
+            if has_ended:
+                await deal.result()
+            late = {"outlets": ("left",), "plugged_before_s": {"left": 15}}
+            await readers.present(replace(CAR, **(late if has_ended else SOLD)))
+            assert (await until_paying(at, owner)).is_proved.is_set()
+
+
+async def test_the_driver_takes_over_from_a_sale_without_power(
+    town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("charger_agent.delivery.CAR_GRACE_S", 0)
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        async with strangers_charge(town, shop, 5_000) as deal:
+            deal.demand(1)
+            await readers.present(replace(CAR, **SOLD))
+            await until_paying(at, owner)
+            assert "has taken over" in (await deal.result()).reason
+
+
+@pytest.mark.parametrize("confirms_by", ["nothing", "card", "phone"])
+async def test_an_rfid_card_is_confirmed_while_the_other_account_pays(
+    town: Town, shop: Shop, tmp_path: Path, confirms_by: str
+) -> None:
+    async with (
+        town_kiosk(town, "mill") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        owner = await at.cards.find(code := await at.cards.issue(GRANT))
+        readers = await readers_with_links(at, owner)
+        async with strangers_charge(town, shop, 100):
+            await readers.present(replace(TAP, **SOLD))
+            await town.clock.sleep(25)
+            if confirms_by == "card":
+                await readers.present(replace(TAP, outlets=(), plugged_before_s={"left": 26}))
+            if confirms_by == "phone":
+                await phone.load("/at/mill/left")
+                await phone.tap(code=code)
+                await phone.tap(do="proved")
+                await phone.until("do nothing")
+            live = await until_paying(at, owner)
+            assert live.is_proved.is_set() is (confirms_by != "nothing")
+
+
+async def test_a_thiefs_account_gets_no_card_to_pay_for_his_car(town: Town, shop: Shop) -> None:
+    """He plugs in without paying, and buys for the cable of the card's owner."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, await at.card())
+        await plug(shop, "right")
+        async with strangers_charge(town, shop, 1_000):
+            tap = replace(TAP, outlets=("right",), plugged_before_s={"right": 4, "left": 1})
+            with pytest.raises(RefusedError, match="more than one car waits"):
+                await readers.present(tap)
+
+
+async def test_a_car_that_is_read_again_is_not_taken_for_its_neighbour(
+    town: Town, shop: Shop
+) -> None:
+    """It has long been full at the right outlet, and the neighbour has just paid on the page."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop, "right")
+        await town.clock.sleep(190)
+        neighbour = await pay(at, "neighbour")
+        await plug(shop)
+        await until_charging(at, neighbour)
+        await readers.present(replace(CAR, is_certain=False, outlets=("right",), served=("right",)))
+        neighbour.stop()
+
+        live = await until_paying(at, owner)
+        await town.clock.sleep(PROOF_S + 1)
+        assert live.is_ending
+
+
+async def test_a_confirmation_is_saved_with_the_sale(
+    town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """So a crash cannot lose it, neither for the first payer nor for the next one."""
+    first_writes: list[VisitorSale] = []
+
+    async def save_changes(journal: object, live: LiveSale, **changes: object) -> None:
+        if not live.is_saved.is_set():
+            first_writes.append(live.sale)
+        await save(journal, live, **changes)
+
+    save = kiosk.save_changes
+    monkeypatch.setattr(kiosk, "save_changes", save_changes)
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, first := await at.card(), second := await at.card())
+        await plug(shop)
+        await readers.present(CAR)
+        (await until_paying(at, first)).stop()
+        await until_paying(at, second)
+    assert [sale.is_confirmed_by_id for sale in first_writes] == [True, True]
+
+
+async def test_a_waiting_stranger_does_not_get_between_the_parts_of_a_charge(
+    town: Town, shop: Shop
+) -> None:
+    """The site would name his sale as the car's last one, so her charge could not go on."""
+    async with town_kiosk(town, "mill") as at:
+        quote = replace(await at.kiosk.quote("mill", "left"), by_cable=True)
+        hers, his = (at.kiosk._new_sale(name, name, quote, window_us=None) for name in "ab")
+        interrupted = LiveSale(replace(hers, charged_until_us=hers.began_us + 1))
+        waiting = LiveSale(his)
+        at.kiosk._live |= {"a": interrupted, "b": waiting}
+        assert at.kiosk._charges._yields_to_other(waiting)
+        assert not at.kiosk._charges._yields_to_other(interrupted)
