@@ -30,6 +30,7 @@ from structlog.typing import FilteringBoundLogger
 from charger_agent.between_bills import SAVE_S, BetweenBills
 from charger_agent.charging_offers import fee_left_permille
 from charger_agent.charging_session import (
+    FLOWS_W,
     PLUG_IN_TIMEOUT_S,
     USABLE_W,
     begin_session,
@@ -580,21 +581,25 @@ class OutletDelivery:
     # A buyer that keeps the power from the car.
 
     @property
-    def _is_power_kept_back(self) -> bool:
-        """Whether the buyer sends no voucher, or asks for too little power for a car to charge."""
+    def is_stalled_by_buyer(self) -> bool:
+        """Whether a served car blocks its outlet, and its buyer keeps both power and fee away.
+
+        Such a buyer sends no voucher, or asks for so little power that its car cannot charge.
+        """
         visit = self.visit
-        if visit.trouble is not None:
+        if not (visit.has_blocking_fee and self._was_served) or visit.trouble is not None:
             return False
-        asks_too_little = visit.demand_w < USABLE_W and not self._site.power.has_to_wait(visit)
+        asks_too_little = 0 < visit.demand_w < USABLE_W and not self._site.power.has_to_wait(visit)
         return visit.awaits_voucher or (asks_too_little and visit.stage is not Stage.CHARGED)
 
     @property
-    def is_stalled_by_buyer(self) -> bool:
-        """Whether a served car blocks its outlet, and its buyer keeps both power and fee away."""
-        visit = self.visit
-        is_billed_as_idle = not visit.demand_w and not visit.awaits_voucher
-        has_fee = visit.has_blocking_fee and self._was_served
-        return has_fee and self._is_power_kept_back and not is_billed_as_idle
+    def _is_power_kept_back(self) -> bool:
+        """Whether the car gets no power because of what its buyer has ordered, or has not paid."""
+        visit, outlet = self.visit, self.visit.outlet
+        least_w = max(USABLE_W, outlet.power_w_min)
+        asks_too_little = outlet.limit_for_w(visit.demand_w) < least_w and visit.power_w < FLOWS_W
+        wants_none = visit.stage is Stage.CHARGED or self._site.power.is_deferred(visit)
+        return visit.awaits_voucher or asks_too_little or wants_none
 
     def yields_to(self, buyer: bytes) -> bool:
         """Return whether another account may take the outlet from this sale.

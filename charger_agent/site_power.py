@@ -278,7 +278,11 @@ class SitePower:
     def has_to_wait(self, visit: ChargingVisit) -> bool:
         """Return whether the site gives a car no power for now."""
         gets_nothing = visit.demand_w > 0 and not self._sharing.limit_w(visit.outlet.name)
-        return gets_nothing or visit.outlet.name in self._site.waiting
+        return gets_nothing or self.is_deferred(visit)
+
+    def is_deferred(self, visit: ChargingVisit) -> bool:
+        """Return whether a car waits for cheaper hours, because its buyer says that it stays."""
+        return visit.outlet.name in self._site.waiting
 
     def release(self, visit: ChargingVisit) -> None:
         """Give a car's share of the site's power to the others, and reset the phases."""

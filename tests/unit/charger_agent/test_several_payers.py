@@ -140,12 +140,15 @@ async def stall(bench: Bench, trick: str) -> Memory:
     bench.device.is_full = True
     if trick == "no voucher":
         await bench.trade.pause(sale.terms)
+    elif trick == "cheaper hours":
+        bench.trade.defer_charging(frozenset({"1"}))
     else:
-        await bench.trade.deliver(sale.terms, 1)
+        bench.trade.site.outlets["1"].power_w_min = 4_140
+        await bench.trade.deliver(sale.terms, 1 if trick == "one watt" else 4_000)
     return sale
 
 
-@pytest.mark.parametrize("trick", ["no voucher", "one watt"])
+@pytest.mark.parametrize("trick", ["no voucher", "one watt", "below 6 A", "cheaper hours"])
 async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str) -> None:
     async with Bench() as bench:
         stalled = await stall(bench, trick)
@@ -161,6 +164,7 @@ async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str)
         assert over.value.why is StopReason.UNPAID
         await bench.stop(stalled)
         bench.device.is_full = False
+        bench.trade.defer_charging(frozenset())
         await bench.wait(1)
         await bench.wait(5, sale := await starting)
         assert billed_wh(sale) >= 50
