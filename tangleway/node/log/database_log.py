@@ -126,12 +126,11 @@ class LogReading(ABC):
             LogDamagedError: An entry is damaged or missing.
         """
         start, digest = self._entry_start(first)
-        query = select(BATCH).where(BATCH.c.first >= start).order_by(BATCH.c.first)
-        if stop is not None:
-            query = query.where(BATCH.c.first < stop)
+        query = _ENTRIES_FROM if stop is None else _ENTRIES_BETWEEN
         try:
             with self._connection() as connection:
-                for row in connection.execute(query).yield_per(ROWS_AT_ONCE):
+                rows = connection.execute(query, {"start": start, "stop": stop})
+                for row in rows.yield_per(ROWS_AT_ONCE):
                     entry = self._checked_entry(row, start, digest)
                     yield entry
                     start += entry.count
@@ -246,7 +245,7 @@ class LogReading(ABC):
 
     def _read_end(self) -> tuple[int, bytes]:
         """Return the log's size and last digest."""
-        rows = self._read_headers(_HEADERS_LATEST_FIRST, 1)
+        rows = self._read_headers(_LAST_HEADER)
         if not rows or rows[0].first < self._first:
             return self._first, self._first_digest
         return rows[0].first + rows[0].length, bytes(rows[0].digest)
@@ -255,11 +254,8 @@ class LogReading(ABC):
         """Return where the entry with a given position begins, and the log's digest there."""
         if position <= self._first:
             return self._first, self._first_digest
-        up_to_position = _HEADERS_LATEST_FIRST.where(
-            BATCH.c.first <= position, BATCH.c.first >= self._first
-        )
         # The last entry that begins at or before the position, and the entry before that one.
-        rows = self._read_headers(up_to_position, 2)
+        rows = self._read_headers(_TWO_HEADERS_UP_TO, start=self._first, position=position)
         if rows and rows[0].first + rows[0].length <= position:  # the position is after its end
             return rows[0].first + rows[0].length, rows[0].digest
         if len(rows) < 2:  # no entry before this one, whose digest would be needed
@@ -267,11 +263,11 @@ class LogReading(ABC):
         return rows[0].first, rows[1].digest
 
     def _read_headers(
-        self, query: Select[tuple[int, int, bytes]], count: int
+        self, query: Select[tuple[int, int, bytes]], **positions: int
     ) -> Sequence[Row[tuple[int, int, bytes]]]:
-        """Return first position, length and digest of the last entries that a query finds."""
+        """Return first position, length and digest of the entries that a query finds."""
         try:
-            rows = self._reader.execute(query.limit(count)).all()
+            rows = self._reader.execute(query, positions).all()
             for row in rows:
                 _check_header(row)
         except UNREADABLE as error:
@@ -326,9 +322,19 @@ def _check_header(row: Row[tuple[int, int, bytes]]) -> None:
         raise ValueError("an entry was altered")
 
 
+# Clients can ask for these queries at any rate. So they are built only once: building takes longer
+# than executing them.
+
+_ENTRIES_FROM = select(BATCH).where(BATCH.c.first >= bindparam("start")).order_by(BATCH.c.first)
+_ENTRIES_BETWEEN = _ENTRIES_FROM.where(BATCH.c.first < bindparam("stop"))
+
 _HEADERS_LATEST_FIRST = select(BATCH.c.first, BATCH.c.length, BATCH.c.digest).order_by(
     BATCH.c.first.desc()
 )
+_LAST_HEADER = _HEADERS_LATEST_FIRST.limit(1)
+_TWO_HEADERS_UP_TO = _HEADERS_LATEST_FIRST.where(
+    BATCH.c.first.between(bindparam("start"), bindparam("position"))
+).limit(2)
 
 
 def _record_query() -> Select[tuple[int, bytes]]:
@@ -341,8 +347,6 @@ def _record_query() -> Select[tuple[int, bytes]]:
 
 
 _RECORD_AT = _record_query()
-"""The query for one record. It is built only once, because building takes longer than executing
-it."""
 
 
 RECORDS_AT_ONCE = 65_536
