@@ -210,9 +210,8 @@ def _verify_and_print(
                 size_of=lambda found: found.ledger.cosigned.checkpoint.size,
             )
             found, sale = session.ledger, _sale_text(session, names or {})
-            proves = (
-                f"the payment for a session of {session.terms.service}{_signed_meter_text(content)}"
-            )
+            meter_remark = _check_signed_values(content)
+            proves = f"the payment for a session of {session.terms.service}{meter_remark}"
             ledger_receipt = SessionReceipt.parse(content).ledger.encode()
         else:
             found = check_by_terms(
@@ -276,8 +275,8 @@ def _sale_text(session: VerifiedSession, names: Mapping[str, str]) -> str:
     return f"{buyer} paid {seller} {paid} for {what}, {at:%Y-%m-%d %H:%M} UTC; "
 
 
-def _signed_meter_text(content: bytes) -> str:
-    """Return a sentence on the signed meter values in a session's receipt.
+def _check_signed_values(content: bytes) -> str:
+    """Check the signed meter values in a session's receipt, and return a remark with the result.
 
     Raises:
         SessionReceiptError: The signed values do not match the receipt.

@@ -19,6 +19,9 @@ from tangleway.negotiation.messages import (
     StopReason,
 )
 
+CAR_CHANGE_S = 15.0
+"""The shortest time in which one car can leave and another be plugged in. [real s]"""
+
 
 class Ending(StrEnum):
     """What has happened at the end of a buyer's dialogue."""

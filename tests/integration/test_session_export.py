@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from tangleway.cli.command import run_command
-from tangleway.cli.receipt import _signed_meter_text
+from tangleway.cli.receipt import _check_signed_values
 from tangleway.negotiation import (
     Memory,
     Role,
@@ -186,11 +186,11 @@ def test_signed_values_come_from_the_receipts(
     [record] = json.loads(file.read_text("utf-8"))
     jsonschema.validate(record, CDR)
     assert record["signed_data"]["encoding_method"] == "OCMF"
-    assert _signed_meter_text(receipt.read_bytes()) == " (signed meter values: 1 genuine)"
+    assert _check_signed_values(receipt.read_bytes()) == " (signed meter values: 1 genuine)"
     altered = msgspec.structs.replace(genuine, data=genuine.data.replace('"RV":1.0', '"RV":9.0'))
     assert altered != genuine
     with pytest.raises(SessionReceiptError, match="has not signed the values"):
-        _signed_meter_text(with_signed(altered))
+        _check_signed_values(with_signed(altered))
 
 
 def test_wrong_input_is_named(run: Path, capsys: pytest.CaptureFixture[str]) -> None:

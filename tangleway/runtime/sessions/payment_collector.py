@@ -105,7 +105,7 @@ class PaymentCollector:
         """
         try:
             if not await self._parents.are_known(record):
-                self._stop("the voucher names parents that the ledger does not have")
+                self._stop_as_unpaid("the voucher names parents that the ledger does not have")
                 return False
         except UnavailableError:
             # The meter message, and so the voucher, is repeated until the voucher is accepted.
@@ -115,7 +115,7 @@ class PaymentCollector:
         except TanglewayError:
             return True  # It is not a record at all: the dialogue reports that.
         if self._memory.phase is Phase.OPEN and await self._checks.is_closed(self._memory.hold):
-            self._stop(CLOSED_BY_BUYER)
+            self._stop_as_unpaid(CLOSED_BY_BUYER)
         return True
 
     async def has_open_hold(self, hold: bytes) -> bool:
@@ -225,7 +225,7 @@ class PaymentCollector:
         """Release a hold, and pass the result to the dialogue."""
         await self._pass_on_result(await self._checks.give_back(hold))
 
-    def _stop(self, reason: str) -> None:
+    def _stop_as_unpaid(self, reason: str) -> None:
         stop = partial(stop_if_delivering, self._dialogue, why=StopReason.UNPAID)
         self._session.post(partial(stop, reason))
 
