@@ -1,5 +1,6 @@
 """Common parts of the verbs for auditors: trust policies, progress, and results."""
 
+import logging
 import sys
 import time
 from pathlib import Path
@@ -42,9 +43,12 @@ class AuditProgress:
 
 
 def log_to_stderr() -> None:
-    """Send log messages to standard error, because standard output may receive a document."""
-    # Created for each message, so that it uses the present standard error.
-    structlog.configure(logger_factory=lambda *_: structlog.PrintLogger(sys.stderr))
+    """Log only warnings and errors, to standard error: standard output may receive a document."""
+    structlog.configure(
+        wrapper_class=structlog.make_filtering_bound_logger(logging.WARNING),
+        # Created for each message, so that it uses the present standard error.
+        logger_factory=lambda *_: structlog.PrintLogger(sys.stderr),
+    )
 
 
 def say_facts(facts: dict[str, Any], *, as_json: bool) -> None:
