@@ -488,6 +488,8 @@ class OutletDelivery:
         is_full_or_pausing = is_offered and visit.goes_on and visit.meter.has_delivered
         if is_blocking or is_full_or_pausing:
             visit.obstacle, why = CAR_TAKES_NOTHING, StopReason.ENERGY
+        elif self._asks_too_little:  # No fault, or anybody could take the outlet out of service.
+            visit.obstacle, why = visit.obstacle or fault, StopReason.FAULT
         else:
             visit.obstacle, why = visit.obstacle or fault, StopReason.FAULT
             # Only a car that never began, at an outlet that is on, may itself be the cause.
@@ -589,17 +591,22 @@ class OutletDelivery:
         visit = self.visit
         if not (visit.has_blocking_fee and self._was_served) or visit.trouble is not None:
             return False
-        asks_too_little = 0 < visit.demand_w < USABLE_W and not self._site.power.has_to_wait(visit)
-        return visit.awaits_voucher or (asks_too_little and visit.stage is not Stage.CHARGED)
+        asks_for_trickle = 0 < visit.demand_w < USABLE_W and not self._site.power.has_to_wait(visit)
+        return visit.awaits_voucher or (asks_for_trickle and visit.stage is not Stage.CHARGED)
 
     @property
     def _is_power_kept_back(self) -> bool:
         """Whether the car gets no power because of what its buyer has ordered, or has not paid."""
+        visit = self.visit
+        wants_none = visit.stage is Stage.CHARGED or self._site.power.is_deferred(visit)
+        return visit.awaits_voucher or self._asks_too_little or wants_none
+
+    @property
+    def _asks_too_little(self) -> bool:
+        """Whether no power flows, and the buyer asks for less than cars need at this outlet."""
         visit, outlet = self.visit, self.visit.outlet
         least_w = max(USABLE_W, outlet.power_w_min)
-        asks_too_little = outlet.limit_for_w(visit.demand_w) < least_w and visit.power_w < FLOWS_W
-        wants_none = visit.stage is Stage.CHARGED or self._site.power.is_deferred(visit)
-        return visit.awaits_voucher or asks_too_little or wants_none
+        return outlet.limit_for_w(visit.demand_w) < least_w and visit.power_w < FLOWS_W
 
     def yields_to(self, buyer: bytes) -> bool:
         """Return whether another account may take the outlet from this sale.

@@ -6,9 +6,8 @@ buyer that names no place is offered one without a car, unless only one place is
 simulated device learns about a car from the sale itself, so it shows no car before the sale.
 
 Anybody can pay from far away, and stop again. So a seller can limit a claim to the time that its
-payer has earned (`extend_claim`). After that, the car is also sold to other accounts that are at
-the site, if they name its place or the site has only one. No claim excludes the car's main payer
-(see `occupancy.py`).
+payer has earned (`extend_claim`). After that, the car is also sold to other accounts, if they name
+its place or the site has only one. No claim excludes the car's main payer (see `occupancy.py`).
 """
 
 import math
@@ -149,8 +148,8 @@ class PlaceAccess(Occupancies):
         """
         # An agreement that has lost its reservation may be from before this car came.
         is_current = place.dialogue == dialogue or self.yields(place)
-        is_outdated = self._has_other_payer(place.name, buyer) and not is_current
-        if is_outdated or self._why_for_others(place, buyer, is_on_its_way=False):
+        is_outdated = self.has_other_payer(place.name, buyer) and not is_current
+        if is_outdated or self._why_for_others(place, buyer):
             raise PlaceTakenError(
                 f"{place.kind} {place.name!r} is taken by a car that another account pays for"
             )
@@ -167,7 +166,7 @@ class PlaceAccess(Occupancies):
     # Offers.
 
     def choices(
-        self, buyer: bytes, name: str, places: Iterable[PlaceT], *, is_on_its_way: bool = False
+        self, buyer: bytes, name: str, places: Iterable[PlaceT]
     ) -> tuple[Sequence[PlaceT], ...] | str:
         """Return the places that may be sold to a buyer, or the reason why there are none.
 
@@ -175,7 +174,6 @@ class PlaceAccess(Occupancies):
             buyer: The account that asks.
             name: The place that it names, or empty.
             places: All places of the site, the best first.
-            is_on_its_way: Whether the buyer arrives later, so that no other payer's car is its own.
 
         Returns:
             Groups of places. A place is offered only if all places in earlier groups are taken.
@@ -184,10 +182,7 @@ class PlaceAccess(Occupancies):
             own. A buyer whose car has recently left or did not come gets only places with a car.
         """
         site_places = list(places)
-        reasons = {
-            place.name: self._why_for_others(place, buyer, is_on_its_way=is_on_its_way)
-            for place in site_places
-        }
+        reasons = {place.name: self._why_for_others(place, buyer) for place in site_places}
         if name:
             named = [place for place in site_places if place.name == name]
             if not named:
@@ -218,26 +213,25 @@ class PlaceAccess(Occupancies):
         """Return why a place is sold to nobody now; empty if it is free."""
         if place.state is PlaceState.FREE or self.yields(place):
             return ""
-        return f"{place.kind} {place.name!r} is {place.state}" + (
-            place.fault and f": {place.fault}"
-        )
+        title = f"{place.kind} {place.name!r}"
+        return f"{title} is {place.state}" + (place.fault and f": {place.fault}")
 
-    def _why_for_others(self, place: ServicePlace, buyer: bytes, *, is_on_its_way: bool) -> str:
+    def _why_for_others(self, place: ServicePlace, buyer: bytes) -> str:
         """Return why a place is only sold to other accounts; empty if it is not."""
         title = f"{place.kind} {place.name!r}"
         if not self.admits(place.name, buyer):
             return f"{title} is reserved for other accounts"
-        if not self._has_other_payer(place.name, buyer):
+        if not self.has_other_payer(place.name, buyer):
             return ""
 
         served = f"the car at {title} was served for another account: {self._texts.served}"
         until_us = self._cars[place.name].claimed_until_us
-        if until_us is None or is_on_its_way:
+        if until_us is None:
             return served
         minutes = math.ceil((until_us - self._clock.now_us()) / US_PER_S / S_PER_MINUTE)
         return f"{served}, or wait {minutes} min" if minutes > 0 else ""
 
-    def _has_other_payer(self, name: str, buyer: bytes) -> bool:
+    def has_other_payer(self, name: str, buyer: bytes) -> bool:
         """Return whether a place has a car that was served, and does not count as a buyer's."""
         car = self._cars.get(name)
         return car is not None and bool(car.payer) and not self._is_own_car(name, buyer)

@@ -63,7 +63,7 @@ async def test_a_claim_lasts_as_long_as_its_energy_has_earned(site) -> None:
 
     await site.clock.advance(200)
     assert site.place(ANNA, "2") == "2"
-    assert site.place(ANNA, "2", in_s=600).endswith("plug it in again")
+    assert site.place(ANNA, "2", in_s=600).endswith("is still plugged in")
 
 
 async def test_no_claim_excludes_the_account_that_has_bought_most(site) -> None:

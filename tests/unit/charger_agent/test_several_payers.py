@@ -170,6 +170,19 @@ async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str)
         assert billed_wh(sale) >= 50
 
 
+async def test_an_order_below_6_a_takes_no_outlet_out_of_service() -> None:
+    async with Bench() as bench:
+        bench.device.plug_in()
+        bench.device.is_full = True  # No car charges with so little.
+        bench.trade.site.outlets["1"].power_w_min = 4_140
+        sale = await bench.start("stranger")
+        await bench.trade.deliver(sale.terms, 4_000)
+        await bench.wait(150, sale)
+        assert "delivered nothing" in bench.trade.obstacle(sale.terms)
+        await bench.stop(sale)
+        assert isinstance(bench.ask("anna"), Memory)
+
+
 async def test_a_sale_that_goes_on_in_time_keeps_its_outlet() -> None:
     async with Bench() as bench:
         stalled = await stall(bench, "no voucher")
