@@ -38,7 +38,7 @@ def paid_s(outlet):
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("device", ["goe", "ocpp16"])
+@pytest.mark.parametrize("device", ["goe", "ocpp16", "everest"])
 def test_a_charged_car_pays_from_its_hold_and_owes_the_rest(device):
     async def story(outlet):
         await outlet.flowed(WANTED_WH - 2)

@@ -1,12 +1,14 @@
 """Stations that start only once for each cable, as EVerest does: a second payer takes over."""
 
+from functools import partial
+
 import pytest
 
 from tests.stations import site
 from tests.stations.charge_point import ChargePoint
 from tests.stations.charging_station import ChargingStation
 from tests.stations.site import WANTED_WH, play
-from tests.virtual_site import site_story
+from tests.virtual_site import PRICE, site_story
 
 pytestmark = pytest.mark.heavy
 
@@ -65,3 +67,16 @@ def test_the_next_car_gets_its_own_transaction(kind):
     bench = play(kind, story, starts_once=True)
     bench.check(wanted_wh=2 * WANTED_WH)
     assert starts_of(bench) == 2
+
+
+@pytest.mark.parametrize("kind", [ChargePoint, ChargingStation])
+def test_a_blocking_fee_does_not_end_the_transaction(kind, monkeypatch):
+    """The first payer's order is complete, and its sale idles until the second takes over."""
+    monkeypatch.setattr("charger_agent.delivery.CAR_GRACE_S", 0)
+    elements = [{"kind": "energy", "price": PRICE}, {"kind": "parking_time", "price": 1}]
+    pricing = {"tariff": {"elements": elements}, "load_percent": 0}
+    monkeypatch.setattr(site, "site_story", partial(site.site_story, pricing=pricing))
+
+    bench = play(kind, starts_once=True)
+    assert bench.plug.delivered_wh >= 2 * WANTED_WH, bench.told()
+    assert (len(bench.sold["odd"].ends), starts_of(bench)) == (2, 1)
