@@ -1,16 +1,16 @@
-"""Lost tickets: the way out for a car at the exit whose driver cannot name its stay.
+"""Lost tickets: the way out for a car whose driver cannot name its stay.
 
 The car has slipped in behind another, staff have let it in, a stranger has paid for it, or its
-driver has lost phone and card. The buyer may be anybody, anywhere. So a *lost ticket* gives no
-power over a stay. It is a record of its own (`ParkedCar.ticket`), which owes as much as the car and
-is paid like any other debt. It has no bay, and counts neither as a car inside nor as a debtor.
+driver has lost phone and card or switched accounts. The buyer may be anybody, anywhere. So a *lost
+ticket* gives no power over a stay. It is a record of its own (`ParkedCar.ticket`), which owes as
+much as the car and is paid like any other debt. It has no bay, and counts neither as a car inside
+nor as a debtor.
 
-Only when a vehicle has gone through the exit on it does the car's own stay end.
+Only a vehicle that goes through the exit on it changes stays: it ends the stay of the car that the
+camera knows, and is an unknown exit otherwise (`parking_agent.doubts`).
 """
 
-from collections.abc import Callable, Iterable
-
-from parking_agent.stays import LostTicket, ParkedCar
+from parking_agent.stays import Departure, LostTicket, ParkedCar, excuse_time
 
 NO_CAR_AT_EXIT = "no car is at the exit that has yet to pay: drive up to the barrier"
 """The refusal of a lost ticket."""
@@ -25,11 +25,16 @@ def ticket_for_known_car(parked: ParkedCar, *, number: bytes, buyer: bytes) -> P
     return _owing_like(parked, LostTicket(pays_for=parked.stay), number=number, buyer=buyer)
 
 
-def ticket_for_any_car(
-    cars: Iterable[ParkedCar], debt_of: Callable[[ParkedCar], int], *, number: bytes, buyer: bytes
-) -> ParkedCar:
-    """Return a lost ticket that is no bargain for any of the cars that may be at the exit."""
-    return _owing_like(max(cars, key=debt_of), LostTicket(), number=number, buyer=buyer)
+def ticket_for_any_car(parked: ParkedCar, *, number: bytes, buyer: bytes, now_us: int) -> ParkedCar:
+    """Return a lost ticket that is no bargain for one car, and opens the exit for any.
+
+    If the count at the exit says that this car has left, the ticket owes what the car owed then. So
+    a miscount deletes no debt, and a car that is gone raises the price no further.
+    """
+    ticket = _owing_like(parked, LostTicket(), number=number, buyer=buyer)
+    if parked.departure is Departure.COUNTED and parked.unseen_exit_us is not None:
+        excuse_time(ticket, now_us - parked.unseen_exit_us, pass_us=0)
+    return ticket
 
 
 def _owing_like(parked: ParkedCar, ticket: LostTicket, *, number: bytes, buyer: bytes) -> ParkedCar:

@@ -555,7 +555,7 @@ class ParkingByHand:
         Raises:
             InputError: There is no such car.
         """
-        everybody = (*self._trade.cars, *self._trade.presumed_gone)
+        everybody = (*self._trade.cars, *self._trade.unsettled)
         cars = everybody if who == EVERYBODY else (self._find_car(who),)
         results = [await self._end_stay(parked) for parked in cars]
         self._trade.left_unnamed = max(0, self._trade.left_unnamed - len(cars))
@@ -563,7 +563,7 @@ class ParkingByHand:
 
     async def _end_stay(self, parked: ParkedCar) -> str:
         """Record that a car has left; return which bay is free now, and what was not paid."""
-        if parked.is_presumed_gone:  # Its bay may have another car by now.
+        if parked.is_out:  # Its bay may have another car by now.
             await self._trade.note_left(parked)
             return f"the car from {parked.bay or 'no bay'} has left"
         owed = self._trade.owed(parked)
@@ -590,7 +590,7 @@ class ParkingByHand:
         """
         found = [
             parked
-            for parked in (*self._trade.cars, *self._trade.presumed_gone)
+            for parked in (*self._trade.cars, *self._trade.unsettled)
             if (parked.bay == who and not parked.is_out)
             or parked.stay.hex().startswith(who.lower())
         ]

@@ -111,7 +111,7 @@ class PassRules:
 
     def may_be_debtor(self, sighting: Sighting, *, payer: ParkedCar) -> bool:
         """Return whether a vehicle may be a debtor. One that matches no stay may be any car."""
-        cars = self.cars_matching(sighting) or [*self._stays, *self._stays.presumed_gone]
+        cars = self.cars_matching(sighting) or [*self._stays, *self._stays.unsettled]
         return any(car is not payer and car.is_in and self._is_debtor(car, payer) for car in cars)
 
 

@@ -19,16 +19,17 @@ three kinds of dialogues:
 - A late payment: the same, but the car has left on a promise. See `Terms.is_paid_later`.
 """
 
+from ledger_core.units import US_PER_S
 from parking_agent.barriers import simulate_arrival, simulate_departure
 from parking_agent.bays import Stay
 from parking_agent.errors import PassbackError, SiteClosedError
-from parking_agent.parking_offers import ParkingOffers
+from parking_agent.parking_offers import WAY_OUT_S, ParkingOffers
 from parking_agent.parking_site import ParkingVisit
 from parking_agent.plates import Plate
 from parking_agent.policy import priced_s
 from parking_agent.stays import LEAVES_FREELY, NO_BAY, Debt, ParkedCar, may_leave
 from parking_agent.way_in import CAR_IN_FRONT, Arrival
-from tangleway.negotiation import ENDS, Memory, Reading, State, StopReason, Terms
+from tangleway.negotiation import ENDS, Memory, Reading, State, StopReason, Terms, Usage
 from tangleway.runtime import (
     DeliveryOverError,
     DriverError,
@@ -62,7 +63,7 @@ class ParkingTrade(ParkingOffers):
             self._restore_payment(memory, terms)
             return
 
-        parked = self._stays.find(memory.dialogue)
+        parked = self._stays.of_dialogue(memory.dialogue)
         if parked is None and memory.call is not None and memory.call.has_no_ticket:
             return  # Nobody knows any longer for which car it was offered: `arrived` refuses it.
         if parked is None and memory.first is not None:  # It has a first reading, so it entered.
@@ -95,7 +96,7 @@ class ParkingTrade(ParkingOffers):
         """
         parked = self._car_named_in_call(memory)
         if parked is None and terms.place == NO_BAY:
-            return self._new_car_without_entry(memory)
+            return self._ticket_for_unknown_car(memory, number=memory.dialogue)
         if parked is None:  # Old releases cannot name their stay; such a car keeps its bay.
             same_bay = (
                 other
@@ -205,7 +206,7 @@ class ParkingTrade(ParkingOffers):
         """Let the car in; if it is inside, continue to count its time.
 
         Raises:
-            DeliveryOverError: A lost ticket and a stay would have the same id.
+            DeliveryOverError: An id would name two records.
         """
         now_s = self._clock.story_s()
         if visit := self._visits.get(terms.dialogue):
@@ -236,19 +237,17 @@ class ParkingTrade(ParkingOffers):
             await self._match_unknown_exits()
 
     def _check_id_is_unshared(self, dialogue: bytes) -> None:
-        """Keep a lost ticket from replacing another record, and a new stay from adopting a ticket.
+        """Refuse a dialogue if its id, or that of its lost ticket, names another record.
 
-        Buyers choose the ids of both.
+        Buyers choose both ids, and could otherwise replace or reset a stay that owes something.
         """
-        if dialogue in self._quoted_debts:
-            parked, _ = self._quoted_debts[dialogue]
-            saved = self._stays.find(parked.stay)
-            is_shared = parked.ticket is not None and saved is not None and saved is not parked
-        else:
-            saved = self._stays.find(dialogue)
-            is_shared = saved is not None and saved.ticket is not None
-        if is_shared:
-            raise DeliveryOverError("this id is in use: ask again", why=StopReason.LOCAL)
+        quoted = self._quoted_debts.get(dialogue)
+        own = None if quoted is None else quoted[0]
+        for name in (dialogue,) if own is None else (dialogue, own.stay):
+            saved = self._stays.find(name)
+            # A new stay is saved before the entry opens, and may have been interrupted there.
+            if saved is not None and saved is not own and (saved.is_in or own is not None):
+                raise DeliveryOverError("this id is in use: ask again", why=StopReason.LOCAL)
 
     def _take_over_billing(self, parked: ParkedCar, debt: Debt, terms: Terms) -> None:
         """Let a new dialogue take over the billing of a car that has entered earlier."""
@@ -293,10 +292,12 @@ class ParkingTrade(ParkingOffers):
 
         try:
             if arrival.is_stranger:
+                parked.was_seen_entering = True
                 await self._save_all()  # The list of strangers is shorter now.
             else:
                 await self._open_entry(arrival.lane or terms.entry)
-                self._watch_entering(parked)
+                if not arrival.has_gone:
+                    self._watch_entering(parked)
         except DriverError:
             await self._stays.forget(parked)
             raise
@@ -326,9 +327,20 @@ class ParkingTrade(ParkingOffers):
         visit = self._visit_of(terms)
         if visit.is_cut_off:
             raise DeliveryOverError("this car may have left", why=StopReason.LOCAL)
-        if visit.is_opened:
+        if visit.is_opened and not visit.parked.is_out:
             await self._access.note_served(visit.parked.bay, terms.buyer)
+        if visit.parked.ticket is not None and terms.limits.time_s_max > WAY_OUT_S:
+            await self._turn_ticket_into_stay(visit)
         return self._reading(visit, at_s=self._clock.story_s())
+
+    async def _turn_ticket_into_stay(self, visit: ParkingVisit) -> None:
+        """Record an unknown car that stays on as a car inside, once it has signed for its debt."""
+        parked = visit.parked
+        if parked.pays_for is None and not visit.owes_fee:
+            parked.ticket = None
+            self._assign_bays()
+            self.inside.enter(parked.car, parked.stay)
+            await self._save(parked)
 
     async def end(self, terms: Terms, why: StopReason | None = None) -> Reading:
         """Return the final count of the car's time; a car that leaves is now at the exit."""
@@ -338,7 +350,19 @@ class ParkingTrade(ParkingOffers):
                 simulate_arrival(self._exit)
         elif visit.is_cut_off and (left_us := visit.parked.may_have_left_us) is not None:
             until_s = self._steady_time.story_s(left_us)
-        return self._reading(visit, at_s=until_s)
+
+        reading = self._reading(visit, at_s=until_s)
+        if not visit.parked.is_out:
+            await self._limit_claim(visit.parked.bay, billed_s=reading.time_s + reading.idle_s)
+        return reading
+
+    async def _limit_claim(self, bay: str, *, billed_s: int) -> None:
+        """Keep other accounts from buying for the car in a bay, while it may be about to leave.
+
+        The payer may be a stranger who is far away, so the claim lasts no longer than its bill.
+        """
+        claim_us = min(self._real_us(billed_s), round(self._settings.leave_within_s * US_PER_S))
+        await self._access.update(bay, claimed_until_us=self._clock.now_us() + claim_us)
 
     def _visit_of(self, terms: Terms) -> ParkingVisit:
         """Return the visit whose time a dialogue counts; raise the errors of `read`."""
@@ -366,6 +390,7 @@ class ParkingTrade(ParkingOffers):
         visit = self._visits.get(memory.dialogue)
         if visit is None or visit.parked.has_left:
             return
+        visit.is_ledger_slow = True
         if memory.wants_out and memory.is_vouched_for:
             self._log.info(
                 "the node has not confirmed a signed payment yet; the exit opens all the same"
@@ -393,34 +418,40 @@ class ParkingTrade(ParkingOffers):
         parked = visit.parked
         if parked.has_left:  # Only a promise can be left to settle.
             if terms.is_paid_later and memory is not None:
-                parked.promised = max(0, parked.promised - memory.paid)
-                await self._save(parked)
+                await self._record_late_payment(parked, memory.paid)
             return
 
         self._record_paid_time(visit, terms, state)
         stays_inside = state not in ENDS or not _is_leaving(memory)
         is_unpaid_ticket = parked.ticket is not None and not parked.ticket.has_cost_money
-        if is_unpaid_ticket and not parked.exit_by_us:
+        has_paid = not _owes(memory, state) and may_leave(
+            state, lost_registers=False, opens_on_fault=self._exit_settings.opens_on_fault
+        )
+        if has_paid and not stays_inside:
+            parked.promised = 0
+            await self._let_out(parked)
+        elif is_unpaid_ticket and not parked.exit_by_us:
             await self._stays.forget(parked)
         elif stays_inside:
             self._way_out.revoke_exit(parked)
             await self._save(parked)
             if parked.may_have_left_us is None:
                 self._log.warning("a car is inside without an agreement", bay=parked.bay)
-        elif not _owes(memory, state) and may_leave(
-            state, lost_registers=False, opens_on_fault=self._exit_settings.opens_on_fault
-        ):
-            parked.promised = 0
-            await self._let_out(parked)
         else:
             self._unpaid += 1
             self._way_out.revoke_exit(parked)
             await self._save(parked)
             self._log.warning("a car cannot leave: it has not paid", bay=parked.bay)
 
+    async def _record_late_payment(self, parked: ParkedCar, amount: int) -> None:
+        parked.promised = max(0, parked.promised - amount)
+        if not parked.promised:  # If the car is inside after all, it owes only the time since.
+            self._settle_until_exit(parked)
+        await self._save(parked)
+
     def _cancel_reservation(self, terms: Terms) -> None:
         bay = self.car_park.bay_of(terms.dialogue)
-        if bay is None or self._stays.find(terms.dialogue):
+        if bay is None or self._stays.of_dialogue(terms.dialogue):
             return
         if bay.state is PlaceState.OCCUPIED:
             simulate_departure(self._entry, terms.entry)  # It came, but was not let in.
@@ -429,7 +460,7 @@ class ParkingTrade(ParkingOffers):
     async def _let_out(self, parked: ParkedCar) -> None:
         """Let out a car that may leave."""
         self._resume_if_presumed_gone(parked)
-        if parked.ticket is None:
+        if parked.pays_for is None:
             self._log_problem(self.inside.check_exit(parked.car, parked.stay), parked.stay)
         await self._way_out.let_out(parked)
 
@@ -454,4 +485,8 @@ def _owes(memory: Memory | None, state: State) -> bool:
     If the car park has not collected reserved money in time, this is its own fault, see
     `may_leave`.
     """
-    return memory is not None and state in LEAVES_FREELY and memory.paid < memory.bill.total
+    if memory is None or state not in LEAVES_FREELY:
+        return False
+    # A hold is also released if the dialogue breaks off before its first bill.
+    fee = memory.terms.tariff.cost(Usage()) if memory.terms and state is State.RELEASED else 0
+    return memory.paid < max(memory.bill.total, fee)

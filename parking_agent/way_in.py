@@ -42,6 +42,8 @@ class Arrival:
     """The lane in which it waits; empty if no camera has seen it."""
     is_stranger: bool = False
     """Whether it is inside already, so that the entry stays closed."""
+    has_gone: bool = False
+    """Whether the vehicle at the entry has gone while the camera tried to read its plate."""
 
 
 class WayIn:
@@ -73,6 +75,7 @@ class WayIn:
         self._now_us = now_us
         self._open_entry = open_entry
         self._undetected_cars = 0
+        self._is_watching_vehicle = False
 
     @property
     def fault(self) -> str:
@@ -97,7 +100,8 @@ class WayIn:
             sighting = await self._cameras.read(lane)
             if sighting.is_passing:
                 raise PassbackError(CAR_IN_FRONT)
-            return Arrival(plate=sighting.plate, lane=sighting.lane)
+            has_gone = sighting.has_camera and not sighting.lane
+            return Arrival(plate=sighting.plate, lane=sighting.lane, has_gone=has_gone)
 
         site = self._stays.site
         if strangers_us := self._recent_strangers_us():
@@ -107,16 +111,26 @@ class WayIn:
         raise PassbackError("the sensor at the entry detects no car: drive up to the barrier")
 
     async def watch_entering(self, parked: ParkedCar, *, within_us: int) -> None:
-        """Record whether a vehicle goes through the entry, which has just opened for a stay."""
+        """Record whether a vehicle goes through the entry, which has just opened for a stay.
+
+        If it opens for several stays at once, the vehicle counts only for the first.
+        """
+        if self._is_watching_vehicle:
+            return
+        self._is_watching_vehicle = True
         until_us = self._now_us() + within_us
-        while (is_detected := await vehicle_seen(self._entry)) and self._now_us() < until_us:
-            await self._ports.clock.sleep(SENSOR_POLL_INTERVAL_S)
-        parked.was_seen_entering = is_detected is False
+        try:
+            while (is_detected := await vehicle_seen(self._entry)) and self._now_us() < until_us:
+                await self._ports.clock.sleep(SENSOR_POLL_INTERVAL_S)
+        finally:
+            self._is_watching_vehicle = False
+        parked.was_seen_entering |= is_detected is False
 
     def may_open_again(self, parked: ParkedCar) -> bool:
         """Return whether the driver of a stay can have a second opening."""
         is_recent = self._now_us() <= parked.since_us + ENTRY_AGAIN_S * US_PER_S
-        return parked.is_in and is_recent and not (parked.is_out or parked.has_second_entry)
+        is_inside = parked.is_in and not parked.is_out and parked.ticket is None
+        return is_inside and is_recent and not parked.has_second_entry
 
     async def open_again(self, parked: ParkedCar) -> None:
         """Open the entry once more for a stay. If no car is there, its driver can ask again."""
@@ -158,20 +172,30 @@ class WayIn:
             site.stranger_plates[now_us] = plate
         self._ports.log.warning("the entry opens again: a car may be inside without a stay")
 
-    def forget_stranger(self, plate: Plate | None) -> bool:
-        """Forget a stranger that has left; return whether one has this plate (None: unread)."""
+    def take_stranger(self, plate: Plate | None) -> int | None:
+        """Remove a stranger with a plate (None: unread); return its entry time, or None."""
         site = self._stays.site
         at_us = next((key for key, each in site.stranger_plates.items() if each == plate), None)
-        if at_us is None:
-            return False
-        del site.stranger_plates[at_us]
-        site.strangers_us = [each for each in site.strangers_us if each != at_us]
-        return True
+        if at_us is not None:
+            del site.stranger_plates[at_us]
+            site.strangers_us = [each for each in site.strangers_us if each != at_us]
+        return at_us
 
     def take_late_strangers(self) -> dict[int, Plate | None]:
         """Remove the strangers that can no longer buy a stay; return their plates by entry time."""
         plates, recent_us = self._stays.site.stranger_plates, self._recent_strangers_us()
         return {at_us: plates.pop(at_us) for at_us in list(plates) if at_us not in recent_us}
+
+    def empty_stay_near(self, at_us: int) -> ParkedCar | None:
+        """Return a stay from about that time for which no vehicle has entered; None if none.
+
+        It belongs to a stranger of that time, whose driver has paid while another car was there.
+        """
+        for parked in self._stays.began_near(at_us, within_us=STRANGER_S * US_PER_S):
+            has_vehicle = parked.was_seen_entering or parked.has_second_entry or parked.plate
+            if parked.entry_account and not (has_vehicle or parked.was_recognised):
+                return parked
+        return None
 
     def _recent_strangers_us(self) -> list[int]:
         from_us = self._now_us() - STRANGER_S * US_PER_S

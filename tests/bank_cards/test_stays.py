@@ -1,5 +1,6 @@
 """Visitors park with a bank card: nobody is locked in, and refunds reach the bank."""
 
+import asyncio
 import re
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -13,6 +14,8 @@ from tangleway.kiosk import refunds
 from tangleway.kiosk.bank import sales
 from tests.bank_cards.street import CENT, SQUARE, Street, Visitor, open_street
 from tests.market.shops import car_park, tariff
+from tests.patience import beside
+from tests.unit.tangleway.kiosk.test_locked_in import SENSED
 from tests.unit.tangleway.kiosk.test_refunds import refund
 
 pytestmark = pytest.mark.heavy
@@ -93,6 +96,37 @@ async def test_a_bank_card_lets_the_car_of_a_prepaid_card_out(street: Street) ->
     await visitor.until("Nothing is due")
     assert await street.stripe.money() == [("succeeded", (await street.sale()).paid // CENT)]
     assert not street.shop.trade.cars
+
+
+@pytest.mark.parametrize("backs_off", [False, True])
+async def test_a_bank_card_buys_a_lost_ticket(
+    localstripe: str, tmp_path: Path, *, backs_off: bool
+) -> None:
+    """If the car leaves the barrier during the payment, the bank takes nothing."""
+    square = car_park(pricing=SQUARE.pricing, exit=SENSED)
+    async with (
+        open_street(localstripe, tmp_path, square, speed=10) as street,
+        beside(street.shop.trade.watch()),
+    ):
+        trade, visitor = street.shop.trade, await street.visitor()
+        await trade.note_entered()
+        await street.town.clock.sleep(30)
+        trade._exit.vehicle_comes()
+        await visitor.load("/no-ticket/square")
+        await visitor.until("I have a prepaid card")
+        await visitor.tap("Pay by card")
+
+        if backs_off:
+            trade._exit.vehicle_leaves()
+            await street.town.clock.sleep(5)
+            await visitor.pay()
+            await visitor.until("Try again")
+            assert (await street.stripe.money(), len(trade.cars)) == ([("canceled", 0)], 1)
+        else:
+            leaving = asyncio.create_task(trade._exit.drive_through())
+            await visitor.pay()
+            await check_left(street, visitor)
+            await leaving
 
 
 async def test_a_late_payment_opens_no_barrier(

@@ -19,6 +19,7 @@ from tests.market import shops
 from tests.market.queued_gate import QUEUE_CAMERA, QUEUED_GATE, Lane, QueuedGate
 from tests.market.town import LEDGER, Town
 from tests.market.town_kiosk import SAME_PRICE, town_kiosk
+from tests.patience import beside
 
 FAULTS_S = 300.0
 """How long failures begin in a story. [s]"""
@@ -103,7 +104,8 @@ class Story:
     async def _open_square(self) -> AsyncIterator[shops.Shop]:
         async with shops.open_shop(self.town, self._square, port=50) as shop:
             try:
-                yield shop
+                async with beside(shop.trade.watch()):
+                    yield shop
             finally:
                 await shop.trade.close()  # A killed program opens no barrier.
 

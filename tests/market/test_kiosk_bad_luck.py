@@ -1,6 +1,7 @@
 """Random stories: visitors charge and park while kiosk, sites, node, broker and connections fail.
 
 Cars queue at barriers with and without sensors and cameras, and their drivers tap in any order.
+Some lose their cards, and buy lost tickets with spare ones.
 Nobody waits for energy or at the exit for longer than a failure lasts, plus `NOTICE_S`. In the end,
 each visitor has paid what the sites got for that visitor, and no stay runs without a car.
 """
@@ -32,6 +33,9 @@ MONEY = 15_000
 WANTED_WH = 1_000
 
 DRIVERS = ("anna", "ben", "carl")
+
+SPARE = "spare"
+"""The card of the driver who loses the first one."""
 
 PATIENCE_S = 8.0
 """How long a driver who has paid stands before a closed barrier before tapping again. [s]"""
@@ -66,10 +70,14 @@ async def charge(story: Story, card: str, outlet: str) -> None:
 
 
 class Driver:
-    """A visitor of the car park, who does what the pages offer."""
+    """A visitor of the car park, who does what the pages offer.
 
-    def __init__(self, story: Story, name: str, card: str) -> None:
-        self._story, self._name, self._card = story, name, card
+    Args:
+        spare: The card with which it leaves after losing phone and card; empty if it keeps them.
+    """
+
+    def __init__(self, story: Story, name: str, card: str, *, spare: str = "") -> None:
+        self._story, self._name, self._card, self._spare = story, name, card, spare
         self._numbers = (f"{name} {attempt}" for attempt in count())
         self._page = ""
         """The number of the sale whose page the driver has seen last."""
@@ -84,7 +92,10 @@ class Driver:
             await self._enter(driving)
 
         await story.clock.sleep(max(1.0, leaves_s - story.clock.story_s()))
-        if story.has_sensors and chance.random() < 1 / 3:  # It pays in its bay.
+        if self._spare:
+            story.note(f"{self._name} loses the card")
+            self._card, self._page = self._spare, ""
+        elif story.has_sensors and chance.random() < 1 / 3:  # It pays in its bay.
             async with story.look() as kiosk:
                 await self._tap_to_leave(kiosk)
             await story.clock.sleep(chance.uniform(0, 60))
@@ -134,15 +145,24 @@ class Driver:
         sale, is_stuck = await self._stay(kiosk), self._is_stuck(self._story.exit)
         if sale is None:
             if is_stuck:
-                self._tap("open again")
-                left = await kiosk.just_left(self._card, "square")
-                await kiosk.open_again(left or await kiosk.sale(self._page))
+                await self._tap_without_stay(kiosk)
         elif (live := kiosk.live(sale.number)) is not None:
             if not sale.quote.stay and not live.is_stopped.is_set():
                 self._tap("pay")
                 live.stop()
         elif (shown := await kiosk.way_out(sale)) and (is_stuck or not sale.exit_paid_us):
             self._page = self._tap(f"pay up to {shown.at_most}")
+            await kiosk.begin(self._page, self._card, shown)
+
+    async def _tap_without_stay(self, kiosk: Kiosk) -> None:
+        """Ask for a second opening. A driver who has lost the card otherwise buys a lost ticket."""
+        left = await kiosk.just_left(self._card, "square")
+        if left is not None or not self._spare:
+            self._tap("open again")
+            await kiosk.open_again(left or await kiosk.sale(self._page))
+        else:
+            shown = await kiosk.lost_ticket("square")
+            self._page = self._tap(f"lost ticket, up to {shown.at_most}")
             await kiosk.begin(self._page, self._card, shown)
 
     async def _finish_from_the_road(self) -> None:
@@ -204,7 +224,9 @@ async def check_books(story: Story, cards: list[str]) -> None:
 async def visit(story: Story) -> None:
     """Let all visitors come and go while things fail, then check the books."""
     at, later = await story.kiosk.running(), story.chance.uniform
-    cards = {name: await at.cards.find(await at.cards.issue(MONEY)) for name in OUTLETS + DRIVERS}
+    names = (*OUTLETS, *DRIVERS, SPARE)
+    cards = {name: await at.cards.find(await at.cards.issue(MONEY)) for name in names}
+    loser = story.chance.choice(DRIVERS) if story.has_sensors and later(0, 1) < 1 / 2 else None
     comes_s = later(0, 100)
     leaves_s, spread_s = comes_s + later(30, 250), story.chance.choice((5, 5, 80))
 
@@ -217,7 +239,8 @@ async def visit(story: Story) -> None:
                 "comes_s": comes_s + later(0, spread_s),
                 "leaves_s": leaves_s + later(0, spread_s),
             }
-            group.create_task(Driver(story, name, cards[name]).park(**times))
+            driver = Driver(story, name, cards[name], spare=cards[SPARE] if name == loser else "")
+            group.create_task(driver.park(**times))
     await check_books(story, list(cards.values()))
 
 

@@ -123,6 +123,30 @@ async def test_after_a_stay_the_bay_is_its_buyers_until_the_car_has_left(street:
     assert street.place(BEN, "bay-1") == "bay-1"
 
 
+@pytest.mark.parametrize("says_it_leaves", [True, False])
+async def test_a_stranger_s_short_stay_keeps_no_driver_from_buying(
+    street: Street, *, says_it_leaves: bool
+) -> None:
+    """Ben is far away, buys for Anna's car, and ends his stay or just stops paying."""
+    await street.stand("bay-1")
+    for who in (BEN, ANNA):
+        memory, terms = street.ask(who, "bay-1")
+        assert isinstance(terms, Terms), terms
+        assert street.trade.reserve(terms) == ""
+        await street.trade.arrived(memory)
+        await street.trade.deliver(terms, 0)
+        for _ in range(2):
+            await street.trade.read(terms)
+            await street.clock.advance(5)
+        assert street.place("carl", "bay-1") != "bay-1"
+
+        await street.trade.end(terms)
+        memory.leaves = says_it_leaves
+        await street.trade.free(terms, State.SETTLED)
+        assert "another account" in street.place("carl", "bay-1")
+        await street.clock.advance(11)
+
+
 async def test_a_silent_sensor_changes_nothing(street: Street) -> None:
     """What it has said last holds until it speaks again."""
     await street.stand("bay-1")

@@ -94,8 +94,11 @@ async def test_a_car_that_staff_let_in_pays_for_a_day(park: SensedPark) -> None:
     assert (park.exit.pulses, len(park.trade.cars), price(park)) == (1, 2, NO_CAR_AT_EXIT)
 
     await park.drives_off()
-    assert [(car.stay, car.may_have_left_us) for car in park.trade.cars] == [(other.dialogue, None)]
-    assert park.trade.faults == {}
+    assert len(park.trade.cars) == 2  # It may have been either.
+    await park.comes(waits_s=60)
+    await park.pays(other)
+    await park.drives_off()
+    assert (park.trade.cars, park.trade.faults) == ((), {})
 
 
 async def test_a_debtor_pays_no_less_than_its_debt(park: SensedPark) -> None:
@@ -196,6 +199,62 @@ async def test_a_ticket_cannot_replace_a_stay(park: SensedPark) -> None:
     with pytest.raises(DeliveryOverError, match="id is in use"):
         await park.trade.deliver(ticket, 0)
     assert [car.stay for car in park.trade.cars] == [entry.dialogue]
+
+
+async def test_a_ticket_with_the_id_of_a_new_stay_blocks_no_bay(park: SensedPark) -> None:
+    memory, entry = park.agree(7)
+    _, ticket = await offer_with_id(park, entry.dialogue)
+    await park.trade.deliver(ticket, 0)
+    await park.trade.arrived(memory)
+
+    await park.trade.free(entry, State.RELEASED)
+    assert park.trade.car_park.occupancy == 0
+
+
+async def test_a_ticket_cannot_take_the_id_of_a_stay_s_next_dialogue(park: SensedPark) -> None:
+    """After a restart, that dialogue's cheap time would count for the ticket."""
+    stay = await park.enter()
+    await park.trade.free(stay, State.FAILED)
+    longer = await park.asks(stay, 2, Needs(time_s=3_600), stay=stay.dialogue)
+    _, ticket = await offer_with_id(park, longer.dialogue)
+    await park.trade.deliver(ticket, 0)
+
+    with pytest.raises(DeliveryOverError, match="id is in use"):
+        await park.trade.deliver(longer, 0)
+
+
+async def test_an_unpaid_ticket_opens_no_entry(seeing: CameraPark) -> None:
+    await seeing.parks(ANNA)
+    await seeing.arrives(ANNA)
+    ticket = await accept(seeing)
+    needs = Needs(time_s=60, is_at_entry=True)
+    assert "does not open" in await seeing.asks(ticket, 2, needs, stay=ticket.dialogue)
+
+
+async def test_a_stranger_that_the_camera_knows_pays_for_its_minutes(seeing: CameraPark) -> None:
+    ben = await seeing.parks(ANNA)  # He is the second in the queue, and has paid first.
+    await seeing.arrives(BEN, "entry")
+    await seeing.asks_for_entry(ben)
+    await seeing.goes("entry")
+
+    await seeing.arrives(ANNA)
+    assert price(seeing) < DAY_PRICE / 4
+    await buy(seeing)
+    await seeing.goes()
+    assert (seeing.stays, seeing.trade.faults) == ([ben.dialogue], {})
+
+
+async def test_a_ticket_locks_no_driver_in_whose_stay_was_mixed_up(seeing: CameraPark) -> None:
+    """At the entry, each driver has paid for the other's car. Ben has lost his card."""
+    anna, _ = await seeing.parks(BEN), await seeing.parks(ANNA)
+    await seeing.arrives(BEN)
+    await buy(seeing)
+    await seeing.goes()
+
+    await seeing.arrives(ANNA)
+    assert await seeing.taps(anna, has_left=True) == WAY_IS_FREE
+    await seeing.waits(NEXT_DRIVER_S + 1)
+    assert seeing.openings() == 2
 
 
 async def test_an_unused_ticket_ends_no_stay(seeing: CameraPark) -> None:

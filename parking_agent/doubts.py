@@ -1,0 +1,93 @@
+"""Which cars have left, if vehicles have gone through the exit without ending a stay.
+
+After such an *unknown exit*, each car that the vehicle may have been is *in doubt*
+(`ParkedCar.may_have_left_us`), and its bill stops. The doubt ends if the car books more time or
+goes through the exit: it then pays for all of its time. Otherwise, its stay ends like this:
+
+- Its driver says that it has left, and pays nothing for the time since. The driver, the exit's
+  camera or the bay's sensor can take this word back.
+- It is *presumed gone*: its bay is freed, but its stay resumes if it pays or asks to leave.
+
+Car time is conserved: one vehicle explains one stay. A word or a guess is only *claimed*, until the
+sensor has *counted* as many vehicles as there are cars that they may have been. Until then, the
+stay's debt goes on growing for one purpose: no other way out is cheaper for its car.
+"""
+
+from parking_agent.stays import Departure, ParkedCar, StayBook, UnknownExit
+
+
+class UnknownExits:
+    """Matches unknown exits with stays.
+
+    Args:
+        stays: Has the list of unknown exits, which the caller saves.
+    """
+
+    def __init__(self, stays: StayBook) -> None:
+        self._stays = stays
+
+    @property
+    def unclaimed(self) -> int:
+        """Number of unknown exits beyond those that ended stays claim."""
+        return max(0, len(self._exits) - len(self._claiming))
+
+    @property
+    def disputed(self) -> list[ParkedCar]:
+        """The cars that have left by their word, with a debt or with too few vehicles counted."""
+        has_surplus = len(self._claiming) > len(self._exits)
+        said_left = (car for car in self._stays.unsettled if car.has_left)
+        return [car for car in said_left if car.promised or has_surplus]
+
+    def add(self, at_us: int, *, is_paid: bool = False) -> None:
+        """Record an unknown exit; see `UnknownExit`."""
+        self._exits.append(UnknownExit(at_us=at_us, is_paid=is_paid))
+        self._exits.sort(key=lambda each: each.at_us)
+
+    def explain(self, parked: ParkedCar) -> None:
+        """Remove the unknown exit of a car that is known to be outside, if it still has one."""
+        if parked.unseen_exit_us is None or parked.departure is Departure.COUNTED:
+            return
+        later = (each for each in self._exits if each.at_us >= parked.unseen_exit_us)
+        if (own := next(later, None)) is not None:
+            self._exits.remove(own)
+
+    def take_counted(self, cars: tuple[ParkedCar, ...]) -> tuple[list[ParkedCar], bool]:
+        """Remove the earliest unknown exits, if no more cars can have made them.
+
+        Nothing is concluded while one of these cars has a pass, and may still come to the exit.
+
+        Args:
+            cars: The cars that are recorded as inside.
+
+        Returns:
+            The cars that must have left, and whether all vehicles had lost tickets.
+        """
+        for count in range(len(self._exits), 0, -1):
+            until_us = self._exits[count - 1].at_us
+            possible = [
+                car
+                for car in (*cars, *self._claiming)
+                if car.unseen_exit_us is not None and car.unseen_exit_us <= until_us
+            ]
+            is_one_leaving = any(car.exit_by_us or car.out_since_us for car in possible)
+            if len(possible) <= count and not is_one_leaving:
+                are_paid = all(each.is_paid for each in self._exits[:count])
+                del self._exits[:count]
+                return possible, are_paid
+        return [], False
+
+    @property
+    def _exits(self) -> list[UnknownExit]:
+        return self._stays.site.unknown_exits
+
+    @property
+    def _claiming(self) -> list[ParkedCar]:
+        return [car for car in self._stays.unsettled if car.departure is Departure.CLAIMED]
+
+
+def advice(subject: str, cars: list[ParkedCar]) -> str:
+    """Return a sentence that asks the operator to check whether some cars are gone."""
+    return (
+        f"{subject}: {len(cars)}; if the one from {cars[0].bay or 'no bay'} has left, confirm it"
+        f" with tangleway gate left {cars[0].stay.hex()[:8]}"
+    )
