@@ -146,6 +146,20 @@ async def park() -> AsyncIterator[CameraPark]:
 # --- honest drivers
 
 
+async def test_a_driver_who_has_promised_gets_out_after_a_mix_up(park: CameraPark) -> None:
+    """At the entry, each driver has paid for the other's car. The ledger is offline now."""
+    anna, _ = await park.parks(BEN), await park.parks(ANNA)
+    await park.trade.free(anna, State.FAILED)
+    await park.arrives(ANNA)
+    park.trade.defer(await park.taps(anna))
+    await park.waits(NEXT_DRIVER_S + 1)
+    assert park.openings() == 0
+
+    await park.taps(anna)
+    await park.waits(1)
+    assert park.openings() == 1
+
+
 @pytest.mark.parametrize("read", [ANNA, "kann1OO", "KA-NN 700", "KA-NN 10", "XKA-NN 100"])
 async def test_a_car_that_has_paid_leaves_at_once(park: CameraPark, read: str) -> None:
     """Even if one character is misread, and long after the payment."""
