@@ -152,15 +152,20 @@ class Story:
                     lost = chance.choice(("lost_hold", "dropped_hold", "lost_transfer"))
                     setattr(town.ledger, lost, chance.choice((1, 5)))
                 case "broker":
-                    await self._drop(town.broker, "publish", lasts_s)
+                    for message, options in await self._drop(town.broker, "publish", lasts_s):
+                        if options["retained"]:  # Links send these again when they reconnect.
+                            town.broker.publish(*message, **options)
                 case _:
                     await self._drop(town.network, "carry", lasts_s)
 
-    async def _drop(self, carrier: object, method: str, lasts_s: float) -> None:
+    async def _drop(self, carrier: object, method: str, lasts_s: float) -> list[Any]:
+        """Drop all calls of a method for a while, and return their arguments."""
+        calls: list[Any] = []
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(carrier, method, lambda *_, **__: None)
+            patch.setattr(carrier, method, lambda *args, **options: calls.append((args, options)))
             patch.setattr(self, "_is_cut", True)
             await self.clock.sleep(lasts_s)
+        return calls
 
     @contextmanager
     def waiting(self, site: Program, what: str) -> Iterator[None]:

@@ -155,11 +155,11 @@ class Driver:
             await kiosk.begin(self._page, self._card, shown)
 
     async def _tap_without_stay(self, kiosk: Kiosk) -> None:
-        """Ask for a second opening. A driver who has lost the card otherwise buys a lost ticket."""
-        left = await kiosk.just_left(self._card, "square")
-        if left is not None or not self._spare:
+        """Ask for a second opening if a page offers one; otherwise buy a lost ticket."""
+        left = await kiosk.just_left(self._card, "square") or await kiosk.sale(self._page)
+        if left is not None and kiosk.may_open_again(left):
             self._tap("open again")
-            await kiosk.open_again(left or await kiosk.sale(self._page))
+            await kiosk.open_again(left)
         else:
             shown = await kiosk.lost_ticket("square")
             self._page = self._tap(f"lost ticket, up to {shown.at_most}")
