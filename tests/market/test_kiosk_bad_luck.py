@@ -155,15 +155,15 @@ class Driver:
             await kiosk.begin(self._page, self._card, shown)
 
     async def _tap_without_stay(self, kiosk: Kiosk) -> None:
-        """Ask for a second opening if a page offers one; otherwise buy a lost ticket."""
+        """Ask for a second opening. If that fails and nothing was paid, buy a lost ticket."""
         left = await kiosk.just_left(self._card, "square") or await kiosk.sale(self._page)
-        if left is not None and kiosk.may_open_again(left):
+        if left is not None:
             self._tap("open again")
-            await kiosk.open_again(left)
-        else:
-            shown = await kiosk.lost_ticket("square")
-            self._page = self._tap(f"lost ticket, up to {shown.at_most}")
-            await kiosk.begin(self._page, self._card, shown)
+            if await kiosk.open_again(left) or left.paid or left.may_owe:
+                return
+        shown = await kiosk.lost_ticket("square")
+        self._page = self._tap(f"lost ticket, up to {shown.at_most}")
+        await kiosk.begin(self._page, self._card, shown)
 
     async def _finish_from_the_road(self) -> None:
         """End a stay that is still open: answer the page's question, or else pay."""
