@@ -10,7 +10,8 @@ goes through the exit: it then pays for all of its time. Otherwise, its stay end
 
 Car time is conserved: one vehicle explains one stay. A word or a guess is only *claimed*, until the
 sensor has *counted* as many vehicles as there are cars that they may have been. Until then, the
-stay's debt goes on growing for one purpose: no other way out is cheaper for its car.
+stay's debt goes on growing for one purpose: no other way out is cheaper for its car. From then on,
+only its debt until that exit raises the price of lost tickets, or blocks second openings.
 """
 
 from parking_agent.stays import Departure, ParkedCar, StayBook, UnknownExit
@@ -43,6 +44,10 @@ class UnknownExits:
         self._exits.append(UnknownExit(at_us=at_us, is_paid=is_paid))
         self._exits.sort(key=lambda each: each.at_us)
 
+    def first_since(self, since_us: int) -> int | None:
+        """Return the time of the earliest unknown exit since some time; None if there is none."""
+        return next((each.at_us for each in self._exits if each.at_us >= since_us), None)
+
     def explain(self, parked: ParkedCar) -> None:
         """Remove the unknown exit of a car that is known to be outside, if it still has one."""
         if parked.unseen_exit_us is None or parked.departure is Departure.COUNTED:
@@ -54,7 +59,8 @@ class UnknownExits:
     def take_counted(self, cars: tuple[ParkedCar, ...]) -> tuple[list[ParkedCar], bool]:
         """Remove the earliest unknown exits, if no more cars can have made them.
 
-        Nothing is concluded while one of these cars has a pass, and may still come to the exit.
+        Nothing is concluded while one of these cars has a pass, and may still come to the exit. Nor
+        while a stranger that may have made them has no stay yet (`parking_agent.way_in`).
 
         Args:
             cars: The cars that are recorded as inside.
@@ -70,7 +76,8 @@ class UnknownExits:
                 if car.unseen_exit_us is not None and car.unseen_exit_us <= until_us
             ]
             is_one_leaving = any(car.exit_by_us or car.out_since_us for car in possible)
-            if len(possible) <= count and not is_one_leaving:
+            has_stranger = any(at_us <= until_us for at_us in self._stays.site.stranger_plates)
+            if len(possible) <= count and not (is_one_leaving or has_stranger):
                 are_paid = all(each.is_paid for each in self._exits[:count])
                 del self._exits[:count]
                 return possible, are_paid

@@ -10,7 +10,7 @@ Only a vehicle that goes through the exit on it changes stays: it ends the stay 
 camera knows, and is an unknown exit otherwise (`parking_agent.doubts`).
 """
 
-from parking_agent.stays import Departure, LostTicket, ParkedCar, excuse_time
+from parking_agent.stays import LostTicket, ParkedCar, excuse_time
 
 NO_CAR_AT_EXIT = "no car is at the exit that has yet to pay: drive up to the barrier"
 """The refusal of a lost ticket."""
@@ -20,7 +20,7 @@ def ticket_for_known_car(parked: ParkedCar, *, number: bytes, buyer: bytes) -> P
     """Return a lost ticket for a car that the camera knows. It opens the exit for no other car.
 
     An agreement that still runs does not lower the price: otherwise a free tap of a stranger would
-    open the exit at its payer's expense.
+    open the exit at its payer's expense. That payer gets a refund (`SiteRecord.paid_twice`).
     """
     return _owing_like(parked, LostTicket(pays_for=parked.stay), number=number, buyer=buyer)
 
@@ -32,8 +32,7 @@ def ticket_for_any_car(parked: ParkedCar, *, number: bytes, buyer: bytes, now_us
     a miscount deletes no debt, and a car that is gone raises the price no further.
     """
     ticket = _owing_like(parked, LostTicket(), number=number, buyer=buyer)
-    if parked.departure is Departure.COUNTED and parked.unseen_exit_us is not None:
-        excuse_time(ticket, now_us - parked.unseen_exit_us, pass_us=0)
+    excuse_time(ticket, now_us - parked.owes_until_us(now_us), pass_us=0)
     return ticket
 
 

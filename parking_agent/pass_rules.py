@@ -68,6 +68,8 @@ class PassRules:
         """
         if parked.pays_for is not None:  # A lost ticket with the price of one car.
             return False
+        if self.is_too_cheap(parked):
+            return False
         if parked.is_out and not self.allows_second_opening(parked, sighting):
             return False
         if parked.may_have_passed and self.may_be_debtor(sighting, payer=parked):
@@ -82,6 +84,11 @@ class PassRules:
         if not sighting.has_camera:
             return True
         return waited_s >= (READ_S if parked.plate is None else NEXT_DRIVER_S)
+
+    def is_too_cheap(self, parked: ParkedCar) -> bool:
+        """Return whether a debtor that a lost ticket's price excludes has left its bay."""
+        cars = (*self._stays, *self._stays.unsettled) if parked.excludes else ()
+        return any(car.stay in parked.excludes and self._is_debtor(car, parked) for car in cars)
 
     def allows_second_opening(self, parked: ParkedCar, sighting: Sighting) -> bool:
         """Return whether a stay that has ended may open the exit again for a vehicle."""

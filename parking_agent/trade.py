@@ -231,8 +231,7 @@ class ParkingTrade(ParkingOffers):
             reserved_s=reserved_s,
         )
         self._visits[terms.dialogue] = ParkingVisit(parked=parked, memory=memory, stay=stay)
-        is_continued = parked.stay != terms.dialogue
-        if is_continued and parked.may_have_left_us is None:
+        if parked.may_have_left_us is None:
             # This car is known to be inside, so an unidentified car at the exit was another one.
             await self._match_unknown_exits()
 
@@ -336,7 +335,7 @@ class ParkingTrade(ParkingOffers):
     async def _turn_ticket_into_stay(self, visit: ParkingVisit) -> None:
         """Record an unknown car that stays on as a car inside, once it has signed for its debt."""
         parked = visit.parked
-        if parked.pays_for is None and not visit.owes_fee:
+        if parked.pays_for is None and not parked.excludes and not visit.owes_fee:
             parked.ticket = None
             self._assign_bays()
             self.inside.enter(parked.car, parked.stay)

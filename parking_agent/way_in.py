@@ -172,8 +172,8 @@ class WayIn:
             site.stranger_plates[now_us] = plate
         self._ports.log.warning("the entry opens again: a car may be inside without a stay")
 
-    def take_stranger(self, plate: Plate | None) -> int | None:
-        """Remove a stranger with a plate (None: unread); return its entry time, or None."""
+    def take_stranger(self, plate: Plate) -> int | None:
+        """Remove the stranger with a plate; return its entry time, or None if there is none."""
         site = self._stays.site
         at_us = next((key for key, each in site.stranger_plates.items() if each == plate), None)
         if at_us is not None:

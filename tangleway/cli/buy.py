@@ -22,7 +22,7 @@ from tangleway.buying import (
     follow_seller,
     read_card,
 )
-from tangleway.cli.buy_left import report_left
+from tangleway.cli.buy_left import report_left, take_back_left
 from tangleway.cli.buy_lines import result_lines, seller_facts, seller_lines
 from tangleway.cli.buy_steps import Checkout
 from tangleway.cli.lines import say, say_json
@@ -43,9 +43,15 @@ AtMost = Annotated[
     str | None,
     Option(metavar="AMOUNT", help="The most to pay, like 6; default: what the card holds."),
 ]
+Yes = Annotated[
+    bool, Option("--yes", help="Don't ask for confirmation: the car at the outlet is yours.")
+]
 Left = Annotated[
     bool,
     Option("--left", help="Buy nothing: your car has left the car park on another's payment."),
+]
+Inside = Annotated[
+    bool, Option("--inside", help="Take back --left: pay for the time since, and leave.")
 ]
 
 verbs = typer.Typer(rich_markup_mode=None)
@@ -78,10 +84,9 @@ def buy(
     vehicle_class: Annotated[
         str, Option("--class", metavar="NAME", help="Class of your vehicle, for tolls.")
     ] = "car",
-    yes: Annotated[
-        bool, Option("--yes", help="Don't ask for confirmation: the car at the outlet is yours.")
-    ] = False,
+    yes: Yes = False,
     left: Left = False,
+    inside: Inside = False,
     json: Json = False,
 ) -> int:
     """Buy a charge, parking or a passage, with a prepaid card.
@@ -109,8 +114,10 @@ def buy(
 
     account = paid_by.key_pair.public_key.hex()[:16]
     folder = state_folder(os.environ) / "cards" / account
-    if left:
-        return _say_left(paid_by, seller, folder, json=json)
+    if left and inside:
+        raise InputError("--inside takes back --left: give only one of them")
+    if left or inside:
+        return _say_left(paid_by, seller, folder, is_taken_back=inside, at_most=at_most, json=json)
     result, currency = asyncio.run(_buy(paid_by, order, folder, is_sure=yes, at_most=at_most))
     adopt_currency(currency)
     _print_result(result, folder / "receipts" / f"{result.dialogue}.json", json=json)
@@ -140,10 +147,21 @@ async def _buy(
         return await Checkout(buyer, order, is_sure=is_sure).buy(), currency
 
 
-def _say_left(card: PrepaidCard, seller: str, folder: Path, *, json: bool) -> int:
+def _say_left(
+    card: PrepaidCard,
+    seller: str,
+    folder: Path,
+    *,
+    is_taken_back: bool,
+    at_most: str | None,
+    json: bool,
+) -> int:
     async def report() -> str:
         async with CardBuyer.open(card, folder=folder) as buyer:
             adopt_currency(buyer.runtime.currency)
+            if is_taken_back:
+                limit = None if at_most is None else buyer.runtime.currency.parse(at_most) or 1
+                return await take_back_left(buyer, seller, at_most=limit)
             return await report_left(buyer, seller, await buyer.interrupted_visit())
 
     text = asyncio.run(report())

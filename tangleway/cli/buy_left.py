@@ -1,4 +1,7 @@
-"""Tells a car park that a car has left on another driver's payment: `tangleway buy --left`."""
+"""Tells a car park that a car has left on another driver's payment: `tangleway buy --left`.
+
+`tangleway buy --inside` takes that back.
+"""
 
 import datetime as dt
 
@@ -44,7 +47,34 @@ async def report_left(buyer: CardBuyer, seller: str, visit: Visit | None) -> str
         await visit.record_exit()
         await buyer.forget()
     due = f"the rest of it has cost {format_cost(paid)}" if paid else "nothing more is due"
-    return f"Your stay at {seller} has ended, and {due}."
+    return f"Your stay at {seller} has ended, and {due}. If your car is still there, use --inside."
+
+
+async def take_back_left(buyer: CardBuyer, seller: str, *, at_most: int | None) -> str:
+    """Tell a car park that the car is inside after all, pay for its way out, and say what was due.
+
+    Args:
+        at_most: The highest price; None for what the card holds. [base units]
+
+    Raises:
+        OfferRefusedError: The card has no stay there that could resume, or it costs too much.
+        UnavailableError: The car park or the node is offline.
+    """
+    order = PurchaseOrder(seller=seller, at_most=at_most, is_inside=True)
+    try:
+        offer = await buyer.ask(order, stay=UNKNOWN_STAY)
+    except OfferRefusedError as error:
+        if error.why is not Ending.EXIT_IS_FREE:
+            raise
+        return "Nothing is due: drive to the exit."
+
+    purchase = await buyer.buy(offer)
+    await purchase.stop("the car leaves")
+    result = await purchase.result()
+    paid = format_cost(result.paid)
+    if result.is_inside or offer.terms.is_paid_later:
+        raise OfferRefusedError(f"{paid} paid, but the exit is still shut: run the command again")
+    return f"The rest of your stay has cost {paid}: drive to the exit."
 
 
 async def _pay_until_exit(buyer: CardBuyer, order: PurchaseOrder, *, stay: bytes) -> int:

@@ -7,7 +7,7 @@ import pytest
 from ledger_core import InputError
 from tangleway.buying import OfferRefusedError, PurchaseOrder
 from tangleway.cli import buy_steps
-from tangleway.cli.buy_left import report_left
+from tangleway.cli.buy_left import report_left, take_back_left
 from tests.market.cars import SQUARE
 from tests.market.shops import HOUR_PRICE, Shop, car_park, open_shop
 from tests.market.town import GRANT
@@ -103,3 +103,23 @@ async def test_a_driver_without_a_terminal_says_that_the_car_has_left() -> None:
             await buy_steps.Checkout(buyer, order, is_sure=False).buy()
         assert "nothing more is due" in await report_left(buyer, "square", visit)
         assert (shop.trade.presumed_gone, await buyer.interrupted_visit()) == ((), None)
+
+
+async def test_a_driver_takes_back_that_the_car_has_left() -> None:
+    town = await town_of("square")
+    order = PurchaseOrder(seller="square", time_s=7_200)
+    async with town.playing(step_s=0.1), open_shop(town, car_park()) as shop, anna(town) as buyer:
+        with pytest.raises(OfferRefusedError, match="no stay that could resume"):
+            await take_back_left(buyer, "square", at_most=None)
+        visit, purchase = await begin(buyer, order)
+        await presume_gone(shop)
+        await purchase.result()
+        await report_left(buyer, "square", visit)
+        await town.clock.sleep_story(3_000)
+
+        assert "drive to the exit" in await take_back_left(buyer, "square", at_most=None)
+        await town.clock.sleep(5)
+        (parked,) = shop.trade._stays._cars.values()
+        assert (parked.left_us > 0, await buyer.interrupted_visit()) == (True, None)
+    hours = (parked.left_us - parked.since_us) * town.clock.speed / 3_600e6
+    assert GRANT - town.balance("anna") == pytest.approx(hours * HOUR_PRICE, rel=0.1)

@@ -7,13 +7,14 @@ import pytest
 
 from parking_agent import BarrierSettings, SensorSettings
 from parking_agent.operator_console import ParkingByHand
+from parking_agent.stays import SITE_NOTE
 from parking_agent.way_in import STRANGER_S
-from parking_agent.way_out import DRIVE_OFF_S
+from parking_agent.way_out import DRIVE_OFF_S, QUEUE_FREE_S
 from tangleway.negotiation import WAY_IS_FREE, Memory, Needs, State, Terms, Usage
-from tangleway.runtime import DriverSilentError, MemoryJournal
+from tangleway.runtime import DriverSilentError, JournalNotes, MemoryJournal
 from tests.parking.loop_gate import LOOP_GATE
 from tests.unit.parking_agent.test_bay_sensors import BaySensor
-from tests.unit.parking_agent.test_lost_tickets import DAY_PRICE, buy, look, price
+from tests.unit.parking_agent.test_lost_tickets import DAY_PRICE, accept, buy, look, price
 from tests.unit.parking_agent.test_trade import Park
 from tests.unit.parking_agent.test_way_out import DAY_S, LEAVE_WITHIN_S, SensedPark, leaves_twice
 
@@ -164,11 +165,54 @@ async def test_a_bay_s_sensor_shows_that_another_car_has_used_the_payment() -> N
     await park.clock.advance(5 * DAY_S)
     for _ in range(2):
         await look(park)
+    await leaves_bay(park)
     assert await price_at_exit(park) > 4 * DAY_PRICE
 
     await ParkingByHand(park.trade).note_left("all")
     await look(park)
     assert park.trade.faults == {}
+
+
+async def leaves_bay(park: SensedPark) -> None:
+    BaySensor.sees = {"bay-1": False}
+    await look(park)
+
+
+async def with_debtor_in_bay() -> SensedPark:
+    """Return a car park where a sensor has seen a car for five days, which has paid nothing."""
+    sensor = SensorSettings(driver=f"{BaySensor.__module__}:BaySensor")
+    park, BaySensor.sees = SensedPark(bays=1, bay_sensors={"bay-1": sensor}), {"bay-1": True}
+    await park.trade.open()
+    await park.trade.free(await park.enter(), State.FAILED)
+    await look(park)
+    await park.clock.advance(5 * DAY_S)
+    await look(park)
+    return park
+
+
+async def test_a_debtor_in_its_bay_neither_raises_a_price_nor_gains_by_it() -> None:
+    park = await with_debtor_in_bay()
+    assert await price_at_exit(park) < 3 * DAY_PRICE
+    await buy(park)
+    await park.drives_off()
+    await park.clock.advance(2 * DRIVE_OFF_S)
+
+    await leaves_bay(park)
+    assert await price_at_exit(park) > 5 * DAY_PRICE
+
+
+async def test_a_debtor_that_leaves_its_bay_takes_no_cheaper_ticket() -> None:
+    """A friend stands at the exit while the ticket is sold, and backs off."""
+    park = await with_debtor_in_bay()
+    await price_at_exit(park)
+    ticket = await accept(park)
+    await park.drives_off()
+    await park.pays(ticket)
+
+    await leaves_bay(park)
+    assert "call the staff" in await park.asks_to_leave(ticket, 9, stay=ticket.dialogue)
+    assert await park.comes(waits_s=60) == 0
+    assert await price_at_exit(park) > 5 * DAY_PRICE
 
 
 async def unknown_car_asks(park: SensedPark, time_s: int) -> tuple[Memory, Terms]:
@@ -307,3 +351,79 @@ async def test_a_stranger_who_pays_during_the_second_opening_has_one_stay() -> N
     await park.clock.advance(STRANGER_S + 1)
     await look(park)
     assert (entry.pulses, len(park.trade.cars)) == (3, 2)
+
+
+async def after_stranger_and_unknown_exit() -> tuple[SensedPark, Terms]:
+    """Return a car park with a stranger and a paying car, of which one has left."""
+    park = SensedPark(entry=BarrierSettings(driver=LOOP_GATE))
+    await park.trade.open()
+    entry = park.trade.gates["entry"]
+    entry.vehicle_comes()
+    staying, leaving = await park.enter(1), await park.enter(2)
+    await park.clock.advance(1)
+    entry.vehicle_leaves()
+    await park.clock.advance(2 * DRIVE_OFF_S)
+
+    entry.vehicle_comes()
+    await park.asks(staying, 3, Needs(time_s=60, is_at_entry=True), stay=staying.dialogue)
+    park.trade._stays.find(leaving.dialogue).was_seen_entering = True
+    await park.clock.advance(1)
+    entry.vehicle_leaves()
+    assert await leaves_twice(park, leaving, 4) == WAY_IS_FREE
+    assert park.trade.presumed_gone == ()
+    return park, staying
+
+
+async def test_a_stranger_that_has_left_becomes_no_debtor() -> None:
+    park, staying = await after_stranger_and_unknown_exit()
+    await park.clock.advance(STRANGER_S + 1)
+    await look(park)
+    await park.trade.free(staying, State.FAILED)
+    await pays_and_leaves(park, staying)
+
+    await park.clock.advance(20 * DAY_S)
+    assert (park.trade.cars, await price_at_exit(park)) == ((), A_DAY)
+
+
+async def test_a_stranger_that_buys_a_stay_has_not_left() -> None:
+    park, staying = await after_stranger_and_unknown_exit()
+    buying = asyncio.create_task(park.enter(5))
+    while not buying.done():
+        await park.clock.advance(1)
+    assert [car.stay for car in park.trade.presumed_gone] == [staying.dialogue]
+
+
+async def test_a_stuck_exit_without_a_working_sensor_gives_only_hours_away(
+    park: SensedPark, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def fail(*_: float) -> None:
+        raise DriverSilentError("it is silent")
+
+    terms = await park.enter()
+    monkeypatch.setattr(park.exit, "pulse_open", fail)
+    monkeypatch.setattr(park.exit, "vehicle_present", fail)
+    paying = asyncio.create_task(park.pays(terms))
+    while not paying.done():
+        await park.clock.advance(1)
+    assert isinstance(paying.exception(), DriverSilentError)
+    await park.clock.advance(LEAVE_WITHIN_S + 60)
+    assert park.trade.status["owed"] == 0
+
+    await park.clock.advance(QUEUE_FREE_S)
+    assert park.trade.status["owed"] > 5 * DAY_PRICE
+
+
+async def test_a_journal_that_only_counts_unknown_exits_keeps_them() -> None:
+    journal = MemoryJournal()
+    before, park = SensedPark(journal), SensedPark(journal)
+    await before.trade.open()
+    gone, other = await in_doubt(before, 1, 2)
+    await before.trade.close()
+    earlier = {"online_us": None, "unknown_exits": 1, "strangers_us": [], "stranger_plates": {}}
+    await journal.note_all(JournalNotes(journal, SITE_NOTE, dict).change("", earlier))
+
+    await park.trade.open()
+    await park.clock.advance(DAY_S)
+    await pays_and_leaves(park, other)
+    assert [car.stay for car in park.trade.presumed_gone] == [gone.dialogue]
+    await park.trade.close()

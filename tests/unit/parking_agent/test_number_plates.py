@@ -571,6 +571,23 @@ async def test_a_car_that_follows_another_is_the_only_one_in_doubt(park: CameraP
     assert [(car.stay, car.may_have_left_us) for car in park.trade.cars] == [(carl.dialogue, None)]
 
 
+async def test_a_car_that_only_seems_to_follow_another_stays_a_debtor(park: CameraPark) -> None:
+    """It is presumed gone, until the camera sees it again."""
+    anna, ben, carl = [await park.parks(plate) for plate in (ANNA, BEN, CARL)]
+    await park.arrives(CARL)
+    await park.pays(carl)
+    await follows(park, BEN)
+    await park.trade.free(ben, State.FAILED)
+    await park.skips(5 * DAY_S)
+
+    await park.arrives(BEN)
+    await park.pays(anna)
+    await park.waits(NEXT_DRIVER_S)
+    await park.taps(anna)
+    await park.waits(NEXT_DRIVER_S)
+    assert park.openings() == 1
+
+
 async def test_a_debtor_takes_no_pass_of_a_car_that_came_with_it(park: CameraPark) -> None:
     """That car would follow with a second opening, for which its own plate is enough."""
     anna = await park.parks(ANNA)

@@ -507,12 +507,20 @@ async def test_a_car_that_is_presumed_gone_pays_and_leaves(
     assert park.exit.pulses == 1
 
 
-async def test_a_car_that_is_presumed_gone_gets_no_free_opening(park: SensedPark) -> None:
-    """Days later, a friend parks for a moment, leaves, and asks for a second opening."""
-    await miscount(park)
+@pytest.mark.parametrize("has_paid", [True, False])
+async def test_only_a_guess_that_a_car_is_gone_blocks_second_openings(
+    park: SensedPark, *, has_paid: bool
+) -> None:
+    """The sensor has counted a vehicle for one car. Another may have made it, if it has paid."""
+    inside = await park.enter(10)
+    if has_paid:
+        await park.enter(11)
+    assert await leaves_twice(park, await park.enter(2), 3) == WAY_IS_FREE
+    await (park.pays(inside) if has_paid else park.trade.free(inside, State.FAILED))
     await park.clock.advance(5 * DAY_S)
-    assert "call the staff" in str(await leaves_twice(park, await park.enter(4), 5))
-    assert park.exit.pulses == 3
+
+    answer = await leaves_twice(park, await park.enter(4), 5)
+    assert (len(park.trade.presumed_gone) > 0, answer == WAY_IS_FREE) == (True, not has_paid)
 
 
 async def test_a_resumed_car_takes_another_bay_if_its_own_was_sold(park: SensedPark) -> None:

@@ -12,6 +12,7 @@ from tests.market.shops import HOUR_PRICE, car_park, open_shop, tariff
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import town_kiosk
 from tests.patience import beside
+from tests.unit.parking_agent.test_number_plates import ANNA, BARRIER
 from tests.unit.tangleway.kiosk.test_exit_queue import SQUARE, pass_exit
 from tests.unit.tangleway.kiosk.test_locked_in import SENSED
 from tests.visitor_phone import phone_of
@@ -105,6 +106,33 @@ async def test_a_lost_card_pays_only_until_its_car_has_gone() -> None:
             await leaving
             await lost.is_over.wait()
             assert (agent._trade.cars, lost.sale.paid < HOUR_PRICE / 20) == ((), True)
+
+
+async def test_a_known_car_pays_its_running_agreement_only_once() -> None:
+    """The driver's phone is empty, so a friend buys a lost ticket."""
+    town, square = Town(speed=1.0), car_park(entry=BARRIER, exit=BARRIER)
+    async with town.playing(10_000, step_s=0.5), town.runtime(square, "car_park") as runtime:
+        agent = ParkingAgent(square, runtime)
+        trade = agent._trade
+        async with beside(agent.run()), town_kiosk(town, "square") as at:
+            own, friends = await at.card(), await at.card()
+            trade._entry_cameras._lanes["entry"].camera.plate = ANNA
+            entering = asyncio.create_task(trade._entry.drive_through())
+            running = await at.park(own)
+            await entering
+            await town.clock.sleep(120)
+
+            trade._exit_cameras._lanes["exit"].camera.plate = ANNA
+            leaving = asyncio.create_task(trade._exit.drive_through())
+            await town.clock.sleep(10)
+            await at.kiosk.begin("out", friends, await at.kiosk.lost_ticket("square"))
+            await leaving
+            await running.is_over.wait()
+            assert running.sale.paid > 0
+
+            await town.clock.sleep(150)
+            by_own, by_friend = [GRANT - await at.cards.balance(each) for each in (own, friends)]
+            assert (by_own <= 1, by_friend >= HOUR_PRICE / 30, trade.paid_twice) == (True, True, {})
 
 
 async def test_a_ticket_that_costs_nothing_opens_the_exit() -> None:
