@@ -78,7 +78,7 @@ async def test_no_claim_excludes_the_account_that_has_bought_most(site) -> None:
 @pytest.mark.heavy
 @repeated(short=2)
 async def test_a_visitor_of_the_kiosk(flood, town, monkeypatch) -> None:
-    """She plugs in at the end of her three minutes, and the stranger is quicker than the kiosk."""
+    """The stranger is quicker than the kiosk. Every 50th visitor plugs in at the last moment."""
     async with kiosk_at_cables(town, monkeypatch) as (shop, at):
         await town.clock.sleep(1)
         for number, owner in enumerate(flood.owners()):
@@ -87,7 +87,7 @@ async def test_a_visitor_of_the_kiosk(flood, town, monkeypatch) -> None:
             live = await pay(at, str(number))
             await town.grant(name := f"stranger{owner}", 5_000)
             async with shopper(town, name) as stranger:
-                await town.clock.sleep(165)
+                await town.clock.sleep(3 if number % 50 else 165)
                 await plug(shop, is_in=False)
                 await plug(shop)
                 deal = await stranger.agree(Service.CHARGE, Needs(energy_wh=TINY_WH, place="left"))

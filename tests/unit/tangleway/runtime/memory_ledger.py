@@ -27,7 +27,7 @@ from ledger_core import (
 from tangleway.node import Account, Answer, HoldStatus, Transaction
 from tangleway.runtime import ManualClock
 from tests.signing import signed
-from tests.unit.ledger_core.stored_tree import tree_of
+from tests.unit.ledger_core.stored_tree import StoredTree, tree_of
 
 NETWORK = 7
 """Number of the network."""
@@ -87,6 +87,9 @@ class MemoryLedger:
         self.ledger = Ledger(first, window=WINDOW, closed_holds=WINDOW)
         self.records: dict[bytes, Transaction] = {}
         self.holds: dict[bytes, HoldStatus] = {}
+        # Without these two, each question would read all records of a long story.
+        self._ids_by_party: dict[bytes, list[bytes]] = {}
+        self._tree = StoredTree()
         self._keep(first, at_us=self.clock.now_us())
 
     async def tips(self) -> tuple[bytes, bytes]:
@@ -132,7 +135,7 @@ class MemoryLedger:
     ) -> Sequence[Transaction]:
         """Return the records that an account has signed or got, or whose hold was its own."""
         self._answer()
-        mine = (each for each in self.records.values() if public_key in self._parties(each.record))
+        mine = (self.records[each] for each in self._ids_by_party.get(public_key, ()))
         return [each for each in mine if each.position > after][:limit]
 
     async def last_history(
@@ -149,7 +152,7 @@ class MemoryLedger:
         found = self.records.get(transaction_id)
         if found is None:
             return None
-        tree = tree_of(list(self.records)[: self.final_size])
+        tree = self._final_tree()
         if found.position >= tree.size:
             raise UnavailableError("no quorum stands over it yet")
         opening = self.records.get(found.record["target"].tobytes())
@@ -170,6 +173,13 @@ class MemoryLedger:
     def signed(self, checkpoint: Checkpoint) -> Note:
         """Sign a checkpoint, as the log does."""
         return sign_checkpoint(LOG, checkpoint)
+
+    def _final_tree(self) -> StoredTree:
+        if self.final_size is not None:
+            return tree_of(list(self.records)[: self.final_size])
+        if new := list(self.records)[self._tree.size :]:
+            self._tree.append(new)
+        return self._tree
 
     def _answer(self) -> None:
         """Be away for as long as the test asked for."""
@@ -197,6 +207,8 @@ class MemoryLedger:
             self.holds[identity] = HoldStatus(hold=opened, open=True, closed_by=None)
         elif int(record["kind"]) in CLOSINGS:
             self.holds[target] = replace(self.holds[target], open=False, closed_by=identity)
+        for party in self._parties(record):
+            self._ids_by_party.setdefault(party, []).append(identity)
         self.records[identity] = Transaction(
             id=identity, record=record, position=len(self.records), at_us=at_us
         )
