@@ -50,6 +50,7 @@ from charger_agent.drivers import (
     session_of,
     tells_cars,
 )
+from charger_agent.earned_time import GRACE_S, SHORT_GRACE_S, EarnedTime
 from charger_agent.outlet_chores import Chore, OutletChores
 from charger_agent.outlet_readings import OutletReadings
 from charger_agent.site_power import LimitRefusedError, SitePower
@@ -79,16 +80,8 @@ OFFER_S = 30.0
 WITHDRAWAL_MIN_S, WITHDRAWAL_MAX_S = 120.0, 3_600.0
 """The first and the longest time between two such offers; it doubles each time. [story s]"""
 
-CLAIM_S_PER_WH = 1
-"""How long each watt-hour keeps other accounts from buying for a car. A stranger who wants to keep
-the car's driver from buying must so charge the car at 3.6 kW. [real s]"""
-
-CAR_GRACE_S = 600
-"""How long sales keep a car's outlet without any energy: buyers pause to check their car, and
-garages lose their connection for minutes. [real s]"""
-
-SALE_GRACE_S = 3
-"""How long each sale keeps it at least: the time for its first voucher. [real s]"""
+FIRST_ENERGY_S = 60
+"""How long a new sale may need for its first energy, if car and site are ready. [real s]"""
 
 ENDS_BY_PAYER = frozenset(
     {StopReason.BUYER, StopReason.CREDIT, StopReason.ENERGY, StopReason.TIME, StopReason.UNPAID}
@@ -150,6 +143,11 @@ class OutletDelivery:
         self._log = site.log
         self._is_giving_way = False
 
+        car = site.places.get(self._name)
+        self._follows_miss = car is not None and car.was_missed
+        grace_s = SHORT_GRACE_S if self._follows_miss else GRACE_S
+        self._earned = EarnedTime(grace_s=grace_s, updated_at_s=self._age_s)
+
     async def opening(self) -> Reading:
         """Return the registers before the delivery; see `ChargingTrade.opening`."""
         with self._recording_trouble():
@@ -161,6 +159,7 @@ class OutletDelivery:
         """Switch power on, unless the visit's stage has none; see `ChargingTrade.deliver`."""
         visit = self.visit
         visit.demand_w, visit.awaits_voucher = demand_w, False
+        self._count_earned_time()
         with self._recording_trouble():
             await self._resume_if_interrupted()
             if visit.carried_wh and visit.stage is Stage.NEW:
@@ -212,6 +211,7 @@ class OutletDelivery:
         """Pause the power until the next voucher arrives; see `ChargingTrade.pause`."""
         visit = self.visit
         visit.awaits_voucher = True
+        self._count_earned_time()
         if visit.interrupted is not None:
             self._check_can_resume()
         if visit.stage in {Stage.CATCHING_UP, Stage.CHARGED}:
@@ -237,6 +237,7 @@ class OutletDelivery:
     async def read(self) -> Reading:
         """Return the registers, and check the outlet; see `ChargingTrade.read`."""
         visit, readings = self.visit, self._site.readings
+        self._count_earned_time()
         if self._is_giving_way:
             raise DeliveryOverError(GIVES_WAY, why=StopReason.UNPAID)
         if visit.reading is None:
@@ -401,6 +402,9 @@ class OutletDelivery:
         is_other_car = visit.car is CarIdentity.DOUBTFUL and tells_cars(self._driver)
         if is_other_car or visit.has_left:  # A cable that is in now begins a new record.
             await site.places.see(visit.outlet, has_car=False)
+        self._count_earned_time()
+        if self._earned.balance_s <= 0:
+            site.places.note_missed(self._name)
         if not is_other_car and visit.reading is not None and self._was_served:
             await self._record_purchase(visit.reading, is_seen=is_seen)
 
@@ -425,8 +429,7 @@ class OutletDelivery:
 
         if delivered_wh:
             # A kiosk's visitors share its account, so a claim would show nothing about the car.
-            earns_claim = not (visit.is_for_visitor or self._is_giving_way)
-            time_s = delivered_wh * CLAIM_S_PER_WH if earns_claim else 0
+            time_s = 0 if visit.is_for_visitor else max(0, round(self._earned.balance_s))
             await places.extend_claim(self._name, visit.terms.buyer, time_s=time_s)
         if car is not None:
             left = fee_left_permille(car.fee_left_permille, visit.terms, delivered_wh)
@@ -598,8 +601,7 @@ class OutletDelivery:
     def _is_power_kept_back(self) -> bool:
         """Whether the car gets no power because of what its buyer has ordered, or has not paid."""
         visit = self.visit
-        wants_none = visit.stage is Stage.CHARGED or self._site.power.is_deferred(visit)
-        return visit.awaits_voucher or self._asks_too_little or wants_none
+        return visit.awaits_voucher or self._asks_too_little or visit.stage is Stage.CHARGED
 
     @property
     def _asks_too_little(self) -> bool:
@@ -608,30 +610,39 @@ class OutletDelivery:
         least_w = max(USABLE_W, outlet.power_w_min)
         return outlet.limit_for_w(visit.demand_w) < least_w and visit.power_w < FLOWS_W
 
-    def yields_to(self, buyer: bytes) -> bool:
-        """Return whether another account may take the outlet from this sale.
+    def _count_earned_time(self) -> None:
+        delivered_wh, is_kept_back = self.visit.meter.delivered_wh, self._is_power_kept_back
+        self._earned.update(self._age_s, delivered_wh=delivered_wh, is_kept_back=is_kept_back)
 
-        That is so while the buyer keeps the power back, and both the car's stay and this sale have
-        lasted longer than their energy has earned. Otherwise a stranger could keep the car's driver
-        from buying at no cost.
+    @property
+    def _age_s(self) -> float:
+        """How long ago the sale has begun. [real s]"""
+        return (self._now_s() - self.visit.began_at_s) / self._site.clock.speed
+
+    def is_contestable_by(self, buyer: bytes) -> bool:
+        """Return whether another account is offered the outlet, because this sale may be a block.
+
+        That is so if the sale has used up its time (see `earned_time.py`), waits for cheaper hours,
+        or may be the next in a row of sales without energy.
         """
         visit, places = self.visit, self._site.places
-        car = places.get(self._name)
-        if car is None or buyer == visit.terms.buyer or not places.admits(self._name, buyer):
+        is_open_to_buyer = places.has_car(self._name) and places.is_open_to(visit.outlet, buyer)
+        if buyer == visit.terms.buyer or not is_open_to_buyer:
             return False
 
-        sale_earned_s = visit.meter.delivered_wh * CLAIM_S_PER_WH
-        car_earned_s = sale_earned_s + car.energy_wh * CLAIM_S_PER_WH
-        sale_s = (self._now_s() - visit.began_at_s) / self._site.clock.speed
+        self._count_earned_time()
+        is_starting = not visit.meter.has_delivered and self._age_s < FIRST_ENERGY_S
         return (
-            self._is_power_kept_back
-            and sale_s > SALE_GRACE_S + sale_earned_s
-            and (places.present_s(self._name) or 0) > CAR_GRACE_S + car_earned_s
+            self._earned.is_used_up
+            or self._site.power.is_deferred(visit)
+            or (self._follows_miss and is_starting)
         )
 
-    def give_way(self) -> None:
-        """End the sale at its next reading, without a claim, because another account takes over."""
-        self._is_giving_way = True
+    def give_way_if_idle(self) -> None:
+        """End the sale at its next reading, if it keeps the power back and has no time left."""
+        self._count_earned_time()
+        if self._earned.is_used_up and self._is_power_kept_back:
+            self._is_giving_way = True
 
     # A failing device.
 

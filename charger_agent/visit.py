@@ -144,6 +144,8 @@ class ChargingVisit:
     """Energy from after the car's last bill that is not on this one yet. [Wh]"""
     blocking_s: int = 0
     """How much of the car's present standstill is in its record as blocking time. [story s]"""
+    is_contested: bool = False
+    """Whether another account has tried to start here; then the car waits for no cheaper hours."""
 
     # The latest meter value.
     read_at_s: float = -math.inf

@@ -9,6 +9,7 @@ Programs of earlier software releases (*released* ones) send and save only sente
 change, so the tables here must keep their wording.
 """
 
+import re
 from enum import StrEnum
 
 from tangleway.negotiation.messages import (
@@ -48,6 +49,8 @@ class Ending(StrEnum):
     """The car park opens its entry again for a car that has a stay, but is still outside."""
     OTHER_PLACE = "other_place"
     """The offer was not for the place that the buyer has named."""
+    PLACE_TAKEN = "place_taken"
+    """Another account uses the place that the buyer has named, or has paid for the car there."""
     FAULT = "fault"
     """The seller's device or meter is faulty."""
     OTHER = "other"
@@ -88,11 +91,16 @@ BY_SENTENCE = {
 } | {f"the charger has ended the session: {code}": ending for code, ending in BY_CODE.items()}
 """The meaning of the fixed sentences of car parks and of released programs."""
 
+TAKEN = re.compile(r"(the car at )?(outlet|bay) .+ (is occupied|is taken by|was served for).*")
+"""The sentences with which sellers refuse a place that another account has. They name the place."""
+
 
 def ending_in(sentence: str, code: StopReason | None = None) -> Ending:
     """Return what a reason reports; its sentence counts only if it has no code."""
     if code is not None:
         return BY_CODE.get(code, Ending.OTHER)
+    if TAKEN.fullmatch(sentence):
+        return Ending.PLACE_TAKEN
     return BY_SENTENCE.get(sentence, Ending.OTHER)
 
 

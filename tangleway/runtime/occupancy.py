@@ -113,17 +113,13 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     fee_left_permille: int = 1_000
     """The share of the start fee that is due for the rest of the payer's unfinished order. [‰]"""
     was_missed: bool = False
-    """Whether a buyer has reserved the place while this car was there, and did not start."""
+    """Whether a buyer has kept the place for nothing while this car was there: it did not start,
+    or bought too little for the time that it took."""
 
     @property
     def main_payer(self) -> str:
         """The account with the most energy, or the first of them; empty if none has bought."""
         return max(self.purchases, key=lambda key: self.purchases[key].usage.energy_wh, default="")
-
-    @property
-    def energy_wh(self) -> int:
-        """The energy of all `purchases`. [Wh]"""
-        return sum(each.usage.energy_wh for each in self.purchases.values())
 
     def purchases_with(self, account: str, sale: CarPurchases) -> dict[str, CarPurchases]:
         """Return `purchases` with a further sale; a sale that is in them already counts once."""
@@ -177,7 +173,7 @@ class Occupancies:
             await self._save(name, changed)
 
     def note_missed(self, name: str) -> None:
-        """Record that the buyer for whom a place was reserved did not start; nothing is saved."""
+        """Record that a buyer has kept a place for nothing (`was_missed`); nothing is saved."""
         if (car := self._cars.get(name)) is not None:
             self._cars[name] = msgspec.structs.replace(car, was_missed=True)
 

@@ -231,6 +231,10 @@ class PlaceAccess(Occupancies):
         minutes = math.ceil((until_us - self._clock.now_us()) / US_PER_S / S_PER_MINUTE)
         return f"{served}, or wait {minutes} min" if minutes > 0 else ""
 
+    def is_open_to(self, place: ServicePlace, buyer: bytes) -> bool:
+        """Return whether neither a claim nor a list of accounts excludes a buyer from a place."""
+        return not self._why_for_others(place, buyer)
+
     def has_other_payer(self, name: str, buyer: bytes) -> bool:
         """Return whether a place has a car that was served, and does not count as a buyer's."""
         car = self._cars.get(name)

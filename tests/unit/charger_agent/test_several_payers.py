@@ -5,9 +5,10 @@ import asyncio
 import pytest
 
 from charger_agent.between_bills import UNPLUG_S
-from charger_agent.delivery import CAR_GRACE_S
-from charger_agent.trade import ChargingTrade
-from tangleway.negotiation import Memory, StopReason
+from charger_agent.earned_time import GRACE_S, SHORT_GRACE_S
+from charger_agent.trade import TAKE_OVER_S, ChargingTrade
+from tangleway.negotiation import Ending, Memory, StopReason
+from tangleway.negotiation.endings import ending_in
 from tangleway.runtime import DeliveryOverError, DriverSilentError, PlaceTakenError
 from tangleway.runtime.occupancy import ACCOUNTS_MAX
 from tests.market.town import key_of
@@ -140,21 +141,19 @@ async def stall(bench: Bench, trick: str) -> Memory:
     bench.device.is_full = True
     if trick == "no voucher":
         await bench.trade.pause(sale.terms)
-    elif trick == "cheaper hours":
-        bench.trade.defer_charging(frozenset({"1"}))
     else:
         bench.trade.site.outlets["1"].power_w_min = 4_140
         await bench.trade.deliver(sale.terms, 1 if trick == "one watt" else 4_000)
     return sale
 
 
-@pytest.mark.parametrize("trick", ["no voucher", "one watt", "below 6 A", "cheaper hours"])
+@pytest.mark.parametrize("trick", ["no voucher", "one watt", "below 6 A"])
 async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str) -> None:
     async with Bench() as bench:
         stalled = await stall(bench, trick)
-        await bench.wait(CAR_GRACE_S, stalled)
+        await bench.wait(GRACE_S, stalled)
         assert bench.ask("anna") == "outlet '1' is occupied"
-        await bench.wait(100, stalled)
+        await bench.wait(110, stalled)
         assert isinstance(bench.ask("neighbour"), Memory)
         await bench.wait(1, stalled)  # An agreement alone ends nothing.
 
@@ -164,7 +163,6 @@ async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str)
         assert over.value.why is StopReason.UNPAID
         await bench.stop(stalled)
         bench.device.is_full = False
-        bench.trade.defer_charging(frozenset())
         await bench.wait(1)
         await bench.wait(5, sale := await starting)
         assert billed_wh(sale) >= 50
@@ -186,9 +184,113 @@ async def test_an_order_below_6_a_takes_no_outlet_out_of_service() -> None:
 async def test_a_sale_that_goes_on_in_time_keeps_its_outlet() -> None:
     async with Bench() as bench:
         stalled = await stall(bench, "no voucher")
-        await bench.wait(CAR_GRACE_S + 100, stalled)
+        await bench.wait(GRACE_S + 110, stalled)
         agreed = bench.ask("anna")
         await bench.trade.deliver(stalled.terms, 11_000)
-        with pytest.raises(PlaceTakenError, match="another account pays for"):
-            await bench.trade.arrived(agreed)
-        await bench.wait(1, stalled)
+        await fail_to_start(bench, agreed, running=stalled)
+
+
+async def fail_to_start(bench: Bench, agreed: Memory, *, running: Memory) -> None:
+    starting = asyncio.create_task(bench.trade.arrived(agreed))
+    await bench.wait(int(TAKE_OVER_S) + 1, running)
+    with pytest.raises(PlaceTakenError):
+        await starting
+
+
+async def test_a_car_that_waits_for_the_sun_is_not_pushed_out() -> None:
+    """Its sale gets power instead. If it is a stranger's, he has to pay or go."""
+    async with Bench() as bench:
+        bench.device.plug_in()
+        bench.device.is_full = True  # This device ignores its limit of 0.
+        bench.trade.defer_charging(frozenset({"1"}))
+        sale = await bench.start("anna")
+        await bench.wait(GRACE_S + 60, sale)
+        assert bench.trade.holds_back(sale.terms)
+
+        await fail_to_start(bench, bench.ask("stranger"), running=sale)
+        bench.trade.defer_charging(frozenset({"1"}))
+        assert not bench.trade.holds_back(sale.terms)
+        assert bench.ask("stranger") == "outlet '1' is occupied"
+
+
+async def test_a_short_outage_after_a_long_wait_costs_no_outlet() -> None:
+    async with Bench() as bench:
+        bench.device.plug_in()
+        bench.device.is_full = True  # This device ignores its limit of 0.
+        bench.trade.defer_charging(frozenset({"1"}))
+        sale = await bench.start("anna")
+        await bench.wait(GRACE_S + 60, sale)
+        await bench.trade.pause(sale.terms)
+        await bench.wait(60, sale)
+        await fail_to_start(bench, bench.ask("stranger"), running=sale)
+
+
+async def test_the_energy_of_another_account_earns_a_stranger_nothing() -> None:
+    """He gets between two parts of a visitor's charge, since the kiosk has no claim."""
+    async with Bench() as bench:
+        bench.device.plug_in()
+        await bench.wait(100, first := await bench.start("kiosk"))
+        await bench.stop(first)
+        stalled = await bench.start("stranger")
+        await bench.trade.pause(stalled.terms)
+        await bench.wait(GRACE_S + 1, stalled)
+        assert isinstance(bench.ask("kiosk"), Memory)
+
+
+async def test_time_without_power_is_taken_from_the_claim() -> None:
+    async with Bench() as bench:
+        stalled = await stall(bench, "no voucher")
+        await bench.wait(100, stalled)
+        await bench.stop(stalled)
+        assert isinstance(bench.ask("anna"), Memory)
+
+
+async def test_many_short_pauses_use_up_the_grace() -> None:
+    async with Bench() as bench:
+        stalled = await stall(bench, "no voucher")
+        for _ in range(150):
+            await bench.trade.deliver(stalled.terms, 11_000)
+            await bench.wait(1, stalled)
+            await bench.trade.pause(stalled.terms)
+        assert isinstance(bench.ask("anna"), Memory)
+
+
+@pytest.mark.parametrize("stops_after_s", [2, None])
+async def test_one_request_gets_past_a_row_of_empty_sales(stops_after_s: int | None) -> None:
+    async with Bench() as bench:
+        await buy(bench, "stranger", time_s=0)
+        empty = await bench.start("another key")
+        await bench.trade.pause(empty.terms)
+
+        starting = asyncio.create_task(bench.start("anna"))
+        if stops_after_s:
+            await bench.wait(stops_after_s, empty)
+        else:
+            with pytest.raises(DeliveryOverError, match="has taken over"):
+                await bench.wait(SHORT_GRACE_S + 2, empty)
+        await bench.stop(empty)
+        await bench.wait(1)
+        await bench.wait(5, sale := await starting)
+        assert billed_wh(sale) >= 50
+
+
+async def test_a_driver_who_comes_after_an_empty_sale_keeps_her_outlet() -> None:
+    async with Bench() as bench:
+        await buy(bench, "stranger", time_s=0)
+        bench.device.is_full = True  # Her car is slow to begin.
+        sale = await bench.start("anna")
+        await fail_to_start(bench, bench.ask("stranger"), running=sale)
+
+
+async def test_each_refusal_of_a_taken_outlet_has_its_code() -> None:
+    async with Bench() as bench:
+        bench.device.plug_in()
+        early = bench.ask("anna")
+        bench.trade.site.outlets["1"].release(early.dialogue)
+        await bench.wait(5, sale := await bench.start("stranger"))
+        refusals = [bench.ask("anna"), bench.trade.reserve(early.terms)]
+        await bench.stop(sale)
+        refusals.append(bench.ask("anna"))
+        with pytest.raises(PlaceTakenError) as taken:
+            await bench.trade.arrived(early)
+    assert {ending_in(each) for each in (*refusals, str(taken.value))} == {Ending.PLACE_TAKEN}

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from charger_agent.trade import ChargingTrade
 from ledger_core import RefusedError
 from tangleway.kiosk import kiosk
 from tangleway.kiosk.live_sales import LiveSale
@@ -61,7 +62,7 @@ async def test_a_car_that_identifies_itself_takes_over(
 async def test_the_driver_takes_over_from_a_sale_without_power(
     town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("charger_agent.delivery.CAR_GRACE_S", 0)
+    monkeypatch.setattr("charger_agent.delivery.GRACE_S", 0)
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, owner := await at.card())
         async with strangers_charge(town, shop, 5_000) as deal:
@@ -69,6 +70,25 @@ async def test_the_driver_takes_over_from_a_sale_without_power(
             await readers.present(replace(CAR, **SOLD))
             await until_paying(at, owner)
             assert "has taken over" in (await deal.result()).reason
+
+
+async def test_a_visitor_can_pay_while_an_account_holds_the_empty_outlet(
+    town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await town.grant("stranger")
+    async with town_kiosk(town, "mill") as at, shopper(town, "stranger") as stranger:
+        other = stranger.runtime.key_pair.public_key
+        monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda _, account: account != other)
+        deal = await stranger.agree(Service.CHARGE, Needs(energy_wh=30, place="left"))
+        assert await deal.begin(11_000)
+
+        live = await pay(at, "visitor")
+        await town.clock.sleep(45)
+        assert len(live.purchases.agreements) <= 3
+        await plug(shop)
+        assert (await deal.result()).bill.usage.energy_wh
+        await until_charging(at, live)
+        assert live.is_proved.is_set()
 
 
 @pytest.mark.parametrize("confirms_by", ["nothing", "card", "phone"])
