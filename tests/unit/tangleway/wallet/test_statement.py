@@ -147,13 +147,10 @@ class ForgetfulLedger(MemoryLedger):
     def __init__(self, remembered: MemoryLedger) -> None:
         super().__init__()
         self.records, self.ledger = remembered.records, remembered.ledger
-        self._remembered = remembered
+        self._ids_by_party = remembered._ids_by_party
 
     async def hold(self, hold_id: bytes) -> None:
         return None
-
-    def _parties(self, record: Records) -> set[bytes]:
-        return self._remembered._parties(record)
 
 
 async def test_notes(ledger: MemoryLedger) -> None:
