@@ -59,7 +59,8 @@ class LastBill(msgspec.Struct, frozen=True, kw_only=True):
     """The end of a car's latest bill. The energy values are those of that bill's register."""
 
     dialogue: bytes
-    buyer: bytes
+    buyer: bytes = b""
+    """Missing in earlier journals; `Occupancies.load` then takes the car's payer."""
     tariff: Tariff
     usage: Usage
     """What is on the bill."""
@@ -157,7 +158,8 @@ class Occupancies:
             JournalDamagedError: An entry is damaged.
         """
         if self._notes is not None:
-            self._cars_at_start = await self._notes.all()
+            saved = await self._notes.all()
+            self._cars_at_start = {name: _with_bills_buyer(car) for name, car in saved.items()}
             self._cars.update(self._cars_at_start)
 
     async def see(self, place: ServicePlace, *, has_car: bool) -> None:
@@ -205,3 +207,11 @@ class Occupancies:
             self._cars[name] = car
         if self._notes is not None:
             await self._notes.set(name, car)
+
+
+def _with_bills_buyer(car: Occupancy) -> Occupancy:
+    """Return a saved record whose last bill names its buyer."""
+    if car.last_bill is None or car.last_bill.buyer:
+        return car
+    bill = msgspec.structs.replace(car.last_bill, buyer=bytes.fromhex(car.payer))
+    return msgspec.structs.replace(car, last_bill=bill)

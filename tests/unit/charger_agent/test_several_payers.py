@@ -2,6 +2,7 @@
 
 import asyncio
 
+import msgspec
 import pytest
 
 from charger_agent.between_bills import UNPLUG_S
@@ -294,3 +295,16 @@ async def test_each_refusal_of_a_taken_outlet_has_its_code() -> None:
         with pytest.raises(PlaceTakenError) as taken:
             await bench.trade.arrived(early)
     assert {ending_in(each) for each in (*refusals, str(taken.value))} == {Ending.PLACE_TAKEN}
+
+
+async def test_a_saved_bill_without_a_buyer_is_the_payers() -> None:
+    """Earlier versions have saved the car like this."""
+    async with Bench() as bench:
+        await buy(bench, "anna", time_s=1)
+        car = msgspec.to_builtins(bench.trade._places.get("1"), builtin_types=(bytes,))
+        del car["last_bill"]["buyer"], car["purchases"]
+        car["last_bill"]["has_blocking_fee"], car["bought_wh"] = False, 10
+        await bench.trade._places._notes.set("1", car)
+
+        await bench.restart(off_s=0)
+        assert bench.trade._places.get("1").last_bill.buyer == ANNA
