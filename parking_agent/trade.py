@@ -189,7 +189,7 @@ class ParkingTrade(ParkingOffers):
         )
 
         simulate_arrival(self._entry, memory.terms.entry)
-        arrival = await self._way_in.find_car(memory.terms.entry)
+        arrival = await self._way_in.find_car(memory.terms.entry, others=self._arrivals.values())
         if arrival.plate is not None:
             self._check_plate(arrival.plate, memory.dialogue)
         self._arrivals[memory.dialogue] = arrival
@@ -290,9 +290,10 @@ class ParkingTrade(ParkingOffers):
             await self._save(parked)
 
         try:
-            if arrival.is_stranger:
+            if arrival.stranger_us is not None:
                 parked.was_seen_entering = True
-                await self._save_all()  # The list of strangers is shorter now.
+                self._way_in.forget_stranger(arrival.stranger_us)
+                await self._save_all()
             else:
                 await self._open_entry(arrival.lane or terms.entry)
                 if not arrival.has_gone:

@@ -7,7 +7,7 @@ still buy one, although the entry's sensor no longer detects the car. Otherwise 
 time, if a device has seen it enter.
 """
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
 
 from ledger_core.units import US_PER_S
@@ -40,8 +40,8 @@ class Arrival:
     """None if no plate was read."""
     lane: str = ""
     """The lane in which it waits; empty if no camera has seen it."""
-    is_stranger: bool = False
-    """Whether it is inside already, so that the entry stays closed."""
+    stranger_us: int | None = None
+    """For a stranger, when it was noticed: the entry stays closed. [µs since 1970]"""
     has_gone: bool = False
     """Whether the vehicle at the entry has gone while the camera tried to read its plate."""
 
@@ -84,11 +84,14 @@ class WayIn:
             return ""
         return f"its sensor did not detect the last {self._undetected_cars} cars: check the sensor"
 
-    async def find_car(self, lane: str) -> Arrival:
+    async def find_car(self, lane: str, *, others: Collection[Arrival]) -> Arrival:
         """Return a buyer's car: the one at the entry, or else a stranger inside.
+
+        A stranger remains one until `forget_stranger`, because the purchase may fail.
 
         Args:
             lane: The lane that the car was told to use, if there are several.
+            others: The cars for which other buyers are starting a stay.
 
         Raises:
             PassbackError: There is no such car.
@@ -103,10 +106,9 @@ class WayIn:
             has_gone = sighting.has_camera and not sighting.lane
             return Arrival(plate=sighting.plate, lane=sighting.lane, has_gone=has_gone)
 
-        site = self._stays.site
-        if strangers_us := self._recent_strangers_us():
-            site.strangers_us = strangers_us[1:]
-            return Arrival(plate=site.stranger_plates.pop(strangers_us[0], None), is_stranger=True)
+        for at_us in self._recent_strangers_us():
+            if all(each.stranger_us != at_us for each in others):
+                return Arrival(plate=self._stays.site.stranger_plates.get(at_us), stranger_us=at_us)
         self._undetected_cars += 1
         raise PassbackError("the sensor at the entry detects no car: drive up to the barrier")
 
@@ -174,12 +176,17 @@ class WayIn:
 
     def take_stranger(self, plate: Plate) -> int | None:
         """Remove the stranger with a plate; return its entry time, or None if there is none."""
-        site = self._stays.site
-        at_us = next((key for key, each in site.stranger_plates.items() if each == plate), None)
+        plates = self._stays.site.stranger_plates
+        at_us = next((key for key, each in plates.items() if each == plate), None)
         if at_us is not None:
-            del site.stranger_plates[at_us]
-            site.strangers_us = [each for each in site.strangers_us if each != at_us]
+            self.forget_stranger(at_us)
         return at_us
+
+    def forget_stranger(self, at_us: int) -> None:
+        """Remove the stranger that was noticed at some time, because it has a stay now."""
+        site = self._stays.site
+        site.stranger_plates.pop(at_us, None)
+        site.strangers_us = [each for each in site.strangers_us if each != at_us]
 
     def take_late_strangers(self) -> dict[int, Plate | None]:
         """Remove the strangers that can no longer buy a stay; return their plates by entry time."""

@@ -386,10 +386,19 @@ async def test_a_stranger_that_has_left_becomes_no_debtor() -> None:
 
 
 async def test_a_stranger_that_buys_a_stay_has_not_left() -> None:
+    """The first purchase fails after the car's arrival, as one with a false hold does."""
     park, staying = await after_stranger_and_unknown_exit()
-    buying = asyncio.create_task(park.enter(5))
+
+    async def buy_twice() -> None:
+        memory, failing = park.agree(5)
+        await park.trade.arrived(memory)
+        await park.trade.free(failing, State.FAILED)
+        await park.enter(6)
+
+    buying = asyncio.create_task(buy_twice())
     while not buying.done():
         await park.clock.advance(1)
+    await buying
     assert [car.stay for car in park.trade.presumed_gone] == [staying.dialogue]
 
 
