@@ -810,3 +810,43 @@ async def test_without_a_sensor_nobody_gets_out_for_another() -> None:
         answer = park.trade.quote(memory, call, None)
         assert (answer == WAY_IS_FREE) is not owes
         assert answer == WAY_IS_FREE or "call the staff" in str(answer)
+
+
+async def books_a_minute(park: SensedPark, terms: Terms, number: int) -> Terms:
+    """Continue a stay with the shortest agreement."""
+    longer = await park.asks(terms, number, Needs(time_s=60), stay=terms.dialogue)
+    await park.trade.deliver(longer, 0)
+    await park.trade.read(longer)
+    return longer
+
+
+async def test_short_agreements_do_not_renew_a_pass_for_nothing(park: SensedPark) -> None:
+    """Shortly before each pass expires, the car books a minute and asks to leave at once."""
+    terms = await park.enter()
+    await park.pays(terms)
+    for number in range(2, 12):
+        await park.clock.advance(LEAVE_WITHIN_S - 10)
+        await park.pays(await books_a_minute(park, terms, number))
+
+    (parked,) = park.trade.cars
+    assert park.clock.now_us() - parked.paid_until_us < 2 * LEAVE_WITHIN_S * 1_000_000
+
+
+async def test_a_car_that_leaves_a_broken_exit_and_books_again_owes_its_time(
+    park: SensedPark, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise it would count as waiting at the exit for ever."""
+
+    async def stuck(_seconds: float) -> None:
+        raise DriverSilentError("no power")
+
+    terms = await park.enter()
+    await park.pays(terms)
+    monkeypatch.setattr(park.exit, "pulse_open", stuck)
+    await park.comes(waits_s=NEXT_DRIVER_S + 10)
+    await park.trade.free(await books_a_minute(park, terms, 2), State.FAILED)
+    await park.clock.advance(30)
+    await park.drives_off()
+
+    await park.clock.advance(DAY_S)
+    assert park.trade.status["owed"] > 20 * HOUR_PRICE
