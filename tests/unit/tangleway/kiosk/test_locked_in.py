@@ -225,3 +225,27 @@ async def test_a_visitor_who_taps_twice_in_the_bay_gets_out_later(
         await phone.tap()
         await leaving
         assert not shop.trade.cars
+
+
+async def test_two_small_cards_pay_after_one_was_tried_alone(town: Town, tmp_path: Path) -> None:
+    """The phone then knows the second card, which has no car inside."""
+    async with (
+        town.playing(limit_s=10_000),
+        open_shop(town, car_park(pricing=SAME_PRICE)) as shop,
+    ):
+        code, number = await park_and_kill_the_kiosk(town, "square")
+        async with (
+            town_kiosk(town, "square") as at,
+            at.phones(tmp_path) as settings,
+            phone_of(settings) as phone,
+        ):
+            await ended(at, number)
+            await phone.load("/at/square")
+            await phone.tap(code=code)
+            await phone.tap(code=await at.cards.issue(1))
+            await phone.until("Add the balance of the other card to mine")
+
+            assert "Your car is still inside" in await phone.tap("/card/add", code=code)
+            await phone.tap()
+            await phone.until("Nothing is due")
+            assert not shop.trade.cars
