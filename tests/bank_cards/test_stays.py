@@ -246,3 +246,48 @@ async def test_a_car_leaves_while_stripe_is_offline(street: Street, has_expired:
     assert cents >= 50
     assert await street.stripe.money() == [("canceled", 0) if has_expired else ("succeeded", cents)]
     assert (sale.paid // CENT, sale.unpaid // CENT) == ((0, cents) if has_expired else (cents, 0))
+
+
+async def test_a_stranger_at_the_same_address_blocks_no_way_out(
+    street: Street, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Both use the car park's Wi-Fi, whose payment pages the stranger uses up."""
+    visitor = await parked(street)
+    monkeypatch.setattr(sales, "CLIENT_PAGES_MAX", 1)
+    monkeypatch.setattr(sales, "MINUTE_US", FOREVER)
+    await street.kill()
+    await street.start()
+    await street.until_ended()
+    await street.town.clock.sleep(30)
+
+    await (await street.visitor()).choose_bank(ENTRY)
+    await visitor.choose_bank("/at/square")
+    await visitor.pay()
+    await check_left(street, visitor)
+
+
+async def test_a_stay_cannot_be_paid_in_sums_that_no_bank_takes(
+    localstripe: str, tmp_path: Path
+) -> None:
+    """The driver pays in the bay whenever the exit has stopped waiting for the car."""
+    prices = tariff(flat=TOKEN, time=TOKEN // 2, parking_time=TOKEN // 2)
+    pricing = ParkingPricing(tariff=prices, occupancy_percent=0)
+    square = car_park(pricing=pricing, exit=SENSED, leave_within_s=60)
+    async with open_street(localstripe, tmp_path, square, speed=10) as street:
+        visitor = await parked(street)
+        await visitor.tap("I am at the exit")
+        for _ in range(sales.SMALL_SUMS_MAX + 1):
+            await visitor.until("You have paid")
+            await visitor.until("Pay by card")
+            await visitor.tap("Pay by card")
+            await visitor.pay()
+
+        await visitor.until("cannot pay such a small sum again")
+        assert not street.shop.trade.cars[0].exit_by_us
+
+        await street.town.clock.sleep(360)  # By now, the debt is large enough.
+        await visitor.choose_bank("/at/square")
+        await visitor.pay()
+        await street.shop.trade._exit.drive_through()
+        await visitor.until("Nothing is due")
+        assert (await street.stripe.money())[-1][0] == "succeeded"

@@ -91,10 +91,10 @@ class BankPages:
 
         payer = await self._sales.payer_for(number, quote, known)
         order = self._order(request, quote, number=number, payer=payer)
+        # A parked car is a client of its own, so that no stranger at its address keeps it inside.
+        client = quote.stay if quote.stay and not quote.has_no_ticket else client_of(request)
         try:
-            payment = await self._sales.open_page(
-                number, payer, quote, order=order, client=client_of(request)
-            )
+            payment = await self._sales.open_page(number, payer, quote, order=order, client=client)
         except UnavailableError as error:
             raise ReservationDeclinedError(Reason.BANK_OFFLINE) from error
 
