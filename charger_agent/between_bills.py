@@ -237,6 +237,8 @@ class BetweenBills:
             if (flowed_wh := register.flowed_wh(device_wh, bill.counted_to_wh)) is not None:
                 counted = _counted_to(bill, bill.counted_to_wh + flowed_wh)
                 is_same_car = status.stopped is None
+            elif device_wh is not None:  # It counts for another car: nobody has paid for its cable.
+                await self._places.update(name, since_us=self._clock.now_us())
 
         if is_same_car:
             self._take_pending_wh(name)  # The device's register has counted it.

@@ -17,6 +17,7 @@ from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.buying import OfferRefusedError
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.quotes import ShownPrice
+from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import PLUG_SLACK_US, VisitorSale
 from tangleway.negotiation import Element, ElementKind, Tariff
 
@@ -72,7 +73,7 @@ class StationCar(NamedTuple):
     """Whether that was within `PLUG_IN_US` before the id was read."""
     is_taken: bool = False
     cable_from_us: int = 0
-    """For a taken car: the earliest time that the site may give for its cable. [µs since 1970]"""
+    """The earliest time that the site may give for its cable. [µs since the Unix epoch]"""
 
     @property
     def place(self) -> str:
@@ -83,7 +84,7 @@ class StationCars(NamedTuple):
     cars: list[StationCar]
     """The cars, the latest cable first."""
     refusals: dict[str, str]
-    """Why the site sells nothing at outlets with a car, by outlet."""
+    """Why the kiosk could buy nothing at outlets with a car, by outlet."""
 
 
 async def cars_at_station(
@@ -101,6 +102,7 @@ async def cars_at_station(
     for _ in range(CABLE_NEWS_S):
         sales = _page_sales(kiosk, presented)
         in_use = {sale.quote.place for sale in sales}
+        refusals |= {car.place: Reason.OTHER_CAR_HERE for car in unpaid if car.place in in_use}
         unpaid = [car for car in unpaid if car.place not in in_use]
         if unpaid or all(sale.plugged_us for sale in sales):
             break
@@ -127,12 +129,17 @@ def _car_of_sale(sale: VisitorSale, *, plugged_us: int) -> StationCar:
 def _cars_not_for_sale(
     kiosk: Kiosk, presented: PresentedId, places: Collection[str], *, read_us: int
 ) -> list[StationCar]:
-    """Return the recent cars at outlets that the site does not sell to the kiosk now."""
+    """Return the recent cars at outlets that are not for sale, as the station has seen them.
+
+    A car for which a sale has already bought is left out, because that sale knows its cable.
+    """
     cars = []
     for place, before_s in presented.plugged_before_s.items():
         plugged_us = read_us - before_s * US_PER_S
         is_recent = plugged_us >= read_us - PLUG_IN_US
-        if is_recent and place in places and kiosk.sale_at(presented.seller, place) is None:
+        sale = kiosk.sale_at(presented.seller, place)
+        is_unknown = sale is None or (sale.is_from_page and not sale.plugged_us)
+        if is_recent and place in places and is_unknown:
             price = ShownPrice(seller=presented.seller, place=place, tariff=NO_TARIFF, at_most=0)
             from_us = plugged_us - 2 * PLUG_SLACK_US  # Both durations are whole seconds.
             cars.append(
@@ -154,7 +161,8 @@ async def _unpaid_cars(
     """Return the unpaid cars, but none that is long abandoned or known to be somebody else's."""
     found = StationCars([], {})
     for place in presented.outlets:
-        if kiosk.sale_at(presented.seller, place) is not None:
+        if kiosk.sale_at(presented.seller, place) is not None:  # It may only ask for an offer.
+            found.refusals[place] = Reason.OTHER_CAR_HERE
             continue
         try:
             price = await kiosk.quote(presented.seller, place, has_cable=True)
@@ -168,5 +176,6 @@ async def _unpaid_cars(
         is_others_car = kiosk.sales.is_others_car
         if not all(is_others_car(price, each, since_us=price.plugged_us) for each in payers):
             is_recent = price.plugged_us >= read_us - PLUG_IN_US
-            found.cars.append(StationCar(price, price.plugged_us, is_recent))
+            from_us = price.plugged_us - PLUG_SLACK_US
+            found.cars.append(StationCar(price, price.plugged_us, is_recent, cable_from_us=from_us))
     return found

@@ -308,3 +308,15 @@ async def test_a_saved_bill_without_a_buyer_is_the_payers() -> None:
 
         await bench.restart(off_s=0)
         assert bench.trade._places.get("1").last_bill.buyer == ANNA
+
+
+@pytest.mark.parametrize("is_other_car", [False, True])
+async def test_a_car_that_came_unseen_has_a_new_cable(*, is_other_car: bool) -> None:
+    """Otherwise a visitor who waits for the end of a claim would pay for the next car."""
+    async with Bench() as bench:
+        await buy(bench, "stranger", time_s=10)
+        if is_other_car:
+            bench.device.plug_in()
+        await bench.restart(off_s=20)
+        await bench.wait(2)
+        assert (bench.trade.plugged_in_s(bench.ask("kiosk").terms) <= 2) is is_other_car

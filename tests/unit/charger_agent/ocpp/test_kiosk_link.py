@@ -185,3 +185,14 @@ async def test_a_cars_id_is_sent_again_after_an_outage_until_the_car_leaves(
         await point.state("Available")
         await point.state("Preparing")
         await until(sending.done, "the end of the attempts")
+
+
+async def test_a_cars_id_is_sent_again_although_somebody_pays(
+    tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """That payer may be a stranger, who stops when the id is forgotten."""
+    monkeypatch.setattr(kiosk_link, "RETRY_S", 0.01)
+    async with station(tmp_path, ids, paid=1, c1="Preparing") as point:
+        await point.say("Authorize", idTag=UNLUCKY_CAR)
+        await until(lambda: len(ids) > 2, "the id, again and again")
+        assert ids[-1]["outlets"] == []

@@ -180,3 +180,27 @@ async def test_a_waiting_stranger_does_not_get_between_the_parts_of_a_charge(
         at.kiosk._live |= {"a": interrupted, "b": waiting}
         assert at.kiosk._charges._yields_to_other(waiting)
         assert not at.kiosk._charges._yields_to_other(interrupted)
+
+
+async def test_lost_tries_do_not_end_a_sale_that_waits_behind_an_account(
+    town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The stranger has used up his grace, so the site offers his outlet. The car waits for a timer.
+
+    He keeps the outlet for nothing by asking for power, and stops when the kiosk has given up.
+    """
+    monkeypatch.setattr("charger_agent.delivery.GRACE_S", 0)
+    monkeypatch.setattr("tangleway.kiosk.charges.AGREEMENTS_MAX", 2)
+    driver = shop.trade._drivers["left"]
+    plug_in = driver.plug_in
+    monkeypatch.setattr(driver, "plug_in", lambda _: plug_in(0))
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        async with strangers_charge(town, shop, 5_000) as deal:
+            await readers.present(replace(CAR, **SOLD))
+            (live,) = at.kiosk._charges_of(owner)
+            await town.clock.sleep(100)
+            assert len(live.purchases.agreements) >= 2
+            await deal.withdraw("he has done enough")
+            plug_in(11_000)
+            await until_charging(at, live)

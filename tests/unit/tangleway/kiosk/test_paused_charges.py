@@ -149,7 +149,10 @@ async def test_a_lasting_fault_ends_the_charge(
         assert GRANT - await at.cards.balance(card) == town.balance("mill")
 
 
-async def test_an_rfid_card_pays_at_another_outlet_after_a_fault(town: Town, shop: Shop) -> None:
+@pytest.mark.parametrize("is_car", [False, True])
+async def test_an_id_pays_at_another_outlet_after_a_fault(
+    town: Town, shop: Shop, *, is_car: bool
+) -> None:
     """The faulty outlet does not report that its cable was pulled."""
     async with town_kiosk(town, "mill") as at:
         readers = CardReaders(at.kiosk, ids := linked_ids(at))
@@ -161,7 +164,8 @@ async def test_an_rfid_card_pays_at_another_outlet_after_a_fault(town: Town, sho
         await fail(shop)
 
         await plug(shop, "right")
-        await readers.present(msgspec.structs.replace(TAP, outlets=("right",)))
+        tap = msgspec.structs.replace(TAP, outlets=("right",), is_car=is_car, is_certain=is_car)
+        await readers.present(tap)
         assert paused.is_ending
         await until_charging(at, at.kiosk.sales.user_of("mill", "right"))
 
