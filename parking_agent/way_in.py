@@ -106,9 +106,11 @@ class WayIn:
             has_gone = sighting.has_camera and not sighting.lane
             return Arrival(plate=sighting.plate, lane=sighting.lane, has_gone=has_gone)
 
-        for at_us in self._recent_strangers_us():
+        # Those that a device has seen come first: the others may not exist, and never owe anything.
+        seen = self._stays.site.stranger_plates
+        for at_us in sorted(self._recent_strangers_us(), key=lambda each: each not in seen):
             if all(each.stranger_us != at_us for each in others):
-                return Arrival(plate=self._stays.site.stranger_plates.get(at_us), stranger_us=at_us)
+                return Arrival(plate=seen.get(at_us), stranger_us=at_us)
         self._undetected_cars += 1
         raise PassbackError("the sensor at the entry detects no car: drive up to the barrier")
 

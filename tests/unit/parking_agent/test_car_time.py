@@ -436,3 +436,27 @@ async def test_a_journal_that_only_counts_unknown_exits_keeps_them() -> None:
     await pays_and_leaves(park, other)
     assert [car.stay for car in park.trade.presumed_gone] == [gone.dialogue]
     await park.trade.close()
+
+
+async def test_three_cars_with_three_stays_leave_no_stranger() -> None:
+    """Two drivers pay for the first car's opening, and only one of the stays has counted it."""
+    park = SensedPark(entry=BarrierSettings(driver=LOOP_GATE))
+    await park.trade.open()
+    entry = park.trade.gates["entry"]
+    entry.vehicle_comes()
+    counted, uncounted = await park.enter(1), await park.enter(2)
+    for number, terms in enumerate((uncounted, counted, None), 3):
+        await park.clock.advance(1)
+        entry.vehicle_leaves()
+        await park.clock.advance(2 * DRIVE_OFF_S)
+        if terms is not None:
+            entry.vehicle_comes()
+            await park.asks(terms, number, Needs(time_s=60, is_at_entry=True), stay=terms.dialogue)
+
+    buying = asyncio.create_task(park.enter(6))
+    while not buying.done():
+        await park.clock.advance(1)
+    await buying
+    await park.clock.advance(STRANGER_S + 1)
+    await look(park)
+    assert len(park.trade.cars) == 3
