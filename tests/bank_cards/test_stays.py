@@ -266,6 +266,31 @@ async def test_a_stranger_at_the_same_address_blocks_no_way_out(
     await check_left(street, visitor)
 
 
+async def test_other_purchases_at_the_same_address_block_no_lost_ticket(
+    localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(sales, "CLIENT_PAGES_MAX", 1)
+    monkeypatch.setattr(sales, "MINUTE_US", FOREVER)
+    square = car_park(pricing=SQUARE.pricing, exit=SENSED)
+    async with (
+        open_street(localstripe, tmp_path, square, speed=10) as street,
+        beside(street.shop.trade.watch()),
+    ):
+        trade, visitor = street.shop.trade, await street.visitor()
+        await trade.note_entered()
+        await (await street.visitor()).choose_bank(ENTRY)
+        await street.town.clock.sleep(30)
+
+        trade._exit.vehicle_comes()
+        await visitor.load("/no-ticket/square")
+        await visitor.until("I have a prepaid card")
+        await visitor.tap("Pay by card")
+        leaving = asyncio.create_task(trade._exit.drive_through())
+        await visitor.pay()
+        await check_left(street, visitor)
+        await leaving
+
+
 async def test_a_stay_cannot_be_paid_in_sums_that_no_bank_takes(
     localstripe: str, tmp_path: Path
 ) -> None:

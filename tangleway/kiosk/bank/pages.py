@@ -91,8 +91,7 @@ class BankPages:
 
         payer = await self._sales.payer_for(number, quote, known)
         order = self._order(request, quote, number=number, payer=payer)
-        # A parked car is a client of its own, so that no stranger at its address keeps it inside.
-        client = quote.stay if quote.stay and not quote.has_no_ticket else client_of(request)
+        client = _client_for(request, quote)
         try:
             payment = await self._sales.open_page(number, payer, quote, order=order, client=client)
         except UnavailableError as error:
@@ -167,6 +166,17 @@ class BankPages:
         if address and is_leaving:
             page.headers["Refresh"] = f"0; url={address}"
         return page
+
+
+def _client_for(request: web.Request, quote: ShownPrice) -> str:
+    """Return whose pages a new one counts among, so that other purchases keep no car inside.
+
+    A parked car is a client of its own. Anybody can ask for a lost ticket, so all of an address
+    share one limit.
+    """
+    if quote.has_no_ticket:
+        return f"{client_of(request)} without a ticket"
+    return quote.stay or client_of(request)
 
 
 def _price_address(payment: BankPayment) -> str:
