@@ -206,7 +206,7 @@ class ParkingTrade(ParkingOffers):
         """Let the car in; if it is inside, continue to count its time.
 
         Raises:
-            DeliveryOverError: An id would name two records.
+            DeliveryOverError: An id would name two records, or a stay would have two bills.
         """
         now_s = self._clock.story_s()
         if visit := self._visits.get(terms.dialogue):
@@ -222,7 +222,6 @@ class ParkingTrade(ParkingOffers):
                 parked.may_have_left_us = None  # A car that books more time is inside.
         else:
             parked = await self._let_in(terms)
-        await self._save(parked)
 
         reserved_s = now_s - self._reserved_at_s.get(terms.dialogue, now_s)
         stay = Stay(
@@ -231,6 +230,7 @@ class ParkingTrade(ParkingOffers):
             reserved_s=reserved_s,
         )
         self._visits[terms.dialogue] = ParkingVisit(parked=parked, memory=memory, stay=stay)
+        await self._save(parked)  # Only now, so that no second bill can begin meanwhile.
         if parked.may_have_left_us is None:
             # This car is known to be inside, so an unidentified car at the exit was another one.
             await self._match_unknown_exits()
@@ -249,7 +249,13 @@ class ParkingTrade(ParkingOffers):
                 raise DeliveryOverError("this id is in use: ask again", why=StopReason.LOCAL)
 
     def _take_over_billing(self, parked: ParkedCar, debt: Debt, terms: Terms) -> None:
-        """Let a new dialogue take over the billing of a car that has entered earlier."""
+        """Let a new dialogue take over the billing of a car that has entered earlier.
+
+        A stay has one bill at a time. Otherwise an unpaid one could move the other's start.
+        """
+        if not parked.has_left and any(each.parked is parked for each in self._visits.values()):
+            raise DeliveryOverError("this stay has another agreement", why=StopReason.LOCAL)
+
         self._resume_if_presumed_gone(parked)
         if not parked.is_out and parked.ticket is None and parked.car != terms.buyer:
             # It pays from a new account, but is the same car.

@@ -1,0 +1,184 @@
+"""Whatever a buyer sends, in whatever order: it pays for its car's time, less the free times."""
+
+import asyncio
+import random
+from collections.abc import AsyncIterator
+from contextlib import suppress
+
+import pytest
+
+from ledger_core.units import US_PER_S
+from parking_agent import ParkingPricing
+from parking_agent.parking_offers import PAY_WITHIN_S
+from parking_agent.pass_rules import NEXT_DRIVER_S
+from tangleway.negotiation import PAY_LATER, WAY_IS_FREE, Needs, State, Terms, Usage
+from tangleway.runtime import DeliveryOverError
+from tests.market.shops import HOUR_PRICE, tariff
+from tests.unit.parking_agent.test_trade import SPEED
+from tests.unit.parking_agent.test_way_out import DAY_S, SensedPark, books_a_minute
+
+PASS_S = 150
+"""Shorter than usual, because the exit's sensor is polled while a pass lasts. [real s]"""
+
+FREE_S = 2 * PASS_S + 2 * PAY_WITHIN_S
+"""A pass, a second one for a debt that was put off, and the time to pay for each. [real s]"""
+
+SECOND_PRICE = HOUR_PRICE * SPEED / 3_600
+"""The price of a real second. [base units]"""
+
+
+@pytest.fixture
+async def park() -> AsyncIterator[SensedPark]:
+    prices = tariff(time=HOUR_PRICE, parking_time=HOUR_PRICE)
+    park = SensedPark(leave_within_s=PASS_S, pricing=ParkingPricing(tariff=prices))
+    await park.trade.open()
+    yield park
+    await park.trade.close()
+
+
+async def agrees(park: SensedPark, stay: Terms, number: int) -> Terms | str:
+    """Return an agreement for a further minute, which has not begun."""
+    return await park.asks(stay, number, Needs(time_s=60), stay=stay.dialogue)
+
+
+async def pays_and_stays(park: SensedPark, terms: Terms) -> None:
+    memory = park.trade._memories[terms.dialogue]
+    memory.leaves = False
+    memory.paid = terms.tariff.cost(Usage(time_s=(await park.trade.end(terms)).time_s))
+    await park.trade.free(terms, State.SETTLED)
+
+
+class UnrulyBuyer:
+    """Keeps several agreements for one stay, and begins, pays and drops them at random."""
+
+    def __init__(self, park: SensedPark, stay: Terms, chance: random.Random) -> None:
+        self._park, self._stay, self._chance = park, stay, chance
+        self._agreed: list[tuple[int, Terms]] = []
+        self._running = [stay]
+        self.paid = 0
+
+    async def act(self, number: int) -> None:
+        steps = (self._wait, self._begin, self._begin, self._end, self._end)
+        if self._chance.random() < 1 / 3:
+            await self._ask(number)
+        else:
+            await self._chance.choice(steps)()
+
+    async def _ask(self, number: int) -> None:
+        if self._chance.random() < 1 / 5:
+            offer = await self._park.asks_to_leave(self._stay, number, stay=self._stay.dialogue)
+            if isinstance(offer, Terms):  # The node is offline, so it promises to pay.
+                self._park.trade.defer(offer)
+                await self._park.trade.free(offer, State.CANCELLED)
+        elif isinstance(terms := await agrees(self._park, self._stay, number), Terms):
+            self._agreed.append((self._park.clock.now_us() + PAY_WITHIN_S * US_PER_S, terms))
+
+    async def _wait(self) -> None:
+        await self._park.clock.advance(self._chance.choice((10, 50, PAY_WITHIN_S - 10)))
+
+    def _take_agreement(self) -> Terms | None:
+        self._agreed = [each for each in self._agreed if each[0] >= self._park.clock.now_us()]
+        self._chance.shuffle(self._agreed)
+        return self._agreed.pop()[1] if self._agreed else None
+
+    async def _begin(self) -> None:
+        if (terms := self._take_agreement()) is not None:
+            with suppress(DeliveryOverError):
+                await self._park.trade.deliver(terms, 0)
+                await self._park.trade.read(terms)
+                self._running.append(terms)
+
+    async def _end(self) -> None:
+        if not self._running:
+            return
+        terms = self._running.pop(self._chance.randrange(len(self._running)))
+        memory = self._park.trade._memories[terms.dialogue]
+        pay = self._chance.choice((SensedPark.pays, pays_and_stays, None))
+        await (pay(self._park, terms) if pay else self._park.trade.free(terms, State.FAILED))
+        self.paid += memory.paid
+
+
+@pytest.mark.parametrize("seed", range(20))
+async def test_no_order_of_requests_makes_time_free(park: SensedPark, seed: int) -> None:
+    buyer = UnrulyBuyer(park, await park.enter(), random.Random(seed))
+    (parked,) = park.trade.cars
+    for number in range(2, 250):
+        await buyer.act(number)
+
+        paid_s = buyer.paid / SECOND_PRICE
+        assert (parked.paid_until_us - parked.since_us) / US_PER_S <= paid_s + 5
+        if parked.exit_by_us:
+            stayed_s = (park.clock.now_us() - parked.since_us) / US_PER_S
+            assert stayed_s - FREE_S <= paid_s + parked.promised / SECOND_PRICE
+
+
+async def test_an_unpaid_agreement_deletes_no_debt_of_another(park: SensedPark) -> None:
+    """Both begin at once. The later one has the debt in its fee, and is dropped."""
+    stay = await park.enter()
+    await pays_and_stays(park, stay)
+    cheap = await agrees(park, stay, 2)
+    await park.clock.advance(PAY_WITHIN_S - 10)
+    dear = await agrees(park, stay, 3)
+    owed = park.trade.status["owed"]
+
+    both = (park.trade.deliver(each, 0) for each in (cheap, dear))
+    await asyncio.gather(*both, return_exceptions=True)
+    await park.trade.free(dear, State.FAILED)
+    await pays_and_stays(park, cheap)
+    assert park.trade.status["owed"] >= owed - 5
+
+
+async def test_a_request_in_the_last_moment_renews_no_pass(
+    park: SensedPark, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It arrives during the reading of the sensor after which the pass expires."""
+    stay, answers = await park.enter(), asyncio.Event()
+    await park.pays(stay)
+    await park.clock.advance(PASS_S - 2)
+
+    async def answer_late() -> bool:
+        await answers.wait()
+        return False
+
+    monkeypatch.setattr(park.exit, "vehicle_present", answer_late)
+    await park.clock.advance(2.1)
+    assert await park.asks_to_leave(stay, 2, stay=stay.dialogue) == WAY_IS_FREE
+    answers.set()
+    await park.clock.advance(1)
+    assert not park.trade.cars[0].exit_by_us
+
+
+async def debtor_promises(park: SensedPark) -> Terms:
+    """Return the stay of a car that has promised to pay for a day."""
+    stay = await park.enter()
+    await park.trade.free(stay, State.FAILED)
+    await park.clock.advance(DAY_S)
+    offer = await park.asks_to_leave(stay, 2, stay=stay.dialogue)
+    assert park.trade.defer(offer) == PAY_LATER
+    await park.trade.free(offer, State.CANCELLED)
+    return stay
+
+
+async def test_a_minute_at_the_open_exit_deletes_no_promise(park: SensedPark) -> None:
+    stay = await debtor_promises(park)
+    assert await park.comes(waits_s=NEXT_DRIVER_S) > 0
+    await park.pays(await books_a_minute(park, stay, 3))
+    (parked,) = park.trade.cars
+    assert parked.paid + parked.promised >= 24 * HOUR_PRICE
+
+
+async def test_a_car_that_stays_and_pays_owes_its_promise_no_longer(park: SensedPark) -> None:
+    stay = await debtor_promises(park)
+    await park.clock.advance(1)
+    await pays_and_stays(park, await books_a_minute(park, stay, 3))
+    assert park.trade.status["promised"] == 0
+
+
+async def test_an_exit_that_has_opened_is_no_free_bay(park: SensedPark) -> None:
+    """The car books a minute at the open exit, and its sensor goes on detecting a vehicle."""
+    stay = await park.enter()
+    await park.comes()
+    await park.pays(stay)
+    await pays_and_stays(park, await books_a_minute(park, stay, 2))
+    await park.clock.advance(3 * PASS_S)
+    assert await park.asks_to_leave(stay, 3, stay=stay.dialogue) != WAY_IS_FREE
