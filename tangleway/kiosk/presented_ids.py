@@ -60,6 +60,9 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
     """Whether the station has read the id from a car, not from a card."""
     plugged_before_s: dict[str, int] = {}
     """For the outlets with a car, paid or not: how long before the reading its cable came. [s]"""
+    may_be_unseen: bool = False
+    """Whether the id's car may be at a connector whose cable the site does not see: one that is
+    faulty, or is no outlet of the site."""
 
 
 class StationCar(NamedTuple):

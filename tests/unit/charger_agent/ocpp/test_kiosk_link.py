@@ -196,3 +196,17 @@ async def test_a_cars_id_is_sent_again_although_somebody_pays(
         await point.say("Authorize", idTag=UNLUCKY_CAR)
         await until(lambda: len(ids) > 2, "the id, again and again")
         assert ids[-1]["outlets"] == []
+
+
+@pytest.mark.parametrize(
+    ("other", "may_be_unseen"),
+    [({"c2": "Available"}, False), ({"c2": "Faulted"}, True), ({"c3": "Preparing"}, True)],
+)
+async def test_an_id_says_whether_its_car_may_be_unseen(
+    tmp_path: Path, ids: list[dict[str, Any]], other: Any, *, may_be_unseen: bool
+) -> None:
+    """Otherwise the only car that the kiosk sees would count as the id's."""
+    async with station(tmp_path, ids, paid=1, c1="Charging", **other) as point:
+        await point.say("Authorize", idTag=CAR)
+        await until(lambda: ids, "the id")
+    assert ids[0]["may_be_unseen"] is may_be_unseen
