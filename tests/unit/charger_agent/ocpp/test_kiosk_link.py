@@ -210,3 +210,17 @@ async def test_an_id_says_whether_its_car_may_be_unseen(
         await point.say("Authorize", idTag=CAR)
         await until(lambda: ids, "the id")
     assert ids[0]["may_be_unseen"] is may_be_unseen
+
+
+async def test_the_id_of_a_paid_neighbour_ends_no_attempts(
+    tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Both ids come with the same unpaid outlet, but only the first has come through its cable."""
+    monkeypatch.setattr(kiosk_link, "RETRY_S", 0.01)
+    async with station(tmp_path, ids, paid=2, c1="Preparing", c2="Available") as point:
+        await point.say("Authorize", idTag=UNLUCKY_CAR)
+        await point.say(
+            "StatusNotification", connectorId=2, errorCode="NoError", status="Preparing"
+        )
+        await point.say("Authorize", idTag=CAR)
+        await until(lambda: CAR in [each["token"] for each in ids[:-3]], "more attempts")

@@ -1,5 +1,7 @@
 """The time at which a cable came says for which car a sale pays, whenever its energy begins."""
 
+from contextlib import suppress
+
 import pytest
 from msgspec.structs import replace
 
@@ -107,3 +109,37 @@ async def test_a_car_changes_outlets_while_its_last_charge_is_being_paid(
         await first.is_over.wait()
         await readers.present(replace(moved, ago_s=30))
         await until_charging(at, at.kiosk.sales.user_of("mill", "right"))
+
+
+async def test_a_sale_for_the_earlier_cable_does_not_wait_behind_the_next_one(
+    town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """She plugs in again after a lost try. A stranger pays for four minutes on the page."""
+    monkeypatch.setattr("charger_agent.delivery.GRACE_S", 0)
+    monkeypatch.setattr("tangleway.kiosk.charges.TAKEN_PAUSE_S", 60)
+    driver = shop.trade._drivers["left"]
+    plug_in = driver.plug_in
+    monkeypatch.setattr(driver, "plug_in", lambda _: plug_in(0))
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        async with strangers_charge(town, shop, 5_000):
+            await readers.present(replace(CAR, **SOLD))
+            await town.clock.sleep(25)
+            await plug(shop, is_in=False)
+            await town.clock.sleep(5)
+            stranger = await pay(at, "stranger")
+            await town.clock.sleep(10)
+            driver.plug_in = plug_in
+            await plug(shop)
+
+            again, is_accepted = replace(CAR, plugged_before_s={"left": 0}), False
+            for ago_s in range(0, 330, 15):  # as the site does
+                if ago_s == 240:
+                    assert stranger.is_charging.is_set()
+                    stranger.stop()
+                with suppress(UnavailableError):
+                    if not is_accepted:
+                        await readers.present(replace(again, ago_s=ago_s))
+                        is_accepted = True
+                await town.clock.sleep(15)
+            assert (await until_paying(at, owner)).is_proved.is_set()
