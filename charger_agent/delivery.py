@@ -50,13 +50,15 @@ from charger_agent.drivers import (
     session_of,
     tells_cars,
 )
-from charger_agent.earned_time import GRACE_S, SHORT_GRACE_S, EarnedTime
 from charger_agent.outlet_chores import Chore, OutletChores
 from charger_agent.outlet_readings import OutletReadings
 from charger_agent.site_power import LimitRefusedError, SitePower
 from charger_agent.visit import (
+    GRACE_S,
+    SHORT_GRACE_S,
     CarIdentity,
     ChargingVisit,
+    EarnedTime,
     OutletTrouble,
     Stage,
     TroubleKind,
@@ -622,7 +624,7 @@ class OutletDelivery:
     def is_contestable_by(self, buyer: bytes) -> bool:
         """Return whether another account is offered the outlet, because this sale may be a block.
 
-        That is so if the sale has used up its time (see `earned_time.py`), waits for cheaper hours,
+        That is so if the sale has used up its time (see `EarnedTime`), waits for cheaper hours,
         or may be the next in a row of sales without energy.
         """
         visit, places = self.visit, self._site.places

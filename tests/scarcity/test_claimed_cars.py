@@ -80,7 +80,7 @@ async def test_no_claim_excludes_the_account_that_has_bought_most(site) -> None:
 async def test_a_visitor_of_the_kiosk(flood, town, monkeypatch) -> None:
     """The stranger is quicker than the kiosk. Every 50th visitor plugs in at the last moment."""
     # His claim lasts 6 s instead of 30: the kiosk's questions meanwhile are much of the work.
-    monkeypatch.setattr("charger_agent.earned_time.EARNED_S_PER_WH", 0.2)
+    monkeypatch.setattr("charger_agent.visit.EARNED_S_PER_WH", 0.2)
     async with kiosk_at_cables(town, monkeypatch) as (shop, at):
         await town.clock.sleep(1)
         for number, owner in enumerate(flood.owners()):

@@ -24,7 +24,7 @@ def two_payers(monkeypatch):
         return site_story(outlets, [*cars, ("second", WANTED_WH, SECOND_PAYER_S)], **more)
 
     monkeypatch.setattr(site, "site_story", with_second_payer)
-    monkeypatch.setattr("charger_agent.earned_time.EARNED_S_PER_WH", 0)
+    monkeypatch.setattr("charger_agent.visit.EARNED_S_PER_WH", 0)
 
 
 def starts_of(bench):

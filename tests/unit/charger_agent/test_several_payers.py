@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from charger_agent.between_bills import UNPLUG_S
-from charger_agent.earned_time import GRACE_S, SHORT_GRACE_S
 from charger_agent.trade import TAKE_OVER_S, ChargingTrade
+from charger_agent.visit import GRACE_S, SHORT_GRACE_S
 from tangleway.negotiation import Ending, Memory, StopReason
 from tangleway.negotiation.endings import ending_in
 from tangleway.runtime import DeliveryOverError, DriverSilentError, PlaceTakenError
