@@ -75,7 +75,8 @@ class ParkingTrade(ParkingOffers):
             self._quoted_debts[memory.dialogue] = (inside, self._debt(inside))
         elif parked is None or not (parked.is_in or parked.is_out):
             self.reserve(terms)  # The car has not entered yet.
-        elif not parked.has_left:  # This dialogue was counting the car's time.
+        elif not parked.has_left and memory.dialogue not in parked.credited:
+            # This dialogue was counting the car's time.
             if not parked.is_presumed_gone and parked.ticket is None:
                 self._assign_bays()
                 self.inside.enter(terms.buyer, parked.stay)
@@ -423,7 +424,7 @@ class ParkingTrade(ParkingOffers):
 
         parked = visit.parked
         if parked.has_left:  # Only a promise can be left to settle.
-            if terms.is_paid_later and memory is not None:
+            if memory is not None and (terms.is_paid_later or parked.promised):
                 await self._record_late_payment(parked, memory.paid)
             return
 

@@ -11,8 +11,9 @@ from ledger_core.units import US_PER_S
 from parking_agent import ParkingPricing
 from parking_agent.parking_offers import PAY_WITHIN_S
 from parking_agent.pass_rules import NEXT_DRIVER_S
-from tangleway.negotiation import PAY_LATER, WAY_IS_FREE, Needs, State, Terms, Usage
-from tangleway.runtime import DeliveryOverError
+from tangleway.negotiation import PAY_LATER, WAY_IS_FREE, Needs, Service, State, Terms, Usage
+from tangleway.runtime import DeliveryOverError, DriverSilentError, MemoryJournal
+from tests.market.dialogues import memory_of
 from tests.market.shops import HOUR_PRICE, tariff
 from tests.unit.parking_agent.test_trade import SPEED
 from tests.unit.parking_agent.test_way_out import DAY_S, SensedPark, books_a_minute
@@ -46,6 +47,10 @@ async def pays_and_stays(park: SensedPark, terms: Terms) -> None:
     memory.leaves = False
     memory.paid = terms.tariff.cost(Usage(time_s=(await park.trade.end(terms)).time_s))
     await park.trade.free(terms, State.SETTLED)
+
+
+async def no_power(*_arguments: object) -> None:
+    raise DriverSilentError("no power")
 
 
 class UnrulyBuyer:
@@ -94,7 +99,8 @@ class UnrulyBuyer:
         terms = self._running.pop(self._chance.randrange(len(self._running)))
         memory = self._park.trade._memories[terms.dialogue]
         pay = self._chance.choice((SensedPark.pays, pays_and_stays, None))
-        await (pay(self._park, terms) if pay else self._park.trade.free(terms, State.FAILED))
+        with suppress(DriverSilentError):  # The exit may be faulty.
+            await (pay(self._park, terms) if pay else self._park.trade.free(terms, State.FAILED))
         self.paid += memory.paid
 
 
@@ -108,6 +114,45 @@ async def test_no_order_of_requests_makes_time_free(park: SensedPark, seed: int)
         paid_s = buyer.paid / SECOND_PRICE
         assert (parked.paid_until_us - parked.since_us) / US_PER_S <= paid_s + 5
         if parked.exit_by_us:
+            stayed_s = (park.clock.now_us() - parked.since_us) / US_PER_S
+            assert stayed_s - FREE_S <= paid_s + parked.promised / SECOND_PRICE
+
+
+class UnrulyExit:
+    """Lets the exit's barrier and sensor lose their power and return, at random."""
+
+    def __init__(self, park: SensedPark, chance: random.Random) -> None:
+        self._park, self._chance = park, chance
+        self._faults = pytest.MonkeyPatch()
+        self._is_faulty = False
+        self.faulty_until_us = 0
+
+    async def act(self) -> None:
+        if self._is_faulty:
+            self.faulty_until_us = self._park.clock.now_us()
+        if self._chance.random() > (1 / 4 if self._is_faulty else 1 / 40):
+            return
+
+        self._is_faulty = not self._is_faulty
+        if self._is_faulty:
+            self._faults.setattr(self._park.exit, "pulse_open", no_power)
+            self._faults.setattr(self._park.exit, "vehicle_present", no_power)
+        else:
+            self._faults.undo()
+
+
+@pytest.mark.parametrize("seed", range(8))
+async def test_a_faulty_exit_makes_no_later_time_free(park: SensedPark, seed: int) -> None:
+    chance = random.Random(seed)
+    buyer, exit_ = UnrulyBuyer(park, await park.enter(), chance), UnrulyExit(park, chance)
+    (parked,) = park.trade.cars
+    for number in range(2, 250):
+        await buyer.act(number)
+        await exit_.act()
+
+        paid_s = buyer.paid / SECOND_PRICE
+        assert (parked.paid_until_us - parked.since_us) / US_PER_S <= paid_s + 5
+        if parked.exit_by_us and park.clock.now_us() > exit_.faulty_until_us + FREE_S * US_PER_S:
             stayed_s = (park.clock.now_us() - parked.since_us) / US_PER_S
             assert stayed_s - FREE_S <= paid_s + parked.promised / SECOND_PRICE
 
@@ -182,3 +227,72 @@ async def test_an_exit_that_has_opened_is_no_free_bay(park: SensedPark) -> None:
     await pays_and_stays(park, await books_a_minute(park, stay, 2))
     await park.clock.advance(3 * PASS_S)
     assert await park.asks_to_leave(stay, 3, stay=stay.dialogue) != WAY_IS_FREE
+
+
+async def test_a_promise_that_has_lost_its_pass_can_be_renewed(park: SensedPark) -> None:
+    """The exit is broken, so the car returns to its bay. Later, the node is still offline."""
+    with pytest.MonkeyPatch.context() as broken:
+        broken.setattr(park.exit, "pulse_open", no_power)
+        stay = await debtor_promises(park)
+        await park.comes(waits_s=PASS_S + 10)
+        await park.drives_off()
+    await park.clock.advance(PASS_S)
+
+    await park.comes()
+    offer = await park.asks_to_leave(stay, 3, stay=stay.dialogue)
+    assert park.trade.defer(offer) == PAY_LATER
+    await park.clock.advance(1)
+    assert (park.exit.pulses, park.trade.status["promised"]) == (1, offer.tariff.cost(Usage()))
+
+
+async def test_a_promise_that_is_paid_under_the_barrier_is_not_owed_again(park: SensedPark) -> None:
+    """The node is back, and the car leaves on its promise while it pays."""
+    stay = await debtor_promises(park)
+    await park.clock.advance(1)
+    offer = await park.asks_to_leave(stay, 3, stay=stay.dialogue)
+    assert await park.comes(waits_s=NEXT_DRIVER_S) > 0
+    await park.trade.deliver(offer, 0)
+    memory = park.trade._memories[offer.dialogue] = memory_of(Service.PARK, Needs(), 3)
+    memory.paid = offer.tariff.cost(Usage(time_s=(await park.trade.end(offer)).time_s))
+    await park.drives_off()
+    await park.trade.free(offer, State.SETTLED)
+    assert (park.trade.cars, park.trade.status["promised"]) == ((), 0)
+
+
+async def test_a_car_in_its_bay_does_not_wait_at_the_exit_for_ever(park: SensedPark) -> None:
+    """It pays while the exit is offline. Later, it drops each pass and at once asks for another."""
+    stay = await park.enter()
+    with pytest.MonkeyPatch.context() as offline:
+        offline.setattr(park.exit, "pulse_open", no_power)
+        offline.setattr(park.exit, "vehicle_present", no_power)
+        with suppress(DriverSilentError):
+            await park.pays(stay)
+
+    for number in range(2, 20, 2):
+        await park.clock.advance(PASS_S - 10)
+        await park.trade.free(await books_a_minute(park, stay, number), State.FAILED)
+        answer = await park.asks_to_leave(stay, number + 1, stay=stay.dialogue)
+    assert answer != WAY_IS_FREE
+
+
+async def test_a_restart_credits_no_payment_twice() -> None:
+    """The ledger is slow, so a voucher has closed an agreement that the restart restores."""
+    journal = MemoryJournal()
+    park, after = SensedPark(journal), SensedPark(journal)
+    await park.trade.open()
+    stay = await park.enter()
+    await park.story(1_800)
+    memory = park.trade._memories[stay.dialogue]
+    memory.first = await park.trade.end(stay)
+    memory.state, memory.leaves, memory.paid = State.CLOSING, False, HOUR_PRICE // 2
+    with pytest.MonkeyPatch.context() as signed:
+        signed.setattr(type(memory), "vouched_amount", memory.paid)
+        await park.trade.let_go(memory)
+        await books_a_minute(park, stay, 2)
+    await park.trade.close()
+
+    await after.story(1_800)
+    await after.trade.open()
+    after.trade.restore(memory)
+    await after.trade.free(stay, State.SETTLED)
+    assert after.trade.cars[0].paid == memory.paid
