@@ -19,7 +19,6 @@ three kinds of dialogues:
 - A late payment: the same, but the car has left on a promise. See `Terms.is_paid_later`.
 """
 
-from ledger_core.units import US_PER_S
 from parking_agent.barriers import simulate_arrival, simulate_departure
 from parking_agent.bays import Stay
 from parking_agent.errors import PassbackError, SiteClosedError
@@ -360,16 +359,11 @@ class ParkingTrade(ParkingOffers):
 
         reading = self._reading(visit, at_s=until_s)
         if not visit.parked.is_out:
-            await self._limit_claim(visit.parked.bay, billed_s=reading.time_s + reading.idle_s)
+            # The payer may be a stranger far away, so its claim lasts no longer than its bill.
+            billed_s = (reading.time_s + reading.idle_s) / self._clock.speed
+            claim_s = min(billed_s, self._settings.leave_within_s)
+            await self._access.limit_claim(visit.parked.bay, time_s=claim_s)
         return reading
-
-    async def _limit_claim(self, bay: str, *, billed_s: int) -> None:
-        """Keep other accounts from buying for the car in a bay, while it may be about to leave.
-
-        The payer may be a stranger who is far away, so the claim lasts no longer than its bill.
-        """
-        claim_us = min(self._real_us(billed_s), round(self._settings.leave_within_s * US_PER_S))
-        await self._access.update(bay, claimed_until_us=self._clock.now_us() + claim_us)
 
     def _visit_of(self, terms: Terms) -> ParkingVisit:
         """Return the visit whose time a dialogue counts; raise the errors of `read`."""

@@ -6,8 +6,9 @@ buyer that names no place is offered one without a car, unless only one place is
 simulated device learns about a car from the sale itself, so it shows no car before the sale.
 
 Anybody can pay from far away, and stop again. So a seller can limit a claim to the time that its
-payer has earned (`extend_claim`). After that, the car is also sold to other accounts, if they name
-its place or the site has only one. No claim excludes the car's main payer (see `occupancy.py`).
+payer has earned (`extend_claim`, `limit_claim`). After that, the car is also sold to other
+accounts, if they name its place or the site has only one. No claim excludes the car's main payer
+(see `occupancy.py`).
 """
 
 import math
@@ -101,6 +102,14 @@ class PlaceAccess(Occupancies):
         if self.has_car_of(name, buyer):
             from_us = max(from_us, self._cars[name].claimed_until_us or 0)
         await self.update(name, payer=buyer.hex(), claimed_until_us=from_us + time_s * US_PER_S)
+
+    async def limit_claim(self, name: str, *, time_s: float) -> None:
+        """Let the claim on a place end after some time, whatever was left of it.
+
+        Args:
+            time_s: The time that its payer has earned. [real s]
+        """
+        await self.update(name, claimed_until_us=self._clock.now_us() + round(time_s * US_PER_S))
 
     def note_left(self, buyer: bytes, *, awaited_s: float | None = None) -> None:
         """Record that a buyer's car has left, or did not come in time.
