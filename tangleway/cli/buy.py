@@ -116,8 +116,10 @@ def buy(
     folder = state_folder(os.environ) / "cards" / account
     if left and inside:
         raise InputError("--inside takes back --left: give only one of them")
-    if left or inside:
-        return _say_left(paid_by, seller, folder, is_taken_back=inside, at_most=at_most, json=json)
+    if left:
+        return _print_answer(asyncio.run(_say_left(paid_by, seller, folder)), json=json)
+    if inside:
+        return _print_answer(asyncio.run(_say_inside(paid_by, seller, folder, at_most)), json=json)
     result, currency = asyncio.run(_buy(paid_by, order, folder, is_sure=yes, at_most=at_most))
     adopt_currency(currency)
     _print_result(result, folder / "receipts" / f"{result.dialogue}.json", json=json)
@@ -147,24 +149,20 @@ async def _buy(
         return await Checkout(buyer, order, is_sure=is_sure).buy(), currency
 
 
-def _say_left(
-    card: PrepaidCard,
-    seller: str,
-    folder: Path,
-    *,
-    is_taken_back: bool,
-    at_most: str | None,
-    json: bool,
-) -> int:
-    async def report() -> str:
-        async with CardBuyer.open(card, folder=folder) as buyer:
-            adopt_currency(buyer.runtime.currency)
-            if is_taken_back:
-                limit = None if at_most is None else buyer.runtime.currency.parse(at_most) or 1
-                return await take_back_left(buyer, seller, at_most=limit)
-            return await report_left(buyer, seller, await buyer.interrupted_visit())
+async def _say_left(card: PrepaidCard, seller: str, folder: Path) -> str:
+    async with CardBuyer.open(card, folder=folder) as buyer:
+        adopt_currency(buyer.runtime.currency)
+        return await report_left(buyer, seller, await buyer.interrupted_visit())
 
-    text = asyncio.run(report())
+
+async def _say_inside(card: PrepaidCard, seller: str, folder: Path, at_most: str | None) -> str:
+    async with CardBuyer.open(card, folder=folder) as buyer:
+        adopt_currency(buyer.runtime.currency)
+        limit = None if at_most is None else buyer.runtime.currency.parse(at_most) or 1
+        return await take_back_left(buyer, seller, at_most=limit)
+
+
+def _print_answer(text: str, *, json: bool) -> int:
     if json:
         say_json({"schema": "tangleway.buy.left/1", "text": text}, indent=2)
     else:

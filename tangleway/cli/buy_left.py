@@ -7,7 +7,15 @@ import datetime as dt
 
 from ledger_core import format_cost
 from ledger_core.units import US_PER_S
-from tangleway.buying import CardBuyer, Ending, OfferRefusedError, PurchaseOrder, Visit
+from tangleway.buying import (
+    CardBuyer,
+    Ending,
+    OfferRefusedError,
+    PricedOffer,
+    PurchaseOrder,
+    PurchaseResult,
+    Visit,
+)
 from tangleway.negotiation import DIALOGUE_SIZE
 
 ASKED_S = 60
@@ -68,9 +76,7 @@ async def take_back_left(buyer: CardBuyer, seller: str, *, at_most: int | None) 
             raise
         return "Nothing is due: drive to the exit."
 
-    purchase = await buyer.buy(offer)
-    await purchase.stop("the car leaves")
-    result = await purchase.result()
+    result = await _pay_debt(buyer, offer, reason="the car leaves")
     paid = format_cost(result.paid)
     if result.is_inside or offer.terms.is_paid_later:
         raise OfferRefusedError(f"{paid} paid, but the exit is still shut: run the command again")
@@ -86,6 +92,14 @@ async def _pay_until_exit(buyer: CardBuyer, order: PurchaseOrder, *, stay: bytes
             f"{order.seller} has not seen your car leave: ask its staff to end the stay"
         )
 
-    purchase = await buyer.buy(await buyer.ask(order, stay=stay))
-    await purchase.stop("the car has left")
-    return (await purchase.result()).paid
+    result = await _pay_debt(buyer, await buyer.ask(order, stay=stay), reason="the car has left")
+    if not result.paid:
+        raise OfferRefusedError(f"{order.seller} has not taken the payment: run the command again")
+    return result.paid
+
+
+async def _pay_debt(buyer: CardBuyer, offer: PricedOffer, *, reason: str) -> PurchaseResult:
+    """Pay the debt that an offer contains as its fee, and buy no further time."""
+    purchase = await buyer.buy(offer)
+    await purchase.stop(reason)
+    return await purchase.result()
