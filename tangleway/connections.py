@@ -44,6 +44,9 @@ ACCEPTED_AT_ONCE = 2
 """The `backlog` for asyncio's servers. They accept this many connections before any other task
 runs; `lengthen_queue` sets how many may wait."""
 
+ZERO_COPY_RECV = 10
+"""The context option `ZMQ_ZERO_COPY_RECV` of libzmq 4.3, for which PyZMQ has no name."""
+
 _ConnectionT = TypeVar("_ConnectionT")
 
 
@@ -71,6 +74,16 @@ def allowed_files() -> int:
             files, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
             return FILES_MAX if files == resource.RLIM_INFINITY else files
     return FILES_ON_WINDOWS
+
+
+def copy_small_messages(context: "zmq.Context[Any]") -> None:
+    """Let waiting messages take only their own size; call this before sockets are created.
+
+    Otherwise each keeps the 8 kB buffer into which it was read. The full queues of a crowd then
+    take hundreds of megabytes, and are slow to read.
+    """
+    with suppress(zmq.ZMQError):  # The option is a draft, so a later libzmq may lack it.
+        context.set(ZERO_COPY_RECV, 0)
 
 
 @lru_cache(maxsize=1_024)

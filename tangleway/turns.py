@@ -61,6 +61,11 @@ class Lanes(Generic[_ItemT]):
     def __len__(self) -> int:
         return self._count
 
+    @property
+    def lane_count(self) -> int:
+        """The number of lanes in which an item waits."""
+        return len(self._lanes)
+
     def put(self, lane: Hashable, item: _ItemT) -> _ItemT | None:
         """Add an item; return the item that is dropped for lack of room, which may be this one."""
         self._lanes.setdefault(lane, deque()).append(item)

@@ -74,6 +74,7 @@ from .sockets import (
     connect as connect,
     endpoints_of as endpoints_of,
     has_message as has_message,
+    receive as receive,
     send as send,
     server_socket as server_socket,
 )

@@ -237,6 +237,18 @@ def send(socket: Socket, frames: list[bytes]) -> None:
     socket.send(frames[-1], _NOW)
 
 
+def receive(socket: Socket) -> list[zmq.Frame]:
+    """Receive a message without waiting, faster than `recv_multipart`.
+
+    Raises:
+        zmq.Again: No message is waiting.
+    """
+    frames = [socket.recv(_NOW, copy=False)]
+    while frames[-1].more:
+        frames.append(socket.recv(_NOW, copy=False))
+    return frames
+
+
 def has_message(socket: Socket) -> bool:
     """Return whether a message is waiting; much faster than an attempt to receive one."""
     return bool(int(socket.get(_EVENTS)) & _IN)

@@ -54,7 +54,7 @@ from tangleway.node.server.admission import (
 from tangleway.node.server.announcer import Announcer
 from tangleway.node.server.answers import Answers
 from tangleway.node.server.payees import Payees
-from tangleway.node.server.queries import ROUND_US, QueryQueue
+from tangleway.node.server.queries import QueryQueue
 from tangleway.node.server.service_gate import ServiceGate, UnsureClock
 from tangleway.node.server.stakes import StakeMeter
 from tangleway.node.server.submission import (
@@ -225,13 +225,13 @@ class Node:
         return late + self.queries.answer(spent_us=spent_us)
 
     def answer_briefly(self) -> list[Message]:
-        """Answer waiting questions for the minimum time of a round, while a crowd is received.
+        """Answer a question of each lane, while a crowd's messages are received.
 
         Raises:
             DamagedError: The index or the log cannot be read.
         """
         self._indexer.catch_up()
-        return self.queries.answer(spent_us=ROUND_US)
+        return self.queries.answer_each_lane()
 
     async def judge_batch(self) -> list[Message]:
         """Judge the next batch, save its accepted records, and return the replies.

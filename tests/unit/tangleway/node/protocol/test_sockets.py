@@ -16,6 +16,7 @@ import pytest
 import zmq
 
 from ledger_core import KeyFormatError, KeyPair
+from tangleway.connections import ZERO_COPY_RECV, copy_small_messages
 from tangleway.node import EndpointError, PortInUseError
 from tangleway.node.protocol.limits import MESSAGE_SIZE_MAX
 from tangleway.node.protocol.sockets import (
@@ -27,9 +28,11 @@ from tangleway.node.protocol.sockets import (
     bind,
     client_socket,
     connect,
+    receive,
     send,
     server_socket,
 )
+from tests.patience import PATIENCE_S
 
 PAIR = KeyPair.from_seed(bytes([8]) * 32)
 
@@ -223,3 +226,22 @@ def test_a_deaf_process_outlives_its_server() -> None:
                 deaf.kill()
                 server.kill()
     assert (deaf.returncode, out, errors) == (0, "alive\n", "")
+
+
+def test_a_message_is_received_whole_and_without_waiting(ends: Ends) -> None:
+    router, dealer = ends.connected()
+    send(dealer, [b"header", b"", b"records"])
+    send(dealer, [b"next"])
+    for sent in ([b"header", b"", b"records"], [b"next"]):
+        assert router.poll(PATIENCE_S * 1_000)
+        assert [frame.bytes for frame in receive(router)[1:]] == sent
+    with pytest.raises(zmq.Again):
+        receive(router)
+
+
+def test_the_installed_libzmq_can_copy_small_messages() -> None:
+    """The option is a draft, and its loss would be silent."""
+    with zmq.Context() as context:
+        assert context.get(ZERO_COPY_RECV) == 1
+        copy_small_messages(context)
+        assert context.get(ZERO_COPY_RECV) == 0

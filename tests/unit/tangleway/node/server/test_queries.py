@@ -129,6 +129,15 @@ def test_who_waits_for_its_answers_passes_a_crowd_that_has_asked_as_often() -> N
     assert b"car" in [answer[0] for answer in waiting.answer(spent_us=0)]
 
 
+def test_between_the_messages_of_a_crowd_each_lane_gets_one_answer() -> None:
+    waiting, ask = asking()
+    ask(b"x", ROUND_US)
+    for number in [*range(500)] * 5:
+        ask(b"%d" % number, 1)
+    ask(b"car", 1)
+    assert [answer[0] for answer in waiting.answer_each_lane()] == [b"0", b"car"]
+
+
 def test_who_takes_no_answers_gets_none() -> None:
     """His questions wait, others are answered, and nothing is worked out in vain."""
     waiting, ask = asking()
