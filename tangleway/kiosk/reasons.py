@@ -62,9 +62,6 @@ class Reason(StrEnum):
     BANK_OFFLINE = translatable("bank cards cannot be used now: try again in a minute")
     PAYMENT_PAGE_EXPIRED = translatable("this payment page has expired: scan the code again")
     LATE_PAYMENT = translatable("your payment has arrived too late: scan the code again")
-    SMALL_SUM_AGAIN = translatable(
-        "a bank card cannot pay such a small sum again: use a prepaid card, or call the staff"
-    )
     AUTHORISATION_ENDS = translatable("your bank does not reserve the money any longer")
 
     # Forms and prices.

@@ -291,9 +291,7 @@ async def test_other_purchases_at_the_same_address_block_no_lost_ticket(
         await leaving
 
 
-async def test_a_stay_cannot_be_paid_in_sums_that_no_bank_takes(
-    localstripe: str, tmp_path: Path
-) -> None:
+async def test_a_stay_is_paid_in_sums_below_the_minimum(localstripe: str, tmp_path: Path) -> None:
     """The driver pays in the bay whenever the exit has stopped waiting for the car."""
     prices = tariff(flat=TOKEN, time=TOKEN // 2, parking_time=TOKEN // 2)
     pricing = ParkingPricing(tariff=prices, occupancy_percent=0)
@@ -301,18 +299,12 @@ async def test_a_stay_cannot_be_paid_in_sums_that_no_bank_takes(
     async with open_street(localstripe, tmp_path, square, speed=10) as street:
         visitor = await parked(street)
         await visitor.tap("I am at the exit")
-        for _ in range(sales.SMALL_SUMS_MAX + 1):
+        for _ in range(4):
             await visitor.until("You have paid")
             await visitor.until("Pay by card")
             await visitor.tap("Pay by card")
             await visitor.pay()
 
-        await visitor.until("cannot pay such a small sum again")
-        assert not street.shop.trade.cars[0].exit_by_us
-
-        await street.town.clock.sleep(360)  # By now, the debt is large enough.
-        await visitor.choose_bank("/at/square")
-        await visitor.pay()
         await street.shop.trade._exit.drive_through()
-        await visitor.until("Nothing is due")
-        assert (await street.stripe.money())[-1][0] == "succeeded"
+        await check_left(street, visitor)
+        assert all(cents < 50 for _, cents in (await street.stripe.money())[1:])

@@ -2,7 +2,8 @@
 
 The money is authorised before a sale begins, so `reserve` only looks it up. If the cost is still
 unknown shortly before the authorisation ends, `capture_early` takes what may be owed, and the end
-of the sale refunds the difference.
+of the sale refunds the difference. A cost below the provider's minimum is paid in the same way:
+the minimum is captured, and the difference refunded.
 
 A stay ends even if the provider is offline, because its car may need another sale to leave. Its
 payment then keeps what is `owed`, and `BankSales` closes it later.
@@ -34,11 +35,6 @@ from tangleway.runtime import JournalNotes, Runtime
 AUTHORISATION_US = 4 * US_PER_DAY
 """How long an authorisation is taken to last if its provider does not say it: less than Visa's
 shortest online, four days and 18 hours. [µs]"""
-
-TOO_SMALL = (
-    "a sale has cost less than a bank card can pay, so you have lost this sum: set a minimum price"
-    " at the site"
-)
 
 NOT_PAID = (
     "a visitor's bank has not paid the cost of a sale, so you have lost this sum: see in the"
@@ -149,7 +145,7 @@ class BankPayments:
             payment = await self.records.get(sale)
             if payment is None or payment.closed_us or payment.captured:
                 return
-            if owed >= self.provider.minimum(payment.order.currency):
+            if owed:
                 await self._save(replace(payment, captured=await self._settle(payment, owed)))
 
     async def _end_sale(self, sale: str, *, due: int) -> bool:
@@ -182,9 +178,8 @@ class BankPayments:
             if payment is None or payment.closed_us:
                 return payment is not None
 
-            is_payable = due >= self.provider.minimum(payment.order.currency)
             if not payment.captured:
-                captured = await self._settle(payment, due if is_payable else 0)
+                captured = await self._settle(payment, due)
                 payment = await self._save(replace(payment, captured=captured))
             taken = await self._refund_excess(payment, due)
 
@@ -197,11 +192,11 @@ class BankPayments:
                     await store_sale(self._journal, replace(sold, paid=taken, unpaid=unpaid))
             await self._save(replace(closed, due=due, taken=taken))
             if taken < due:
-                self._report(NOT_PAID if is_payable else TOO_SMALL, payment, due - taken)
+                self._report(NOT_PAID, payment, due - taken)
             return True
 
     async def _settle(self, payment: BankPayment, amount: int) -> int:
-        """Capture an amount, or cancel if it is 0; return what the provider has captured.
+        """Capture at least an amount, or cancel if it is 0; return what the provider has captured.
 
         Raises:
             PaymentServiceAwayError: The money is still authorised, or its state is unknown.
@@ -209,7 +204,7 @@ class BankPayments:
         assert payment.page is not None, "only a payment page authorises money"
         state = await self.provider.state(payment.page)
         if state.status is PaymentStatus.AUTHORISED:
-            await self._capture_or_cancel(payment, min(amount, payment.order.amount))
+            await self._capture_or_cancel(payment, amount)
             state = await self.provider.state(payment.page)
 
         if state.status not in {PaymentStatus.CAPTURED, PaymentStatus.CLOSED}:
@@ -217,14 +212,16 @@ class BankPayments:
         return state.captured
 
     async def _capture_or_cancel(self, payment: BankPayment, amount: int) -> None:
-        if amount:
+        # The operator's account may have a higher minimum, but it has accepted the authorised sum.
+        least, authorised = self.provider.minimum(payment.order.currency), payment.order.amount
+        for captured in (min(max(amount, least), authorised), authorised) if amount else ():
             with suppress(SumTooSmallError):
-                await self.provider.capture(payment.payment_id, amount)
+                await self.provider.capture(payment.payment_id, captured)
                 return
         await self.provider.cancel(payment.payment_id)
 
     async def _refund_excess(self, payment: BankPayment, due: int) -> int:
-        """Refund money that was captured early and is not due; return what the kiosk keeps."""
+        """Refund money that was captured but is not due; return what the kiosk keeps."""
         if (excess := payment.captured - due) <= 0:
             return payment.captured
         try:

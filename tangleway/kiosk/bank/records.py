@@ -37,7 +37,7 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
     """When the authorisation ends."""
     captured: int = 0
     """What the provider has captured, before any refund. It can be more than the cost, if that was
-    not known in time."""
+    not known in time, or is below the provider's minimum."""
     owed: int | None = None
     """What a stay that has ended must pay. It is saved before the provider is asked."""
 
@@ -51,7 +51,7 @@ class BankPayment(msgspec.Struct, frozen=True, kw_only=True):
     """What the visitor has to pay: the cost, rounded to whole cents."""
     taken: int = 0
     """What the visitor has paid when the sale ended: `captured`, less a refunded excess. It is less
-    than `due` if the bank has not paid, or the sum is below the provider's minimum."""
+    than `due` if the bank has not paid."""
     refunded: int = 0
     """What the visitor has got back since."""
     refunds: tuple[tuple[int, int], ...] = ()
