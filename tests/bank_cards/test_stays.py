@@ -266,7 +266,7 @@ async def test_a_stranger_at_the_same_address_blocks_no_way_out(
     await check_left(street, visitor)
 
 
-async def test_other_purchases_at_the_same_address_block_no_lost_ticket(
+async def test_a_stranger_at_the_same_address_blocks_no_lost_ticket(
     localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(sales, "CLIENT_PAGES_MAX", 1)
@@ -282,13 +282,36 @@ async def test_other_purchases_at_the_same_address_block_no_lost_ticket(
         await street.town.clock.sleep(30)
 
         trade._exit.vehicle_comes()
-        await visitor.load("/no-ticket/square")
-        await visitor.until("I have a prepaid card")
-        await visitor.tap("Pay by card")
+        for phone in (await street.visitor(), await street.visitor(), visitor):
+            await phone.load("/no-ticket/square")
+            await phone.until("I have a prepaid card")
+            await phone.tap("Pay by card")
+            await street.town.clock.sleep(6)  # The next phone sees a newer price.
+        assert len(street.stripe.sessions) == 2
+
         leaving = asyncio.create_task(trade._exit.drive_through())
         await visitor.pay()
         await check_left(street, visitor)
         await leaving
+
+
+async def test_pages_from_many_addresses_close_no_way_out(
+    street: Street, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    visitor = await parked(street)
+    monkeypatch.setattr(sales, "PAGES_MAX", 2)
+    await street.kill()
+    await street.start()
+    await street.until_ended()
+    await street.town.clock.sleep(30)
+
+    await visitor.choose_bank("/at/square")
+    for host in range(3):
+        stranger = await street.visitor()
+        stranger._session.headers["X-Forwarded-For"] = f"192.0.2.{host}"
+        await stranger.choose_bank(ENTRY)
+    await visitor.pay()
+    await check_left(street, visitor)
 
 
 async def test_a_stay_is_paid_in_sums_below_the_minimum(localstripe: str, tmp_path: Path) -> None:

@@ -162,7 +162,13 @@ async def test_mix_ups_that_are_acted_out(flood, town, monkeypatch) -> None:
 
 
 @pytest.mark.heavy
-@repeated(limits.BANK_PAGES, limits.BANK_PAGES_OF_ADDRESS, limits.BANK_CHECKS, short=8)
+@repeated(
+    limits.BANK_PAGES,
+    limits.BANK_PAGE_REQUESTS,
+    limits.BANK_PAGES_OF_ADDRESS,
+    limits.BANK_CHECKS,
+    short=8,
+)
 async def test_bank_pages_that_nobody_pays(flood, localstripe, tmp_path, monkeypatch) -> None:
     """Each is opened on a new phone, which then asks whether it is paid."""
     monkeypatch.setattr(sales, "PAGES_MAX", 4)

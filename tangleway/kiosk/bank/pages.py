@@ -97,7 +97,7 @@ class BankPages:
         except UnavailableError as error:
             raise ReservationDeclinedError(Reason.BANK_OFFLINE) from error
 
-        response = web.HTTPSeeOther(f"/bank/{number}?go")
+        response = web.HTTPSeeOther(f"/bank/{payment.number}?go")
         self._phones.keep_bank_payer(request, response, payment.payer)
         return response
 
@@ -171,11 +171,11 @@ class BankPages:
 def _client_for(request: web.Request, quote: ShownPrice) -> str:
     """Return whose pages a new one counts among, so that other purchases keep no car inside.
 
-    A parked car is a client of its own. Anybody can ask for a lost ticket, so all of an address
-    share one limit.
+    A parked car is a client of its own. Anybody can ask for a lost ticket, so an address is
+    one client for the lost tickets of a car park.
     """
     if quote.has_no_ticket:
-        return f"{client_of(request)} without a ticket"
+        return f"{client_of(request)} without a ticket at {quote.seller}"
     return quote.stay or client_of(request)
 
 
