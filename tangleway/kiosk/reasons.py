@@ -3,6 +3,8 @@
 A `Reason` is stored in the journal, and raised in errors, as its English sentence. That sentence is
 also its key in the catalogues. A site sends a code for the end of a delivery (`StopReason`), but
 refuses with a sentence for programs and staff. `reason_of` finds the `Reason` for both.
+
+A site's sentence only chooses the wording of a page. What the kiosk does depends on an `Ending`.
 """
 
 import re
@@ -142,39 +144,56 @@ _STOPS: dict[str, Reason] = {
 """The `Reason` for each `StopReason`. Codes that say only who has ended a delivery are left out, so
 that the site's sentence decides."""
 
-_SENTENCES = {
-    Reason.EMERGENCY: "open in an emergency",
-    Reason.CLOSED: "this site is closed|the seller closes",
-    Reason.OUT_OF_ORDER: r"outlet .* is faulted|no outlet is free, \d+ out of service",
-    Reason.OUT_OF_SERVICE: "is faulted|out of service|(device|driver) (has|does|did|ignored)"
-    "|the meter|emergency stop|has delivered nothing|none of the lanes",
-    Reason.FULL: "all bays are taken",
-    Reason.STILL_PLUGGED_IN: "unplug it and plug it in again",
-    Reason.OTHER_CAR_HERE: "is occupied|is taken by|another account|are taken|has a car: name",
-    Reason.RESERVED: "is reserved",
-    Reason.NO_SUCH_PLACE: "there is no (outlet|bay) |no longer exists",
-    Reason.LOW_POWER: "too little power",
-    Reason.NO_CABLE: "no cable was plugged in|your car is not plugged in",
-    Reason.CABLE_PULLED: "the cable was pulled",
-    Reason.CHARGED: "the agreed energy is delivered|the car takes no more power",
-    Reason.CHARGER_STOPPED: "the charger has ended the session",
-    Reason.AMOUNT_REACHED: "the agreed amount is reached",
-    Reason.TIME_IS_OVER: "the agreed time is over",
-    Reason.NO_CAR_AT_BARRIER: "drive up to|no car is at the exit",
-    Reason.NOT_ENTERED: "has not entered|no car has entered|did not come in time",
-    Reason.HAS_STAY: "already has a stay here",
-    Reason.LET_OUT: "staff have let this car out",
-    Reason.EXIT_OPENED: "the exit has opened for this car|the way out opens",
-    Reason.OTHER_CAR_CAME: "another car may have come",
-    Reason.MORE_IS_DUE: "this stay costs",
-    Reason.SITE_OFFLINE: "no seller .* is online|does not answer: try again|cannot connect to",
-    Reason.NO_ANSWER: "ask again|try again (later|soon)|does not answer|no answer came",
-    Reason.INTERRUPTED: "has restarted|was restarted|offline for too long| in time$",
-    Reason.LOW_CARD: "^your card holds",
-    Reason.NO_MONEY: "the account needs|you owe|the ledger refused the hold",
+SITE_PHRASES = {
+    Reason.EMERGENCY: ["open in an emergency"],
+    Reason.CLOSED: ["this site is closed", "the seller closes"],
+    Reason.OUT_OF_ORDER: ["outlet .* is faulted", r"no outlet is free, \d+ out of service"],
+    Reason.OUT_OF_SERVICE: [
+        "is faulted",
+        "out of service",
+        "(device|driver) (has|does|did|ignored)",
+        "the meter",
+        "emergency stop",
+        "has delivered nothing",
+        "none of the lanes",
+    ],
+    Reason.FULL: ["all bays are taken"],
+    Reason.STILL_PLUGGED_IN: ["unplug it and plug it in again"],
+    Reason.OTHER_CAR_HERE: [
+        "is occupied",
+        "is taken by",
+        "another account",
+        "are taken",
+        "has a car: name",
+    ],
+    Reason.RESERVED: ["is reserved"],
+    Reason.NO_SUCH_PLACE: ["there is no (outlet|bay) ", "no longer exists"],
+    Reason.LOW_POWER: ["too little power"],
+    Reason.NO_CABLE: ["no cable was plugged in", "your car is not plugged in"],
+    Reason.CABLE_PULLED: ["the cable was pulled"],
+    Reason.CHARGED: ["the agreed energy is delivered", "the car takes no more power"],
+    Reason.CHARGER_STOPPED: ["the charger has ended the session"],
+    Reason.AMOUNT_REACHED: ["the agreed amount is reached"],
+    Reason.TIME_IS_OVER: ["the agreed time is over"],
+    Reason.NO_CAR_AT_BARRIER: ["drive up to", "no car is at the exit"],
+    Reason.NOT_ENTERED: ["has not entered", "no car has entered", "did not come in time"],
+    Reason.HAS_STAY: ["already has a stay here"],
+    Reason.LET_OUT: ["staff have let this car out"],
+    Reason.EXIT_OPENED: ["the exit has opened for this car", "the way out opens"],
+    Reason.OTHER_CAR_CAME: ["another car may have come"],
+    Reason.MORE_IS_DUE: ["this stay costs"],
+    Reason.SITE_OFFLINE: [
+        "no seller .* is online",
+        "does not answer: try again",
+        "cannot connect to",
+    ],
+    Reason.NO_ANSWER: ["ask again", "try again (later|soon)", "does not answer", "no answer came"],
+    Reason.INTERRUPTED: ["has restarted", "was restarted", "offline for too long", " in time$"],
+    Reason.LOW_CARD: ["^your card holds"],
+    Reason.NO_MONEY: ["the account needs", "you owe", "the ledger refused the hold"],
 }
 """Regular expressions for the sentences of sites, and for those in the journals of earlier kiosks.
-The first that matches counts."""
+The first that matches counts. A test finds a sentence for each of them in the source."""
 
 _BY_SENTENCE = {each.value: each for each in Reason}
 
@@ -196,4 +215,12 @@ def reason_of(cause: TanglewayError | str, *, stopped: str = "") -> Reason | Non
         return Reason.OVER_LIMIT
     if isinstance(cause, UnavailableError):
         return Reason.NO_ANSWER
-    return next((code for code, words in _SENTENCES.items() if re.search(words, sentence)), None)
+    return wording_for(sentence)
+
+
+def wording_for(sentence: str) -> Reason | None:
+    """Return the `Reason` that words a site's sentence for visitors; None if there is none."""
+    for reason, phrases in SITE_PHRASES.items():
+        if any(re.search(phrase, sentence) for phrase in phrases):
+            return reason
+    return None
