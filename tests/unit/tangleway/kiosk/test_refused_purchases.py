@@ -5,6 +5,7 @@ from itertools import count
 import pytest
 
 from ledger_core import Kind
+from tangleway.buying import OfferRefusedError
 from tangleway.buying.trip_accounts import NOTE
 from tangleway.kiosk import SaleStage
 from tangleway.kiosk.seller_offers import QUOTE_S
@@ -12,6 +13,7 @@ from tests.market.shops import car_park, open_shop
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import SAME_PRICE, TownKiosk, town_kiosk
 from tests.patience import beside
+from tests.unit.tangleway.kiosk.test_locked_in import SENSED
 
 SQUARE = car_park(pricing=SAME_PRICE, bays=4)
 DAY_S = 86_400
@@ -95,3 +97,28 @@ async def test_only_the_price_of_the_offer_moves(town: Town) -> None:
         await live.is_over.wait()
         assert live.sale.paid > 0
         assert town.balance("kiosk") == GRANT - live.sale.paid
+
+
+async def test_an_old_form_buys_nothing_from_a_removed_seller(town: Town) -> None:
+    async with town.playing(limit_s=10_000), open_shop(town, SQUARE):
+        async with town_kiosk(town, "square") as at:
+            shown = await at.kiosk.quote("square", "", time_s=3_600)
+        async with town_kiosk(town, "mill") as at:
+            with pytest.raises(OfferRefusedError, match="closed"):
+                await at.kiosk.begin("late", await at.card(), shown)
+
+
+async def test_a_repeated_form_starts_no_task(town: Town) -> None:
+    """Its car has paid for the exit, so the kiosk follows it for a quarter of an hour."""
+    async with (
+        town.playing(limit_s=10_000),
+        open_shop(town, car_park(pricing=SAME_PRICE, exit=SENSED)),
+        town_kiosk(town, "square") as at,
+    ):
+        live = await at.park(await at.card())
+        live.stop()
+        await live.is_over.wait()
+        tasks = len(at.kiosk._tasks)
+        for _ in range(10):
+            await at.kiosk.begin(live.sale.number, live.sale.payer, live.sale.quote)
+        assert len(at.kiosk._tasks) <= tasks + 1
