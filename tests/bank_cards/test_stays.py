@@ -331,3 +331,38 @@ async def test_a_stay_is_paid_in_sums_below_the_minimum(localstripe: str, tmp_pa
         await street.shop.trade._exit.drive_through()
         await check_left(street, visitor)
         assert all(cents < 50 for _, cents in (await street.stripe.money())[1:])
+
+
+def exit_code(text: str) -> str:
+    return re.search(r"exit code is ([\w-]+)", text)[1]
+
+
+async def test_the_exit_code_can_be_typed_while_the_ledger_is_offline(street: Street) -> None:
+    code = exit_code((await parked(street)).text)
+    street.town.ledger.away = FOREVER
+    other = await street.visitor()
+    await other.load("/at/square")
+    assert "I am at the exit" in await other.tap("Show my stay", code=code)
+
+
+async def test_the_exit_code_finds_the_second_opening(street: Street) -> None:
+    visitor = await parked(street)
+    code = exit_code(visitor.text)
+    await visitor.tap("I am at the exit")
+    await check_left(street, visitor)
+
+    other = await street.visitor()
+    await other.load("/at/square")
+    assert "Open it again" in await other.tap("Show my stay", code=code)
+
+
+async def test_a_false_code_gives_no_driver_a_strangers_stay(street: Street) -> None:
+    """The code leads to the return address of a payment that the thief has just made."""
+    driver = await parked(street)
+    own = driver.address
+    await parked(street)
+
+    page = await driver.load(f"/bank/{(await street.sale(1)).number}")
+    assert "This phone does not know whose car this is" in page
+    await driver.load("/at/square")
+    assert driver.address == own

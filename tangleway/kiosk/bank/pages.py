@@ -29,7 +29,8 @@ from tangleway.negotiation import Service, Usage
 
 RETURN_US = 10 * S_PER_MINUTE * US_PER_S
 """How long after the payment any browser that comes back is the payer's: a bank's app may open
-another one. Later, the address could come from a false code at an exit. [µs]"""
+another one. Later, or on a phone that has its own car there, the address could come from a false
+code at an exit. [µs]"""
 
 
 class BankPages:
@@ -101,10 +102,18 @@ class BankPages:
         self._phones.keep_bank_payer(request, response, payment.payer)
         return response
 
-    async def lead_to_stay(self, request: web.Request, code: str) -> web.HTTPSeeOther | None:
-        """Return the redirect to the stay of an exit code; None if no such car is inside."""
-        payer = self._sales.payer_with(code)
-        if payer is None or (sale := await self._kiosk.parked_by(payer)) is None:
+    async def lead_to_stay(
+        self, request: web.Request, code: str, seller: str
+    ) -> web.HTTPSeeOther | None:
+        """Return the redirect to the stay of an exit code; None if no such car can be inside.
+
+        Args:
+            seller: The car park whose code the phone has scanned, if any.
+        """
+        if (payer := self._sales.payer_with(code)) is None:
+            return None
+        sale = await self._kiosk.parked_by(payer) or await self._kiosk.just_left(payer, seller)
+        if sale is None:
             return None
         response = web.HTTPSeeOther(f"/sale/{sale.number}")
         self._phones.keep_bank_payer(request, response, payer)
@@ -148,7 +157,8 @@ class BankPages:
 
         if await self._kiosk.sale(number) is not None:
             response = web.HTTPSeeOther(f"/sale/{number}")
-            if self._kiosk.now_us() < payment.authorised_us + RETURN_US:
+            is_recent = self._kiosk.now_us() < payment.authorised_us + RETURN_US
+            if is_recent and await self._phones.parked_at(request, payment.quote.seller) is None:
                 self._phones.keep_bank_payer(request, response, payment.payer)
             raise response
 
