@@ -110,10 +110,12 @@ class LinkPages:
             limit = self._kiosk.currency.parse(typed.replace(",", "."))
         if not limit:
             raise ReservationDeclinedError(Reason.NO_LIMIT)
-        self._ids.expect(card, seller=shown.seller, place=shown.place, daily_limit=limit)
+        self._ids.expect(
+            card, seller=shown.seller, place=shown.place, daily_limit=limit, is_present=False
+        )
 
     async def _show_request(self, request: web.Request) -> web.Response:
-        """Ask for the id, or whether the id that was read is the visitor's."""
+        """Ask for the id, call for it again, or ask whether it is the visitor's."""
         outlet, now_us = _outlet_of(request), self._kiosk.now_us()
         link = self._ids.request_of(self._card_on(request), **outlet)
         if link is None:
@@ -124,6 +126,7 @@ class LinkPages:
             "link",
             refresh_s=REQUEST_REFRESH_S,
             left_s=(link.until_us - now_us) // US_PER_S,
+            call_left_s=None if link.check is None else link.check.call_left_s(link.payer, now_us),
             read_s=(now_us - link.read_us) // US_PER_S,
             seal=self._seal.close(LinkForm(link.read_us), phone_of(request)),
             link=link,

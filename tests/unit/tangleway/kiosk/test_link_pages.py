@@ -1,4 +1,4 @@
-"""A visitor links an id by showing it once; links expire, and show what they spend."""
+"""A visitor links an id when the page calls for it; links expire, and show what they spend."""
 
 import re
 from collections.abc import AsyncIterator
@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ledger_core import RefusedError
 from ledger_core.units import US_PER_S
-from tangleway.kiosk import CardReaders, KioskSettings, LinkedIds
+from tangleway.kiosk import CardReaders, KioskSettings, LinkedIds, PresentedId
 from tangleway.kiosk.linked_ids import LINK_KEPT_US
 from tangleway.runtime import SeenCars
 from tests.market.shops import open_shop
@@ -36,6 +36,15 @@ class Street:
         await phone.load(f"/card/{phone.code}")
         await phone.tap(remember="on")
         return await self.at.cards.find(phone.code)
+
+    async def follow_page(self, phone: Phone, tap: PresentedId) -> None:
+        """Show an id whenever a phone's page asks for it, until the page asks whose it is."""
+        while "Was that yours?" not in (page := await phone.load()):
+            assert "Nothing was linked" not in page
+            if "Wait, and watch this page" in page:
+                await self.at.town.clock.sleep(2)
+            else:
+                await self.readers.present(tap)
 
     async def plug_in_and_show(self) -> None:
         self.cables_s["left"] = self.at.town.clock.story_s()
@@ -64,19 +73,43 @@ async def ask_to_link(phone: Phone) -> None:
     assert "hold your card to the reader" in await phone.tap(to="/at/mill/left/link", limit="1")
 
 
-async def test_the_visitor_links_while_a_stranger_asks_too(street: Street) -> None:
-    """The stranger is far away, and answers yes first. The card needs no cable."""
+@pytest.mark.parametrize("is_car", [False, True])
+async def test_the_visitor_links_while_a_stranger_asks_too(street: Street, *, is_car: bool) -> None:
+    """The stranger is far away. A card needs no cable."""
+    car = replace(TAP, is_car=True, plugged_before_s={"left": 0})
     async with phone_of(street.settings) as anna, phone_of(street.settings) as stranger:
         card, _ = await street.hold(anna), await street.hold(stranger)
         await ask_to_link(anna)
         await ask_to_link(stranger)
-        await street.readers.present(replace(TAP, outlets=()))
+        await street.follow_page(anna, car if is_car else replace(TAP, outlets=()))
 
-        for phone in (stranger, anna):
-            assert "Was that yours?" in await phone.load()
-            assert "It is linked" in await phone.tap(do="mine")
-        assert card in await street.ids.allowances(street.ids.hash_of(TAP.token))
+        assert "Nothing was linked" in await stranger.load()
+        assert "It is linked" in await anna.tap(do="mine")
+        assert list(await street.ids.allowances(street.ids.hash_of(TAP.token))) == [card]
+
+
+async def test_the_page_names_another_link(street: Street) -> None:
+    async with phone_of(street.settings) as anna:
+        await link(street.ids, street.readers, await street.hold(anna))
+        street.ids.expect("ben", seller="mill", place="left", daily_limit=1)
+        street.ids.note_read(TAP.token, seller="mill", places=("left",))
+        read_us = street.ids.request_of("ben", seller="mill", place="left").read_us
+        assert await street.ids.link("ben", seller="mill", place="left", read_us=read_us)
         assert "linked to another prepaid card, too" in await anna.load("/at/mill/left")
+
+
+async def test_a_card_that_pays_answers_no_call(street: Street) -> None:
+    """Its owner holds it up again and again, by chance just when a stranger is called."""
+    ids, clock = street.ids, street.at.town.clock
+    await link(ids, street.readers, await street.at.card())
+    ids.expect("stranger", seller="mill", place="left", daily_limit=1, is_present=False)
+    await street.plug_in_and_show()
+    request = ids.request_of("stranger", seller="mill", place="left")
+    while request.is_open(clock.now_us()):
+        assert not request.read_us
+        if request.check.call_left_s("stranger", clock.now_us()):
+            await street.readers.present(replace(TAP, outlets=()))
+        await clock.sleep(2)
 
 
 async def test_a_visitor_is_not_offered_another_drivers_id(street: Street) -> None:
@@ -85,12 +118,14 @@ async def test_a_visitor_is_not_offered_another_drivers_id(street: Street) -> No
         card = await street.hold(anna)
         await ask_to_link(anna)
         await street.readers.present(replace(TAP, token="VID:1", is_car=True, served=("right",)))
-        assert "Was that yours?" not in await anna.load()
+        await street.readers.present(
+            replace(TAP, token="VID:1", is_car=True, plugged_before_s={"left": 1, "right": 1})
+        )
+        assert "hold your card to the reader" in await anna.load()
 
         await street.readers.present(replace(TAP, token="the thief's"))
-        assert "Was that yours?" in await anna.load()
         await street.readers.present(TAP)
-        assert "Nothing was linked" in await anna.tap(do="mine")
+        assert "Nothing was linked" in await anna.load()
         assert not await street.ids.linked_to(card)
 
 
