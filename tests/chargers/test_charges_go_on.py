@@ -2,6 +2,7 @@
 
 import pytest
 
+from tangleway.negotiation import CAR_CHANGE_S
 from tests.chargers.site import play
 
 WANTED_WH = 1_500
@@ -91,3 +92,20 @@ def test_no_buyer_pays_for_a_car_that_came_unseen(kind):
     _, first_wh, reason = bench.sold.ends[0]
     assert first_wh <= bench.left_wh, bench.told()
     assert reason == "another car may have come while the charger was offline"
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("out_s", [1, 20])
+def test_a_trip_buys_again_only_if_no_other_car_can_have_come(out_s):
+    """The cable is pulled, and one is plugged in after some seconds."""
+
+    async def story(bench):
+        await bench.clock.sleep(4)
+        await bench.plug()
+        await bench.flowed(200)
+        await bench.do("unplug")
+        await bench.clock.sleep(out_s)
+        await bench.plug()
+
+    bench = play("goe", story, wanted_wh=400, slice_wh=RISK_WH)
+    assert (bench.delivered_wh > 300) is (out_s < CAR_CHANGE_S), bench.told()
