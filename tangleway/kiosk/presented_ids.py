@@ -5,7 +5,10 @@ of its cars is meant. So the kiosk looks at the cables. A car there is
 
 - *unpaid* if the kiosk can buy for it now, or
 - *taken* if a sale from a web page runs for it, or the site keeps it for another account. That
-  payer may be a stranger who is far away. A car at a faulty outlet has to wait in the same way.
+  payer may be a stranger who is far away. A car has to wait in the same way at a faulty outlet, and
+  while the sale for the outlet's last car has not ended.
+
+A car sends its id through its cable, so only cables count that were in when its id was read.
 """
 
 from collections.abc import Collection
@@ -28,10 +31,6 @@ has been connected for longer may belong to another driver. [µs]"""
 LEFT_US = 15 * S_PER_MINUTE * US_PER_S
 """How long an unpaid car may belong to somebody who still wants to pay. Without a limit, one
 abandoned cable would keep all cards from paying at a station. [µs]"""
-
-CABLE_NEWS_S = 20
-"""How long to wait for a sale that was bought before its cable came, and learns of it only from the
-first energy. Sites wait 30 s for the kiosk's answer. [real s]"""
 
 NO_TARIFF = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=0),))
 """Stands for the price at an outlet for which the site makes no offer now."""
@@ -60,9 +59,16 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
     """Whether the station has read the id from a car, not from a card."""
     plugged_before_s: dict[str, int] = {}
     """For the outlets with a car, paid or not: how long before the reading its cable came. [s]"""
-    may_be_unseen: bool = False
-    """Whether the id's car may be at a connector whose cable the site does not see: one that is
-    faulty, or is no outlet of the site."""
+
+    @property
+    def is_from_known_cable(self) -> bool:
+        """Whether a car has sent the id, and the station knows through which cable."""
+        return self.is_car and self.is_certain
+
+    def cable_us(self, place: str, *, read_us: int) -> int:
+        """Return when an outlet's cable came; 0 if that is unknown. [µs since the Unix epoch]"""
+        before_s = self.plugged_before_s.get(place)
+        return 0 if before_s is None else read_us - before_s * US_PER_S
 
 
 class StationCar(NamedTuple):
@@ -99,33 +105,43 @@ async def cars_at_station(
         payers: The prepaid cards to which the id is linked.
     """
     read_us = kiosk.now_us() - presented.ago_s * US_PER_S
+    presented = _with_possible_outlets(presented)
     unpaid, refusals = await _unpaid_cars(kiosk, presented, payers, read_us=read_us)
-
-    # Without an unpaid car, the id's car may be hidden by a sale that knows no cable yet.
-    for _ in range(CABLE_NEWS_S):
-        sales = _page_sales(kiosk, presented)
-        in_use = {sale.quote.place for sale in sales}
-        refusals |= {car.place: Reason.OTHER_CAR_HERE for car in unpaid if car.place in in_use}
-        unpaid = [car for car in unpaid if car.place not in in_use]
-        if unpaid or all(sale.plugged_us for sale in sales):
-            break
-        await kiosk.clock.sleep(1)
+    sales = _page_sales(kiosk, presented)  # One may have begun since.
+    in_use = {sale.quote.place for sale in sales}
+    refusals |= {car.place: Reason.OTHER_CAR_HERE for car in unpaid if car.place in in_use}
+    unpaid = [car for car in unpaid if car.place not in in_use]
 
     taken = [
-        _car_of_sale(sale, plugged_us=sale.plugged_us)
+        _car_of_sale(sale)
         for sale in sales
         if sale.plugged_us >= read_us - PLUG_IN_US
+        and _is_for_present_cable(sale, presented, read_us=read_us)
     ]
     not_for_sale = (set(presented.plugged_before_s) - set(presented.outlets)) | set(refusals)
     taken += _cars_not_for_sale(kiosk, presented, not_for_sale, read_us=read_us)
-    if presented.is_car and not unpaid and not taken:  # It is connected, but takes no energy yet.
-        taken = [_car_of_sale(sale, plugged_us=read_us) for sale in sales if not sale.plugged_us]
     return StationCars(sorted(unpaid + taken, key=lambda car: -car.plugged_us), refusals)
 
 
-def _car_of_sale(sale: VisitorSale, *, plugged_us: int) -> StationCar:
+def _with_possible_outlets(presented: PresentedId) -> PresentedId:
+    """Return a car's id as if its station had only the outlets from which it may have come."""
+    cables = presented.plugged_before_s
+    if not presented.is_car or not cables:
+        return presented
+    if presented.is_certain and presented.outlets:
+        cables = {place: cables[place] for place in presented.outlets if place in cables}
+    return msgspec.structs.replace(presented, station=tuple(cables), plugged_before_s=cables)
+
+
+def _is_for_present_cable(sale: VisitorSale, presented: PresentedId, *, read_us: int) -> bool:
+    """Return whether a sale has bought for a cable, and the station has seen no later one there."""
+    cable_us = presented.cable_us(sale.quote.place, read_us=read_us)
+    return sale.plugged_us > 0 and cable_us <= sale.plugged_us + 2 * PLUG_SLACK_US
+
+
+def _car_of_sale(sale: VisitorSale) -> StationCar:
     return StationCar(
-        sale.quote, plugged_us, is_recent=True, is_taken=True, cable_from_us=sale.cable_from_us
+        sale.quote, sale.plugged_us, is_recent=True, is_taken=True, cable_from_us=sale.cable_from_us
     )
 
 
@@ -134,19 +150,23 @@ def _cars_not_for_sale(
 ) -> list[StationCar]:
     """Return the recent cars at outlets that are not for sale, as the station has seen them.
 
-    A car for which a sale has already bought is left out, because that sale knows its cable.
+    A car for which a sale has already bought is left out, unless that sale is another id's and the
+    station knows better: a neighbour's card may have been held up just before the car sent its id.
     """
     cars = []
-    for place, before_s in presented.plugged_before_s.items():
-        plugged_us = read_us - before_s * US_PER_S
-        is_recent = plugged_us >= read_us - PLUG_IN_US
+    for place in sorted(places):
+        plugged_us = presented.cable_us(place, read_us=read_us)
         sale = kiosk.sale_at(presented.seller, place)
-        is_unknown = sale is None or (sale.is_from_page and not sale.plugged_us)
-        if is_recent and place in places and is_unknown:
+        is_bought = (
+            sale is not None
+            and _is_for_present_cable(sale, presented, read_us=read_us)
+            and not (sale.id_hash and presented.is_from_known_cable)
+        )
+        if plugged_us >= read_us - PLUG_IN_US and not is_bought:
             price = ShownPrice(seller=presented.seller, place=place, tariff=NO_TARIFF, at_most=0)
             from_us = plugged_us - 2 * PLUG_SLACK_US  # Both durations are whole seconds.
             cars.append(
-                StationCar(price, plugged_us, is_recent, is_taken=True, cable_from_us=from_us)
+                StationCar(price, plugged_us, is_recent=True, is_taken=True, cable_from_us=from_us)
             )
     return cars
 

@@ -198,20 +198,6 @@ async def test_a_cars_id_is_sent_again_although_somebody_pays(
         assert ids[-1]["outlets"] == []
 
 
-@pytest.mark.parametrize(
-    ("other", "may_be_unseen"),
-    [({"c2": "Available"}, False), ({"c2": "Faulted"}, True), ({"c3": "Preparing"}, True)],
-)
-async def test_an_id_says_whether_its_car_may_be_unseen(
-    tmp_path: Path, ids: list[dict[str, Any]], other: Any, *, may_be_unseen: bool
-) -> None:
-    """Otherwise the only car that the kiosk sees would count as the id's."""
-    async with station(tmp_path, ids, paid=1, c1="Charging", **other) as point:
-        await point.say("Authorize", idTag=CAR)
-        await until(lambda: ids, "the id")
-    assert ids[0]["may_be_unseen"] is may_be_unseen
-
-
 async def test_the_id_of_a_paid_neighbour_ends_no_attempts(
     tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -224,3 +210,27 @@ async def test_the_id_of_a_paid_neighbour_ends_no_attempts(
         )
         await point.say("Authorize", idTag=CAR)
         await until(lambda: CAR in [each["token"] for each in ids[:-3]], "more attempts")
+
+
+async def test_an_id_from_the_same_cables_ends_no_attempts(
+    tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Two cars have come at the same time."""
+    monkeypatch.setattr(kiosk_link, "RETRY_S", 0.01)
+    async with station(tmp_path, ids, c1="Preparing", c2="Preparing") as point:
+        await point.say("Authorize", idTag=UNLUCKY_CAR)
+        await point.say("Authorize", idTag=CAR)
+        await until(lambda: CAR in [each["token"] for each in ids[:-3]], "more attempts")
+
+
+async def test_a_start_with_a_cars_id_proves_that_car_although_somebody_pays(
+    tmp_path: Path, ids: list[dict[str, Any]]
+) -> None:
+    """A stranger has bought the outlet just before."""
+    async with station(tmp_path, ids, paid=2, c1="Preparing", c2="Preparing") as point:
+        now = {"timestamp": datetime.now(UTC).isoformat()}
+        begun = await point.say("StartTransaction", connectorId=2, idTag=CAR, meterStart=0, **now)
+        end = {"transactionId": begun["transactionId"], "reason": "DeAuthorized"}
+        await point.say("StopTransaction", meterStop=0, **end, **now)
+        await until(lambda: ids, "the id")
+    assert (list(ids[0]["plugged_before_s"]), ids[0]["is_certain"]) == (["bay 2"], True)

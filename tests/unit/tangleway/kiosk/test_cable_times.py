@@ -10,9 +10,10 @@ from tests.market.shops import Shop
 from tests.market.town import Town
 from tests.market.town_kiosk import town_kiosk
 from tests.unit.tangleway.kiosk import test_cables
-from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging
+from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging, with_cables
 from tests.unit.tangleway.kiosk.test_false_links import CAR, readers_with_links, until_paying
 from tests.unit.tangleway.kiosk.test_other_accounts import SOLD, strangers_charge
+from tests.unit.tangleway.kiosk.test_readers import TAP
 
 pytestmark = pytest.mark.heavy
 
@@ -46,7 +47,7 @@ async def test_a_car_at_an_unseen_connector_confirms_no_neighbour(town: Town, sh
         await plug(shop)
         await until_charging(at, thief)
 
-        await readers.present(replace(CAR, is_certain=False, may_be_unseen=True, **SOLD))
+        await readers.present(with_cables(shop, CAR, is_certain=False, outlets=()))
         thief.stop()
         assert not (await until_paying(at, owner)).is_proved.is_set()
 
@@ -143,3 +144,35 @@ async def test_a_sale_for_the_earlier_cable_does_not_wait_behind_the_next_one(
                         is_accepted = True
                 await town.clock.sleep(15)
             assert (await until_paying(at, owner)).is_proved.is_set()
+
+
+async def test_a_second_tap_confirms_no_thief_who_pays_for_the_owners_car(
+    town: Town, shop: Shop
+) -> None:
+    """He plugs in between her cable and her tap. Her car charges, so she taps again."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await pay(at, "thief")
+        await plug(shop)
+        await plug(shop, "right")
+
+        await readers.present(with_cables(shop, TAP, outlets=("right",)))
+        (hers,) = at.kiosk._charges_of(owner)
+        await town.clock.sleep(30)
+        await readers.present(with_cables(shop, TAP, outlets=()))
+        assert (hers.sale.quote.place, hers.is_charging.is_set()) == ("right", True)
+        assert not hers.is_proved.is_set()
+
+
+async def test_a_car_beside_another_one_confirms_no_paid_neighbour(town: Town, shop: Shop) -> None:
+    """A neighbour's card has just bought for her cable, so only the other car could be meant."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await pay(at, "thief")
+        await plug(shop)
+        await plug(shop, "right")
+        shown = await at.kiosk.quote("mill", "right", has_cable=True)
+        await until_charging(at, await at.kiosk.begin("a", await at.card(), shown, id_hash="his"))
+
+        await readers.present(with_cables(shop, CAR, is_certain=False, outlets=()))
+        assert not any(each.is_proved.is_set() for each in at.kiosk._charges_of(owner))

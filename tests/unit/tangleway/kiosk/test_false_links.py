@@ -1,4 +1,4 @@
-"""A stranger who links another driver's id only pays for that driver."""
+"""A stranger who links a copy of another driver's id only pays for that driver."""
 
 import asyncio
 from pathlib import Path
@@ -14,7 +14,7 @@ from tests.market.shops import Shop
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import TownKiosk, town_kiosk
 from tests.unit.tangleway.kiosk import test_cables
-from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging
+from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging, with_cables
 from tests.unit.tangleway.kiosk.test_readers import TAP, linked_ids
 from tests.visitor_phone import phone_of
 
@@ -148,7 +148,7 @@ async def test_the_owner_confirms_her_car_although_a_stranger_pays(
         else:
             readers = await readers_with_links(at, stranger, owner)
         await plug(shop)
-        await readers.present(TAP)
+        await readers.present(with_cables(shop, TAP))
         first = await until_paying(at, stranger)
 
         await phone.load("/at/mill/left")

@@ -10,7 +10,7 @@ from tests.market.shops import Shop
 from tests.market.town import Town
 from tests.market.town_kiosk import town_kiosk
 from tests.unit.tangleway.kiosk import test_cables
-from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging
+from tests.unit.tangleway.kiosk.test_cables import pay, plug, until_charging, with_cables
 from tests.unit.tangleway.kiosk.test_false_links import CAR, readers_with_links, until_paying
 
 pytestmark = pytest.mark.heavy
@@ -96,3 +96,64 @@ async def test_a_car_is_asked_again_while_the_last_charge_is_being_paid(
         await first.is_over.wait()
         await readers.present(replace(JUST_CAME, ago_s=30))
         assert await until_paying(at, owner) is not first
+
+
+async def test_a_car_waits_for_the_sale_of_the_car_before(
+    town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The outlet is free, but the kiosk still waits for the last bill of that sale."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop)
+        before = await at.kiosk.begin("a", await at.card(), await at.kiosk.quote("mill", "left"))
+        await until_charging(at, before)
+        save = at.kiosk._charges._save_delivery
+
+        async def save_slowly(*args: object, **more: object) -> None:
+            await save(*args, **more)
+            await town.clock.sleep(40)
+
+        monkeypatch.setattr(at.kiosk._charges, "_save_delivery", save_slowly)
+        await plug(shop, is_in=False)
+        await town.clock.sleep(15)
+        await plug(shop)
+        await readers.present(replace(CAR, plugged_before_s={"left": 0}))
+        assert (await until_paying(at, owner)).is_proved.is_set()
+
+
+async def test_a_neighbour_who_comes_during_an_outage_hides_no_car(town: Town, shop: Shop) -> None:
+    """The site sends her id again after he has paid on the page, and plugged in."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop)
+        neighbour = await pay(at, "neighbour", outlet="right")
+        await plug(shop, "right")
+        await until_charging(at, neighbour)
+
+        ago_s = shop.trade._places.present_s("left")
+        await readers.present(replace(CAR, plugged_before_s={"left": 0}, ago_s=ago_s))
+        assert (await until_paying(at, owner)).is_proved.is_set()
+
+
+async def test_a_neighbours_card_hides_no_car(town: Town, shop: Shop) -> None:
+    """He holds it up before he plugs in, and before her car has sent its id."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop)
+        shown = await at.kiosk.quote("mill", "left")
+        await until_charging(at, await at.kiosk.begin("a", await at.card(), shown, id_hash="his"))
+
+        await readers.present(with_cables(shop, CAR, outlets=()))
+        assert (await until_paying(at, owner)).is_proved.is_set()
+
+
+async def test_a_sale_at_another_outlet_swallows_no_id(town: Town, shop: Shop) -> None:
+    """The kiosk does not know yet that the car has left there, so the site must ask again."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop)
+        await readers.present(CAR)
+        await until_paying(at, owner)
+        await plug(shop, "right")
+        with pytest.raises(UnavailableError):
+            await readers.present(replace(CAR, outlets=("right",), plugged_before_s={"right": 0}))

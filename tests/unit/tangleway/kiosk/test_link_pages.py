@@ -99,16 +99,17 @@ async def test_the_page_names_another_link(street: Street) -> None:
 
 
 async def test_a_card_that_pays_answers_no_call(street: Street) -> None:
-    """Its owner holds it up again and again, by chance just when a stranger is called."""
+    """Its owner holds it up too early, and then by chance just when a stranger is called."""
     ids, clock = street.ids, street.at.town.clock
     await link(ids, street.readers, await street.at.card())
     ids.expect("stranger", seller="mill", place="left", daily_limit=1, is_present=False)
-    await street.plug_in_and_show()
+    with pytest.raises(RefusedError, match="no car"):
+        await street.readers.present(replace(TAP, outlets=()))
     request = ids.request_of("stranger", seller="mill", place="left")
     while request.is_open(clock.now_us()):
         assert not request.read_us
         if request.check.call_left_s("stranger", clock.now_us()):
-            await street.readers.present(replace(TAP, outlets=()))
+            await street.plug_in_and_show()
         await clock.sleep(2)
 
 
