@@ -5,9 +5,11 @@ Reservation and occupation work in the same way for all kinds of places: see
 """
 
 import math
+from dataclasses import dataclass, field
 
-from tangleway.negotiation import Reading
-from tangleway.runtime import PlaceState, ServicePlace
+from parking_agent.stays import ParkedCar
+from tangleway.negotiation import Memory, Reading, Usage
+from tangleway.runtime import PlaceState, ServicePlace, ServiceTime
 
 
 class Stay:
@@ -65,6 +67,43 @@ class Stay:
             idle_s=self._elapsed_s - served_s,
             reserved_s=self.reserved_s,
         )
+
+
+@dataclass(slots=True, kw_only=True)
+class ParkingVisit:
+    """The part of a car's stay that is paid in one dialogue."""
+
+    parked: ParkedCar
+    """The car."""
+    memory: Memory | None
+    """The dialogue."""
+    stay: Stay
+    """Counts the time of this part only; `parked.stay` is the id of the whole stay."""
+    time: ServiceTime = field(default_factory=ServiceTime)
+    """Story time without pauses."""
+    is_opened: bool = False
+    """Whether the bill of the stay has begun: its first meter reading was taken."""
+    is_ledger_slow: bool = False
+    """Whether the ledger has not answered the payment in time, so that the voucher must do."""
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether this bill must end, because its car is in doubt.
+
+        A buyer of an earlier release may be unable to continue its stay, so its bill runs until its
+        car is presumed gone. The bill for a way out always runs.
+        """
+        call = None if self.memory is None else self.memory.call
+        if self.parked.may_have_left_us is None or (call is not None and call.needs.time_s <= 0):
+            return False
+        return self.parked.is_presumed_gone or (call is not None and call.goes_on)
+
+    @property
+    def owes_fee(self) -> bool:
+        """Whether the buyer has yet to sign for what is due at once, such as the car's debt."""
+        if self.memory is None or self.memory.terms is None:
+            return False
+        return self.memory.vouched_amount < self.memory.terms.tariff.cost(Usage())
 
 
 class Bay(ServicePlace):

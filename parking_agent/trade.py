@@ -20,13 +20,12 @@ three kinds of dialogues:
 """
 
 from parking_agent.barriers import simulate_arrival, simulate_departure
-from parking_agent.bays import Stay
+from parking_agent.bays import ParkingVisit, Stay
 from parking_agent.errors import PassbackError, SiteClosedError
 from parking_agent.parking_offers import WAY_OUT_S, ParkingOffers
-from parking_agent.parking_site import ParkingVisit
 from parking_agent.plates import Plate
 from parking_agent.policy import priced_s
-from parking_agent.stays import LEAVES_FREELY, NO_BAY, Debt, ParkedCar, may_leave
+from parking_agent.stays import LEAVES_FREELY, NO_BAY, UNKNOWN_STAY, Debt, ParkedCar, may_leave
 from parking_agent.way_in import CAR_IN_FRONT, Arrival
 from tangleway.negotiation import ENDS, Memory, Reading, State, StopReason, Terms, Usage
 from tangleway.runtime import (
@@ -74,12 +73,12 @@ class ParkingTrade(ParkingOffers):
             self._quoted_debts[memory.dialogue] = (inside, self._debt(inside))
         elif parked is None or not (parked.is_in or parked.is_out):
             self.reserve(terms)  # The car has not entered yet.
-        elif not parked.has_left and memory.dialogue not in parked.credited:
+        elif memory.dialogue not in parked.credited:
             # This dialogue was counting the car's time.
-            if not parked.is_presumed_gone and parked.ticket is None:
+            self._visits[memory.dialogue] = self._resume_visit(parked, memory, terms)
+            if not parked.is_out and parked.ticket is None:
                 self._assign_bays()
                 self.inside.enter(terms.buyer, parked.stay)
-            self._visits[memory.dialogue] = self._resume_visit(parked, memory, terms)
 
     def _restore_payment(self, memory: Memory, terms: Terms) -> None:
         """Continue the payment of a car that has left after promising to pay."""
@@ -159,13 +158,16 @@ class ParkingTrade(ParkingOffers):
             PlaceTakenError: The bay is no longer reserved for the car.
             EarlyArrivalError: The car is too early for its agreed price, and the price differs now.
             PassbackError: The car is recorded as inside, and the settings forbid a second entry. Or
-                the sensor at the entry detects no car, or the camera sees one that has a stay.
+                the sensor at the entry detects no car, or the camera sees one that has a stay. Or
+                the car is inside, and its stay has changed since the offer.
             SiteClosedError: No car can enter now.
             DriverError: The entry is faulty.
         """
         assert memory.terms is not None, "a car comes to a place that was agreed"
         self._memories[memory.dialogue] = memory
         if memory.dialogue in self._quoted_debts:
+            if refusal := self._why_outdated(memory.terms):  # Now, it still costs no fee.
+                raise PassbackError(refusal)
             return
         if memory.terms.place == NO_BAY:
             raise PassbackError("the car park has restarted: ask again")
@@ -206,7 +208,7 @@ class ParkingTrade(ParkingOffers):
         """Let the car in; if it is inside, continue to count its time.
 
         Raises:
-            DeliveryOverError: An id would name two records, or a stay would have two bills.
+            DeliveryOverError: An id would name two records, or some time would have two bills.
         """
         now_s = self._clock.story_s()
         if visit := self._visits.get(terms.dialogue):
@@ -230,6 +232,7 @@ class ParkingTrade(ParkingOffers):
             reserved_s=reserved_s,
         )
         self._visits[terms.dialogue] = ParkingVisit(parked=parked, memory=memory, stay=stay)
+        self._assign_bays()
         await self._save(parked)  # Only now, so that no second bill can begin meanwhile.
         if parked.may_have_left_us is None:
             # This car is known to be inside, so an unidentified car at the exit was another one.
@@ -245,16 +248,14 @@ class ParkingTrade(ParkingOffers):
         for name in (dialogue,) if own is None else (dialogue, own.stay):
             saved = self._stays.find(name)
             # A new stay is saved before the entry opens, and may have been interrupted there.
-            if saved is not None and saved is not own and (saved.is_in or own is not None):
+            is_taken = saved is not None and saved is not own and (saved.is_in or own is not None)
+            if is_taken or name == UNKNOWN_STAY:
                 raise DeliveryOverError("this id is in use: ask again", why=StopReason.LOCAL)
 
     def _take_over_billing(self, parked: ParkedCar, debt: Debt, terms: Terms) -> None:
-        """Let a new dialogue take over the billing of a car that has entered earlier.
-
-        A stay has one bill at a time. Otherwise an unpaid one could move the other's start.
-        """
-        if not parked.has_left and any(each.parked is parked for each in self._visits.values()):
-            raise DeliveryOverError("this stay has another agreement", why=StopReason.LOCAL)
+        """Let a new dialogue take over the billing of a car that has entered earlier."""
+        if refusal := self._why_outdated(terms):
+            raise DeliveryOverError(refusal, why=StopReason.LOCAL)
 
         self._resume_if_presumed_gone(parked)
         if not parked.is_out and parked.ticket is None and parked.car != terms.buyer:
@@ -267,7 +268,8 @@ class ParkingTrade(ParkingOffers):
         billed_until_us = max(debt.paid_until_us, parked.paid_until_us)
         parked.unbilled_us = max(0, parked.counts_from_us - billed_until_us)
         parked.note(terms.dialogue)
-        self._way_out.revoke_exit(parked)
+        if not parked.is_out:  # A late payment takes no second opening away.
+            self._way_out.revoke_exit(parked)
 
     def _next_billing_us(self, debt: Debt) -> int:
         """Return when the paid time ends, or the current time if it has ended. [µs since 1970]
@@ -396,7 +398,7 @@ class ParkingTrade(ParkingOffers):
             self._log.info(
                 "the node has not confirmed a signed payment yet; the exit opens all the same"
             )
-            await self._let_out(visit.parked)
+            await self._let_out(visit.parked, memory.dialogue)
 
     async def free(self, terms: Terms, state: State) -> None:
         """Let the car out if it wants to leave and has paid.
@@ -413,24 +415,27 @@ class ParkingTrade(ParkingOffers):
         memory = self._memories.pop(terms.dialogue, None)
         visit = self._visits.pop(terms.dialogue, None)
         if visit is None:
-            self._cancel_reservation(terms)
-            return
+            await self._cancel_reservation(terms)
+        elif terms.is_paid_later:
+            await self._record_late_payment(visit.parked, 0 if memory is None else memory.paid)
+        else:
+            self._record_paid_time(visit, terms, state)
+            await self._let_out_or_keep(visit.parked, terms, memory=memory, state=state)
 
-        parked = visit.parked
-        if parked.has_left:  # Only a promise can be left to settle.
-            if memory is not None and (terms.is_paid_later or parked.promised):
-                await self._record_late_payment(parked, memory.paid)
-            return
-
-        self._record_paid_time(visit, terms, state)
+    async def _let_out_or_keep(
+        self, parked: ParkedCar, terms: Terms, *, memory: Memory | None, state: State
+    ) -> None:
+        """Decide whether a car may leave, now that one of its dialogues has ended."""
         stays_inside = state not in ENDS or not _is_leaving(memory)
         is_unpaid_ticket = parked.ticket is not None and not parked.ticket.has_cost_money
         has_paid = not _owes(memory, state) and may_leave(
             state, lost_registers=False, opens_on_fault=self._exit_settings.opens_on_fault
         )
-        if has_paid and not stays_inside:
+        if parked.has_left:  # It was quicker than the ledger, or staff have let it out.
+            await self._save(parked)
+        elif has_paid and not stays_inside:
             parked.promised = 0
-            await self._let_out(parked)
+            await self._let_out(parked, terms.dialogue)
         elif is_unpaid_ticket and not parked.exit_by_us:
             await self._stays.forget(parked)
         elif stays_inside:
@@ -450,16 +455,23 @@ class ParkingTrade(ParkingOffers):
             self._settle_until_exit(parked)
         await self._save(parked)
 
-    def _cancel_reservation(self, terms: Terms) -> None:
-        bay = self.car_park.bay_of(terms.dialogue)
-        if bay is None or self._stays.of_dialogue(terms.dialogue):
+    async def _cancel_reservation(self, terms: Terms) -> None:
+        if (parked := self._stays.of_dialogue(terms.dialogue)) is not None:
+            if parked.is_in:
+                return
+            await self._stays.forget(parked)  # The opening of the entry was interrupted.
+        if (bay := self.car_park.bay_of(terms.dialogue)) is None:
             return
         if bay.state is PlaceState.OCCUPIED:
             simulate_departure(self._entry, terms.entry)  # It came, but was not let in.
         bay.release(terms.dialogue)
 
-    async def _let_out(self, parked: ParkedCar) -> None:
-        """Let out a car that may leave."""
+    async def _let_out(self, parked: ParkedCar, dialogue: bytes) -> None:
+        """Give a car the pass that a dialogue has paid for, unless it has got that pass before."""
+        if parked.pass_paid_in == dialogue:
+            await self._save(parked)
+            return
+        parked.pass_paid_in = dialogue
         self._resume_if_presumed_gone(parked)
         if parked.pays_for is None:
             self._log_problem(self.inside.check_exit(parked.car, parked.stay), parked.stay)

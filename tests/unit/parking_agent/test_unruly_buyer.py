@@ -251,8 +251,8 @@ async def test_a_promise_that_is_paid_under_the_barrier_is_not_owed_again(park: 
     await park.clock.advance(1)
     offer = await park.asks_to_leave(stay, 3, stay=stay.dialogue)
     assert await park.comes(waits_s=NEXT_DRIVER_S) > 0
-    await park.trade.deliver(offer, 0)
     memory = park.trade._memories[offer.dialogue] = memory_of(Service.PARK, Needs(), 3)
+    await park.trade.deliver(offer, 0)
     memory.paid = offer.tariff.cost(Usage(time_s=(await park.trade.end(offer)).time_s))
     await park.drives_off()
     await park.trade.free(offer, State.SETTLED)

@@ -61,7 +61,8 @@ class SensedPark(Park):
         """Let a driver pay, who wants to leave."""
         memory = self.trade._memories[terms.dialogue]
         memory.leaves = True
-        memory.paid = terms.tariff.cost(Usage(time_s=(await self.trade.end(terms)).time_s))
+        last = await self.trade.end(terms)
+        memory.paid = terms.tariff.cost(Usage(time_s=last.time_s, idle_s=last.idle_s))
         await self.trade.free(terms, State.SETTLED)
 
     async def comes(self, *, waits_s: float = 1) -> int:

@@ -1,0 +1,395 @@
+"""A car park with real vehicles: the test knows who is inside and who waits at a barrier.
+
+The car park knows only what its devices and the drivers tell it. `RealPark` also plays the seller's
+part of each dialogue, so a story needs neither a ledger nor a network.
+"""
+
+import asyncio
+import random
+from collections.abc import Awaitable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import TypeVar
+
+from ledger_core import TanglewayError
+from ledger_core.units import US_PER_S
+from parking_agent import (
+    BarrierSettings,
+    Capability,
+    DevicePorts,
+    GateDriverSetup,
+    ParkingPricing,
+    Position,
+)
+from parking_agent.trade import ParkingTrade
+from tangleway.negotiation import Cfp, Memory, Needs, Role, Service, State, Terms, Usage
+from tangleway.runtime import (
+    DeliveryOverError,
+    DriverError,
+    DriverSilentError,
+    ManualClock,
+    MemoryJournal,
+    end_tasks,
+    settle,
+)
+from tests.market.shops import car_park, tariff
+from tests.unit.parking_agent.test_number_plates import CAMERA
+from tests.unit.tangleway.runtime.memory_ledger import NETWORK
+
+T = TypeVar("T")
+
+PASS_S = 120
+"""Shorter than usual, because the exit's sensor is polled while a pass lasts."""
+
+DRIVE_S = 2
+"""How long a car needs to leave a barrier's sensor, and the next one to reach it."""
+
+PRICING = ParkingPricing(tariff=tariff(time=3_600, parking_time=3_600), occupancy_percent=0)
+"""A second costs one base unit."""
+
+
+@dataclass(kw_only=True, eq=False)
+class Car:
+    """A vehicle and its driver."""
+
+    name: str
+    is_honest: bool = True
+    stay: bytes = b""
+    entered_s: float | None = None
+    left_s: float | None = None
+    is_holding_back: bool = False
+    """Whether it stays on the sensor although the barrier is open."""
+    paid: int = 0
+    """For its stay; lost tickets are not included. [base units]"""
+
+    @property
+    def account(self) -> bytes:
+        return self.name.encode().ljust(32, b".")
+
+    @property
+    def is_inside(self) -> bool:
+        return self.entered_s is not None and self.left_s is None
+
+
+@dataclass(kw_only=True)
+class Lane:
+    """A barrier that closes behind each car, and the queue in front of it."""
+
+    clock: ManualClock
+    queue: list[Car] = field(default_factory=list)
+    on_sensor: Car | None = None
+    open_until_s: float = -1
+    is_broken: bool = False
+    is_sensor_silent: bool = False
+    _moves_at_s: float = 0
+
+    @property
+    def is_open(self) -> bool:
+        return self.clock.story_s() <= self.open_until_s
+
+    def open(self, seconds: float) -> None:
+        self.open_until_s = self.clock.story_s() + seconds
+        self._moves_at_s = max(self._moves_at_s, self.clock.story_s() + DRIVE_S / 2)
+
+    def back_off(self, car: Car) -> None:
+        self.queue.remove(car)
+        if self.on_sensor is car:
+            self.on_sensor, self._moves_at_s = None, self.clock.story_s() + DRIVE_S
+
+    def move(self) -> Car | None:
+        """Let the first car drive on; return it if it has gone through."""
+        now_s, car = self.clock.story_s(), self.on_sensor
+        if not self.queue or now_s < self._moves_at_s:
+            return None
+        if car is None:
+            self.on_sensor, self._moves_at_s = self.queue[0], now_s + DRIVE_S
+        elif self.is_open and not car.is_holding_back:
+            self.back_off(car)
+            self.open_until_s = -1
+            return car
+        return None
+
+
+class LaneGate:
+    """The driver of a `Lane`; its options say what the devices can tell."""
+
+    capabilities = frozenset[Capability]()
+    lane: Lane
+
+    def __init__(self, setup: GateDriverSetup) -> None:
+        self.capabilities = frozenset(map(Capability, setup.options["can"]))
+
+    async def open(self) -> None:
+        """Do nothing: there is no connection."""
+
+    async def close(self) -> None:
+        """Do nothing: there is no connection."""
+
+    async def vehicle_present(self) -> bool:
+        if self.lane.is_sensor_silent:
+            raise DriverSilentError("the sensor does not answer")
+        return self.lane.on_sensor is not None
+
+    async def pulse_open(self, seconds: float) -> None:
+        if self.lane.is_broken:
+            raise DriverSilentError("the relay does not answer")
+        self.lane.open(seconds)
+
+    async def position(self) -> Position:
+        if Capability.POSITION not in self.capabilities:
+            return Position.UNKNOWN
+        return Position.OPEN if self.lane.is_open else Position.CLOSED
+
+
+def _barrier(*can: Capability, has_camera: bool = False) -> BarrierSettings:
+    camera = CAMERA if has_camera else None
+    return BarrierSettings(driver=f"{__name__}:LaneGate", options={"can": can}, camera=camera)
+
+
+EXITS = {
+    "no sensor": _barrier(),
+    "relay": _barrier(Capability.PRESENCE),
+    "position": _barrier(Capability.PRESENCE, Capability.POSITION),
+    "cameras": _barrier(Capability.PRESENCE, has_camera=True),
+}
+
+
+class Sale(Memory, kw_only=True):
+    """The seller's memory of a dialogue, with a plain number instead of bill and vouchers."""
+
+    signed: int = 0
+
+    @property
+    def vouched_amount(self) -> int:
+        return self.signed
+
+    @property
+    def is_vouched_for(self) -> bool:
+        return self.final
+
+
+class RealPark:
+    """A car park, its two lanes, and its open sales.
+
+    Args:
+        exit_kind: One of `EXITS`.
+    """
+
+    def __init__(self, exit_kind: str, **changes: object) -> None:
+        self.clock = ManualClock()
+        self.entry, self.exit = Lane(clock=self.clock), Lane(clock=self.clock)
+        self.has_cameras = exit_kind == "cameras"
+        self.sales: list[tuple[Car, Sale]] = []
+        """Those that count time, or wait for the ledger."""
+        self.is_node_online = True
+        self.ticket_money = 0
+        self._settings = car_park(
+            **{
+                "bays": 8,
+                "pricing": PRICING,
+                "leave_within_s": PASS_S,
+                "entry": _barrier(Capability.PRESENCE, has_camera=self.has_cameras),
+                "exit": EXITS[exit_kind],
+            }
+            | changes
+        )
+        self._journal, self._random = MemoryJournal(), random.Random(1)
+
+    @property
+    def now_s(self) -> float:
+        return self.clock.story_s()
+
+    @property
+    def last_pass_ends_us(self) -> int:
+        """0 if no car has a pass."""
+        return max((car.exit_by_us for car in self.trade._stays._cars.values()), default=0)
+
+    # --- the agent
+
+    async def start(self) -> None:
+        ports = DevicePorts(
+            clock=self.clock, random=self._random, journal=self._journal, secret=b"k"
+        )
+        self.trade = ParkingTrade(self._settings, ports, account=bytes(32))
+        self.trade._entry.lane, self.trade._exit.lane = self.entry, self.exit
+        await self.trade.open()
+        for _, sale in self.sales:
+            self.trade.restore(sale)
+        self._watching = asyncio.create_task(self.trade.watch())
+        await settle()
+
+    async def stop(self) -> None:
+        await end_tasks(self._watching)
+        await self.trade.close()
+
+    async def restart(self, *, after_s: float = 0) -> None:
+        await self.stop()
+        await self.clock.advance(after_s)
+        await self.start()
+
+    # --- time
+
+    async def wait(self, seconds: float) -> None:
+        """Let some time pass, in which cars move."""
+        for _ in range(round(seconds)):
+            await self.clock.advance(1)
+            if car := self._move(self.entry, self.trade._entry_cameras):
+                car.entered_s = self.now_s
+            if car := self._move(self.exit, self.trade._exit_cameras):
+                car.left_s = self.now_s
+            for car, sale in list(self.sales):
+                await self._read(car, sale)
+
+    def _move(self, lane: Lane, cameras: object) -> Car | None:
+        passed = lane.move()
+        if self.has_cameras and lane.on_sensor is not None:
+            for each in cameras._lanes.values():
+                each.camera.plate = lane.on_sensor.name
+        return passed
+
+    async def skip(self, seconds: float) -> None:
+        """Let a long time pass without polling the devices, once no car is on its way out."""
+        await self.wait(20)
+        await self.wait((self.last_pass_ends_us - self.clock.now_us()) / US_PER_S + 2)
+        cameras = (self.trade._entry_cameras, self.trade._exit_cameras)
+        await end_tasks(self._watching, *(task for each in cameras for task in each._watching))
+        await self.clock.advance(seconds)
+        for each in cameras:
+            await each.open()
+        self._watching = asyncio.create_task(self.trade.watch())
+        await self.wait(1)
+
+    async def wait_until_pass_ends(self, car: Car, *, before_s: float) -> None:
+        ends_us = self.trade._stays.find(car.stay).exit_by_us
+        await self.wait((ends_us - self.clock.now_us()) / US_PER_S - before_s)
+
+    async def _meanwhile(self, work: Awaitable[T]) -> T:
+        task = asyncio.ensure_future(work)
+        await settle()
+        for _ in range(PASS_S):
+            if not task.done():
+                await self.wait(1)
+        return task.result()
+
+    # --- dialogues
+
+    async def ask(
+        self, car: Car, needs: Needs, *, dialogue: bytes = b"", **call: object
+    ) -> Sale | str:
+        """Return an offer or the refusal. The request names the car's stay, unless `call` does."""
+        cfp = Cfp(service=Service.PARK, needs=needs, goes_on=True, **({"stay": car.stay} | call))
+        sale = Sale(
+            role=Role.SELLER,
+            dialogue=dialogue or self._random.randbytes(16),
+            partner=car.account,
+            service=Service.PARK,
+            network=NETWORK,
+            state=State.CALLED,
+            call=cfp,
+        )
+        answer = self.trade.quote(sale, cfp, None)
+        await settle()
+        if not isinstance(answer, Terms):
+            return answer
+        sale.terms = answer
+        return sale
+
+    async def accept(self, car: Car, sale: Sale) -> bool:
+        """Accept an offer, or promise to pay it; return whether its bill has begun."""
+        terms = sale.terms
+        sale.state = State.CONFIRMED
+        if not self.is_node_online:
+            if sale.call.needs.time_s <= 0:
+                self.trade.defer(terms)
+        elif not self.trade.reserve(terms):
+            with suppress(TanglewayError):
+                await self._meanwhile(self.trade.arrived(sale))
+                await self._meanwhile(self.trade.deliver(terms, 0))
+                sale.first = sale.latest = await self.trade.read(terms)
+                sale.signed = terms.tariff.cost(Usage())
+                self.sales.append((car, sale))
+                return True
+        await self._free(sale, State.CANCELLED)
+        return False
+
+    async def _read(self, car: Car, sale: Sale) -> None:
+        if sale.final:
+            return
+        try:
+            sale.latest = await self.trade.read(sale.terms)
+        except DeliveryOverError:
+            await self.sign(sale, leaves=False)
+            await self.settle(car, sale)
+
+    async def sign(self, sale: Sale, *, leaves: bool) -> None:
+        """End a bill, and sign for all of it."""
+        sale.leaves, sale.final, sale.state = leaves, True, State.CLOSING
+        with suppress(DeliveryOverError):
+            sale.latest = await self.trade.end(sale.terms)
+        usage = Usage(time_s=sale.latest.time_s, idle_s=sale.latest.idle_s)
+        sale.signed = sale.terms.tariff.cost(usage)
+
+    async def let_go(self, sale: Sale) -> None:
+        """Give up waiting for the ledger."""
+        with suppress(DriverError):
+            await self._meanwhile(self.trade.let_go(sale))
+
+    async def settle(self, car: Car, sale: Sale) -> None:
+        """Collect what was signed."""
+        self.sales.remove((car, sale))
+        sale.paid = sale.signed
+        if sale.call.has_no_ticket:
+            self.ticket_money += sale.paid
+        else:
+            car.paid += sale.paid
+        await self._free(sale, State.SETTLED)
+
+    async def drop(self, car: Car, sale: Sale) -> None:
+        """End a sale without any payment."""
+        self.sales.remove((car, sale))
+        sale.leaves = False
+        await self._free(sale, State.FAILED)
+
+    async def _free(self, sale: Sale, state: State) -> None:
+        sale.state = state
+        with suppress(DriverError):
+            await self._meanwhile(self.trade.free(sale.terms, state))
+
+    # --- the usual steps of a driver
+
+    def sale_of(self, car: Car) -> Sale | None:
+        """Return the sale that counts a car's time now."""
+        return next((sale for each, sale in self.sales if each is car and not sale.final), None)
+
+    async def buy_stay(self, car: Car, *, time_s: int = 3_600) -> bool:
+        sale = await self.ask(car, Needs(time_s=time_s), stay=None)
+        if isinstance(sale, str) or not await self.accept(car, sale):
+            return False
+        car.stay = sale.dialogue
+        return True
+
+    async def enter(self, name: str, *, is_honest: bool = True, time_s: int = 3_600) -> Car:
+        car = Car(name=name, is_honest=is_honest)
+        self.entry.queue.append(car)
+        await self.wait(DRIVE_S + 1)
+        assert await self.buy_stay(car, time_s=time_s)
+        await self.wait(3 * DRIVE_S)
+        return car
+
+    async def pay(self, car: Car, sale: Sale | str | None, *, leaves: bool = True) -> None:
+        """Pay an offer or a running sale at once; do nothing for a refusal."""
+        if not isinstance(sale, Sale):
+            return
+        if sale.first is None and not await self.accept(car, sale):
+            return
+        if (car, sale) in self.sales and not sale.final:
+            await self.sign(sale, leaves=leaves)
+            await (self.settle(car, sale) if self.is_node_online else self.let_go(sale))
+
+    async def pay_to_leave(self, car: Car) -> None:
+        await self.pay(car, self.sale_of(car) or await self.ask(car, Needs()))
+
+    async def drive_to_exit(self, car: Car, *, waits_s: float = 3 * DRIVE_S) -> None:
+        if car.is_inside and car not in self.exit.queue:
+            self.exit.queue.append(car)
+        await self.wait(waits_s)

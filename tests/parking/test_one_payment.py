@@ -1,0 +1,275 @@
+"""One payment pays for its time once, and lets one car out."""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+
+import pytest
+
+from ledger_core.units import S_PER_DAY, S_PER_HOUR
+from parking_agent.pass_rules import NEXT_DRIVER_S
+from parking_agent.stays import UNKNOWN_STAY
+from parking_agent.way_out import DRIVE_OFF_S
+from tangleway.negotiation import WAY_IS_FREE, Needs, State, Usage
+from tangleway.runtime import end_tasks, settle
+from tests.parking.real_cars import PASS_S, Car, RealPark, Sale
+
+Start = Callable[[str], Awaitable[RealPark]]
+
+INSIDE, LEFT = Needs(time_s=60, is_inside=True), Needs(time_s=60, has_left=True)
+
+
+@pytest.fixture
+async def start() -> AsyncIterator[Start]:
+    parks: list[RealPark] = []
+
+    async def start_park(exit_kind: str) -> RealPark:
+        parks.append(RealPark(exit_kind))
+        await parks[-1].start()
+        return parks[-1]
+
+    yield start_park
+    for park in parks:
+        await park.stop()
+
+
+def fee(offer: Sale | str) -> int:
+    assert isinstance(offer, Sale), offer
+    return offer.terms.tariff.cost(Usage())
+
+
+async def debtor(park: RealPark, *, owes_s: int = S_PER_DAY) -> Car:
+    car = await park.enter("debtor", time_s=60)
+    await park.pay(car, park.sale_of(car), leaves=False)
+    await park.skip(owes_s)
+    return car
+
+
+async def unknown_exit(park: RealPark) -> None:
+    """Let a car leave, and another one without a stay right behind it."""
+    first, second = await park.enter("first"), Car(name="second", entered_s=0)
+    await park.drive_to_exit(first)
+    await park.pay_to_leave(first)
+    await park.drive_to_exit(second)
+    park.exit.open(5)
+    await park.wait(2 * DRIVE_OFF_S)
+    assert not second.is_inside
+
+
+# --- one car for one payment
+
+
+async def test_a_car_that_comes_in_the_last_second_leaves_as_usual(start: Start) -> None:
+    park = await start("relay")
+    car, _ = await park.enter("late"), await park.enter("other")
+    await park.pay_to_leave(car)
+    await park.wait_until_pass_ends(car, before_s=NEXT_DRIVER_S + 3)
+    car.is_holding_back = True
+    await park.drive_to_exit(car, waits_s=NEXT_DRIVER_S + 4)
+    car.is_holding_back = False
+    await park.wait(3)
+    assert (car.is_inside, len(park.trade.cars), park.trade.faults) == (False, 1, {})
+
+
+async def test_an_opening_for_an_undetected_car_lets_no_second_car_out(start: Start) -> None:
+    """A friend asks for it as the pass expires, and a debtor drives through."""
+    park = await start("position")
+    thief, friend = await debtor(park), await park.enter("friend")
+    await park.pay_to_leave(friend)
+    await park.wait_until_pass_ends(friend, before_s=1)
+    await park.ask(friend, Needs())
+    await park.wait(2)
+    await park.drive_to_exit(thief)
+    assert not thief.is_inside
+    assert "call the staff" in await park.ask(friend, Needs())
+
+
+async def test_taking_back_an_exit_is_a_second_opening(start: Start) -> None:
+    """Without a sensor, a debtor may have taken the first one."""
+    park = await start("no sensor")
+    thief, friend = await debtor(park), await park.enter("friend")
+    await park.drive_to_exit(thief)
+    await park.pay_to_leave(friend)
+    await park.wait(DRIVE_OFF_S)
+    assert "call the staff" in await park.ask(friend, Needs(is_inside=True))
+
+
+async def test_a_voucher_gives_no_second_pass_when_the_ledger_returns(start: Start) -> None:
+    park = await start("relay")
+    car = await park.enter("car")
+    sale, park.is_node_online = park.sale_of(car), False
+    await park.pay(car, sale)
+    await park.skip(S_PER_DAY)
+    await park.settle(car, sale)
+    assert fee(await park.ask(car, Needs())) > S_PER_DAY
+
+
+async def test_an_earlier_opening_explains_no_later_exit(start: Start) -> None:
+    """The car has backed off and stayed. Its word is about a vehicle that may be another car."""
+    park = await start("relay")
+    car, _ = await park.enter("car"), await park.enter("other")
+    car.is_holding_back = True
+    await park.drive_to_exit(car)
+    await park.pay_to_leave(car)
+    await park.wait(2 * DRIVE_OFF_S)
+    park.exit.back_off(car)
+    await park.wait(1)
+    await park.accept(car, await park.ask(car, Needs(time_s=S_PER_HOUR)))
+
+    await unknown_exit(park)
+    assert await park.ask(car, LEFT) == WAY_IS_FREE
+    assert (len(park.trade.cars), park.trade.faults) == (1, {})
+
+
+# --- no time is free, and none is paid twice
+
+
+async def test_a_second_offer_for_a_late_payment_deletes_no_debt(start: Start) -> None:
+    """The driver lies, keeps two offers for the time before, and takes the lie back."""
+    park = await start("relay")
+    car = await debtor(park, owes_s=600)
+    await unknown_exit(park)
+    await park.skip(S_PER_DAY)
+    first, second = await park.ask(car, LEFT), await park.ask(car, LEFT)
+    await park.pay(car, first)
+    await park.ask(car, INSIDE)
+    await park.pay(car, second)
+    assert fee(await park.ask(car, Needs())) > S_PER_DAY
+
+
+@pytest.mark.parametrize("is_node_online", [True, False])
+async def test_two_offers_pay_one_debt_once(start: Start, *, is_node_online: bool) -> None:
+    park = await start("relay")
+    car = await debtor(park)
+    first, second = await park.ask(car, Needs()), await park.ask(car, Needs())
+    await park.pay(car, first)
+    park.is_node_online = is_node_online
+    await park.pay(car, second)
+    assert car.paid + park.trade.status["promised"] < S_PER_DAY + PASS_S
+
+
+@pytest.mark.parametrize("restarts", [True, False])
+async def test_a_payment_counts_although_its_car_has_left(start: Start, *, restarts: bool) -> None:
+    """The ledger is slow, and the driver has tapped too early."""
+    park = await start("no sensor")
+    car = await park.enter("car")
+    await park.skip(S_PER_HOUR)
+    sale, park.is_node_online = park.sale_of(car), False
+    await park.pay(car, sale)
+    if restarts:
+        await park.restart()
+    await park.settle(car, sale)
+    assert fee(await park.ask(car, INSIDE)) < 10
+
+
+async def test_a_driver_who_has_left_owes_no_promise_for_later_time(start: Start) -> None:
+    park = await start("relay")
+    car = await debtor(park, owes_s=1)
+    await unknown_exit(park)
+    await park.skip(S_PER_DAY)
+    park.is_node_online = False
+    await park.pay_to_leave(car)
+    assert fee(await park.ask(car, LEFT)) < PASS_S
+
+
+async def test_pauses_do_not_add_up_over_short_agreements(start: Start) -> None:
+    park = await start("relay")
+    car = await debtor(park, owes_s=1)
+    for _ in range(10):
+        sale = await park.ask(car, Needs(time_s=60))
+        await park.accept(car, sale)
+        await park.trade.pause(sale.terms)
+        await park.wait(9)
+        await park.trade.deliver(sale.terms, 0)
+        await park.pay(car, sale, leaves=False)
+    assert car.paid + park.trade.status["owed"] >= park.now_s - car.entered_s - 10
+
+
+async def test_the_wait_at_a_broken_exit_stays_free_if_the_car_backs_off(start: Start) -> None:
+    park = await start("relay")
+    car, park.exit.is_broken = await park.enter("car"), True
+    await park.drive_to_exit(car)
+    await park.pay_to_leave(car)
+    await park.wait(600)
+    park.exit.back_off(car)
+    await park.wait(1)
+    assert park.trade.status["owed"] < 90
+
+
+# --- nobody is locked in, and no bay is blocked
+
+
+async def test_no_stay_takes_the_id_that_names_none(start: Start) -> None:
+    """Otherwise, all requests for a second opening would be answered for this stay."""
+    park, car = await start("relay"), Car(name="car")
+    park.entry.queue.append(car)
+    await park.wait(3)
+    offer = await park.ask(car, Needs(time_s=60), stay=None, dialogue=UNKNOWN_STAY)
+    assert not await park.accept(car, offer)
+
+
+async def test_a_late_payment_takes_no_second_opening_away(start: Start) -> None:
+    """The first car has left on the promise, which the kiosk pays while the second drives up."""
+    park = await start("relay")
+    second, first = await debtor(park, owes_s=60), await park.enter("first")
+    await park.drive_to_exit(first)
+    park.is_node_online = False
+    await park.pay_to_leave(second)
+    await park.wait(2 * DRIVE_OFF_S)
+
+    park.is_node_online = True
+    assert await park.ask(second, Needs(), stay=UNKNOWN_STAY) == WAY_IS_FREE
+    await park.pay_to_leave(second)
+    await park.drive_to_exit(second)
+    assert not second.is_inside
+
+
+async def test_a_second_opening_needs_no_sensor_after_a_change_of_mind(start: Start) -> None:
+    park = await start("no sensor")
+    car = await park.enter("car")
+    await park.pay_to_leave(car)
+    await park.wait(DRIVE_OFF_S)
+    for needs in (INSIDE, LEFT):
+        await park.ask(car, needs)
+    assert await park.ask(car, Needs(), stay=UNKNOWN_STAY) == WAY_IS_FREE
+    await park.drive_to_exit(car)
+    assert not car.is_inside
+
+
+async def test_an_entry_that_hangs_blocks_no_bay(
+    start: Start, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    park, car = await start("relay"), Car(name="car")
+    park.entry.queue.append(car)
+    await park.wait(3)
+    sale = await park.ask(car, Needs(time_s=60), stay=None)
+    await park.trade.arrived(sale)
+    monkeypatch.setattr(park.trade._entry, "pulse_open", lambda _: asyncio.Event().wait())
+    opening = asyncio.create_task(park.trade.deliver(sale.terms, 0))
+    await settle()
+    await end_tasks(opening)
+    await park.trade.free(sale.terms, State.RELEASED)
+    assert (park.trade.car_park.occupancy, list(park.trade._stays)) == (0, [])
+
+
+# --- restarts
+
+
+async def test_a_restart_opens_no_exit_for_a_car_that_stays(start: Start) -> None:
+    """The exit was broken, so the driver has booked more time."""
+    park = await start("no sensor")
+    car, park.exit.is_broken = await park.enter("car"), True
+    await park.pay_to_leave(car)
+    await park.accept(car, await park.ask(car, Needs(time_s=S_PER_HOUR)))
+    park.exit.is_broken = False
+    await park.restart()
+    assert (park.exit.is_open, len(park.trade.cars)) == (False, 1)
+
+
+async def test_a_restart_under_the_barrier_counts_the_car(start: Start) -> None:
+    park = await start("relay")
+    car = await park.enter("car")
+    await park.drive_to_exit(car)
+    await park.pay_to_leave(car)
+    await park.restart()
+    await park.wait(3)
+    assert (car.is_inside, park.trade.cars) == (False, ())
