@@ -23,6 +23,7 @@ import pytest
 import structlog
 
 from ledger_core import TanglewayError, UnavailableError, remembered_signatures
+from ledger_core.units import US_PER_S
 from tangleway.kiosk import CardReaders, Kiosk, LinkedIds, SaleStage
 from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.id_sales import IdSales
@@ -37,6 +38,7 @@ from tests.market.reader_station import CAR_W, ReaderStation, open_station_site
 from tests.market.shopper import shopper
 from tests.market.town import Town
 from tests.market.town_kiosk import TownKiosk, town_kiosk
+from tests.patience import beside
 from tests.stations.street import Line
 
 MONEY, LIMIT, SMALL_LIMIT = 20_000, 5_000, 150
@@ -100,6 +102,15 @@ class Story:
         if line.get("state") not in {"called", "offered", "countered"}:
             self.note("    " + " ".join(map(str, line.values())))
         raise structlog.DropEvent
+
+    def note_sales(self) -> None:
+        program, began_us = self.kiosk.current, self.clock.now_us() - self.now_s * US_PER_S
+        for sale in program.at.kiosk.sales.latest_first() if program else ():
+            at_s = (sale.quote.shown_us - began_us) / US_PER_S
+            bought = f"{sale.energy_wh} Wh at {sale.quote.place}, proved: {sale.is_proved}"
+            self.note(
+                f"{at_s:.0f} s: {sale.payer:.4} id {sale.id_hash:.4}, {bought}, {sale.reason}"
+            )
 
     async def pause(self, least_s: float, most_s: float) -> None:
         await self.clock.sleep(round(self.chance.uniform(least_s, most_s)))
@@ -356,10 +367,11 @@ class Driver:
 
     @property
     def _has_new_neighbour(self) -> bool:
-        """Whether another car has come about the same time."""
+        """Whether another car has come about the same time, as far as the site knows."""
         plugged_s = self._story.plugged_s
         others = set(self._station.cars) - {self._bay}
-        return any(plugged_s[each] > plugged_s[self._bay] - 190 for each in others)
+        since_s = plugged_s[self._bay] - 190
+        return any(max(plugged_s[each], self._story.lost_sight_s) > since_s for each in others)
 
     @property
     def _has_idle_neighbour(self) -> bool:
@@ -497,4 +509,27 @@ async def test_ids_pay_for_their_own_cars(seed: int, monkeypatch: pytest.MonkeyP
             asking = story.ask_for_links([await story.new_card() for _ in story.bays])
             await run_until_first_done(play(story), story.watch(), story.station.live(), asking)
         finally:
+            story.note_sales()
             await end_tasks(story.kiosk.task, story.mill.task, *story.station._tasks)
+
+
+@pytest.mark.heavy
+async def test_a_purchase_at_an_empty_outlet_dates_no_cable() -> None:
+    """The cable would seem too early for its driver's own sale, which waits behind the stranger."""
+    town = Town(speed=1.0)
+    station = ReaderStation(town, outlets=1, asks=True)
+    await town.grant("stranger")
+    async with (
+        town.playing(step_s=1),
+        open_station_site(town, station) as shop,
+        beside(station.live()),
+        shopper(town, "stranger") as stranger,
+    ):
+        await town.clock.sleep(10)
+        deal = await stranger.agree(Service.CHARGE, Needs(energy_wh=500, place="1"))
+        assert await deal.begin(CAR_W)
+        await town.clock.sleep(25)
+        station.plug_in(1, "anna")
+        await town.clock.sleep(10)
+        assert 5 <= shop.trade._places.present_s("1") <= 10
+    await end_tasks(*station._tasks)
