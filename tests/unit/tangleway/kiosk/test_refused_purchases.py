@@ -108,7 +108,7 @@ async def test_an_old_form_buys_nothing_from_a_removed_seller(town: Town) -> Non
                 await at.kiosk.begin("late", await at.card(), shown)
 
 
-async def test_a_repeated_form_starts_no_task(town: Town) -> None:
+async def test_a_repeated_form_starts_no_task_and_takes_no_bay(town: Town) -> None:
     """Its car has paid for the exit, so the kiosk follows it for a quarter of an hour."""
     async with (
         town.playing(limit_s=10_000),
@@ -118,7 +118,9 @@ async def test_a_repeated_form_starts_no_task(town: Town) -> None:
         live = await at.park(await at.card())
         live.stop()
         await live.is_over.wait()
-        tasks = len(at.kiosk._tasks)
+        tasks, started = len(at.kiosk._tasks), []
+        at.kiosk._start_sale_task = lambda *sale: started.append(sale)
         for _ in range(10):
             await at.kiosk.begin(live.sale.number, live.sale.payer, live.sale.quote)
         assert len(at.kiosk._tasks) <= tasks + 1
+        assert not started
