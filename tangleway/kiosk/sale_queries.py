@@ -9,6 +9,8 @@ An *id* names an RFID card or a car that is linked to a prepaid card.
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from msgspec.structs import replace
+
 from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.buying import Ending
 from tangleway.kiosk.live_sales import LiveSale
@@ -16,6 +18,7 @@ from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
 from tangleway.limits import KIOSK_UNPAID_OUTLET_S
+from tangleway.negotiation import Service
 from tangleway.runtime import Clock
 
 UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
@@ -193,8 +196,22 @@ class SaleQueries:
     # Cars that are inside a car park after their sales.
 
     def inside(self) -> list[VisitorSale]:
-        """Return the ended sales whose cars still have to pay their way out, the latest first."""
-        return [sale for sale in self._ended.values() if sale.is_inside][::-1]
+        """Return the sales whose cars still have to pay their way out, the latest first."""
+        ended = [sale for sale in self._ended.values() if sale.is_inside]
+        return [*ended, *filter(None, map(self.unsettled, self._live.values()))][::-1]
+
+    def unsettled(self, live: LiveSale) -> VisitorSale | None:
+        """Return a parking sale as one whose car is inside, if only its payment is long overdue.
+
+        The way out does not wait for the ledger: the car may have missed its time at the exit.
+        Return None for other sales, and once the car has left or a later sale pays for it.
+        """
+        sale = live.sale
+        is_parking = sale.quote.service is Service.PARK and sale.stage is SaleStage.BUYING
+        if not is_parking or not live.is_stuck(self._clock.now_us()) or live.has_left:
+            return None
+        of_stay = [each for each in self._live.values() if each.sale.visit == sale.visit]
+        return replace(sale, stay=sale.visit) if of_stay[-1] is live and not sale.left_us else None
 
     def is_inside(self, sale: VisitorSale) -> bool:
         """Return whether the car of an ended sale still has to pay for its way out."""

@@ -366,3 +366,37 @@ async def test_a_false_code_gives_no_driver_a_strangers_stay(street: Street) -> 
     assert "This phone does not know whose car this is" in page
     await driver.load("/at/square")
     assert driver.address == own
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+async def test_a_payment_that_waits_for_the_ledger_keeps_no_car_inside(
+    localstripe: str, tmp_path: Path, *, is_late: bool
+) -> None:
+    """The driver has paid, but comes too late to the exit, or another car takes the opening."""
+    square = car_park(pricing=SQUARE.pricing, exit=SENSED, leave_within_s=60)
+    async with (
+        open_street(localstripe, tmp_path, square) as street,
+        beside(street.shop.trade.watch()),
+        street.town.clock.timeout(3_600),
+    ):
+        visitor, gate = await parked(street), street.shop.trade._exit
+        street.town.ledger.away = FOREVER
+        await visitor.tap("I am at the exit")
+        if is_late:
+            await street.town.clock.sleep(180)
+            await visitor.choose_bank("/at/square")
+            await visitor.pay()
+            await visitor.until("You have left")
+            assert "Open the exit again" in await visitor.load("/at/square")
+            await gate.drive_through()
+        else:
+            await gate.drive_through()
+            await visitor.until("Open it again")
+            leaving = asyncio.create_task(gate.drive_through())
+            assert "The exit opens again" in await visitor.tap("Open it again")
+            await leaving
+
+        street.town.ledger.away = 0
+        await street.until_ended()
+        await visitor.load(f"/sale/{(await street.sale()).number}")
+        await check_left(street, visitor)
