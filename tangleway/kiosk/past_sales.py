@@ -13,6 +13,7 @@ from contextlib import suppress
 import msgspec
 
 from ledger_core import UnavailableError
+from ledger_core.units import S_PER_DAY
 from tangleway.buying import OfferRefusedError
 from tangleway.kiosk.payments import ForgettingPayments, Payments
 from tangleway.kiosk.quotes import FORM_US, ShownPrice
@@ -99,6 +100,12 @@ class PastSales:
         await self._forget_all(
             [each for each in (*surplus, *expired) if each.number != sale.number]
         )
+
+    async def tend(self) -> None:
+        """Delete old sales now and once a day, until this is cancelled."""
+        while True:
+            await self.forget_old()
+            await self._clock.sleep(S_PER_DAY)
 
     async def forget_old(self) -> None:
         """Delete all sales that have been kept long enough."""

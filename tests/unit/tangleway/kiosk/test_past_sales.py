@@ -64,3 +64,18 @@ async def test_an_empty_card_cannot_fill_the_disk(
             await town.clock.sleep(KEPT_S)
             await refused(at, "last", card)
             assert await records(at) == 2 * [{"last"}]
+
+
+async def test_old_sales_are_deleted_without_a_restart(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(past_sales, "REFUSED_KEPT_US", 1_000_000)
+    monkeypatch.setattr(past_sales, "S_PER_DAY", 10)
+    async with (
+        town.playing(limit_s=4_000),
+        open_shop(town, car_park()),
+        town_kiosk(town, "square") as at,
+    ):
+        await refused(at, "only", await empty_card(at))
+        await town.clock.sleep(20)
+        assert await records(at) == [set(), set()]
