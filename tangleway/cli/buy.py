@@ -96,10 +96,7 @@ def buy(
     """
     paid_by = read_card(card)
     adopt_currency(Currency(paid_by.currency))
-    structlog.configure(
-        wrapper_class=structlog.make_filtering_bound_logger(ERROR_LEVEL),
-        logger_factory=structlog.PrintLoggerFactory(sys.stderr),
-    )
+    _log_only_errors()
 
     if seller is None:
         return _list_sellers(paid_by, json=json)
@@ -119,11 +116,19 @@ def buy(
     if left:
         return _print_answer(asyncio.run(_say_left(paid_by, seller, folder)), json=json)
     if inside:
-        return _print_answer(asyncio.run(_say_inside(paid_by, seller, folder, at_most)), json=json)
+        answer = asyncio.run(_say_inside(paid_by, seller, folder, at_most=at_most))
+        return _print_answer(answer, json=json)
     result, currency = asyncio.run(_buy(paid_by, order, folder, is_sure=yes, at_most=at_most))
     adopt_currency(currency)
     _print_result(result, folder / "receipts" / f"{result.dialogue}.json", json=json)
     return 0 if result.paid or result.energy_wh else RefusedError.exit_code
+
+
+def _log_only_errors() -> None:
+    structlog.configure(
+        wrapper_class=structlog.make_filtering_bound_logger(ERROR_LEVEL),
+        logger_factory=structlog.PrintLoggerFactory(sys.stderr),
+    )
 
 
 def _print_result(result: PurchaseResult, file: Path, *, json: bool) -> None:
@@ -155,7 +160,7 @@ async def _say_left(card: PrepaidCard, seller: str, folder: Path) -> str:
         return await report_left(buyer, seller, await buyer.interrupted_visit())
 
 
-async def _say_inside(card: PrepaidCard, seller: str, folder: Path, at_most: str | None) -> str:
+async def _say_inside(card: PrepaidCard, seller: str, folder: Path, *, at_most: str | None) -> str:
     async with CardBuyer.open(card, folder=folder) as buyer:
         adopt_currency(buyer.runtime.currency)
         limit = None if at_most is None else buyer.runtime.currency.parse(at_most) or 1
