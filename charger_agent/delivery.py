@@ -146,8 +146,8 @@ class OutletDelivery:
         self._is_giving_way = False
 
         car = site.places.get(self._name)
-        self._follows_miss = car is not None and car.was_missed
-        grace_s = SHORT_GRACE_S if self._follows_miss else GRACE_S
+        self._was_kept_in_vain = car is not None and car.was_kept_in_vain
+        grace_s = SHORT_GRACE_S if self._was_kept_in_vain else GRACE_S
         self._earned = EarnedTime(grace_s=grace_s, updated_at_s=self._age_s)
 
     async def opening(self) -> Reading:
@@ -637,7 +637,7 @@ class OutletDelivery:
         return (
             self._earned.is_used_up
             or self._site.power.is_deferred(visit)
-            or (self._follows_miss and is_starting)
+            or (self._was_kept_in_vain and is_starting)
         )
 
     def give_way_if_idle(self) -> None:

@@ -113,9 +113,9 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """How long buyers have kept the power from the car, where blocking has a fee. [real s]"""
     fee_left_permille: int = 1_000
     """The share of the start fee that is due for the rest of the payer's unfinished order. [‰]"""
-    was_missed: bool = False
-    """Whether a buyer has kept the place for nothing while this car was there: it did not start,
-    or bought too little for the time that it took."""
+    was_kept_in_vain: bool = msgspec.field(default=False, name="was_missed")
+    """Whether a buyer has kept the place from others for longer than its purchase has earned, while
+    this car was there. A reservation that never starts earns no time."""
 
     @property
     def main_payer(self) -> str:
@@ -175,9 +175,9 @@ class Occupancies:
             await self._save(name, changed)
 
     def note_missed(self, name: str) -> None:
-        """Record that a buyer has kept a place for nothing (`was_missed`); nothing is saved."""
+        """Record that a buyer has kept a place in vain (`was_kept_in_vain`); nothing is saved."""
         if (car := self._cars.get(name)) is not None:
-            self._cars[name] = msgspec.structs.replace(car, was_missed=True)
+            self._cars[name] = msgspec.structs.replace(car, was_kept_in_vain=True)
 
     def get(self, name: str) -> Occupancy | None:
         """Return a place's record; None if no car is there."""

@@ -142,7 +142,7 @@ class PlaceAccess(Occupancies):
         start in time. Otherwise, repeated reservations could keep that car's owner from buying.
         """
         car = self._cars.get(place.name)
-        return place.state is PlaceState.RESERVED and car is not None and car.was_missed
+        return place.state is PlaceState.RESERVED and car is not None and car.was_kept_in_vain
 
     def occupy(self, place: ServicePlace, dialogue: bytes, *, buyer: bytes) -> None:
         """Let a buyer start at a place.
