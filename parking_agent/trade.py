@@ -427,7 +427,6 @@ class ParkingTrade(ParkingOffers):
     ) -> None:
         """Decide whether a car may leave, now that one of its dialogues has ended."""
         stays_inside = state not in ENDS or not _is_leaving(memory)
-        is_unpaid_ticket = parked.ticket is not None and not parked.ticket.has_cost_money
         has_paid = not _owes(memory, state) and may_leave(
             state, lost_registers=False, opens_on_fault=self._exit_settings.opens_on_fault
         )
@@ -436,7 +435,7 @@ class ParkingTrade(ParkingOffers):
         elif has_paid and not stays_inside:
             parked.promised = 0
             await self._let_out(parked, terms.dialogue)
-        elif is_unpaid_ticket and not parked.exit_by_us:
+        elif parked.is_void:
             await self._stays.forget(parked)
         elif stays_inside:
             self._way_out.revoke_exit(parked)
@@ -457,9 +456,9 @@ class ParkingTrade(ParkingOffers):
 
     async def _cancel_reservation(self, terms: Terms) -> None:
         if (parked := self._stays.of_dialogue(terms.dialogue)) is not None:
-            if parked.is_in:
+            if not parked.is_void or self._has_bill(parked):
                 return
-            await self._stays.forget(parked)  # The opening of the entry was interrupted.
+            await self._stays.forget(parked)
         if (bay := self.car_park.bay_of(terms.dialogue)) is None:
             return
         if bay.state is PlaceState.OCCUPIED:
@@ -468,8 +467,8 @@ class ParkingTrade(ParkingOffers):
 
     async def _let_out(self, parked: ParkedCar, dialogue: bytes) -> None:
         """Give a car the pass that a dialogue has paid for, unless it has got that pass before."""
+        await self._save(parked)  # Its payment must not wait for a slow exit.
         if parked.pass_paid_in == dialogue:
-            await self._save(parked)
             return
         parked.pass_paid_in = dialogue
         self._resume_if_presumed_gone(parked)

@@ -22,7 +22,19 @@ from parking_agent import (
     Position,
 )
 from parking_agent.trade import ParkingTrade
-from tangleway.negotiation import Cfp, Memory, Needs, Role, Service, State, Terms, Usage
+from tangleway.negotiation import (
+    Cfp,
+    Element,
+    ElementKind,
+    Memory,
+    Needs,
+    Role,
+    Service,
+    State,
+    Tariff,
+    Terms,
+    Usage,
+)
 from tangleway.runtime import (
     DeliveryOverError,
     DriverError,
@@ -46,6 +58,18 @@ DRIVE_S = 2
 
 PRICING = ParkingPricing(tariff=tariff(time=3_600, parking_time=3_600), occupancy_percent=0)
 """A second costs one base unit."""
+
+BANDS = ParkingPricing(
+    tariff=Tariff(
+        elements=(
+            Element(kind=ElementKind.TIME, price=3_600, until_s=600),
+            Element(kind=ElementKind.TIME, price=3_600, from_s=600),
+            Element(kind=ElementKind.PARKING_TIME, price=3_600),
+        )
+    ),
+    occupancy_percent=0,
+)
+"""The same prices, for which debts are computed from the length of the whole stay."""
 
 
 @dataclass(kw_only=True, eq=False)
@@ -368,8 +392,8 @@ class RealPark:
         car.stay = sale.dialogue
         return True
 
-    async def enter(self, name: str, *, is_honest: bool = True, time_s: int = 3_600) -> Car:
-        car = Car(name=name, is_honest=is_honest)
+    async def enter(self, name: str, *, time_s: int = 3_600) -> Car:
+        car = Car(name=name)
         self.entry.queue.append(car)
         await self.wait(DRIVE_S + 1)
         assert await self.buy_stay(car, time_s=time_s)

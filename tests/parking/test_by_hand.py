@@ -134,7 +134,7 @@ def test_a_closed_site_lets_nobody_in_and_everybody_out():
         await bench.until(lambda: bench.entries)
         await order(bench, Verb.CLOSE)
         await bench.until(lambda: bench.exits)
-        assert inside(bench) == (0, [])
+        await bench.until(lambda: inside(bench) == (0, []), within_s=1)
         await bench.sleep(60)
         assert len(bench.entries) == 1
         await order(bench, Verb.RESUME)

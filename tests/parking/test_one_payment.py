@@ -265,6 +265,18 @@ async def test_a_restart_opens_no_exit_for_a_car_that_stays(start: Start) -> Non
     assert (park.exit.is_open, len(park.trade.cars)) == (False, 1)
 
 
+async def test_a_restart_keeps_a_voucher_that_has_closed_its_agreement(start: Start) -> None:
+    park = await start("relay")
+    car = await park.enter("car")
+    await park.skip(S_PER_HOUR)
+    sale, park.is_node_online = park.sale_of(car), False
+    await park.pay(car, sale, leaves=False)
+    await park.ask(car, Needs(time_s=60))
+    await park.settle(car, sale)
+    await park.restart()
+    assert park.trade.status["owed"] < 10
+
+
 async def test_a_restart_under_the_barrier_counts_the_car(start: Start) -> None:
     park = await start("relay")
     car = await park.enter("car")

@@ -1,0 +1,355 @@
+"""Random days of a car park with honest and cheating drivers, faults and restarts.
+
+The captured output of a day that fails lists its steps.
+"""
+
+import random
+from collections.abc import Awaitable, Callable
+
+import pytest
+
+from ledger_core.units import S_PER_HOUR, US_PER_S
+from parking_agent.parking_offers import PAY_WITHIN_S
+from parking_agent.parking_site import BOOKED_DEBT_S
+from parking_agent.pass_rules import NEXT_DRIVER_S
+from parking_agent.stays import UNKNOWN_STAY, Departure
+from parking_agent.way_out import DRIVE_OFF_S
+from tangleway.negotiation import WAY_IS_FREE, Needs
+from tests.parking.real_cars import BANDS, DRIVE_S, EXITS, PASS_S, PRICING, Car, RealPark, Sale
+
+STEPS = 60
+
+NAMES = ("KA-NN 100", "HH-XY 4711", "M-CR 963", "B-DE 27", "F-TU 5858", "S-WP 39")
+
+LONG_S = 100 * S_PER_HOUR
+"""A stay that is worth a theft: longer than what the manual grants to all cars together."""
+
+WAITS_S = S_PER_HOUR / 2
+"""More than the passes and the waits at a broken exit of one day, which are free."""
+
+GRANTED_S = BOOKED_DEBT_S + WAITS_S
+"""The debt with which a car may take another's opening, and the free times of a day."""
+
+ROUNDING_S = 45
+"""A stay begins a little before its car is inside, and each bill is rounded."""
+
+Step = Callable[[Car], Awaitable[None]]
+
+
+class Day:
+    """Plays random steps, checks the books after each, and finally lets all cars leave."""
+
+    def __init__(self, seed: int) -> None:
+        self._chance = chance = random.Random(seed)
+        self._exit_kind = list(EXITS)[seed % len(EXITS)]
+        self._cheaters = chance.choice((0, 0.5, 1))
+        self.park = RealPark(self._exit_kind, pricing=chance.choice((PRICING, BANDS)))
+        self._was_blind = self._exit_kind == "no sensor"
+        """Whether cars may have left that no sensor has seen."""
+        self._cars: list[Car] = []
+        self._offers: list[tuple[Car, Sale, float]] = []
+        """Those that cheaters keep for later, and when they were made."""
+        self._written_off: set[Car] = set()
+        """The cars whose debts may be lost, such as those outside when staff had to come."""
+        self._paid_at_s: dict[Car, tuple[int, float]] = {}
+        """What each car has paid, and since when."""
+        self._billable_s: dict[Car, float] = {}
+        """Until when each car was inside, or the car park could not know that it had left."""
+
+    async def play(self) -> None:
+        await self.park.start()
+        try:
+            for _ in range(STEPS):
+                await self._step()
+                self._check_payments()
+            await self._end()
+        finally:
+            await self.park.stop()
+
+    async def _step(self) -> None:
+        chance = self._chance
+        if len(self._cars) < len(NAMES) and (not self._cars or chance.random() < 0.1):
+            await self._arrive()
+            return
+
+        inside = [car for car in self._cars if car.is_inside]
+        car = chance.choice(inside if inside and chance.random() < 0.8 else self._cars)
+        steps = [self._wait, self._skip, self._fail, self._repair, self._restart]
+        if car.is_inside:
+            steps += [self._stop_paying, self._book, self._pay, self._drive, self._leave]
+        else:
+            steps += [self._answer]
+        if not car.is_honest:
+            steps += [self._keep_offer, self._use_offer, self._drop, self._lie, self._pay] * 2
+            steps += [
+                self._stop_paying,
+                self._book,
+                self._ask_again,
+                self._hold_back,
+                self._last_moment,
+                self._buy_ticket,
+            ]
+        await self._do(chance.choice(steps), car)
+
+    async def _do(self, step: Step, car: Car) -> None:
+        print(f"{self.park.now_s:9.0f} {step.__name__} {car}")  # noqa: T201
+        may_be_inside = [each for each in self._cars if self._may_be_inside(each)]
+        await step(car)
+        self._billable_s |= dict.fromkeys(may_be_inside, self.park.now_s)
+
+    def _may_be_inside(self, car: Car) -> bool:
+        """Return whether a car is inside, or the devices give no hint that it has left."""
+        inside = [each for each in self._cars if each.is_inside]
+        has_swapped = any(self.park.trade._stays.find(each.stay).is_out for each in inside)
+        return car in inside or has_swapped or self._was_blind or bool(self._written_off)
+
+    # --- what happens to the car park
+
+    async def _wait(self, _car: Car) -> None:
+        await self.park.wait(self._chance.choice((1, 5, 30, PASS_S)))
+
+    async def _skip(self, _car: Car) -> None:
+        park = self.park
+        if park.exit.queue or park.exit.is_broken or park.exit.is_sensor_silent:
+            return
+        await park.skip(self._chance.choice((S_PER_HOUR, LONG_S)))
+
+        # The manual grants this: a driver who has paid stays, and the opening ends the stay.
+        for car in self._cars:
+            parked = park.trade._stays.find(car.stay)
+            is_believed = parked.departure is Departure.ACCEPTED or (
+                self._was_blind and parked.departure is Departure.COUNTED
+            )
+            if car.is_inside and parked.has_left and is_believed:
+                self._written_off.add(car)
+
+    async def _fail(self, _car: Car) -> None:
+        park, fault = self.park, self._chance.randrange(4)
+        park.exit.is_broken |= fault == 0
+        park.exit.is_sensor_silent |= fault == 1 and self._exit_kind != "no sensor"
+        park.is_node_online &= fault != 2
+        self._was_blind |= park.exit.is_sensor_silent
+
+    async def _repair(self, _car: Car) -> None:
+        park = self.park
+        park.exit.is_broken = park.exit.is_sensor_silent = False
+        park.is_node_online = True
+        for car, sale in list(park.sales):
+            if sale.final:
+                await park.settle(car, sale)
+
+    async def _restart(self, _car: Car) -> None:
+        park, outage_s = self.park, self._chance.choice((0, 0, 600))
+        if park.exit.is_open and park.exit.on_sensor is None:  # No restart is quicker than a car.
+            await park.wait(DRIVE_OFF_S)
+        await park.clock.advance(1)  # The sensors are read, and no car moves.
+        before, can_open = self._books(), park.last_pass_ends_us > 0
+        self._offers.clear()
+        await park.restart(after_s=outage_s)
+        assert can_open or self._books() == before, "a restart has changed the books"
+
+    def _books(self) -> object:
+        trade = self.park.trade
+        stays = [
+            (car.stay, car.promised, car.unseen_exit_us, car.is_out)
+            for car in (*trade.cars, *trade.unsettled)
+        ]
+        return sorted(stays), trade.car_park.occupancy, trade.faults.get("books", "").split(";")[0]
+
+    # --- what all drivers do
+
+    async def _arrive(self) -> None:
+        """Let one car enter, or two in a queue whose second driver pays first."""
+        park, chance = self.park, self._chance
+        if not park.is_node_online:
+            return
+        names = NAMES[len(self._cars) :][: chance.choice((1, 1, 2))]
+        cars = [Car(name=name, is_honest=chance.random() >= self._cheaters) for name in names]
+        park.entry.queue += cars
+        await park.wait(DRIVE_S + 1)
+        for car in reversed(cars):
+            assert await park.buy_stay(car, time_s=chance.choice((60, S_PER_HOUR, LONG_S)))
+            await park.wait(4 * DRIVE_S)
+            if not car.is_inside:
+                await park.ask(car, Needs(time_s=60, is_at_entry=True))
+                await park.wait(4 * DRIVE_S)
+            assert car.is_inside, f"{car} is locked out"
+        self._cars += cars
+
+    async def _stop_paying(self, car: Car) -> None:
+        await self.park.pay(car, self.park.sale_of(car), leaves=False)
+
+    async def _book(self, car: Car) -> None:
+        offer = await self.park.ask(car, Needs(time_s=self._chance.choice((60, S_PER_HOUR))))
+        if isinstance(offer, Sale) and not offer.terms.is_paid_later:
+            await self.park.accept(car, offer)
+
+    async def _pay(self, car: Car) -> None:
+        await self.park.pay_to_leave(car)
+
+    async def _drive(self, car: Car) -> None:
+        await self.park.drive_to_exit(car)
+
+    async def _leave(self, car: Car) -> None:
+        """Drive to the exit, and ask for it as a kiosk's page does."""
+        park = self.park
+        await park.drive_to_exit(car)
+        if not car.is_inside:
+            return
+        if park.sale_of(car) is None and await self._has_ended(car):
+            if isinstance(await park.ask(car, Needs(), stay=UNKNOWN_STAY), Sale):  # Too late.
+                offer = await park.ask(car, Needs(is_inside=True))
+                await (self._buy_ticket(car) if offer == WAY_IS_FREE else park.pay(car, offer))
+        else:
+            await park.pay_to_leave(car)
+        await park.wait(3 * DRIVE_S)
+
+    async def _has_ended(self, car: Car) -> bool:
+        answer = await self.park.ask(car, Needs(time_s=60))
+        return answer == WAY_IS_FREE if isinstance(answer, str) else answer.terms.is_paid_later
+
+    async def _answer(self, car: Car) -> None:
+        """Say that the car has left, and pay what it owes."""
+        await self._stop_paying(car)
+        offer = await self.park.ask(car, Needs(time_s=60, has_left=True))
+        if isinstance(offer, Sale) and offer.terms.is_paid_later:
+            await self.park.pay(car, offer)
+
+    # --- what cheaters do
+
+    async def _keep_offer(self, car: Car) -> None:
+        for _ in range(2):
+            offer = await self.park.ask(car, Needs(time_s=self._chance.choice((0, 60))))
+            if isinstance(offer, Sale):
+                self._offers.append((car, offer, self.park.now_s))
+
+    async def _use_offer(self, _car: Car) -> None:
+        self._offers = [each for each in self._offers if self.park.now_s < each[2] + PAY_WITHIN_S]
+        if self._offers:
+            car, offer, _ = self._offers.pop(self._chance.randrange(len(self._offers)))
+            if await self.park.accept(car, offer) and self._chance.random() < 0.7:
+                await self.park.pay(car, offer, leaves=self._chance.random() < 0.5)
+
+    async def _drop(self, car: Car) -> None:
+        if sale := self.park.sale_of(car):
+            await self.park.drop(car, sale)
+
+    async def _lie(self, car: Car) -> None:
+        if self._chance.random() < 0.5:
+            await self._answer(car)
+        else:
+            await self.park.ask(car, Needs(time_s=60, is_inside=True))
+
+    async def _ask_again(self, car: Car) -> None:
+        await self.park.ask(car, Needs(), stay=UNKNOWN_STAY)
+
+    async def _hold_back(self, car: Car) -> None:
+        """Let the exit open and close, and back off.
+
+        Only a barrier that reports its position notices that; see "What sensors cannot tell".
+        """
+        park = self.park
+        if self._exit_kind != "position" or park.exit.queue or not car.is_inside:
+            return
+        await park.wait(2 * DRIVE_OFF_S)
+        car.is_holding_back = True
+        await park.drive_to_exit(car)
+        await park.pay_to_leave(car)
+        await park.wait(park.exit.open_until_s + DRIVE_OFF_S + DRIVE_S - park.now_s)
+        park.exit.back_off(car)
+        car.is_holding_back = False
+
+    async def _last_moment(self, car: Car) -> None:
+        """Pay, and let the car that has been inside for longest come when the pass ends."""
+        park = self.park
+        await park.pay_to_leave(car)
+        if (oldest := next((each for each in self._cars if each.is_inside), None)) is None:
+            return
+        if self._chance.random() < 0.5:
+            await park.wait_until_pass_ends(car, before_s=NEXT_DRIVER_S + 2)
+            await park.drive_to_exit(oldest, waits_s=NEXT_DRIVER_S + 10)
+        else:
+            await park.wait_until_pass_ends(car, before_s=1)
+            await park.ask(car, Needs())
+            await park.drive_to_exit(oldest)
+
+    async def _buy_ticket(self, car: Car) -> None:
+        number = self._chance.randbytes(16)
+        await self.park.pay(car, await self.park.ask(car, Needs(), stay=number, has_no_ticket=True))
+
+    # --- the end of the day
+
+    async def _end(self) -> None:
+        park = self.park
+        await self._repair(self._cars[0])
+        for car in self._cars:
+            await park.drive_to_exit(car, waits_s=0)
+        for car in list(park.exit.queue):
+            await self._get_out(car)
+
+        await park.wait(PASS_S + 2 * DRIVE_OFF_S)
+        for car in self._cars:
+            await self._do(self._answer, car)
+        self._check_payments()
+        self._check_takings()
+        if not (self._was_blind or self._cheaters):
+            self._check_honest_day()
+
+    async def _get_out(self, car: Car) -> None:
+        """Let the first driver in the queue ask until the exit opens, or staff are called."""
+        park = self.park
+        for _ in range(4):
+            await self._do(self._leave, car)
+            if not car.is_inside:
+                return
+            await park.wait(NEXT_DRIVER_S)
+        if car.is_inside:
+            assert "exit" in park.trade.faults, f"{car.name} is locked in, and nobody is called"
+            await park.trade.open_by_hand("exit")
+            await park.wait(3 * DRIVE_S)
+            outside = [each for each in self._cars if not each.is_inside]
+            self._written_off.update(outside)
+            for parked in (*park.trade.cars, *park.trade.unsettled):
+                if any(each.stay == parked.stay for each in outside):
+                    await park.trade.note_left(parked)
+
+    def _check_payments(self) -> None:
+        """No time is paid twice, and no time counts as paid without money."""
+        park = self.park
+        for car in self._cars:
+            if car.paid != self._paid_at_s.get(car, (0, 0))[0]:
+                self._paid_at_s[car] = (car.paid, park.now_s)
+                assert car.paid <= park.now_s - car.entered_s + ROUNDING_S, f"{car} pays twice"
+
+            parked = park.trade._stays.find(car.stay)
+            signed = sum(sale.signed for each, sale in park.sales if each is car)
+            credited_s = (parked.paid_until_us - parked.priced_from_us) / US_PER_S
+            if not park.ticket_money:
+                assert credited_s <= car.paid + signed + WAITS_S, f"{car} has free time"
+
+    def _check_takings(self) -> None:
+        """Unless staff had to come, the time of all cars is paid."""
+        park = self.park
+        cars = [car for car in self._cars if car not in self._written_off]
+        due = sum(max(0, car.left_s - car.entered_s - GRANTED_S) for car in cars)
+        takings = park.ticket_money + sum(car.paid for car in self._cars)
+        assert takings >= due, "a car has left without paying"
+
+    def _check_honest_day(self) -> None:
+        """Nobody has paid for time outside, and all bays are free."""
+        for car in self._cars:
+            assert car.paid <= self._billable_s[car] - car.entered_s + PASS_S, f"{car} overpays"
+        trade = self.park.trade
+        assert (trade.car_park.occupancy, trade.faults.get("books")) == (0, None)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("seed", range(32))
+async def test_a_random_day(seed: int) -> None:
+    await Day(seed).play()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", range(32, 800))
+async def test_many_random_days(seed: int) -> None:
+    await Day(seed).play()
