@@ -106,7 +106,7 @@ class IdSales:
 
     async def _follow(self, sale: VisitorSale, *, skipped: Collection[str] = ()) -> LiveSale | None:
         """Begin a sale for the same cable, if a payer can pay who has not had a turn yet."""
-        from_us = earliest_cable_us(sale)
+        from_us = sale.cable_from_us or (sale.quote.plugged_us or sale.began_us) - PLUG_SLACK_US
         earlier = self._kiosk.sales.begun_by(sale.id_hash, sale.quote, since_us=from_us)
         with suppress(TanglewayError):  # Usually there is no other payer.
             return await self.begin(
@@ -118,8 +118,3 @@ class IdSales:
                 skipped={sale.payer, *skipped, *(each.payer for each in earlier)},
             )
         return None
-
-
-def earliest_cable_us(sale: VisitorSale) -> int:
-    """Return the earliest time at which the cable of an id's sale has come. [µs since 1970]"""
-    return sale.cable_from_us or (sale.quote.plugged_us or sale.began_us) - PLUG_SLACK_US

@@ -176,3 +176,21 @@ async def test_a_car_beside_another_one_confirms_no_paid_neighbour(town: Town, s
 
         await readers.present(with_cables(shop, CAR, is_certain=False, outlets=()))
         assert not any(each.is_proved.is_set() for each in at.kiosk._charges_of(owner))
+
+
+async def test_a_strangers_early_payment_spoils_no_second_tap(town: Town, shop: Shop) -> None:
+    """He pays within three minutes after a neighbour has come, and she plugs in after them."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop, "right")
+        await town.clock.sleep(150)
+        stranger = await pay(at, "stranger")
+        await town.clock.sleep(40)
+        await plug(shop)
+        await until_charging(at, stranger)
+
+        for _ in range(2):
+            await readers.present(with_cables(shop, TAP, outlets=(), served=("right",)))
+            await town.clock.sleep(25)
+        (hers,) = at.kiosk._charges_of(owner)
+        assert hers.is_proved.is_set()
