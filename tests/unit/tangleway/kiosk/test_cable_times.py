@@ -5,7 +5,7 @@ from contextlib import suppress
 import pytest
 from msgspec.structs import replace
 
-from ledger_core import UnavailableError
+from ledger_core import RefusedError, UnavailableError
 from tests.market.shops import Shop
 from tests.market.town import Town
 from tests.market.town_kiosk import town_kiosk
@@ -194,3 +194,18 @@ async def test_a_strangers_early_payment_spoils_no_second_tap(town: Town, shop: 
             await town.clock.sleep(25)
         (hers,) = at.kiosk._charges_of(owner)
         assert hers.is_proved.is_set()
+
+
+async def test_a_car_that_is_read_again_pays_for_no_thief(town: Town, shop: Shop) -> None:
+    """Her charge has ended long ago. He plugs in beside her, as often as he likes."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop)
+        await readers.present(CAR)
+        (await until_paying(at, owner)).stop()
+        await town.clock.sleep(200)
+
+        await plug(shop, "right")
+        again = with_cables(shop, CAR, is_certain=False, outlets=TAP.station, served=("left",))
+        with pytest.raises(RefusedError, match="has charged already"):
+            await readers.present(again)
