@@ -47,7 +47,7 @@ MONEY, LIMIT, SMALL_LIMIT = 20_000, 5_000, 150
 WANTED_WH = 900
 """What a driver needs: five minutes of charging."""
 
-UNCONFIRMED_WH = CAR_W * (PROOF_S + 10) / 3_600
+UNCONFIRMED_WH = CAR_W * (PROOF_S + 15) / 3_600
 
 WAIT_S = 300
 """How long a car may get nothing while nothing fails: strangers keep an outlet for minutes. [s]"""
@@ -336,6 +336,8 @@ class Driver:
 
         if not await self._sees_energy():
             return False
+        if is_read and len(station.plugs) == 1 and story.failed_s < story.plugged_s[self._bay]:
+            return True
         await story.pause(25, 40)
         if not self.is_car and station.asks and story.chance.random() < 2 / 3:
             has_neighbour = self._has_idle_neighbour or self._has_new_neighbour
