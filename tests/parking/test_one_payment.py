@@ -123,6 +123,25 @@ async def test_an_earlier_opening_explains_no_later_exit(start: Start) -> None:
 # --- no time is free, and none is paid twice
 
 
+@pytest.mark.parametrize("says_left", [True, False])
+async def test_an_old_doubt_dates_no_later_exit(start: Start, *, says_left: bool) -> None:
+    """The car backs off from the closed exit, and follows another one out a day later."""
+    park = await start("position")
+    car = await park.enter("car")
+    car.is_holding_back = True
+    await park.drive_to_exit(car)
+    await park.pay_to_leave(car)
+    await park.wait(2 * DRIVE_OFF_S)
+    park.exit.back_off(car)
+    await park.wait(1)
+    if says_left:
+        await park.ask(car, LEFT)
+
+    await park.skip(S_PER_DAY)
+    await unknown_exit(park)
+    assert fee(await park.ask(car, LEFT)) > S_PER_DAY
+
+
 async def test_a_second_offer_for_a_late_payment_deletes_no_debt(start: Start) -> None:
     """The driver lies, keeps two offers for the time before, and takes the lie back."""
     park = await start("relay")
