@@ -254,6 +254,17 @@ async def test_a_second_opening_needs_no_sensor_after_a_change_of_mind(start: St
     assert not car.is_inside
 
 
+async def test_an_unseen_second_opening_can_be_taken_back(start: Start) -> None:
+    park = await start("no sensor")
+    car = await park.enter("car")
+    await park.pay_to_leave(car)
+    await park.wait(DRIVE_OFF_S)
+    await park.ask(car, INSIDE)
+    await park.ask(car, Needs(), stay=UNKNOWN_STAY)
+    await park.skip(S_PER_DAY)
+    assert fee(await park.ask(car, INSIDE)) > S_PER_DAY
+
+
 async def test_an_entry_that_hangs_blocks_no_bay(
     start: Start, monkeypatch: pytest.MonkeyPatch
 ) -> None:
