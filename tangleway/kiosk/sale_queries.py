@@ -78,8 +78,8 @@ class SaleQueries:
         ]
 
     def user_of(self, seller: str, place: str) -> LiveSale | None:
-        """Return the sale that uses an outlet or bay; one that waits for a cable uses none."""
-        return next((each for each in self.sales_at(seller, place) if not each.is_waiting), None)
+        """Return the sale that uses an outlet or bay; see `LiveSale.uses_place`."""
+        return next((each for each in self.sales_at(seller, place) if each.uses_place), None)
 
     def ahead_of(self, live: LiveSale) -> LiveSale | None:
         """Return the sale for which a charge has to wait at its outlet, if any.

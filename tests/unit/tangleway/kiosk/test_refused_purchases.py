@@ -124,3 +124,34 @@ async def test_a_repeated_form_starts_no_task_and_takes_no_bay(town: Town) -> No
             await at.kiosk.begin(live.sale.number, live.sale.payer, live.sale.quote)
         assert len(at.kiosk._tasks) <= tasks + 1
         assert not started
+
+
+async def test_a_card_that_cannot_pay_keeps_no_bay(town: Town) -> None:
+    """Its form arrives just before the driver's."""
+    async with (
+        town.playing(limit_s=1_000),
+        open_shop(town, SQUARE),
+        town_kiosk(town, "square") as at,
+    ):
+        strangers, own = await at.cards.find(await at.cards.issue(1)), await at.card()
+        shown = await at.kiosk.quote("square", "bay-1", time_s=3_600)
+        refused = await at.kiosk.begin("refused", strangers, shown)
+        live = await at.kiosk.begin("parked", own, shown)
+        await town.clock.sleep(5)
+        assert (refused.sale.was_refused, live.progress.has_begun) == (True, True)
+        assert at.kiosk.sale_at("square", "bay-1") == live.sale
+
+
+async def test_only_one_of_two_drivers_pays_for_a_bay(town: Town) -> None:
+    async with (
+        town.playing(limit_s=1_000),
+        open_shop(town, SQUARE) as shop,
+        town_kiosk(town, "square") as at,
+    ):
+        cards = [await at.card(), await at.card()]
+        shown = await at.kiosk.quote("square", "bay-1", time_s=3_600)
+        lives = [await at.kiosk.begin(card, card, shown) for card in cards]
+        await town.clock.sleep(15)
+        (refused,) = (each.sale for each in lives if each.is_over.is_set())
+        assert (refused.stay, await at.cards.balance(refused.payer)) == ("", GRANT)
+        assert len(shop.trade.cars) == 1
