@@ -293,6 +293,7 @@ async def test_a_stranger_at_the_same_address_blocks_no_lost_ticket(
         await visitor.pay()
         await check_left(street, visitor)
         await leaving
+        assert not (await street.sale(1)).bank_card  # All three phones can open the receipt.
 
 
 async def test_pages_from_many_addresses_close_no_way_out(
