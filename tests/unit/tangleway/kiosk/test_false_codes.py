@@ -74,3 +74,19 @@ async def test_one_phone_steers_two_charges(town: Town, tmp_path: Path) -> None:
         assert phone.address == addresses[0]
         await phone.tap(do="stop")
         assert [each.is_stopped.is_set() for each in at.kiosk._live.values()][:1] == [True]
+
+
+async def test_a_typed_code_finds_the_second_opening(town: Town, tmp_path: Path) -> None:
+    async with (
+        town.playing(limit_s=100_000),
+        open_shop(town, car_park(pricing=SAME_PRICE)),
+        town_kiosk(town, "square") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        code = await at.cards.issue(GRANT)
+        live = await at.park(await at.cards.find(code))
+        live.stop()
+        await live.is_over.wait()
+        await phone.load("/at/square")
+        assert "Open it again" in await phone.tap(to="/card", seller="square", code=code)

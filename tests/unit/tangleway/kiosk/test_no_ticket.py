@@ -8,6 +8,9 @@ import pytest
 from parking_agent import ParkingPricing
 from parking_agent.agent import ParkingAgent
 from tangleway.buying import OfferRefusedError
+from tangleway.kiosk.forms import Seal
+from tangleway.kiosk.pages import SaleForm
+from tangleway.runtime import SystemClock
 from tests.market.shops import HOUR_PRICE, car_park, open_shop, tariff
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import town_kiosk
@@ -151,3 +154,38 @@ async def test_a_ticket_that_costs_nothing_opens_the_exit() -> None:
         await leaving
         await live.is_over.wait()
         assert (shop.trade.cars, live.sale.paid, live.sale.stay) == ((), 0, "")
+
+
+async def test_no_phone_stops_a_ticket_that_is_being_paid(tmp_path: Path) -> None:
+    """The phones that share a bank's page all count as the payer's."""
+    town = Town(speed=1.0)
+    async with (
+        town.playing(10_000, step_s=0.25),
+        open_shop(town, SQUARE) as shop,
+        beside(shop.trade.watch()),
+        town_kiosk(town, "square") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+    ):
+        await shop.trade.note_entered()
+        shop.trade._exit.vehicle_comes()
+        await town.clock.sleep(60)
+        await phone.load("/no-ticket/square")
+        is_answered, reserve = asyncio.Event(), at.cards.reserve
+
+        async def reserve_late(sale: str, payer: str, amount: int) -> int:
+            await is_answered.wait()
+            return await reserve(sale, payer, amount)
+
+        at.cards.reserve = reserve_late
+        at.kiosk._reservations._clock = SystemClock()  # The town's time runs on during requests.
+        await phone.tap(code=await at.cards.issue(GRANT))
+        (live,) = at.kiosk._live.values()
+        (name,) = (each.value for each in phone.session.cookie_jar if each.key == "phone")
+        form = {"seal": Seal(b"s" * 32).close(SaleForm(live.sale.number), name), "do": "stop"}
+        own = {"Origin": settings.origin}
+        async with phone.session.post(phone.address, data=form, headers=own) as answer:
+            assert answer.ok
+        is_answered.set()
+        await live.is_over.wait()
+        assert live.sale.paid > 0
