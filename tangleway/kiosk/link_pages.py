@@ -138,16 +138,26 @@ class LinkPages:
         """Link the id that was read, unless the visitor says that it is somebody else's."""
         fields, outlet, card = await request.post(), _outlet_of(request), self._card_on(request)
         form = self._seal.open(str(fields.get("seal", "")), phone_of(request), LinkForm)
+        link = self._ids.request_of(card, **outlet)
         if fields.get("do") != "mine":
             self._ids.cancel(card, **outlet)
-        elif await self._ids.link(card, **outlet, read_us=form.read_us):
-            text = self._layout.wording(request).gettext(
-                "It is linked. From now on, plug in and hold up your card. If the station has"
-                " several outlets, hold it up again half a minute later, when your car charges."
-            )
-            back = page_address(request)
+        elif link is not None and await self._ids.link(card, **outlet, read_us=form.read_us):
+            text, back = self._linked_text(request, is_car=link.is_car), page_address(request)
             return self._layout.render(request, "message", text=text, back=back, is_retry=False)
         raise web.HTTPSeeOther(request.rel_url.raw_path.removesuffix("confirm") + "link")
+
+    def _linked_text(self, request: web.Request, *, is_car: bool) -> str:
+        """Return how a visitor pays with the id that has just been linked."""
+        words = self._layout.wording(request)
+        if is_car:  # It sends its id only when it is plugged in.
+            return words.gettext(
+                "It is linked. To charge now, pull out the cable and plug it in again. If another"
+                " car is at the station, confirm the charge on the outlet's page."
+            )
+        return words.gettext(
+            "It is linked. From now on, plug in and hold up your card. If the station has"
+            " several outlets, hold it up again half a minute later, when your car charges."
+        )
 
     async def links_of(self, request: web.Request, card: str | None) -> list[ShownLink]:
         """Return the links of a prepaid card, for the template `links.html`."""

@@ -84,7 +84,8 @@ async def test_the_visitor_links_while_a_stranger_asks_too(street: Street, *, is
         await street.follow_page(anna, car if is_car else replace(TAP, outlets=()))
 
         assert "Nothing was linked" in await stranger.load()
-        assert "It is linked" in await anna.tap(do="mine")
+        assert "It is linked" in (page := await anna.tap(do="mine"))
+        assert ("To charge now, pull out the cable" if is_car else "hold up your card") in page
         assert list(await street.ids.allowances(street.ids.hash_of(TAP.token))) == [card]
 
 
