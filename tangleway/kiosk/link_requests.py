@@ -27,8 +27,10 @@ CARD_CALL_US = 12 * US_PER_S
 """How long a call for a card lasts. [µs]"""
 
 CAR_CALL_US = 40 * US_PER_S
-"""How long a call for a car lasts: its cable is pulled and plugged in, then it sends its id. [µs]
-"""
+"""How long a call for a car lasts: its cable is pulled and plugged in. [µs]"""
+
+CAR_ID_DELAY_US = 30 * US_PER_S
+"""How long after the end of a call a car may send its id, if its cable has come in time. [µs]"""
 
 PAUSE_MAX_CALLS = 2
 """The longest random pause before a call, in lengths of a call. So a showing by chance misses at
@@ -56,6 +58,7 @@ class PresenceCheck:
     ) -> None:
         self._remaining = set(payers)
         self._call_us = CAR_CALL_US if is_car else CARD_CALL_US
+        self._delay_us = CAR_ID_DELAY_US if is_car else 0
         self._shown_us = shown_us
         self._answers = 0
         self._plan_call(after_us=now_us)
@@ -67,15 +70,15 @@ class PresenceCheck:
 
     def remaining(self, now_us: int) -> Collection[str]:
         """Return the prepaid cards of the requests that have missed no call until now."""
-        while self._remaining and now_us >= self._until_us:
+        while self._remaining and now_us >= self._until_us + self._delay_us:
             self._remaining -= self._called
-            self._plan_call(after_us=self._until_us)
+            self._plan_call(after_us=self._until_us + self._delay_us)
         return self._remaining
 
     def call_left_s(self, payer: str, now_us: int) -> int | None:
         """Return how long a request's call still lasts; None if its visitor has to wait. [s]"""
         is_called = payer in self.remaining(now_us) and payer in self._called
-        if not is_called or now_us < self._from_us:
+        if not is_called or not self._from_us <= now_us < self._until_us:
             return None
         return (self._until_us - now_us) // US_PER_S
 
@@ -83,7 +86,7 @@ class PresenceCheck:
         """Record that the id was shown. [µs since the Unix epoch]"""
         if not self.remaining(now_us) or shown_us < self._shown_us + SAME_SHOWING_US:
             return
-        self._remaining = self._called if shown_us >= self._from_us else set()
+        self._remaining = self._called if self._from_us <= shown_us < self._until_us else set()
         self._answers += len(self._remaining) == 1
         self._shown_us = shown_us
         self._plan_call(after_us=now_us)

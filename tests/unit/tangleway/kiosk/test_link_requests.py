@@ -91,3 +91,15 @@ def test_a_showing_outside_of_the_call_ends_the_request(mistake: str) -> None:
         outlet.wait(13)
     outlet.show()
     assert "anna" not in outlet.open
+
+
+@pytest.mark.parametrize(("plugged_s", "is_answer"), [(35, True), (42, False)])
+def test_a_car_may_send_its_id_after_the_call(plugged_s: int, *, is_answer: bool) -> None:
+    """The page asks only for the cable, and the car needs 20 seconds more."""
+    outlet = Outlet(is_car=True)
+    outlet.ask("anna")
+    outlet.show()
+    outlet.wait_for_call("anna")
+    outlet.wait(plugged_s + 20)
+    outlet.show(ago_s=20)
+    assert ("anna" in outlet.open) is is_answer
