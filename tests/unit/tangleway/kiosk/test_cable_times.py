@@ -209,3 +209,49 @@ async def test_a_car_that_is_read_again_pays_for_no_thief(town: Town, shop: Shop
         again = with_cables(shop, CAR, is_certain=False, outlets=TAP.station, served=("left",))
         with pytest.raises(RefusedError, match="has charged already"):
             await readers.present(again)
+
+
+async def test_a_second_tap_confirms_no_thief_whose_card_pays_for_a_later_cable(
+    town: Town, shop: Shop
+) -> None:
+    """She holds up her card before she plugs in. Her car charges, so she taps again."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop, "right")
+        await readers.present(with_cables(shop, TAP, outlets=("right",)))
+        (hers,) = at.kiosk._charges_of(owner)
+        await town.clock.sleep(10)
+
+        await plug(shop)
+        shown = await at.kiosk.quote("mill", "left", has_cable=True)
+        await until_charging(at, await at.kiosk.begin("a", await at.card(), shown, id_hash="his"))
+        await town.clock.sleep(30)
+        await readers.present(with_cables(shop, TAP, outlets=()))
+        assert (hers.is_charging.is_set(), hers.is_proved.is_set()) == (True, False)
+
+
+@pytest.mark.parametrize("payer", ["her id", "her phone", "a neighbour"])
+async def test_a_second_tap_confirms_no_car_beside_the_owners_own(
+    town: Town, shop: Shop, payer: str
+) -> None:
+    """Her charge has ended long ago. He has just come, and she taps twice to get more."""
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        if payer == "her id":
+            await plug(shop)
+            await readers.present(with_cables(shop, TAP))
+            first = await until_paying(at, owner)
+        else:
+            first = await pay(at, "a", owner if payer == "her phone" else "")
+            await plug(shop)
+            await until_charging(at, first)
+        first.stop()
+        await town.clock.sleep(200)
+
+        await plug(shop, "right")
+        for outlets in (TAP.station, ("left",)):
+            await readers.present(with_cables(shop, TAP, outlets=outlets, served=("left",)))
+            await town.clock.sleep(25)
+        assert any(each.is_proved.is_set() for each in at.kiosk._charges_of(owner)) is (
+            payer == "a neighbour"
+        )
