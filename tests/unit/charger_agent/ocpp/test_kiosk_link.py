@@ -21,6 +21,9 @@ CARD, CAR = "04656B82EB2CDD", "VID:001122AABBCC"
 UNLUCKY_CAR, OUTAGE = "VID:FFFFFFFFFFFF", b'{"error": "no ledger", "is_outage": true}'
 """A car, and what the kiosk always answers to its id."""
 
+SLOW_CARD = "0123"
+"""The kiosk answers this id only when the test sets `is_answered` in its message."""
+
 
 @pytest.fixture
 def ids() -> list[dict[str, Any]]:
@@ -44,6 +47,7 @@ async def station(
 
     async def answer(question: bytes, _user: int) -> bytes:
         ids.append(msgspec.json.decode(question))
+        await until(lambda: ids[-1]["token"] != SLOW_CARD or "is_answered" in ids[-1], "its turn")
         return OUTAGE if ids[-1]["token"] == UNLUCKY_CAR else b"{}"
 
     path, shared = folder / "kiosk.sock", SharedParts()
@@ -234,3 +238,20 @@ async def test_a_start_with_a_cars_id_proves_that_car_although_somebody_pays(
         await point.say("StopTransaction", meterStop=0, **end, **now)
         await until(lambda: ids, "the id")
     assert (list(ids[0]["plugged_before_s"]), ids[0]["is_certain"]) == (["bay 2"], True)
+
+
+@pytest.mark.parametrize("token", [CARD, CAR])
+async def test_an_id_that_has_waited_is_not_sent_for_the_next_car(
+    tmp_path: Path, ids: list[dict[str, Any]], token: str
+) -> None:
+    """The kiosk is slow to answer an earlier id, so the driver gives up. Another car comes."""
+    async with station(tmp_path, ids, c1="Preparing") as point:
+        await point.say("Authorize", idTag=SLOW_CARD)
+        await point.say("Authorize", idTag=token)
+        await point.state("Available")
+        await point.state("Preparing")
+        await point.say("Authorize", idTag="NEXT")
+        await until(lambda: ids, "the first id")
+        ids[0]["is_answered"] = True
+        await until(lambda: ids[-1]["token"] == "NEXT", "the next car's id")
+    assert token not in [each["token"] for each in ids]
