@@ -221,7 +221,9 @@ class ParkingTrade(ParkingOffers):
             parked, debt = self._quoted_debts[terms.dialogue]
             self._take_over_billing(parked, debt, terms)
             if memory is not None and memory.call is not None and memory.call.needs.time_s > 0:
-                parked.may_have_left_us = None  # A car that books more time is inside.
+                parked.may_have_left_us = None  # A car that books more time is inside,
+                if not (parked.is_passing or parked.is_out):  # and waits for no exit.
+                    parked.out_since_us = 0
         else:
             parked = await self._let_in(terms)
 

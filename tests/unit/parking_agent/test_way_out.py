@@ -206,10 +206,9 @@ async def test_a_barrier_that_waits_for_a_slow_car_ends_its_stay() -> None:
 
 
 async def test_a_driver_s_word_alone_ends_no_stay(park: SensedPark) -> None:
-    """The driver pays in the bay, lets the exit open for nobody, and says that the car has left."""
+    """The driver pays in the bay, and says that the car has left. The exit has never opened."""
     terms = await park.enter()
     await park.pays(terms)
-    await park.asks_to_leave(terms, 2)
     await park.clock.advance(DAY_S)
     offer = await park.says_left(terms, 3)
     assert (park.trade.may_have_left_s(offer), bays(park.trade)) == (None, 1)

@@ -1,0 +1,78 @@
+"""Sensors that miss cars, outages and staff: no debt is lost, and none is invented."""
+
+from ledger_core.units import S_PER_DAY
+from parking_agent.stays import UNKNOWN_STAY
+from parking_agent.way_out import DRIVE_OFF_S, MISSED_MAX
+from tangleway.negotiation import WAY_IS_FREE, Needs
+from tests.parking.real_cars import PASS_S, Car, RealPark
+from tests.parking.test_one_payment import INSIDE, LEFT, Start, debtor, fee, start
+
+__all__ = ["start"]
+
+
+async def tap_twice(park: RealPark, car: Car) -> None:
+    """Pay and ask again, while the exit's sensor detects nothing."""
+    await park.pay_to_leave(car)
+    await park.wait(DRIVE_OFF_S)
+    await park.ask(car, Needs())
+
+
+# --- the sensor
+
+
+async def test_a_car_that_the_sensor_has_missed_can_say_that_it_has_left(start: Start) -> None:
+    park = await start("relay")
+    car = await park.enter("car")
+    await tap_twice(park, car)
+    await park.skip(S_PER_DAY)
+    assert await park.ask(car, LEFT) == WAY_IS_FREE
+    assert park.trade.cars == ()
+
+    # Nothing confirms its word, so a liar gains nothing.
+    assert "only by their word" in park.trade.faults["books"]
+    assert fee(await park.ask(Car(name="other account"), Needs(), stay=b"x" * 16)) > S_PER_DAY
+    assert fee(await park.ask(car, INSIDE)) > S_PER_DAY
+
+
+async def test_a_car_that_the_sensor_misses_gets_out_on_a_promise(start: Start) -> None:
+    park = await start("relay")
+    car, park.is_node_online = await debtor(park, owes_s=60), False
+    await park.pay_to_leave(car)
+    await park.wait(DRIVE_OFF_S)
+    await park.ask(car, Needs(), stay=UNKNOWN_STAY)
+    assert park.exit.is_open
+
+
+async def test_cars_that_got_the_sensor_ignored_can_still_pay_and_leave(start: Start) -> None:
+    """Their drivers have tapped twice in their bays, and then stayed."""
+    park = await start("relay")
+    cars = [await park.enter(f"car {number}") for number in range(MISSED_MAX)]
+    for car in cars:
+        await tap_twice(park, car)
+    await park.wait(2 * PASS_S)
+    assert fee(await park.ask(cars[0], INSIDE)) > 2 * PASS_S
+
+
+async def test_a_camera_without_a_plate_lets_no_debtor_out(start: Start) -> None:
+    """The sensor is silent, and the restart has deleted the plate of the car that waits."""
+    park = await start("cameras")
+    thief, friend = await debtor(park), await park.enter("friend")
+    await park.drive_to_exit(thief)
+    park.exit.is_sensor_silent = True
+    await park.pay_to_leave(friend)
+    await park.ask(friend, Needs())
+    await park.restart()
+    await park.wait(30)
+    assert thief.is_inside
+    assert "go there" in park.trade.faults["exit"]
+
+
+async def test_a_car_that_books_more_time_waits_for_no_exit(start: Start) -> None:
+    """It has paid while the exit was open for another car."""
+    park = await start("no sensor")
+    first, car = await park.enter("first"), await park.enter("car")
+    await park.pay_to_leave(first)
+    await park.pay_to_leave(car)
+    await park.pay(car, await park.ask(car, Needs(time_s=60)), leaves=False)
+    await park.wait(5 * PASS_S)
+    assert fee(await park.ask(car, Needs())) >= 5 * PASS_S
