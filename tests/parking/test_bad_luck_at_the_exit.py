@@ -1,11 +1,12 @@
 """Sensors that miss cars, outages and staff: no debt is lost, and none is invented."""
 
-from ledger_core.units import S_PER_DAY
+from ledger_core.units import S_PER_DAY, S_PER_HOUR
+from parking_agent.operator_console import ParkingByHand
 from parking_agent.stays import UNKNOWN_STAY
 from parking_agent.way_out import DRIVE_OFF_S, MISSED_MAX
 from tangleway.negotiation import WAY_IS_FREE, Needs
 from tests.parking.real_cars import PASS_S, Car, RealPark
-from tests.parking.test_one_payment import INSIDE, LEFT, Start, debtor, fee, start
+from tests.parking.test_one_payment import INSIDE, LEFT, Start, debtor, fee, start, unknown_exit
 
 __all__ = ["start"]
 
@@ -76,3 +77,27 @@ async def test_a_car_that_books_more_time_waits_for_no_exit(start: Start) -> Non
     await park.pay(car, await park.ask(car, Needs(time_s=60)), leaves=False)
     await park.wait(5 * PASS_S)
     assert fee(await park.ask(car, Needs())) >= 5 * PASS_S
+
+
+# --- doubts
+
+
+async def test_an_outage_lowers_no_debt_from_before_a_doubt(start: Start) -> None:
+    park = await start("relay")
+    car, _ = await debtor(park), await park.enter("other")
+    await unknown_exit(park)
+    await park.restart(after_s=S_PER_DAY)
+    assert S_PER_DAY < fee(await park.ask(car, LEFT)) < S_PER_DAY + PASS_S
+
+
+async def test_a_car_that_staff_let_out_explains_no_earlier_exit(start: Start) -> None:
+    """Otherwise, the car that has left then would owe for all of the time until another exit."""
+    park = await start("relay")
+    gone, helped = await park.enter("gone"), await park.enter("helped")
+    await unknown_exit(park)
+    assert await park.ask(gone, LEFT) == WAY_IS_FREE
+    await park.skip(S_PER_HOUR)
+    await ParkingByHand(park.trade).pass_by_hand("exit", helped.stay.hex()[:8])
+    await park.skip(S_PER_DAY)
+    await unknown_exit(park)
+    assert await park.ask(gone, LEFT) == WAY_IS_FREE
