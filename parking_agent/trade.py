@@ -19,6 +19,8 @@ three kinds of dialogues:
 - A late payment: the same, but the car has left on a promise. See `Terms.is_paid_later`.
 """
 
+from contextlib import suppress
+
 from parking_agent.barriers import simulate_arrival, simulate_departure
 from parking_agent.bays import ParkingVisit, Stay
 from parking_agent.errors import PassbackError, SiteClosedError
@@ -44,6 +46,24 @@ class ParkingTrade(ParkingOffers):
         ports: The clock, log and journal for drivers.
         account: The car park's account key.
     """
+
+    async def _load_and_connect(self) -> None:
+        await super()._load_and_connect()
+        for parked in self._stays.with_open_bill:
+            await self._close_ended_bill(parked)
+
+    async def _close_ended_bill(self, parked: ParkedCar) -> None:
+        """Record a payment whose dialogue has ended just before a crash: nothing restores it."""
+        journal = self._ports.journal
+        entry = None if journal is None else await journal.session(parked.billed_in.hex())
+        if entry is None or not entry.ended:
+            return
+        memory = Memory.decode(entry.snapshot)
+        assert memory.terms is not None, "its bill had begun"
+        self._memories[memory.dialogue] = memory
+        self._visits[memory.dialogue] = self._resume_visit(parked, memory, memory.terms)
+        with suppress(DriverError):  # The exit is tried again.
+            await self.free(memory.terms, memory.state)
 
     def restore(self, memory: Memory) -> None:
         """Keep the bay of a dialogue that a restart has interrupted.
@@ -234,6 +254,7 @@ class ParkingTrade(ParkingOffers):
             reserved_s=reserved_s,
         )
         self._visits[terms.dialogue] = ParkingVisit(parked=parked, memory=memory, stay=stay)
+        parked.billed_in = terms.dialogue
         self._assign_bays()
         await self._save(parked)  # Only now, so that no second bill can begin meanwhile.
         if parked.may_have_left_us is None:
@@ -451,7 +472,7 @@ class ParkingTrade(ParkingOffers):
             self._log.warning("a car cannot leave: it has not paid", bay=parked.bay)
 
     async def _record_late_payment(self, parked: ParkedCar, amount: int) -> None:
-        parked.promised = max(0, parked.promised - amount)
+        parked.promised, parked.billed_in = max(0, parked.promised - amount), b""
         if not parked.promised:  # If the car is inside after all, it owes only the time since.
             self._settle_until_exit(parked)
         await self._save(parked)

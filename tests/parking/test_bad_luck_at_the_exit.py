@@ -3,8 +3,10 @@
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
 from parking_agent.operator_console import ParkingByHand
 from parking_agent.stays import UNKNOWN_STAY
+from parking_agent.trade import ParkingTrade
 from parking_agent.way_out import DRIVE_OFF_S, MISSED_MAX
 from tangleway.negotiation import WAY_IS_FREE, Needs
+from tests.parking import bench
 from tests.parking.real_cars import PASS_S, Car, RealPark
 from tests.parking.test_one_payment import INSIDE, LEFT, Start, debtor, fee, start, unknown_exit
 
@@ -101,3 +103,30 @@ async def test_a_car_that_staff_let_out_explains_no_earlier_exit(start: Start) -
     await park.skip(S_PER_DAY)
     await unknown_exit(park)
     assert await park.ask(gone, LEFT) == WAY_IS_FREE
+
+
+# --- crashes
+
+
+def test_a_crash_at_the_end_of_a_dialogue_loses_no_payment(monkeypatch) -> None:
+    """The journal has the dialogue's end, but the stay does not have its payment yet."""
+    owed = []
+
+    async def story(park: bench.Bench) -> None:
+        async def never_free(*_: object) -> None:
+            await park.sleep(bench.LIMIT_S)
+
+        with monkeypatch.context() as patch:
+            patch.setattr(ParkingTrade, "free", never_free)
+            patch.setattr(ParkingTrade, "let_go", never_free)
+            while not park.entries or not await park.paid():
+                await park.sleep(0.5)
+            await park.site.crash()
+        park.site.start()
+        await park.sleep(5)
+        owed.append(park.trade.status["owed"])
+
+    park = bench.play(bench.car("anna", 60), story=story)
+    assert owed == [0]
+    park.check()
+    assert (len(park.exits), len(park.bills)) == (1, 1)
