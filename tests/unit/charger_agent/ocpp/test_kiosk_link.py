@@ -255,3 +255,13 @@ async def test_an_id_that_has_waited_is_not_sent_for_the_next_car(
         ids[0]["is_answered"] = True
         await until(lambda: ids[-1]["token"] == "NEXT", "the next car's id")
     assert token not in [each["token"] for each in ids]
+
+
+async def test_an_id_comes_with_the_cable_of_a_car_that_charges_without_a_sale(
+    tmp_path: Path, ids: list[dict[str, Any]]
+) -> None:
+    """A thief may pay for it at the operator's back end, so that its driver confirms his car."""
+    async with station(tmp_path, ids, c1="Preparing", c2="Charging") as point:
+        await point.say("Authorize", idTag=CARD)
+        await until(lambda: ids, "the id")
+    assert (ids[0]["outlets"], list(ids[0]["plugged_before_s"])) == (["bay 1"], ["bay 1", "bay 2"])
