@@ -59,8 +59,8 @@ NOTHING_DUE_US = S_PER_HOUR * US_PER_S
 broken exit still keeps the car inside, the car park says so, too. [µs]"""
 
 LEAVES_WITHIN_US = 16 * 60 * US_PER_S
-"""How long a car that has promised to pay may take to the exit: a minute more than car parks allow
-unless their settings say otherwise. After that, its stay goes on. [µs]"""
+"""When the kiosk begins to ask whether a car that has promised to pay has missed the exit: a minute
+later than car parks usually allow. [µs]"""
 
 _ResultT = TypeVar("_ResultT")
 
@@ -141,9 +141,17 @@ class DeferredPayments:
         except TanglewayError as error:
             if not is_sellers_refusal(error):
                 raise
-            # The exit may still be closed: then the car park refuses to name a price.
-            return sale.may_owe and is_exit_free(error)
+            # The car may still be inside: then the car park refuses to name a price.
+            return sale.may_owe and (_awaits_car(error) or is_exit_free(error))
         return shown.is_paid_later
+
+    async def _may_still_leave(self, sale: VisitorSale) -> bool:
+        """Ask a car park whether a promise still opens its exit."""
+        try:
+            await self._offers.exit_price(sale.quote.seller, sale.quote.stay)
+        except TanglewayError as error:
+            return _awaits_car(error)
+        return False
 
     async def pay(self, live: LiveSale) -> int | None:
         """Pay a car park that has let the car out on its promise.
@@ -219,7 +227,8 @@ class DeferredPayments:
         now_us, number = self._clock.now_us(), live.sale.number
         earlier_refusals = self._refusals.pop(number, 0)
         if is_exit_free(error):
-            return now_us > live.sale.began_us + NOTHING_DUE_US
+            is_late = now_us > live.sale.began_us + NOTHING_DUE_US
+            return is_late and not await self._may_still_leave(live.sale)
         if not is_sellers_refusal(error):
             return False
 
@@ -285,6 +294,11 @@ class DeferredPayments:
             at_most=format_sum(sale.quote.at_most),
             reason=reason,
         )
+
+
+def _awaits_car(error: TanglewayError) -> bool:
+    """Return whether a car park's refusal says that the car can still leave on a promise."""
+    return isinstance(error, OfferRefusedError) and error.why is Ending.PAYS_LATER
 
 
 def _is_left_to_staff(debt: DebtEntry) -> bool:
