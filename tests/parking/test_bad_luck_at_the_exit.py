@@ -70,6 +70,19 @@ async def test_a_camera_without_a_plate_lets_no_debtor_out(start: Start) -> None
     assert "go there" in park.trade.faults["exit"]
 
 
+async def test_a_recognised_car_that_has_tapped_too_early_puts_none_in_doubt(start: Start) -> None:
+    """The sensor was silent, so its stay has ended on its driver's word."""
+    park = await start("cameras")
+    car, _ = await park.enter("KA-NN 100"), await park.enter("HH-XY 4711")
+    park.exit.is_sensor_silent = True
+    await tap_twice(park, car)
+    await park.wait(2 * DRIVE_OFF_S)
+    park.exit.is_sensor_silent = False
+    await park.ask(car, Needs(), stay=UNKNOWN_STAY)
+    await park.drive_to_exit(car)
+    assert (car.is_inside, len(park.trade.cars), park.trade.faults) == (False, 1, {})
+
+
 async def test_a_car_that_books_more_time_waits_for_no_exit(start: Start) -> None:
     """It has paid while the exit was open for another car."""
     park = await start("no sensor")
