@@ -401,3 +401,37 @@ async def test_a_payment_that_waits_for_the_ledger_keeps_no_car_inside(
         await street.until_ended()
         await visitor.load(f"/sale/{(await street.sale()).number}")
         await check_left(street, visitor)
+
+
+@pytest.mark.parametrize("is_shared", [False, True])
+async def test_a_shared_ticket_lets_no_second_car_out(
+    localstripe: str, tmp_path: Path, *, is_shared: bool
+) -> None:
+    """A driver who only taps twice keeps the second opening."""
+    square = car_park(pricing=SQUARE.pricing, exit=SENSED)
+    async with (
+        open_street(localstripe, tmp_path, square, speed=10) as street,
+        beside(street.shop.trade.watch()),
+    ):
+        trade, driver = street.shop.trade, await street.visitor()
+        first = await street.visitor() if is_shared else driver
+        await trade.note_entered()
+        await trade.note_entered()
+        await street.town.clock.sleep(30)
+
+        trade._exit.vehicle_comes()
+        for phone in (first, driver):
+            await phone.load("/no-ticket/square")
+            await phone.until("I have a prepaid card")
+            await phone.tap("Pay by card")
+        leaving = asyncio.create_task(trade._exit.drive_through())
+        await driver.pay()
+        await driver.until("Nothing is due")
+        await leaving
+
+        trade._exit.vehicle_comes()
+        sale = await street.sale()
+        assert ("Open the exit again" in await first.load("/at/square")) is not is_shared
+        assert ("Open it again" in await first.load(f"/sale/{sale.number}")) is not is_shared
+        assert await street.kiosk.open_again(sale) is not is_shared
+        assert bool(sale.bank_card) is not is_shared

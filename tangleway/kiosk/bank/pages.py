@@ -94,7 +94,9 @@ class BankPages:
         order = self._order(request, quote, number=number, payer=payer)
         client = _client_for(request, quote)
         try:
-            payment = await self._sales.open_page(number, payer, quote, order=order, client=client)
+            payment = await self._sales.open_page(
+                number, payer, quote, order=order, client=client, known=known
+            )
         except UnavailableError as error:
             raise ReservationDeclinedError(Reason.BANK_OFFLINE) from error
 
