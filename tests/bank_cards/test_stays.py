@@ -369,6 +369,18 @@ async def test_a_false_code_gives_no_driver_a_strangers_stay(street: Street) -> 
     assert driver.address == own
 
 
+async def test_a_return_address_stores_a_payment_only_after_a_tap(street: Street) -> None:
+    """A bank's app may open it in another browser, but so may a false code."""
+    await parked(street)
+    other, address = await street.visitor(), f"/bank/{(await street.sale()).number}"
+    assert "Have you just paid at square" in await other.load(address)
+    assert "How long do you stay?" in await other.load("/at/square")
+
+    await other.load(address)
+    assert "I am at the exit" in await other.tap("Yes, I have paid")
+    assert "I am at the exit" in await other.load("/at/square")
+
+
 @pytest.mark.parametrize("is_late", [False, True])
 async def test_a_payment_that_waits_for_the_ledger_keeps_no_car_inside(
     localstripe: str, tmp_path: Path, *, is_late: bool

@@ -28,9 +28,8 @@ from tangleway.kiosk.sales import VisitorSale
 from tangleway.negotiation import Service, Usage
 
 RETURN_US = 10 * S_PER_MINUTE * US_PER_S
-"""How long after the payment any browser that comes back is the payer's: a bank's app may open
-another one. Later, or on a phone that has its own car there, the address could come from a false
-code at an exit. [µs]"""
+"""How long after the payment another browser can claim it, because a bank's app may open one. That
+takes a tap: the address could also come from a false code. [µs]"""
 
 
 class BankPages:
@@ -54,7 +53,10 @@ class BankPages:
         self._origin = origin
 
     def routes(self) -> list[web.RouteDef]:
-        return [web.get("/bank/{number}", self._show_payment)]
+        return [
+            web.get("/bank/{number}", self._show_payment),
+            web.post("/bank/{number}", self._claim_payment),
+        ]
 
     def form_values(self, quote: ShownPrice, seal: str) -> dict[str, object]:
         """Return the values of the form with which a bank card pays a sealed price.
@@ -158,11 +160,10 @@ class BankPages:
             return self._layout.render(request, "message", text=text)
 
         if await self._kiosk.sale(number) is not None:
-            response = web.HTTPSeeOther(f"/sale/{number}")
-            is_recent = self._kiosk.now_us() < payment.authorised_us + RETURN_US
-            if is_recent and await self._phones.parked_at(request, payment.quote.seller) is None:
-                self._phones.keep_bank_payer(request, response, payment.payer)
-            raise response
+            if await self._may_claim(request, payment):
+                back = _price_address(payment)
+                return self._layout.render(request, "bank_return", payment=payment, back=back)
+            raise web.HTTPSeeOther(f"/sale/{number}")
 
         # A false code must not lead a visitor to the payment for a stranger's car.
         is_own = payment.payer in self._phones.bank_payers(request)
@@ -178,6 +179,23 @@ class BankPages:
         if address and is_leaving:
             page.headers["Refresh"] = f"0; url={address}"
         return page
+
+    async def _claim_payment(self, request: web.Request) -> web.Response:
+        """Store a payment in a browser whose visitor has confirmed it, and lead to the sale."""
+        payment = await self._sales.payment(request.match_info["number"], is_awaited=False)
+        if payment is None:
+            raise web.HTTPNotFound
+        response = web.HTTPSeeOther(f"/sale/{payment.number}")
+        if await self._may_claim(request, payment):
+            self._phones.keep_bank_payer(request, response, payment.payer)
+        raise response
+
+    async def _may_claim(self, request: web.Request, payment: BankPayment) -> bool:
+        """Return whether a payment is recent, and new to a phone without its own car there."""
+        is_recent = self._kiosk.now_us() < payment.authorised_us + RETURN_US
+        if not is_recent or payment.payer in self._phones.bank_payers(request):
+            return False
+        return await self._phones.parked_at(request, payment.quote.seller) is None
 
 
 def _client_for(request: web.Request, quote: ShownPrice) -> str:
