@@ -447,3 +447,18 @@ async def test_a_shared_ticket_lets_no_second_car_out(
         assert ("Open it again" in await first.load(f"/sale/{sale.number}")) is not is_shared
         assert await street.kiosk.open_again(sale) is not is_shared
         assert bool(sale.bank_card) is not is_shared
+
+
+async def test_a_phone_that_remembers_a_parked_card_can_park_a_second_car(street: Street) -> None:
+    """A couple has one prepaid card on both phones, and the second driver pays by bank card."""
+    code = await street.cards.issue(30 * TOKEN)
+    first, second = await street.visitor(), await street.visitor()
+    await second.load(f"/card/{code}")
+    await second.tap("Use it on this phone", remember="on")
+    await first.load(ENTRY)
+    await first.tap("Park for", code=code)
+    await first.until("Keep this page")
+
+    assert "For a second car, use another card" in await second.load(ENTRY)
+    await second.tap("Forget my card")
+    assert "Checkout" in await second.choose_bank(ENTRY)
