@@ -18,9 +18,9 @@ the first of them.
 **Turns.** The lanes take turns by deficit round robin. A batch is one round, in which every lane
 may send as many records as its turn allows, plus what it could not use while it waited. An issuer's
 turn is a fixed number of records (the quantum), shared by its lanes on all connections. While other
-issuers are active, it is limited to `TURN_S` of judging for each waiting issuer. So a newcomer
-during a flood waits for one short batch and is in the next one, and with many issuers batches are
-only as long as necessary.
+issuers are active, it is limited to `TURN_S` of judging for each other waiting issuer. So a
+newcomer during a flood waits for one short batch and is in the next one, and with many issuers
+batches are only as long as necessary.
 
 **Weight.** Records that need look-ups on disk take longer than their cost says. A lane's weight is
 the measured factor, normally 1, and its turn is divided by it. It decays when the look-ups stop.
@@ -106,8 +106,8 @@ class BatchPace:
     def turn_records(self) -> int:
         """Base size of an issuer's turn.
 
-        If n issuers are waiting, each of them may have up to n times this number of records in a
-        batch. [records]
+        If n others are waiting, an issuer may have up to n times this number of records in a batch.
+        [records]
         """
         return int(max(TURN_S, REST_SHARE * self._overhead_s) / self._record_s)
 
@@ -415,8 +415,8 @@ class AdmissionQueue:
         """Return how many records an issuer may send in a round. [records]"""
         if self._batches - self._last_contended_batch >= ABOUT_BATCHES:  # no other issuer is active
             return self._quantum
-        turn = max(self._pace.turn_records, TURN_MIN) * len(self._shares)
-        return min(turn, self._quantum)
+        others = max(len(self._shares) - 1, 1)
+        return min(max(self._pace.turn_records, TURN_MIN) * others, self._quantum)
 
     def _begin_lane_turn(self, lane: Lane, turn: int) -> float:
         """Return a lane's share of its issuer's turn, and let the lane's weight decay. [records]

@@ -239,7 +239,7 @@ def test_turns_are_short_where_others_are_about() -> None:
     admission.admit(waiting(4_000), FLOOD)
     assert counts(admission.take()) == [QUANTUM]
     admission.admit(waiting(1), QUIET)
-    assert counts(admission.take()) == [40, 1]
+    assert counts(admission.take()) == [20, 1]
     assert counts(admission.take()) == [20]
 
 
@@ -273,7 +273,7 @@ def test_a_slow_disk_makes_turns_longer() -> None:
         admission.record_duration(100, 0.0134, judging_s=0.0034)  # 10 ms to write
     admission.admit(waiting(4_000), FLOOD)
     admission.admit(waiting(1), QUIET)
-    assert counts(admission.take()) == [QUANTUM, 1]
+    assert counts(admission.take()) == [166, 1]
     assert counts(admission.take()) == [166]
 
 
