@@ -22,6 +22,7 @@ import msgspec
 import pytest
 import structlog
 
+from charger_agent.drivers.ocpp.kiosk_link import STATUS_DELAY_S
 from ledger_core import TanglewayError, UnavailableError, remembered_signatures
 from ledger_core.units import US_PER_S
 from tangleway.kiosk import CardReaders, Kiosk, LinkedIds, SaleStage
@@ -330,6 +331,8 @@ class Driver:
         if story.chance.random() < 1 / 5:  # The driver is impatient, or the plug was loose.
             await story.pause(1, 40)
             is_read = await self._plug_in()
+        if self.is_car and station.asks:  # A cable that comes meanwhile may have sent the id.
+            await story.clock.sleep(STATUS_DELAY_S)
         self._was_clear = is_read and not (self._has_idle_neighbour or self._has_new_neighbour)
         if self.is_car and is_read and (len(station.cars) == 1 or not station.asks):
             return True

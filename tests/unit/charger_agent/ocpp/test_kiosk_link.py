@@ -25,6 +25,11 @@ SLOW_CARD = "0123"
 """The kiosk answers this id only when the test sets `is_answered` in its message."""
 
 
+@pytest.fixture(autouse=True)
+def no_wait_for_cables(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(kiosk_link, "STATUS_DELAY_S", 0.0)
+
+
 @pytest.fixture
 def ids() -> list[dict[str, Any]]:
     """Return what the kiosk has been told."""
@@ -265,3 +270,59 @@ async def test_an_id_comes_with_the_cable_of_a_car_that_charges_without_a_sale(
         await point.say("Authorize", idTag=CARD)
         await until(lambda: ids, "the id")
     assert (ids[0]["outlets"], list(ids[0]["plugged_before_s"])) == (["bay 1"], ["bay 1", "bay 2"])
+
+
+@pytest.mark.parametrize(
+    ("neighbour", "outlets", "is_certain"),
+    [("Available", ["bay 1"], True), ("Preparing", ["bay 1", "bay 2"], False)],
+)
+async def test_a_cars_id_waits_for_the_status_of_its_cable(
+    tmp_path: Path,
+    ids: list[dict[str, Any]],
+    monkeypatch: pytest.MonkeyPatch,
+    neighbour: str,
+    outlets: list[str],
+    *,
+    is_certain: bool,
+) -> None:
+    """The station asks first. The id would buy nothing, or be certain for the neighbour."""
+    monkeypatch.setattr(kiosk_link, "STATUS_DELAY_S", 0.25)
+    async with station(tmp_path, ids, c1="Available", c2=neighbour) as point:
+        await point.say("Authorize", idTag=CAR)
+        await point.state("Preparing")
+        await until(lambda: ids, "the id")
+    assert (ids[0]["outlets"], ids[0]["is_certain"]) == (outlets, is_certain)
+
+
+async def test_a_loose_plug_makes_no_id_certain_for_a_neighbour(
+    tmp_path: Path, ids: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The car's cable is reported after its id, and is out again at once."""
+    monkeypatch.setattr(kiosk_link, "STATUS_DELAY_S", 0.25)
+    async with station(tmp_path, ids, c1="Available", c2="Preparing") as point:
+        await point.say("Authorize", idTag=CAR)
+        await point.state("Preparing")
+        await point.state("Available")
+        await until(lambda: ids, "the id")
+    assert not ids[0]["is_certain"]
+
+
+@pytest.mark.parametrize(("status", "cables"), [("Charging", 1), ("Available", 0)])
+async def test_an_id_comes_with_the_cables_at_connectors_that_are_no_outlets(
+    tmp_path: Path, ids: list[dict[str, Any]], status: str, cables: int
+) -> None:
+    async with station(tmp_path, ids, c1="Preparing", c3=status) as point:
+        await point.say("Authorize", idTag=CARD)
+        await until(lambda: ids, "the id")
+    assert len(ids[0]["other_cables_s"]) == cables
+
+
+async def test_an_id_comes_with_the_time_of_its_sending(
+    tmp_path: Path, ids: list[dict[str, Any]]
+) -> None:
+    """A kiosk that is frozen reads it much later."""
+    before_us = SystemClock().now_us()
+    async with station(tmp_path, ids, c1="Preparing") as point:
+        await point.say("Authorize", idTag=CARD)
+        await until(lambda: ids, "the id")
+    assert before_us <= ids[0]["sent_us"] <= SystemClock().now_us()
