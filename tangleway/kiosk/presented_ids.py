@@ -8,11 +8,12 @@ of its cars is meant. So the kiosk looks at the cables. A car there is
   payer may be a stranger who is far away. A car has to wait in the same way at a faulty outlet, and
   while the sale for the outlet's last car has not ended.
 
-A car sends its id through its cable, so only cables count that were in when its id was read.
+A car sends its id through its cable, so only cables count that were in when its id was read. No id
+pays for a cable that came after the site has sent it, however late the kiosk handles it.
 """
 
 from collections.abc import Collection
-from typing import Annotated, NamedTuple
+from typing import Annotated, NamedTuple, Self
 
 import msgspec
 
@@ -23,6 +24,7 @@ from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import PLUG_SLACK_US, VisitorSale
 from tangleway.negotiation import Element, ElementKind, Tariff
+from tangleway.runtime import SystemClock
 
 PLUG_IN_US = 3 * S_PER_MINUTE * US_PER_S
 """Maximum time between connecting a car and presenting the card that starts charging. A car that
@@ -31,6 +33,9 @@ has been connected for longer may belong to another driver. [µs]"""
 LEFT_US = 15 * S_PER_MINUTE * US_PER_S
 """How long an unpaid car may belong to somebody who still wants to pay. Without a limit, one
 abandoned cable would keep all cards from paying at a station. [µs]"""
+
+CABLE_LAG_US = 5 * US_PER_S
+"""How much later than its station's driver a site may notice a cable. [µs]"""
 
 NO_TARIFF = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=0),))
 """Stands for the price at an outlet for which the site makes no offer now."""
@@ -49,7 +54,12 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
     """The station's outlets whose car has already charged since it was plugged in. Such a car is
     probably just not unplugged yet, so it soon stops counting as unpaid."""
     ago_s: Annotated[int, msgspec.Meta(ge=0)] = 0
-    """How long ago the id was read. This may be long, if the station has been offline since. [s]"""
+    """How long before `sent_us` the id was read. This may be long, if the station has been offline
+    since. [s]"""
+    sent_us: int = 0
+    """When the site has sent this, by the machine's uncorrected clock; 0 for just now. A kiosk that
+    is frozen gets it late. `received` converts it to the kiosk's clock. [µs since the Unix epoch]
+    """
     station: tuple[str, ...] = ()
     """All outlets of the station."""
     is_certain: bool = False
@@ -59,16 +69,33 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
     """Whether the station has read the id from a car, not from a card."""
     plugged_before_s: dict[str, int] = {}
     """For the outlets with a car, paid or not: how long before the reading its cable came. [s]"""
+    other_cables_s: tuple[int, ...] = ()
+    """The same for cables at faulty outlets, and at connectors that are no outlets. [s]"""
+
+    def received(self, now_us: int) -> Self:
+        """Return this message with `sent_us` by the kiosk's clock, which shows `now_us`."""
+        waited_s = max(0, SystemClock().now_us() - self.sent_us) // US_PER_S if self.sent_us else 0
+        return msgspec.structs.replace(self, sent_us=now_us - waited_s * US_PER_S)
+
+    @property
+    def read_us(self) -> int:
+        """When the station has read the id; valid after `received`. [µs since the Unix epoch]"""
+        return self.sent_us - self.ago_s * US_PER_S
+
+    @property
+    def cable_by_us(self) -> int:
+        """The latest time that the site may give for the owner's cable. [µs since 1970]"""
+        return self.sent_us + CABLE_LAG_US
 
     @property
     def is_from_known_cable(self) -> bool:
         """Whether a car has sent the id, and the station knows through which cable."""
         return self.is_car and self.is_certain
 
-    def cable_us(self, place: str, *, read_us: int) -> int:
+    def cable_us(self, place: str) -> int:
         """Return when an outlet's cable came; 0 if that is unknown. [µs since the Unix epoch]"""
         before_s = self.plugged_before_s.get(place)
-        return 0 if before_s is None else read_us - before_s * US_PER_S
+        return 0 if before_s is None else self.read_us - before_s * US_PER_S
 
 
 class StationCar(NamedTuple):
@@ -104,9 +131,8 @@ async def cars_at_station(
     Args:
         payers: The prepaid cards to which the id is linked.
     """
-    read_us = kiosk.now_us() - presented.ago_s * US_PER_S
     presented = _with_possible_outlets(presented)
-    unpaid, refusals = await _unpaid_cars(kiosk, presented, payers, read_us=read_us)
+    unpaid, refusals = await _unpaid_cars(kiosk, presented, payers)
     sales = _page_sales(kiosk, presented)  # One may have begun since.
     in_use = {sale.quote.place for sale in sales}
     refusals |= {car.place: Reason.OTHER_CAR_HERE for car in unpaid if car.place in in_use}
@@ -115,11 +141,11 @@ async def cars_at_station(
     taken = [
         _car_of_sale(sale)
         for sale in sales
-        if sale.plugged_us >= read_us - PLUG_IN_US
-        and _is_for_present_cable(sale, presented, read_us=read_us)
+        if sale.plugged_us >= presented.read_us - PLUG_IN_US
+        and _is_for_present_cable(sale, presented)
     ]
     not_for_sale = (set(presented.plugged_before_s) - set(presented.outlets)) | set(refusals)
-    taken += _cars_not_for_sale(kiosk, presented, not_for_sale, read_us=read_us)
+    taken += _cars_not_for_sale(kiosk, presented, not_for_sale)
     return StationCars(sorted(unpaid + taken, key=lambda car: -car.plugged_us), refusals)
 
 
@@ -133,9 +159,9 @@ def _with_possible_outlets(presented: PresentedId) -> PresentedId:
     return msgspec.structs.replace(presented, station=tuple(cables), plugged_before_s=cables)
 
 
-def _is_for_present_cable(sale: VisitorSale, presented: PresentedId, *, read_us: int) -> bool:
+def _is_for_present_cable(sale: VisitorSale, presented: PresentedId) -> bool:
     """Return whether a sale has bought for a cable, and the station has seen no later one there."""
-    cable_us = presented.cable_us(sale.quote.place, read_us=read_us)
+    cable_us = presented.cable_us(sale.quote.place)
     return sale.plugged_us > 0 and cable_us <= sale.plugged_us + 2 * PLUG_SLACK_US
 
 
@@ -146,7 +172,7 @@ def _car_of_sale(sale: VisitorSale) -> StationCar:
 
 
 def _cars_not_for_sale(
-    kiosk: Kiosk, presented: PresentedId, places: Collection[str], *, read_us: int
+    kiosk: Kiosk, presented: PresentedId, places: Collection[str]
 ) -> list[StationCar]:
     """Return the recent cars at outlets that are not for sale, as the station has seen them.
 
@@ -155,14 +181,14 @@ def _cars_not_for_sale(
     """
     cars = []
     for place in sorted(places):
-        plugged_us = presented.cable_us(place, read_us=read_us)
+        plugged_us = presented.cable_us(place)
         sale = kiosk.sale_at(presented.seller, place)
         is_bought = (
             sale is not None
-            and _is_for_present_cable(sale, presented, read_us=read_us)
+            and _is_for_present_cable(sale, presented)
             and not (sale.id_hash and presented.is_from_known_cable)
         )
-        if plugged_us >= read_us - PLUG_IN_US and not is_bought:
+        if plugged_us >= presented.read_us - PLUG_IN_US and not is_bought:
             price = ShownPrice(seller=presented.seller, place=place, tariff=NO_TARIFF, at_most=0)
             from_us = plugged_us - 2 * PLUG_SLACK_US  # Both durations are whole seconds.
             cars.append(
@@ -179,7 +205,7 @@ def _page_sales(kiosk: Kiosk, presented: PresentedId) -> list[VisitorSale]:
 
 
 async def _unpaid_cars(
-    kiosk: Kiosk, presented: PresentedId, payers: Collection[str], *, read_us: int
+    kiosk: Kiosk, presented: PresentedId, payers: Collection[str]
 ) -> StationCars:
     """Return the unpaid cars, but none that is long abandoned or known to be somebody else's."""
     found = StationCars([], {})
@@ -193,12 +219,14 @@ async def _unpaid_cars(
             found.refusals[place] = str(error)
             continue
 
-        since_us = read_us - (PLUG_IN_US if place in presented.served else LEFT_US)
+        since_us = presented.read_us - (PLUG_IN_US if place in presented.served else LEFT_US)
         if price.plugged_us is None or price.plugged_us < since_us:
             continue
+        if presented.cable_us(place) and price.plugged_us > presented.cable_by_us:
+            continue  # The cable that the site has reported was replaced.
         is_others_car = kiosk.sales.is_others_car
         if not all(is_others_car(price, each, since_us=price.plugged_us) for each in payers):
-            is_recent = price.plugged_us >= read_us - PLUG_IN_US
+            is_recent = price.plugged_us >= presented.read_us - PLUG_IN_US
             from_us = price.plugged_us - PLUG_SLACK_US
             found.cars.append(StationCar(price, price.plugged_us, is_recent, cable_from_us=from_us))
     return found
