@@ -9,6 +9,8 @@ from ledger_core import RefusedError
 from ledger_core.units import US_PER_S
 from tangleway.kiosk import PresentedId
 from tangleway.kiosk.readers import UNCONFIRMED_MAX
+from tangleway.kiosk.reasons import Reason
+from tangleway.kiosk.visitor_purchases import PROOF_S
 from tangleway.runtime import SystemClock
 from tests.market.shops import Shop
 from tests.market.town import Town
@@ -22,10 +24,27 @@ pytestmark = pytest.mark.heavy
 
 town, shop = test_cables.town, test_cables.shop
 
+UNCONFIRMED_WH = 11_000 * (PROOF_S + 30) / 3_600
+
 
 def after_waiting(presented: PresentedId, waited_us: int) -> PresentedId:
     """Return an id as if the site had sent it some time ago."""
     return replace(presented, sent_us=SystemClock().now_us() - waited_us)
+
+
+async def test_restarts_do_not_prolong_an_unconfirmed_charge(town: Town, shop: Shop) -> None:
+    async with town_kiosk(town, "mill") as at:
+        readers = await readers_with_links(at, owner := await at.card())
+        await plug(shop)
+        await readers.present(TAP)
+        number = (await until_paying(at, owner)).sale.number
+
+    for _ in range(4):
+        async with town_kiosk(town, "mill") as at:
+            await town.clock.sleep(70)
+            sale = await at.kiosk.sale(number)
+    assert sale.reason == Reason.UNPROVED
+    assert UNCONFIRMED_WH / 2 < sale.energy_wh < UNCONFIRMED_WH
 
 
 @pytest.mark.parametrize("is_paid", [False, True])
