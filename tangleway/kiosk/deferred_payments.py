@@ -32,7 +32,7 @@ from tangleway.kiosk.past_sales import PastSales
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.reservations import Reservations
 from tangleway.kiosk.sales import SALES_KEPT_US, SaleStage, VisitorSale, bay_of
-from tangleway.kiosk.seller_offers import SellerOffers, is_exit_free, is_sellers_refusal
+from tangleway.kiosk.seller_offers import WAY_OUT_S, SellerOffers, is_exit_free, is_sellers_refusal
 from tangleway.kiosk.stay_accounts import StayAccounts
 from tangleway.negotiation import WAY_IS_FREE, Memory, Usage
 from tangleway.runtime import DebtEntry, DebtKind
@@ -56,7 +56,7 @@ BY_HAND = (
 
 NOTHING_DUE_US = S_PER_HOUR * US_PER_S
 """How long a car park may say that such a car owes nothing before the kiosk believes it: while a
-broken exit still keeps the car inside, the car park says so, too. [µs]"""
+broken exit still keeps the car inside, car parks of earlier releases say so, too. [µs]"""
 
 LEAVES_WITHIN_US = 16 * 60 * US_PER_S
 """When the kiosk begins to ask whether a car that has promised to pay has missed the exit: a minute
@@ -145,14 +145,6 @@ class DeferredPayments:
             return sale.may_owe and (_awaits_car(error) or is_exit_free(error))
         return shown.is_paid_later
 
-    async def _may_still_leave(self, sale: VisitorSale) -> bool:
-        """Ask a car park whether a promise still opens its exit."""
-        try:
-            await self._offers.exit_price(sale.quote.seller, sale.quote.stay)
-        except TanglewayError as error:
-            return _awaits_car(error)
-        return False
-
     async def pay(self, live: LiveSale) -> int | None:
         """Pay a car park that has let the car out on its promise.
 
@@ -213,7 +205,7 @@ class DeferredPayments:
             except TanglewayError as error:
                 if await self._may_release_visitor(live, error):
                     return 0
-                if is_sellers_refusal(error) and not is_exit_free(error):
+                if _refuses_payment(error):
                     raise
                 # Reported as an outage, because only refusals lengthen the pause between attempts.
                 raise UnavailableError(str(error)) from error
@@ -227,9 +219,8 @@ class DeferredPayments:
         now_us, number = self._clock.now_us(), live.sale.number
         earlier_refusals = self._refusals.pop(number, 0)
         if is_exit_free(error):
-            is_late = now_us > live.sale.began_us + NOTHING_DUE_US
-            return is_late and not await self._may_still_leave(live.sale)
-        if not is_sellers_refusal(error):
+            return now_us > live.sale.began_us + NOTHING_DUE_US
+        if not _refuses_payment(error):
             return False
 
         self._refusals[number] = earlier_refusals + 1
@@ -264,7 +255,8 @@ class DeferredPayments:
             UnavailableError: The car park or the ledger is offline.
         """
         quote, reserved = live.sale.quote, await self._reservations.reserve(live.sale)
-        order = self._offers.order(quote.seller, "", time_s=0, at_most=reserved)
+        # A request without a time would mean that the driver asks for the exit.
+        order = self._offers.order(quote.seller, "", time_s=WAY_OUT_S, at_most=reserved)
 
         async def request_offer() -> PricedOffer:
             offer = await self._offers.request_offer(buyer, order, stay=quote.stay)
@@ -299,6 +291,11 @@ class DeferredPayments:
 def _awaits_car(error: TanglewayError) -> bool:
     """Return whether a car park's refusal says that the car can still leave on a promise."""
     return isinstance(error, OfferRefusedError) and error.why is Ending.PAYS_LATER
+
+
+def _refuses_payment(error: TanglewayError) -> bool:
+    """Return whether a car park has refused a payment that is due now."""
+    return is_sellers_refusal(error) and not (is_exit_free(error) or _awaits_car(error))
 
 
 def _is_left_to_staff(debt: DebtEntry) -> bool:

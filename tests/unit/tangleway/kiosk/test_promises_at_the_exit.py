@@ -5,6 +5,7 @@ from collections.abc import Callable
 import pytest
 
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
+from parking_agent.pass_rules import NEXT_DRIVER_S
 from tangleway.kiosk import SaleStage
 from tangleway.runtime import DriverSilentError
 from tests.market.shops import car_park, open_shop
@@ -29,6 +30,39 @@ async def test_the_exit_opens_for_a_promise_although_its_sensor_misses_the_car(t
             await town.clock.sleep(5)
             assert shop.trade._exit.pulses == 1
             town.ledger.away = 0
+
+
+async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
+    """The vehicle at the exit may be another car, whose driver is about to pay."""
+    async with town.playing(limit_s=4_000), open_shop(town, car_park(exit=SENSED)) as shop:
+        card, number = await parked(town, "square")
+        async with town_kiosk(town, "square") as at:
+            await promise(at, card, number)
+            town.ledger.away = 0
+            await town.clock.sleep(2 * NEXT_DRIVER_S)
+            shop.trade._exit.vehicle_comes()
+            await town.clock.sleep(NEXT_DRIVER_S - 2)
+            assert shop.trade._exit.pulses == 0
+
+
+@pytest.mark.heavy
+async def test_a_lost_answer_ends_no_promise(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The exit is broken, and the car park's answer about the promise does not arrive."""
+
+    async def fail(*_: object, **__: object) -> None:
+        raise DriverSilentError("no answer")
+
+    async with town.playing(limit_s=6_000), open_shop(town, car_park()) as shop:
+        card, number = await parked(town, "square")
+        async with town_kiosk(town, "square") as at:
+            monkeypatch.setattr(shop.trade, "_open_barrier", fail)
+            await promise(at, card, number)
+            town.ledger.away = 0
+            await town.clock.sleep(59 * S_PER_MINUTE)
+            monkeypatch.setattr(at.kiosk._offers, "exit_price", fail)
+            await town.clock.sleep(3 * S_PER_MINUTE)
+            monkeypatch.undo()
+            assert (await ended(at, "leaving")).paid > 0
 
 
 @pytest.mark.heavy
