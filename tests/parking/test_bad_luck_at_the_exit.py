@@ -94,6 +94,16 @@ async def test_a_car_that_books_more_time_waits_for_no_exit(start: Start) -> Non
     assert fee(await park.ask(car, Needs())) >= 5 * PASS_S
 
 
+async def test_a_leave_step_finds_its_stay_after_a_long_wait_at_the_exit(start: Start) -> None:
+    """Its pass has expired at the broken exit. It has paid, so it needs no lost ticket."""
+    park = await start("relay")
+    car, park.exit.is_broken = await park.enter("car"), True
+    await park.drive_to_exit(car)
+    await park.pay_to_leave(car)
+    await park.wait(2 * PASS_S)
+    assert await park.ask(car, Needs(), stay=b"") == WAY_IS_FREE
+
+
 # --- doubts
 
 

@@ -1,0 +1,103 @@
+"""A car park never answers that nothing is due while a promise is open: the buyer would drop it."""
+
+import pytest
+
+from parking_agent.way_out import DRIVE_OFF_S
+from tangleway.negotiation import Needs
+from tests.parking import bench
+from tests.parking.real_cars import PASS_S
+from tests.parking.test_one_payment import LEFT, Start, debtor, fee, start, unknown_exit
+
+__all__ = ["start"]
+
+
+async def test_a_promise_is_due_while_its_car_is_under_the_barrier(start: Start) -> None:
+    park = await start("relay")
+    car, park.is_node_online = await debtor(park, owes_s=600), False
+    await park.drive_to_exit(car)
+    await park.pay_to_leave(car)
+    assert fee(await park.ask(car, Needs())) == park.trade.status["promised"] > 600
+
+
+@pytest.mark.parametrize("is_node_back", [True, False])
+async def test_a_promise_does_not_grow_at_a_broken_exit(
+    start: Start, *, is_node_back: bool
+) -> None:
+    park = await start("relay")
+    car, park.is_node_online = await debtor(park, owes_s=600), False
+    park.exit.is_broken = True
+    await park.drive_to_exit(car)
+    await park.pay_to_leave(car)
+    due = car.paid + park.trade.status["promised"]
+    await park.wait(2 * PASS_S)
+
+    park.exit.is_broken, park.is_node_online = False, is_node_back
+    await park.pay_to_leave(car)
+    await park.wait(DRIVE_OFF_S)
+    assert (car.is_inside, car.paid + park.trade.status["promised"]) == (False, due)
+
+
+async def test_a_leave_step_opens_the_exit_for_a_promise_that_the_sensor_misses(
+    start: Start,
+) -> None:
+    park = await start("relay")
+    car, park.is_node_online = await debtor(park, owes_s=60), False
+    await park.pay_to_leave(car)
+    await park.wait(DRIVE_OFF_S)
+    await park.pay(car, await park.ask(car, Needs(), stay=b""))
+    assert park.exit.is_open
+
+
+async def test_a_car_that_knows_no_stay_can_keep_its_promise(start: Start) -> None:
+    """It has left with a `leave` step."""
+    park = await start("relay")
+    car, park.is_node_online = await debtor(park, owes_s=600), False
+    await park.drive_to_exit(car)
+    await park.pay(car, await park.ask(car, Needs(), stay=b""))
+    await park.wait(2 * DRIVE_OFF_S)
+    park.is_node_online = True
+    await park.pay(car, await park.ask(car, Needs(), stay=b""))
+    assert (car.paid > 600, park.trade.status["promised"]) == (True, 0)
+
+
+async def test_an_open_promise_takes_no_second_opening_from_a_leave_step(start: Start) -> None:
+    park = await start("relay")
+    second, first = await debtor(park, owes_s=60), await park.enter("first")
+    await park.drive_to_exit(first)
+    park.is_node_online = False
+    await park.pay_to_leave(second)
+    await park.drive_to_exit(second, waits_s=2 * DRIVE_OFF_S)
+    await park.pay(second, await park.ask(second, Needs(), stay=b""))
+    await park.wait(DRIVE_OFF_S)
+    assert not second.is_inside
+
+
+async def test_a_driver_who_knows_no_stay_can_pay_after_reading_the_price(start: Start) -> None:
+    """`tangleway buy --left` asks twice."""
+    park = await start("relay")
+    car = await debtor(park, owes_s=600)
+    await unknown_exit(park)
+    price = fee(await park.ask(car, LEFT, stay=bytes(16)))
+    assert fee(await park.ask(car, LEFT, stay=bytes(16))) == price > 600
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("node_is_first", [True, False])
+def test_a_car_pays_its_promise_although_the_exit_was_slow(*, node_is_first: bool) -> None:
+    async def story(park: bench.Bench) -> None:
+        await park.lose_agent("anna", after_s=10, for_s=150)
+        await park.world.ledger.crash()
+        bench.Relay.away.add("exit")
+        park.world.process("anna").start()
+        await park.until(lambda: park.trade.status["promised"])
+        if node_is_first:
+            await park.world.ledger.start()
+        await park.sleep(20)
+        bench.Relay.away.clear()
+        await park.until(lambda: park.exits)
+        if not node_is_first:
+            await park.world.ledger.start()
+
+    park = bench.play(bench.car("anna", 60), story=story)
+    assert park.trade.status["promised"] == 0
+    park.check()
