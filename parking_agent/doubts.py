@@ -14,6 +14,7 @@ stay's debt goes on growing for one purpose: no other way out is cheaper for its
 only its debt until that exit raises the price of lost tickets, or blocks second openings.
 """
 
+from ledger_core.units import US_PER_S
 from parking_agent.stays import Departure, ParkedCar, StayBook, UnknownExit
 
 
@@ -22,10 +23,12 @@ class UnknownExits:
 
     Args:
         stays: Has the list of unknown exits, which the caller saves.
+        pass_s: How long a pass is valid. [real s]
     """
 
-    def __init__(self, stays: StayBook) -> None:
+    def __init__(self, stays: StayBook, *, pass_s: float) -> None:
         self._stays = stays
+        self._pass_us = round(pass_s * US_PER_S)
 
     @property
     def unclaimed(self) -> int:
@@ -37,7 +40,7 @@ class UnknownExits:
         """The cars that have left by their word, with a debt or with too few vehicles counted."""
         has_surplus = len(self._claiming) > len(self._exits)
         said_left = (car for car in self._stays.unsettled if car.has_left)
-        return [car for car in said_left if car.promised or has_surplus]
+        return [car for car in said_left if car.promised or has_surplus or self._is_uncounted(car)]
 
     def add(self, at_us: int, *, is_paid: bool = False) -> None:
         """Record an unknown exit; see `UnknownExit`."""
@@ -48,9 +51,19 @@ class UnknownExits:
         """Return the time of the earliest unknown exit since some time; None if there is none."""
         return next((each.at_us for each in self._exits if each.at_us >= since_us), None)
 
+    def may_owe_for_later_exit(self, parked: ParkedCar) -> bool:
+        """Return whether a car in doubt may have stayed on, unpaid, until a much later exit."""
+        is_open = not parked.is_out or parked.departure is Departure.CLAIMED
+        if parked.unseen_exit_us is None or not is_open:
+            return False
+        free_until_us = max(parked.unseen_exit_us, parked.paid_until_us) + self._pass_us
+        return (self.first_since(parked.unseen_exit_us) or 0) > free_until_us
+
     def explain(self, parked: ParkedCar) -> None:
         """Remove the unknown exit of a car that is known to be outside, if it still has one."""
         if parked.unseen_exit_us is None or parked.departure is Departure.COUNTED:
+            return
+        if parked.has_left and self._is_uncounted(parked):
             return
         later = (each for each in self._exits if each.at_us >= parked.unseen_exit_us)
         if (own := next(later, None)) is not None:
@@ -82,6 +95,12 @@ class UnknownExits:
                 del self._exits[:count]
                 return possible, are_paid
         return [], False
+
+    def _is_uncounted(self, parked: ParkedCar) -> bool:
+        """Return whether no vehicle was counted by the time at which a car claims to have left."""
+        until_us = (parked.unseen_exit_us or 0) + self._pass_us
+        is_claimed = parked.departure is Departure.CLAIMED
+        return is_claimed and all(each.at_us > until_us for each in self._exits)
 
     @property
     def _exits(self) -> list[UnknownExit]:

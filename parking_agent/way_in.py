@@ -133,7 +133,7 @@ class WayIn:
     def may_open_again(self, parked: ParkedCar) -> bool:
         """Return whether the driver of a stay can have a second opening."""
         is_recent = self._now_us() <= parked.since_us + ENTRY_AGAIN_S * US_PER_S
-        is_inside = parked.is_in and not parked.is_out and parked.ticket is None
+        is_inside = parked.is_in and not parked.has_left and parked.ticket is None
         return is_inside and is_recent and not parked.has_second_entry
 
     async def open_again(self, parked: ParkedCar) -> None:

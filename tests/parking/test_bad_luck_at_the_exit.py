@@ -1,5 +1,7 @@
 """Sensors that miss cars, outages and staff: no debt is lost, and none is invented."""
 
+import pytest
+
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
 from parking_agent.operator_console import ParkingByHand
 from parking_agent.stays import UNKNOWN_STAY
@@ -126,6 +128,64 @@ async def test_a_car_that_staff_let_out_explains_no_earlier_exit(start: Start) -
     await park.skip(S_PER_DAY)
     await unknown_exit(park)
     assert await park.ask(gone, LEFT) == WAY_IS_FREE
+
+
+@pytest.mark.parametrize("is_confirmed", [True, False])
+async def test_a_missed_car_hides_no_later_exit(start: Start, *, is_confirmed: bool) -> None:
+    """The driver of the second car does not answer, and staff may confirm the first one's word."""
+    park = await start("relay")
+    missed, _ = await park.enter("missed"), await park.enter("silent")
+    await tap_twice(park, missed)
+    await park.ask(missed, LEFT)
+    await park.skip(S_PER_HOUR)
+    await unknown_exit(park)
+    if is_confirmed:
+        await ParkingByHand(park.trade).note_left(missed.stay.hex()[:8])
+        assert park.trade.cars == ()
+    assert "gate left" in park.trade.faults["books"]
+
+
+@pytest.mark.parametrize("says_left", [True, False])
+async def test_an_old_doubt_deletes_no_debt_at_the_entry(start: Start, *, says_left: bool) -> None:
+    """The driver taps twice in the bay, leaves days later with a covered plate, and returns."""
+    park = await start("cameras")
+    thief, _ = await park.enter("KA-NN 100"), await park.enter("M-CR 963")
+    await tap_twice(park, thief)
+    if says_left:
+        await park.ask(thief, LEFT)
+    await park.skip(S_PER_DAY)
+    friend = await park.enter("HH-XY 4711")
+    await park.pay_to_leave(friend)
+    await park.drive_to_exit(Car(name="ZZ-QQ 9", entered_s=0), waits_s=45)
+    await park.drive_to_exit(friend)
+    await park.ask(friend, Needs(), stay=UNKNOWN_STAY)
+    await park.wait(2 * DRIVE_OFF_S)
+
+    park.entry.queue.append(thief)
+    await park.wait(3)
+    assert not await park.buy_stay(Car(name="other account"))
+
+
+@pytest.mark.parametrize("is_alone", [True, False])
+async def test_a_second_entry_ends_a_doubt(start: Start, *, is_alone: bool) -> None:
+    """A car has taken the driver's opening, and an unknown one has left since."""
+    park, first, second = await start("relay"), Car(name="in front"), Car(name="behind")
+    other = None if is_alone else await park.enter("other")
+    park.entry.queue += [first, second]
+    await park.wait(3)
+    await park.buy_stay(second)
+    await park.wait(DRIVE_OFF_S)
+    park.entry.back_off(second)
+    await unknown_exit(park)
+
+    park.entry.queue.append(second)
+    await park.wait(3)
+    await park.ask(second, Needs(time_s=60, is_at_entry=True))
+    await park.wait(DRIVE_OFF_S)
+    if other is not None:
+        await park.pay_to_leave(other)
+        await park.drive_to_exit(other, waits_s=2 * DRIVE_OFF_S)
+    assert (second.is_inside, [car.stay for car in park.trade.cars]) == (True, [second.stay])
 
 
 # --- crashes
