@@ -171,13 +171,22 @@ def record_rows(records: Records) -> Bytes:
     >>> record_rows(np.zeros(3, RECORD)).shape
     (3, 256)
     """
+    flat = flat_records(records)
+    return flat.view(np.uint8).reshape(len(flat), RECORD_SIZE)
+
+
+def flat_records(records: Records) -> Records:
+    """Return records of any shape with the shape (n,), C-contiguous; without copying if possible.
+
+    Raises:
+        BatchError: When the array does not have the dtype `RECORD`.
+    """
     array = np.asarray(records)
     if array.dtype != RECORD:
         raise BatchError(
             f"Expected records with dtype RECORD, not {array.dtype}: parse them first."
         )
-    flat = np.ascontiguousarray(array).reshape(-1)
-    return flat.view(np.uint8).reshape(len(flat), RECORD_SIZE)
+    return np.ascontiguousarray(array).reshape(-1)
 
 
 def signed_parts(records: Records) -> Bytes:

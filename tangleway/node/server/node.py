@@ -74,10 +74,11 @@ OF_THE_LATEST = (AskAccount, AskHistory, AskHold, AskReceipt, AskTips, AskTransa
 return a used sequence number or omit a recent payment."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class _Judged:
-    """A judged batch whose indexes and events are not updated yet."""
+    """A judged batch whose indexes, events and measurements are not updated yet."""
 
+    batch: SubmissionBatch
     records: Records
     """The records, shape (n,)."""
     codes: Codes
@@ -86,6 +87,13 @@ class _Judged:
     """The accepted records."""
     entry: LogEntry | None
     """The log entry with the accepted records."""
+    answered: list[PendingSubmission]
+    """The submissions that have all their verdicts now."""
+    ended_us: int
+    judging_us: int
+    """The time for signatures and rules. [µs]"""
+    worked_us: int
+    """The processor time for them. [µs]"""
 
 
 class Node:
@@ -255,7 +263,6 @@ class Node:
         codes = self._ledger.apply(records, at=at_us, verified=verified, repeated=positions)
         worked_us = self._worked_us() - before_us
         judging_us = self._clock() - started_us
-        self.counts.validation_us.add(judging_us)
 
         # Write the accepted ones.
         verdicts = codes.tobytes()
@@ -267,29 +274,18 @@ class Node:
             entry = self._create_entry(batch, accepted, codes)
             positions[accepted_rows] = np.arange(entry.first, entry.first + entry.count)
             await self._append_timed(entry)
-        self._judged = _Judged(records, codes, accepted, entry)
 
-        # Answer, and measure how long all this took.
+        # Answer.
         answered = batch.distribute(verdicts, positions.tobytes())
         ended_us = self._clock()
         self._spent_us = ended_us - started_us
-        looked_up = []
-        if has_refusals:  # This also distrusts the connections that have sent invalid signatures.
-            looked_up = batch.looked_up(codes, distrust=self._classifier.distrust)
-        self._admission.record_duration(
-            batch.cost,
-            self._spent_us / 1e6,
-            judging_s=judging_us / 1e6,
-            worked_s=worked_us / 1e6,
-            looked_up=looked_up,
-        )
-        self.counts.submission_us.add_all(
-            [ended_us - submission.received_us for submission in answered]
+        self._judged = _Judged(
+            batch, records, codes, accepted, entry, answered, ended_us, judging_us, worked_us
         )
         return [self._reply(submission) for submission in answered]
 
     def finish_batch(self) -> list[Message]:
-        """Update indexes and tips with the judged batch, and return the events.
+        """Update indexes, tips and measurements with the judged batch, and return the events.
 
         This is separate from `judge_batch` so that the replies do not have to wait for it.
         """
@@ -306,11 +302,31 @@ class Node:
         ):
             event = self._announcer.refused(judged.records, judged.codes, at_us=self.gate.at_us)
             events.append(event)
+        self._measure(judged)
+        return events
+
+    def _measure(self, judged: _Judged) -> None:
+        """Record what a batch has cost, for the next turns and for the metrics."""
+        looked_up = []
+        if len(judged.accepted) < len(judged.codes):
+            # This also distrusts the connections that have sent invalid signatures.
+            looked_up = judged.batch.looked_up(judged.codes, distrust=self._classifier.distrust)
+        self._admission.record_duration(
+            judged.batch.cost,
+            self._spent_us / 1e6,
+            judging_s=judged.judging_us / 1e6,
+            worked_s=judged.worked_us / 1e6,
+            looked_up=looked_up,
+        )
+
         self.counts.batches += 1
         self.counts.judged += len(judged.codes)
         self.counts.batch_records.add(len(judged.codes))
         self.counts.count(judged.codes.tobytes())
-        return events
+        self.counts.validation_us.add(judged.judging_us)
+        self.counts.submission_us.add_all(
+            [judged.ended_us - submission.received_us for submission in judged.answered]
+        )
 
     def stop(self) -> list[Message]:
         """Refuse all waiting requests, and return the replies."""
