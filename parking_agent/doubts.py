@@ -15,7 +15,8 @@ only its debt until that exit raises the price of lost tickets, or blocks second
 """
 
 from ledger_core.units import US_PER_S
-from parking_agent.stays import Departure, ParkedCar, StayBook, UnknownExit
+from parking_agent.stays import ParkedCar, StayBook, UnknownExit
+from parking_agent.whereabouts import Departure
 
 
 class UnknownExits:
@@ -39,7 +40,7 @@ class UnknownExits:
     def disputed(self) -> list[ParkedCar]:
         """The cars that have left by their word, with a debt or with too few vehicles counted."""
         has_surplus = len(self._claiming) > len(self._exits)
-        said_left = (car for car in self._stays.unsettled if car.has_left)
+        said_left = (car for car in self._stays.unconfirmed_departures if car.has_left)
         return [car for car in said_left if car.promised or has_surplus or self._is_uncounted(car)]
 
     def add(self, at_us: int, *, is_paid: bool = False) -> None:
@@ -108,7 +109,8 @@ class UnknownExits:
 
     @property
     def _claiming(self) -> list[ParkedCar]:
-        return [car for car in self._stays.unsettled if car.departure is Departure.CLAIMED]
+        ended = self._stays.unconfirmed_departures
+        return [car for car in ended if car.departure is Departure.CLAIMED]
 
 
 def advice(subject: str, cars: list[ParkedCar]) -> str:

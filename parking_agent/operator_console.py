@@ -555,7 +555,7 @@ class ParkingByHand:
         Raises:
             InputError: There is no such car.
         """
-        everybody = (*self._trade.cars, *self._trade.unsettled)
+        everybody = (*self._trade.cars, *self._trade.unconfirmed_departures)
         cars = everybody if who == EVERYBODY else (self._find_car(who),)
         results = [await self._end_stay(parked) for parked in cars]
         self._trade.left_unnamed = max(0, self._trade.left_unnamed - len(cars))
@@ -590,7 +590,7 @@ class ParkingByHand:
         """
         found = [
             parked
-            for parked in (*self._trade.cars, *self._trade.unsettled)
+            for parked in (*self._trade.cars, *self._trade.unconfirmed_departures)
             if (parked.bay == who and not parked.is_out)
             or parked.stay.hex().startswith(who.lower())
         ]

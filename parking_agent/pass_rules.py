@@ -87,7 +87,7 @@ class PassRules:
 
     def is_too_cheap(self, parked: ParkedCar) -> bool:
         """Return whether a debtor that a lost ticket's price excludes has left its bay."""
-        cars = (*self._stays, *self._stays.unsettled) if parked.excludes else ()
+        cars = (*self._stays, *self._stays.unconfirmed_departures) if parked.excludes else ()
         return any(car.stay in parked.excludes and self._is_debtor(car, parked) for car in cars)
 
     def allows_second_opening(self, parked: ParkedCar, sighting: Sighting) -> bool:
@@ -118,7 +118,7 @@ class PassRules:
 
     def may_be_debtor(self, sighting: Sighting, *, payer: ParkedCar) -> bool:
         """Return whether a vehicle may be a debtor. One that matches no stay may be any car."""
-        cars = self.cars_matching(sighting) or [*self._stays, *self._stays.unsettled]
+        cars = self.cars_matching(sighting) or [*self._stays, *self._stays.unconfirmed_departures]
         return any(car is not payer and car.is_in and self._is_debtor(car, payer) for car in cars)
 
 

@@ -27,9 +27,18 @@ from parking_agent.errors import PassbackError, SiteClosedError
 from parking_agent.parking_offers import WAY_OUT_S, ParkingOffers
 from parking_agent.plates import Plate
 from parking_agent.policy import priced_s
-from parking_agent.stays import LEAVES_FREELY, NO_BAY, UNKNOWN_STAY, Debt, ParkedCar, may_leave
+from parking_agent.stays import LEAVES_FREELY, NO_BAY, Debt, ParkedCar, may_leave
 from parking_agent.way_in import CAR_IN_FRONT, Arrival
-from tangleway.negotiation import ENDS, Memory, Reading, State, StopReason, Terms, Usage
+from tangleway.negotiation import (
+    ENDS,
+    UNKNOWN_STAY,
+    Memory,
+    Reading,
+    State,
+    StopReason,
+    Terms,
+    Usage,
+)
 from tangleway.runtime import (
     DeliveryOverError,
     DriverError,
@@ -91,7 +100,7 @@ class ParkingTrade(ParkingOffers):
         if parked is None and (inside := self._find_or_create_continued_car(memory, terms)):
             # The agreement continues a stay, and has not begun to count time.
             self._quoted_debts[memory.dialogue] = (inside, self._debt(inside))
-        elif parked is None or not (parked.is_in or parked.is_out):
+        elif parked is None or not parked.is_in:
             self.reserve(terms)  # The car has not entered yet.
         elif memory.dialogue not in parked.credited:
             # This dialogue was counting the car's time.
@@ -241,9 +250,7 @@ class ParkingTrade(ParkingOffers):
             parked, debt = self._quoted_debts[terms.dialogue]
             self._take_over_billing(parked, debt, terms)
             if memory is not None and memory.call is not None and memory.call.needs.time_s > 0:
-                parked.may_have_left_us = None  # A car that books more time is inside,
-                if not (parked.is_passing or parked.is_out):  # and waits for no exit.
-                    parked.out_since_us = 0
+                parked.note_booking()
         else:
             parked = await self._let_in(terms)
 
@@ -322,7 +329,7 @@ class ParkingTrade(ParkingOffers):
 
         try:
             if arrival.stranger_us is not None:
-                parked.was_seen_entering = True
+                parked.note_seen_entering()
                 self._way_in.forget_stranger(arrival.stranger_us)
                 await self._save_all()
             else:
@@ -334,7 +341,8 @@ class ParkingTrade(ParkingOffers):
             raise
 
         now_us = self._now_us()  # It may have waited for the barrier.
-        parked.is_in, parked.plate = True, arrival.plate
+        parked.note_entry_opened()
+        parked.plate = arrival.plate
         self._arrivals.pop(terms.dialogue, None)
         parked.since_us = parked.paid_until_us = parked.counts_from_us = now_us
         self.inside.enter(terms.buyer, terms.dialogue)

@@ -76,6 +76,8 @@ class WayIn:
         self._open_entry = open_entry
         self._undetected_cars = 0
         self._is_watching_vehicle = False
+        self._opening_again: set[bytes] = set()
+        """The stays whose second opening is under way, so that two requests open only once."""
 
     @property
     def fault(self) -> str:
@@ -128,27 +130,33 @@ class WayIn:
                 await self._ports.clock.sleep(SENSOR_POLL_INTERVAL_S)
         finally:
             self._is_watching_vehicle = False
-        parked.was_seen_entering |= is_detected is False
+        if is_detected is False:
+            parked.note_seen_entering()
 
     def may_open_again(self, parked: ParkedCar) -> bool:
         """Return whether the driver of a stay can have a second opening."""
         is_recent = self._now_us() <= parked.since_us + ENTRY_AGAIN_S * US_PER_S
         is_inside = parked.is_in and not parked.has_left and parked.ticket is None
-        return is_inside and is_recent and not parked.has_second_entry
+        has_had_one = parked.has_second_entry or parked.stay in self._opening_again
+        return is_inside and is_recent and not has_had_one
 
-    async def open_again(self, parked: ParkedCar) -> None:
-        """Open the entry once more for a stay. If no car is there, its driver can ask again."""
+    async def open_again(self, parked: ParkedCar) -> bool:
+        """Open the entry once more for a stay; return whether a second car may have entered.
+
+        If not, its driver can ask again.
+        """
         if not self.may_open_again(parked):
-            return
-        parked.has_second_entry = True  # Already now, so that two requests open only once.
+            return False
+        self._opening_again.add(parked.stay)
         try:
-            parked.has_second_entry = await self._open_for_waiting_car(parked)
+            return await self._open_for_waiting_car(parked)
         except DriverError as error:
-            parked.has_second_entry = False
             self._ports.log.warning("the entry does not open again", reason=str(error))
+            return False
+        finally:
+            self._opening_again.discard(parked.stay)
 
     async def _open_for_waiting_car(self, parked: ParkedCar) -> bool:
-        """Open the entry on a stay that has begun; return whether a second car may have entered."""
         if await detects_no_vehicle(self._entry, self._ports.clock):
             return False
         sighting = await self._cameras.read()

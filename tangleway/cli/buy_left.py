@@ -16,13 +16,10 @@ from tangleway.buying import (
     PurchaseResult,
     Visit,
 )
-from tangleway.negotiation import DIALOGUE_SIZE
+from tangleway.negotiation import UNKNOWN_STAY
 
 ASKED_S = 60
 """The parking time that the message asks for. Without one, a car park would open its exit. [s]"""
-
-UNKNOWN_STAY = bytes(DIALOGUE_SIZE)
-"""Named as the stay if the card has saved none: the car park then finds the car by its account."""
 
 
 def left_question(left_us: int) -> str:

@@ -31,7 +31,7 @@ from tangleway.kiosk.seller_offers import (
     is_exit_free,
 )
 from tangleway.kiosk.stay_accounts import StayAccounts
-from tangleway.negotiation import Memory, Usage
+from tangleway.negotiation import UNKNOWN_STAY, Memory, Usage
 
 EXIT_AGAIN_US = 15 * S_PER_MINUTE * US_PER_S
 """How long after the exit has opened car parks allow a second opening. [µs]"""
@@ -46,10 +46,6 @@ as the exit waits for it. [real s]"""
 FOLLOW_ALL_S = S_PER_HOUR
 """Interval at which the kiosk asks about all cars inside. Until then, it keeps money for the way
 out of cars that are gone. [real s]"""
-
-UNKNOWN_STAY = "00" * 16
-"""Named as the stay in a request for a second opening: the car park then finds the car by its
-account."""
 
 
 class CarParkBarriers:
@@ -203,7 +199,8 @@ class CarParkBarriers:
             if terms is None:
                 continue
             buyer, order = await self._accounts.buyer_of(terms.buyer), self._order(sale, time_s=0)
-            if await self._refuses_with(Ending.EXIT_IS_FREE, order, stay=UNKNOWN_STAY, buyer=buyer):
+            stay = UNKNOWN_STAY.hex()
+            if await self._refuses_with(Ending.EXIT_IS_FREE, order, stay=stay, buyer=buyer):
                 return True
         return False
 

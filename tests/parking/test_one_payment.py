@@ -7,9 +7,8 @@ import pytest
 
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
 from parking_agent.pass_rules import NEXT_DRIVER_S
-from parking_agent.stays import UNKNOWN_STAY
 from parking_agent.way_out import DRIVE_OFF_S
-from tangleway.negotiation import WAY_IS_FREE, Needs, State, Usage
+from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs, State, Usage
 from tangleway.runtime import end_tasks, settle
 from tests.parking.real_cars import PASS_S, Car, RealPark, Sale
 

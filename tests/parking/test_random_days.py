@@ -12,9 +12,9 @@ from ledger_core.units import S_PER_HOUR, US_PER_S
 from parking_agent.parking_offers import PAY_WITHIN_S
 from parking_agent.parking_site import BOOKED_DEBT_S
 from parking_agent.pass_rules import NEXT_DRIVER_S
-from parking_agent.stays import UNKNOWN_STAY, Departure
 from parking_agent.way_out import DRIVE_OFF_S
-from tangleway.negotiation import WAY_IS_FREE, Needs
+from parking_agent.whereabouts import Departure
+from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs
 from tests.parking.real_cars import BANDS, DRIVE_S, EXITS, PASS_S, PRICING, Car, RealPark, Sale
 
 STEPS = 60
@@ -152,7 +152,7 @@ class Day:
         trade = self.park.trade
         stays = [
             (car.stay, car.promised, car.unseen_exit_us, car.is_out)
-            for car in (*trade.cars, *trade.unsettled)
+            for car in (*trade.cars, *trade.unconfirmed_departures)
         ]
         return sorted(stays), trade.car_park.occupancy, trade.faults.get("books", "").split(";")[0]
 
@@ -309,7 +309,7 @@ class Day:
             await park.wait(3 * DRIVE_S)
             outside = [each for each in self._cars if not each.is_inside]
             self._written_off.update(outside)
-            for parked in (*park.trade.cars, *park.trade.unsettled):
+            for parked in (*park.trade.cars, *park.trade.unconfirmed_departures):
                 if any(each.stay == parked.stay for each in outside):
                     await park.trade.note_left(parked)
 

@@ -100,7 +100,7 @@ async def test_a_word_is_confirmed_although_later_cars_are_in_doubt() -> None:
     await park.says_left(gone, 10)
     await in_doubt(park, 3, 4, 5)
     await pays_and_leaves(park, other)
-    assert (park.trade.unsettled, len(park.trade.cars)) == ((), 3)
+    assert (park.trade.unconfirmed_departures, len(park.trade.cars)) == ((), 3)
 
 
 async def test_a_driver_who_never_answers_raises_no_price(park: SensedPark) -> None:
@@ -366,7 +366,7 @@ async def after_stranger_and_unknown_exit() -> tuple[SensedPark, Terms]:
 
     entry.vehicle_comes()
     await park.asks(staying, 3, Needs(time_s=60, is_at_entry=True), stay=staying.dialogue)
-    park.trade._stays.find(leaving.dialogue).was_seen_entering = True
+    park.trade._stays.find(leaving.dialogue).note_seen_entering()
     await park.clock.advance(1)
     entry.vehicle_leaves()
     assert await leaves_twice(park, leaving, 4) == WAY_IS_FREE

@@ -1,0 +1,68 @@
+"""A car park opens the stays that earlier versions have saved, and knows where their cars are."""
+
+import base64
+import json
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from parking_agent.plates import Plate
+from parking_agent.stays import PARKED_NOTE, ParkedCar, StayBook
+from tangleway.negotiation import Element, ElementKind, Tariff
+from tangleway.runtime import MemoryJournal
+
+WITH_DOUBTS = [
+    json.loads(line)
+    for line in Path(__file__).with_name("stays_816b0e4a.jsonl").read_text("utf-8").splitlines()
+]
+"""One stay in each state of main's random days at 816b0e4a, and until when it was billed."""
+
+RELEASED = {
+    "stay": bytes(range(16)),
+    "car": bytes(32),
+    "bay": "bay-1",
+    "tariff": Tariff(elements=(Element(kind=ElementKind.TIME, price=600),)),
+    "since_us": 1,
+    "paid_until_us": 2,
+    "booked_until_us": 3,
+    "promised": 4,
+}
+"""A stay of 86395d08 and d4799dc2 without its flags. 440eed2 has saved no stays."""
+
+
+async def opened_twice(value: bytes) -> ParkedCar:
+    """Return a saved stay after a car park has loaded it, saved it, and restarted."""
+    journal, stay = MemoryJournal(), msgspec.msgpack.decode(value)["stay"]
+    await journal.note(PARKED_NOTE + stay.hex(), value)
+    for _ in range(2):
+        book = StayBook(journal)
+        await book.load(1)
+        await book.save(book.find(stay))
+    return book.find(stay)
+
+
+@pytest.mark.parametrize(("text", "billed_us"), WITH_DOUBTS, ids=range(len(WITH_DOUBTS)))
+async def test_a_stay_keeps_its_doubt(text: str, billed_us: int) -> None:
+    saved = msgspec.msgpack.decode(value := base64.b64decode(text))
+    parked = await opened_twice(value)
+    del saved["excused_in_doubt"]
+    assert parked.plate == msgspec.convert(saved.pop("plate"), Plate | None)
+    now = {name: getattr(parked, name) for name in saved}
+    assert msgspec.msgpack.decode(msgspec.msgpack.encode(now)) == saved
+    assert parked.unseen_exit_billed_us == billed_us
+
+
+@pytest.mark.parametrize(
+    ("flags", "place"),
+    [
+        ({"is_in": False, "is_out": False}, "AtEntry"),
+        ({"is_in": True, "is_out": False}, "Inside"),
+        ({"is_in": True, "is_out": False, "out_since_us": 5}, "Inside"),
+        ({"is_in": True, "is_out": True, "out_since_us": 5, "left_us": 6}, "Gone"),
+    ],
+)
+async def test_a_released_stay_gets_its_place(flags: dict[str, int], place: str) -> None:
+    parked = await opened_twice(msgspec.msgpack.encode(RELEASED | flags))
+    assert type(parked.place).__name__ == place
+    assert {name: getattr(parked, name) for name in RELEASED | flags} == RELEASED | flags
