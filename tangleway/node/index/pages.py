@@ -171,11 +171,12 @@ def _bucket_bits(level: int) -> int:
 
 def _divide_into_pages(entries: npt.NDArray[np.void], level: int) -> Iterator[tuple[int, bytes]]:
     """Sort index entries by key, then by position, and divide them into pages."""
-    order = np.argsort(entries["key"], kind="stable")
-    entries = entries[order]
+    # Unlike indexing, `take` lets the node's thread work meanwhile.
+    entries = entries.take(np.argsort(entries["key"], kind="stable"))
     buckets = entries["key"] >> np.uint64(64 - _bucket_bits(level))
-    # No bucket has the number in front, so the first entry also starts a page.
-    starts = np.flatnonzero(np.diff(buckets, prepend=np.uint64(1 << 63)))
-    stops = [*starts[1:].tolist(), len(entries)]
-    for start, stop in zip(starts.tolist(), stops, strict=True):
+
+    start = 0
+    while start < len(entries):
+        stop = int(buckets.searchsorted(buckets[start], "right"))
         yield int(buckets[start]), entries[start:stop].tobytes()
+        start = stop
