@@ -266,8 +266,8 @@ async def test_a_full_disk_stops_it_and_nothing_is_half_done(tmp_path: Path) -> 
     async with running_node(tmp_path) as site, site.client() as client:
         await client.submit(site.pay(ANN, BEN, sequence=0))
         assert site.process is not None
-        log_size = (tmp_path / "data" / "log.sqlite-wal").stat().st_size
-        limit_file_size(site.process.pid, log_size + 8_192)
+        written = (tmp_path / "data" / "log.sqlite-wal").read_bytes().rstrip(b"\0")
+        limit_file_size(site.process.pid, len(written) + 8_192)
         records = [site.pay(ANN, BEN, sequence=1 + number) for number in range(200)]
         submitting = asyncio.create_task(client.submit(records))
         await asyncio.to_thread(site.process.wait, 20)

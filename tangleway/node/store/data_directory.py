@@ -6,6 +6,7 @@ lack records that were already signed; it remains one until `confirm_latest`. An
 """
 
 import contextlib
+import os
 import shutil
 from hashlib import shake_128
 from pathlib import Path
@@ -26,6 +27,10 @@ RESERVE_BYTES = 8 * 1_024 * 1_024
 
 RESERVE_BUDGET_MIN = 100_000_000
 """Smallest size limit with that file, which takes less than a tenth of it then. [bytes]"""
+
+WRITE_AHEAD_BYTES = 6 * 1_024 * 1_024
+"""Size that the log's write-ahead file gets at the start. In use it would grow to about this size
+anyway, and then be overwritten from its beginning. [bytes]"""
 
 
 class DataDirectory:
@@ -106,6 +111,24 @@ class DataDirectory:
         """Free the reserved disk space, so that a ledger on a full disk can be pruned."""
         with contextlib.suppress(OSError):
             (self.path / RESERVE).unlink()
+
+    def extend_write_ahead_file(self) -> None:
+        """Give the open log's write-ahead file its usual size, unless there is no reserve.
+
+        Syncing a file that has grown takes twice as long as syncing an overwritten part. Without
+        this, a node's first thousand batches would be slow. SQLite ignores the appended zeros.
+        """
+        if not (self.path / RESERVE).exists():
+            return
+
+        path = self.log.with_name(f"{self.log.name}-wal")
+        with contextlib.suppress(OSError):  # With a database server, there is no such file.
+            missing = WRITE_AHEAD_BYTES - path.stat().st_size
+            if missing > 0 and shutil.disk_usage(self.path).free > 2 * WRITE_AHEAD_BYTES:
+                with path.open("ab") as file:
+                    file.write(bytes(missing))
+                    file.flush()
+                    os.fsync(file.fileno())
 
     def _identity(self) -> str:
         found = self._home.stat()

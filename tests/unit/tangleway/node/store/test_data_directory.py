@@ -2,12 +2,20 @@
 
 import os
 import shutil
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from ledger_core import RECORD_SIZE
 from tangleway.node import DataInUseError, LogWriteError
-from tangleway.node.store.data_directory import DataDirectory
+from tangleway.node.log.local_log import LocalLog
+from tangleway.node.log.port import LogEntry
+from tangleway.node.store.data_directory import (
+    RESERVE_BUDGET_MIN,
+    WRITE_AHEAD_BYTES,
+    DataDirectory,
+)
 
 
 def test_it_is_made_when_it_is_not_there(tmp_path: Path) -> None:
@@ -65,3 +73,34 @@ def test_a_damaged_note_is_that_of_a_copy(tmp_path: Path) -> None:
         content = directory.home_is.read_bytes()
         directory.home_is.write_bytes(bytes([content[0] | 0x80]) + content[1:])
         assert directory.is_copy
+
+
+@pytest.mark.parametrize("written_before", [0, 2])
+async def test_an_extended_write_ahead_file_loses_no_batch_in_a_crash(
+    tmp_path: Path, written_before: int
+) -> None:
+    """Batches from before and after the zeros are found in the files of a running node."""
+    entries = [LogEntry(first=n, at_us=n, records=bytes([n]) * RECORD_SIZE) for n in range(5)]
+    with DataDirectory(tmp_path / "live") as directory:
+        LocalLog(directory.log).close()  # The next write-ahead file begins empty.
+        with closing(LocalLog(directory.log)) as log:
+            for entry in entries[:written_before]:
+                await log.append(entry)
+            directory.keep_reserve(budget_bytes=None)
+            directory.extend_write_ahead_file()
+            for entry in entries[written_before:]:
+                await log.append(entry)
+            shutil.copytree(directory.path, tmp_path / "crashed")
+
+    assert (tmp_path / "crashed" / "log.sqlite-wal").stat().st_size == WRITE_AHEAD_BYTES
+    with closing(LocalLog(tmp_path / "crashed" / "log.sqlite")) as log:
+        assert list(log.entries()) == entries
+
+
+def test_a_small_budget_leaves_no_room_for_an_extended_write_ahead_file(tmp_path: Path) -> None:
+    """The log takes only what it has written."""
+    with DataDirectory(tmp_path) as directory, closing(LocalLog(directory.log)) as log:
+        before = log.disk_bytes()
+        directory.keep_reserve(budget_bytes=RESERVE_BUDGET_MIN - 1)
+        directory.extend_write_ahead_file()
+        assert log.disk_bytes() == before
