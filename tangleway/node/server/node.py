@@ -20,9 +20,9 @@ raises an error, and no client gets a verdict for the batch.
 """
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from random import Random
 
+import msgspec
 import numpy as np
 
 from ledger_core import Records, Verdict
@@ -74,8 +74,20 @@ OF_THE_LATEST = (AskAccount, AskHistory, AskHold, AskReceipt, AskTips, AskTransa
 return a used sequence number or omit a recent payment."""
 
 
-@dataclass(slots=True)
-class _Judged:
+class _BatchTimes(msgspec.Struct, frozen=True, kw_only=True):
+    """How long a batch took. [µs]"""
+
+    ended_us: int
+    """When its verdicts were ready to be sent."""
+    spent_us: int
+    """The time from taking the batch until then."""
+    judging_us: int
+    """The part of that time for signatures and rules."""
+    worked_us: int
+    """The processor time for them."""
+
+
+class _Judged(msgspec.Struct, frozen=True, kw_only=True):
     """A judged batch whose indexes, events and measurements are not updated yet."""
 
     batch: SubmissionBatch
@@ -89,11 +101,11 @@ class _Judged:
     """The log entry with the accepted records."""
     answered: list[PendingSubmission]
     """The submissions that have all their verdicts now."""
-    ended_us: int
-    judging_us: int
-    """The time for signatures and rules. [µs]"""
-    worked_us: int
-    """The processor time for them. [µs]"""
+    times: _BatchTimes
+
+    @property
+    def has_refusals(self) -> bool:
+        return len(self.accepted) < len(self.codes)
 
 
 class Node:
@@ -279,8 +291,17 @@ class Node:
         answered = batch.distribute(verdicts, positions.tobytes())
         ended_us = self._clock()
         self._spent_us = ended_us - started_us
+        times = _BatchTimes(
+            ended_us=ended_us, spent_us=self._spent_us, judging_us=judging_us, worked_us=worked_us
+        )
         self._judged = _Judged(
-            batch, records, codes, accepted, entry, answered, ended_us, judging_us, worked_us
+            batch=batch,
+            records=records,
+            codes=codes,
+            accepted=accepted,
+            entry=entry,
+            answered=answered,
+            times=times,
         )
         return [self._reply(submission) for submission in answered]
 
@@ -295,37 +316,35 @@ class Node:
         if judged.entry is not None:
             self._indexer.add(judged.entry)
             events.append(self._announcer.accepted(judged.entry))
+
         # Verdicts with numbers above ALREADY_ACCEPTED are refusals.
-        if (
-            len(judged.accepted) < len(judged.codes)
-            and (judged.codes > Verdict.ALREADY_ACCEPTED).any()
-        ):
+        if judged.has_refusals and (judged.codes > Verdict.ALREADY_ACCEPTED).any():
             event = self._announcer.refused(judged.records, judged.codes, at_us=self.gate.at_us)
             events.append(event)
+            for peer in judged.batch.forgers(judged.codes):
+                self._classifier.distrust(peer)
+
         self._measure(judged)
         return events
 
     def _measure(self, judged: _Judged) -> None:
         """Record what a batch has cost, for the next turns and for the metrics."""
-        looked_up = []
-        if len(judged.accepted) < len(judged.codes):
-            # This also distrusts the connections that have sent invalid signatures.
-            looked_up = judged.batch.looked_up(judged.codes, distrust=self._classifier.distrust)
+        times = judged.times
         self._admission.record_duration(
             judged.batch.cost,
-            self._spent_us / 1e6,
-            judging_s=judged.judging_us / 1e6,
-            worked_s=judged.worked_us / 1e6,
-            looked_up=looked_up,
+            times.spent_us / 1e6,
+            judging_s=times.judging_us / 1e6,
+            worked_s=times.worked_us / 1e6,
+            looked_up=judged.batch.looked_up(judged.codes) if judged.has_refusals else (),
         )
 
         self.counts.batches += 1
         self.counts.judged += len(judged.codes)
         self.counts.batch_records.add(len(judged.codes))
         self.counts.count(judged.codes.tobytes())
-        self.counts.validation_us.add(judged.judging_us)
+        self.counts.validation_us.add(times.judging_us)
         self.counts.submission_us.add_all(
-            [judged.ended_us - submission.received_us for submission in judged.answered]
+            [times.ended_us - submission.received_us for submission in judged.answered]
         )
 
     def stop(self) -> list[Message]:

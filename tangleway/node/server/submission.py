@@ -8,11 +8,12 @@ Submissions wait in *lanes*, one queue for each issuer and connection (see `admi
 there is measured in *cost*: 1 for a record, and more if it has a payload (`COST_UNIT`).
 """
 
-from collections.abc import Callable
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from hashlib import sha256
 from itertools import accumulate, pairwise
 
+import msgspec
 import numpy as np
 import numpy.typing as npt
 
@@ -272,8 +273,7 @@ class PendingSubmission:
         return start, stop, cost
 
 
-@dataclass(frozen=True, slots=True)
-class SubmissionPiece:
+class SubmissionPiece(msgspec.Struct, frozen=True):
     """Consecutive records of a submission that go into one batch."""
 
     submission: PendingSubmission
@@ -370,8 +370,7 @@ def _split_payloads(header: SubmitRecords, content: bytes) -> dict[int, bytes]:
     }
 
 
-@dataclass(frozen=True, slots=True)
-class SubmissionBatch:
+class SubmissionBatch(msgspec.Struct, frozen=True):
     """The records that are judged and written to the log together."""
 
     pieces: list[SubmissionPiece]
@@ -424,25 +423,35 @@ class SubmissionBatch:
         assert start == len(codes), "every record of the batch has one verdict"
         return answered
 
-    def looked_up(self, codes: Codes, *, distrust: Callable[[bytes], None]) -> list[LookedUp]:
+    def looked_up(self, codes: Codes) -> list[LookedUp]:
         """Return how many records had to be looked up on disk, by submission.
 
         Args:
             codes: The verdicts of this batch, shape (n,).
-            distrust: Called with each connection that has sent an invalid signature.
         """
-        looked_up = LOOKED_UP[codes]
-        forged = codes == Verdict.BAD_SIGNATURE
-        found: list[LookedUp] = []
-        if not (looked_up | forged).any():
-            return found
+        return [
+            LookedUp(piece.submission.lane, piece.count, lookups)
+            for piece, lookups in self._count_by_piece(LOOKED_UP[codes])
+        ]
+
+    def forgers(self, codes: Codes) -> list[bytes]:
+        """Return the connections that have sent invalid signatures.
+
+        Args:
+            codes: The verdicts of this batch, shape (n,).
+        """
+        is_forged = codes == Verdict.BAD_SIGNATURE
+        return [piece.submission.peer for piece, _ in self._count_by_piece(is_forged)]
+
+    def _count_by_piece(self, chosen: Mask) -> Iterator[tuple[SubmissionPiece, int]]:
+        """Yield each piece that contains chosen records, with their number."""
+        marks = chosen.tobytes()
+        if True not in marks:
+            return
+
         start = 0
         for piece in self.pieces:
             stop = start + piece.count
-            lookups = int(looked_up[start:stop].sum())
-            if lookups:
-                found.append(LookedUp(piece.submission.lane, piece.count, lookups))
-            if forged[start:stop].any():
-                distrust(piece.submission.peer)
+            if count := marks.count(True, start, stop):
+                yield piece, count
             start = stop
-        return found
