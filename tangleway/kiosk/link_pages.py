@@ -110,9 +110,7 @@ class LinkPages:
             limit = self._kiosk.currency.parse(typed.replace(",", "."))
         if not limit:
             raise ReservationDeclinedError(Reason.NO_LIMIT)
-        self._ids.expect(
-            card, seller=shown.seller, place=shown.place, daily_limit=limit, is_present=False
-        )
+        self._ids.request_link(card, seller=shown.seller, place=shown.place, daily_limit=limit)
 
     async def _show_request(self, request: web.Request) -> web.Response:
         """Ask for the id, call for it again, or ask whether it is the visitor's."""

@@ -51,13 +51,21 @@ class PresenceCheck:
     Args:
         payers: The prepaid cards of the requests.
         shown_us: When the id was first shown. [µs since the Unix epoch]
+        pause_max_calls: See `PAUSE_MAX_CALLS`.
     """
 
     def __init__(
-        self, payers: Collection[str], *, is_car: bool, shown_us: int, now_us: int
+        self,
+        payers: Collection[str],
+        *,
+        is_car: bool,
+        shown_us: int,
+        now_us: int,
+        pause_max_calls: int = PAUSE_MAX_CALLS,
     ) -> None:
         self._remaining = set(payers)
         self._call_us = CAR_CALL_US if is_car else CARD_CALL_US
+        self._pause_max_us = pause_max_calls * self._call_us
         self._delay_us = CAR_ID_DELAY_US if is_car else 0
         self._shown_us = shown_us
         self._answers = 0
@@ -94,7 +102,7 @@ class PresenceCheck:
     def _plan_call(self, *, after_us: int) -> None:
         chance, half = SystemRandom(), (len(self._remaining) + 1) // 2
         self._called = set(chance.sample(list(self._remaining), half))
-        pause_us = SAME_SHOWING_US + chance.randint(0, PAUSE_MAX_CALLS * self._call_us)
+        pause_us = SAME_SHOWING_US + chance.randint(0, self._pause_max_us)
         self._from_us = after_us + pause_us
         self._until_us = self._from_us + self._call_us
 
@@ -136,7 +144,12 @@ class LinkRequests:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
+        self._pause_max_calls = PAUSE_MAX_CALLS
         self._by_payer: dict[str, LinkRequest] = {}
+
+    def call_without_pauses(self) -> None:
+        """Make the calls as early as possible. This is only safe if no stranger can ask."""
+        self._pause_max_calls = 0
 
     def add(
         self, payer: str, *, seller: str, place: str, daily_limit: int, is_present: bool
@@ -191,8 +204,13 @@ class LinkRequests:
 
         # One check at a time, or the same showings could answer the calls of two.
         if not any(check.remaining(now_us) for check in checks):
-            payers = [each.payer for each in newcomers]
-            check = PresenceCheck(payers, is_car=is_car, shown_us=shown_us, now_us=now_us)
+            check = PresenceCheck(
+                [each.payer for each in newcomers],
+                is_car=is_car,
+                shown_us=shown_us,
+                now_us=now_us,
+                pause_max_calls=self._pause_max_calls,
+            )
             for each in newcomers:
                 each.id_hash, each.is_car, each.check = id_hash, is_car, check
 

@@ -246,7 +246,7 @@ class Story:
             for card, bay in zip(cards, self.bays, strict=False):
                 place = {"seller": "mill", "place": str(bay)}
                 if (request := ids.request_of(card, **place)) is None:
-                    ids.expect(card, **place, daily_limit=1, is_present=False)
+                    ids.request_link(card, **place, daily_limit=1)
                 elif request.read_us:  # By chance, a driver may answer the calls.
                     shown = {ids.hash_of(token): n for token, n in self.showings.items()}
                     assert shown[request.id_hash] > ANSWERS_NEEDED, "a stranger has got an id"

@@ -103,7 +103,7 @@ async def test_a_card_that_pays_answers_no_call(street: Street) -> None:
     """Its owner holds it up too early, and then by chance just when a stranger is called."""
     ids, clock = street.ids, street.at.town.clock
     await link(ids, street.readers, await street.at.card())
-    ids.expect("stranger", seller="mill", place="left", daily_limit=1, is_present=False)
+    ids.request_link("stranger", seller="mill", place="left", daily_limit=1)
     with pytest.raises(RefusedError, match="no car"):
         await street.readers.present(replace(TAP, outlets=()))
     request = ids.request_of("stranger", seller="mill", place="left")

@@ -3,7 +3,8 @@
 import pytest
 
 from ledger_core.units import US_PER_S
-from tangleway.kiosk.link_requests import LinkRequest, LinkRequests
+from tangleway.kiosk import KioskSettings
+from tangleway.kiosk.link_requests import ANSWERS_NEEDED, LinkRequest, LinkRequests
 from tangleway.runtime import ManualClock
 
 STRANGERS = [f"stranger {number}" for number in range(50)]
@@ -103,3 +104,30 @@ def test_a_car_may_send_its_id_after_the_call(plugged_s: int, *, is_answer: bool
     outlet.wait(plugged_s + 20)
     outlet.show(ago_s=20)
     assert ("anna" in outlet.open) is is_answer
+
+
+@pytest.mark.parametrize(
+    ("address", "listen", "is_local"),
+    [
+        ("http://127.0.0.1:8080", "127.0.0.1:8080", True),
+        ("http://127.0.0.1:8080", "0.0.0.0:8080", False),
+        ("https://charge.example", "127.0.0.1:8080", False),
+    ],
+)
+def test_only_a_kiosk_that_no_stranger_reaches_is_local(
+    address: str, listen: str, *, is_local: bool
+) -> None:
+    settings = KioskSettings(card="", sellers=("mill",), address=address, listen=listen)
+    assert settings.is_local is is_local
+
+
+def test_a_local_kiosk_calls_after_the_shortest_pause(outlet: Outlet) -> None:
+    outlet.requests = LinkRequests(outlet.clock)
+    outlet.requests.call_without_pauses()
+    outlet.ask("anna")
+    for _ in range(1 + ANSWERS_NEEDED):
+        shown_us = outlet.clock.now_us()
+        requests = outlet.open.values()
+        outlet.requests.record_id(requests, "id", is_car=outlet.is_car, shown_us=shown_us)
+        outlet.wait(5)
+    assert outlet.proved == ["anna"]
