@@ -1,16 +1,17 @@
 """The border at which reasons become values: no other module reads the text or the code of one.
 
 A reason is for people. But some reasons also report a fact that the partner must know: the exit is
-open, the cable is out, a person has pressed the charger's button. This module translates them once,
-when a message arrives or when an old journal is read. The results are `Memory.ending` for a buyer,
-and `Memory.leaves` for a car park.
+open, the cable is out, a person has pressed the charger's button. So a seller sends a code
+beside each sentence. Its buyer saves the result as `Memory.ending`, and a car park `Memory.leaves`.
 
-Programs of earlier software releases (*released* ones) send and save only sentences. These never
-change, so the tables here must keep their wording.
+Programs of earlier software releases (*released* ones) send and save only sentences. This module
+translates these once, when a message arrives or when an old journal is read. They never change, so
+the tables for them must keep their wording.
 """
 
 import re
 from enum import StrEnum
+from typing import Self
 
 from tangleway.negotiation.messages import (
     ENTRY_OPENS,
@@ -73,10 +74,41 @@ BY_CODE = {
 }
 """The meaning of each code with which a seller ends a delivery."""
 
-BY_SENTENCE = {
+BY_ANSWER = {
     WAY_IS_FREE: Ending.EXIT_IS_FREE,
     PAY_LATER: Ending.PAYS_LATER,
     ENTRY_OPENS: Ending.ENTRY_OPENS,
+}
+"""The meaning of the constants with which a car park's backend answers instead of an offer."""
+
+OF_SELLERS = frozenset({*BY_ANSWER.values(), Ending.PLACE_TAKEN, Ending.CAR_GONE})
+"""What a closing message can report. A seller cannot claim that its buyer has `STOPPED`."""
+
+
+class PlaceTakenReason(str):
+    """A seller's sentence, in any wording, that means `Ending.PLACE_TAKEN`."""
+
+    __slots__ = ()
+
+    def __str__(self) -> Self:
+        """Keep the type, also as the text of an error."""
+        return self
+
+
+def ending_to_send(refusal: str) -> Ending:
+    """Return the code that a seller sends beside the refusal of its backend."""
+    if isinstance(refusal, PlaceTakenReason):
+        return Ending.PLACE_TAKEN
+    return BY_ANSWER.get(refusal, Ending.OTHER)
+
+
+def ending_received(code: str) -> Ending:
+    """Return what a seller's code reports; that of a later version counts as `OTHER`."""
+    return Ending(code) if code in OF_SELLERS else Ending.OTHER
+
+
+BY_SENTENCE = {
+    **BY_ANSWER,
     "the seller did not offer the requested place": Ending.OTHER_PLACE,
     "the car takes no more power: it is full, or has stopped by itself": Ending.FULL,
     "energy flows, but the car does not report that it charges": Ending.WRONG_CAR,
@@ -89,14 +121,14 @@ BY_SENTENCE = {
     "the agreed time is over": Ending.USED_UP,
     "the hold ends soon": Ending.USED_UP,
 } | {f"the charger has ended the session: {code}": ending for code, ending in BY_CODE.items()}
-"""The meaning of the fixed sentences of car parks and of released programs."""
+"""The meaning of the fixed sentences of released programs."""
 
 TAKEN = re.compile(r"(the car at )?(outlet|bay) .+ (is occupied|is taken by|was served for).*")
-"""The sentences with which sellers refuse a place that another account has. They name the place."""
+"""The sentences with which released sellers refuse a place that another account has."""
 
 
 def ending_in(sentence: str, code: StopReason | None = None) -> Ending:
-    """Return what a reason reports; its sentence counts only if it has no code."""
+    """Return what a reason without an `Ending` reports; its sentence counts if it has no code."""
     if code is not None:
         return BY_CODE.get(code, Ending.OTHER)
     if TAKEN.fullmatch(sentence):

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.negotiation.endings import PlaceTakenReason
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.errors import PlaceTakenError
 from tangleway.runtime.notes import NoteStore
@@ -159,9 +160,8 @@ class PlaceAccess(Occupancies):
         is_current = place.dialogue == dialogue or self.yields(place)
         is_outdated = self.has_other_payer(place.name, buyer) and not is_current
         if is_outdated or self._why_for_others(place, buyer):
-            raise PlaceTakenError(
-                f"{place.kind} {place.name!r} is taken by a car that another account pays for"
-            )
+            taken = f"{place.kind} {place.name!r} is taken by a car that another account pays for"
+            raise PlaceTakenError(PlaceTakenReason(taken))
         if self.yields(place):
             place.release(place.dialogue)
         place.occupy(dialogue)
@@ -222,8 +222,7 @@ class PlaceAccess(Occupancies):
         """Return why a place is sold to nobody now; empty if it is free."""
         if place.state is PlaceState.FREE or self.yields(place):
             return ""
-        title = f"{place.kind} {place.name!r}"
-        return f"{title} is {place.state}" + (place.fault and f": {place.fault}")
+        return place.refusal(place.fault and f": {place.fault}")
 
     def _why_for_others(self, place: ServicePlace, buyer: bytes) -> str:
         """Return why a place is only sold to other accounts; empty if it is not."""
@@ -236,9 +235,9 @@ class PlaceAccess(Occupancies):
         served = f"the car at {title} was served for another account: {self._texts.served}"
         until_us = self._cars[place.name].claimed_until_us
         if until_us is None:
-            return served
+            return PlaceTakenReason(served)
         minutes = math.ceil((until_us - self._clock.now_us()) / US_PER_S / S_PER_MINUTE)
-        return f"{served}, or wait {minutes} min" if minutes > 0 else ""
+        return PlaceTakenReason(f"{served}, or wait {minutes} min") if minutes > 0 else ""
 
     def is_open_to(self, place: ServicePlace, buyer: bytes) -> bool:
         """Return whether neither a claim nor a list of accounts excludes a buyer from a place."""

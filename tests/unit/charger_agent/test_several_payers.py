@@ -9,7 +9,7 @@ from charger_agent.between_bills import UNPLUG_S
 from charger_agent.trade import TAKE_OVER_S, ChargingTrade
 from charger_agent.visit import GRACE_S, SHORT_GRACE_S
 from tangleway.negotiation import Ending, Memory, StopReason
-from tangleway.negotiation.endings import ending_in
+from tangleway.negotiation.endings import ending_in, ending_to_send
 from tangleway.runtime import DeliveryOverError, DriverSilentError, PlaceTakenError
 from tangleway.runtime.occupancy import ACCOUNTS_MAX
 from tests.market.town import key_of
@@ -294,7 +294,8 @@ async def test_each_refusal_of_a_taken_outlet_has_its_code() -> None:
         refusals.append(bench.ask("anna"))
         with pytest.raises(PlaceTakenError) as taken:
             await bench.trade.arrived(early)
-    assert {ending_in(each) for each in (*refusals, str(taken.value))} == {Ending.PLACE_TAKEN}
+    for each in (*refusals, str(taken.value)):
+        assert ending_to_send(each) == ending_in(each) == Ending.PLACE_TAKEN
 
 
 async def test_a_saved_bill_without_a_buyer_is_the_payers() -> None:

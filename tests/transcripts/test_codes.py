@@ -1,0 +1,79 @@
+"""A buyer acts on a seller's codes; it reads sentences only from sellers that send none."""
+
+import msgspec
+import pytest
+
+from tangleway.negotiation import (
+    ENTRY_OPENS,
+    PAY_LATER,
+    WAY_IS_FREE,
+    Cancel,
+    Ending,
+    Failure,
+    Refuse,
+    StopReason,
+    unseal,
+)
+from tangleway.negotiation.endings import PlaceTakenReason
+from tangleway.runtime import PlaceTakenError
+from tests.transcripts.cast import CALL
+from tests.transcripts.scenes import (
+    accepted_buyer,
+    accepted_seller,
+    called_buyer,
+    called_seller,
+    delivering_seller,
+    started_buyer,
+    started_seller,
+)
+from tests.transcripts.transcript import Crashes, Does, Happening, Hears, Transcript
+
+OCCUPIED = "outlet '1' is occupied"
+
+
+def answer(scene: Transcript, happening: Happening, *, reads_codes: bool = True) -> dict:
+    """Return the fields of the message that a seller sends next."""
+    scene.memory.call = msgspec.structs.replace(CALL, reads_codes=reads_codes)
+    return msgspec.to_builtins(unseal((scene >> happening).played().memory.last_frame).body)
+
+
+@pytest.mark.parametrize("scene", [called_seller, accepted_seller])
+@pytest.mark.parametrize(
+    ("reason", "ending"),
+    [
+        (PlaceTakenReason("somebody is here"), "place_taken"),
+        (str(PlaceTakenError(PlaceTakenReason("somebody is here"))), "place_taken"),
+        (WAY_IS_FREE, "exit_is_free"),
+        (PAY_LATER, "pays_later"),
+        (ENTRY_OPENS, "entry_opens"),
+        ("outlet '1' is faulted: its socket is occupied by a wasp", "other"),
+    ],
+)
+def test_a_refusal_has_a_code(scene, reason, ending):
+    sent = answer(scene(), Does("declined", reason))
+    assert (sent["reason"], sent["ending"]) == (reason, ending)
+    assert "ending" not in answer(scene(), Does("declined", reason), reads_codes=False)
+
+
+def test_other_ends_have_a_code():
+    assert answer(called_seller(), Crashes())["ending"] == "car_gone"
+    assert answer(started_seller(), Does("hold_seen", None))["ending"] == "other"
+    assert answer(delivering_seller(), Does("stop", "out", why=StopReason.CABLE))["why"] == "cable"
+
+
+@pytest.mark.parametrize(
+    ("scene", "kind"), [(called_buyer, Refuse), (accepted_buyer, Cancel), (started_buyer, Failure)]
+)
+@pytest.mark.parametrize(
+    ("reason", "code", "ending"),
+    [
+        ("somebody is here", "place_taken", Ending.PLACE_TAKEN),
+        (OCCUPIED, "other", Ending.OTHER),
+        (OCCUPIED, "of a later version", Ending.OTHER),
+        (OCCUPIED, "stopped", Ending.OTHER),
+        (OCCUPIED, msgspec.UNSET, Ending.PLACE_TAKEN),
+    ],
+)
+def test_a_sentence_counts_only_without_a_code(scene, kind, reason, code, ending):
+    played = (scene() >> Hears(kind(reason=reason, ending=code))).played()
+    assert played.memory.ending is ending
