@@ -58,8 +58,7 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
     since. [s]"""
     sent_us: int = 0
     """When the site has sent this, by the machine's uncorrected clock; 0 for just now. A kiosk that
-    is frozen gets it late. `received` converts it to the kiosk's clock. [µs since the Unix epoch]
-    """
+    is frozen gets it late. `on_kiosk_clock` converts it. [µs since the Unix epoch]"""
     station: tuple[str, ...] = ()
     """All outlets of the station."""
     is_certain: bool = False
@@ -72,14 +71,14 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
     other_cables_s: tuple[int, ...] = ()
     """The same for cables at faulty outlets, and at connectors that are no outlets. [s]"""
 
-    def received(self, now_us: int) -> Self:
+    def on_kiosk_clock(self, now_us: int) -> Self:
         """Return this message with `sent_us` by the kiosk's clock, which shows `now_us`."""
         waited_s = max(0, SystemClock().now_us() - self.sent_us) // US_PER_S if self.sent_us else 0
         return msgspec.structs.replace(self, sent_us=now_us - waited_s * US_PER_S)
 
     @property
     def read_us(self) -> int:
-        """When the station has read the id; valid after `received`. [µs since the Unix epoch]"""
+        """When the station has read the id; valid after `on_kiosk_clock`. [µs since 1970]"""
         return self.sent_us - self.ago_s * US_PER_S
 
     @property
