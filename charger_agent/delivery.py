@@ -145,8 +145,7 @@ class OutletDelivery:
         self._log = site.log
         self._is_giving_way = False
 
-        car = site.places.get(self._name)
-        self._was_kept_in_vain = car is not None and car.was_kept_in_vain
+        self._was_kept_in_vain = site.places.was_kept_in_vain(self._name)
         grace_s = SHORT_GRACE_S if self._was_kept_in_vain else GRACE_S
         self._earned = EarnedTime(grace_s=grace_s, updated_at_s=self._age_s)
 
@@ -407,6 +406,8 @@ class OutletDelivery:
         self._count_earned_time()
         if self._earned.balance_s <= 0:
             site.places.note_missed(self._name)
+            if visit.has_left:
+                site.places.note_pulled_in_vain(self._name)
         if not is_other_car and visit.reading is not None and self._was_served:
             await self._record_purchase(visit.reading, is_seen=is_seen)
 
@@ -639,6 +640,12 @@ class OutletDelivery:
             or self._site.power.is_deferred(visit)
             or (self._was_kept_in_vain and is_starting)
         )
+
+    @property
+    def is_idle_on_grace(self) -> bool:
+        """Whether the buyer keeps the power from a connected car, and has no earned time left."""
+        has_car = self._site.places.has_car(self._name)
+        return has_car and self._is_power_kept_back and self._earned.balance_s <= 0
 
     def give_way_if_idle(self) -> None:
         """End the sale at its next reading, if it keeps the power back and has no time left."""

@@ -29,6 +29,9 @@ time is enough, and somebody without a car cannot keep the real driver from buyi
 buyer does not start, later reservations of this place are not binding: the first buyer that starts
 gets it. [real s]"""
 
+REPLUG_S = 30
+"""A cable that comes within this time after one was pulled is that of the same driver. [real s]"""
+
 LEFT_S = 600.0
 """How long a buyer's requests are restricted after its car has left. In this time, the buyer is
 only offered places where a car is present, unless it names a place. The reason: its agent may still
@@ -80,12 +83,31 @@ class PlaceAccess(Occupancies):
         self._detected_at_s: dict[str, float] = {}
         """When each place's latest car came, on the clock of `physics_s`; not saved. [real s]"""
         self._absent_buyers: dict[bytes, _AbsentBuyer] = {}
+        self._pulled_at_s: dict[str, float] = {}
+        """When a cable was last pulled from a sale that had earned no time. [real s]"""
 
     async def see(self, place: ServicePlace, *, has_car: bool) -> None:
         """Record whether there is a car at a place."""
-        if has_car and not self.has_car(place.name):
+        is_new = has_car and not self.has_car(place.name)
+        if is_new:
             self._detected_at_s[place.name] = physics_s(self._clock)
         await super().see(place, has_car=has_car)
+        if is_new and self.was_kept_in_vain(place.name):
+            self.note_missed(place.name)
+
+    def note_pulled_in_vain(self, name: str) -> None:
+        """Record that a driver has pulled the cable from a sale that had earned no time.
+
+        Only a driver at the place can do that. If the cable comes back, its next buyers get no more
+        time than after any other sale in vain.
+        """
+        self._pulled_at_s[name] = physics_s(self._clock)
+
+    def was_kept_in_vain(self, name: str) -> bool:
+        """Return whether a buyer has kept a place from its car, or from one that comes back now."""
+        car, pulled_at_s = self._cars.get(name), self._pulled_at_s.get(name, -math.inf)
+        is_replugging = physics_s(self._clock) < pulled_at_s + REPLUG_S
+        return is_replugging or (car is not None and car.was_kept_in_vain)
 
     async def note_served(self, name: str, buyer: bytes) -> None:
         """Record that a buyer was served at a place, with a claim until the car there has left."""

@@ -6,12 +6,13 @@ import msgspec
 import pytest
 
 from charger_agent.between_bills import UNPLUG_S
-from charger_agent.trade import TAKE_OVER_S, ChargingTrade
+from charger_agent.trade import REPLUG_ADVICE, TAKE_OVER_S, ChargingTrade
 from charger_agent.visit import GRACE_S, SHORT_GRACE_S
 from tangleway.negotiation import Ending, Memory, StopReason
 from tangleway.negotiation.endings import ending_in, ending_to_send
 from tangleway.runtime import DeliveryOverError, DriverSilentError, PlaceTakenError
 from tangleway.runtime.occupancy import ACCOUNTS_MAX
+from tangleway.runtime.place_access import REPLUG_S
 from tests.market.town import key_of
 from tests.unit.charger_agent.outlet_bench import Bench, billed_wh
 
@@ -153,7 +154,7 @@ async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str)
     async with Bench() as bench:
         stalled = await stall(bench, trick)
         await bench.wait(GRACE_S, stalled)
-        assert bench.ask("anna") == "outlet '1' is occupied"
+        assert bench.ask("anna") == f"outlet '1' is occupied: {REPLUG_ADVICE}"
         await bench.wait(110, stalled)
         assert isinstance(bench.ask("neighbour"), Memory)
         await bench.wait(1, stalled)  # An agreement alone ends nothing.
@@ -167,6 +168,47 @@ async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str)
         await bench.wait(1)
         await bench.wait(5, sale := await starting)
         assert billed_wh(sale) >= 50
+
+
+async def replug_after_stall(bench: Bench, *, out_s: int) -> Memory:
+    """Pull the cable from a stranger's idle sale. He buys again, before the cable is back."""
+    bench.device.plug_in()
+    await bench.wait(2)
+    stalled = await bench.start("stranger")
+    await bench.wait(1, stalled)
+    await bench.trade.pause(stalled.terms)
+    await bench.wait(10, stalled)
+    assert bench.ask("anna") == f"outlet '1' is occupied: {REPLUG_ADVICE}"
+
+    bench.device.has_car = False
+    with pytest.raises(DeliveryOverError, match="the cable was pulled"):
+        await bench.wait(2, stalled)
+    await bench.stop(stalled)
+    await bench.wait(out_s)
+    again = await bench.start("another key")
+    await bench.trade.pause(again.terms)
+    bench.device.plug_in()
+    await bench.wait(2, again)
+    return again
+
+
+async def test_a_driver_who_plugs_in_again_waits_for_seconds() -> None:
+    async with Bench() as bench:
+        stalled = await replug_after_stall(bench, out_s=3)
+        starting = asyncio.create_task(bench.start("anna"))
+        with pytest.raises(DeliveryOverError, match="has taken over"):
+            await bench.wait(SHORT_GRACE_S, stalled)
+        await bench.stop(stalled)
+        await bench.wait(1)
+        await bench.wait(5, sale := await starting)
+        assert billed_wh(sale) >= 50
+
+
+async def test_the_buyer_of_a_later_car_has_the_whole_grace() -> None:
+    async with Bench() as bench:
+        paused = await replug_after_stall(bench, out_s=REPLUG_S)
+        await bench.wait(GRACE_S - 10, paused)
+        assert "is occupied" in bench.ask("stranger")
 
 
 async def test_an_order_below_6_a_takes_no_outlet_out_of_service() -> None:
