@@ -29,8 +29,9 @@ time is enough, and somebody without a car cannot keep the real driver from buyi
 buyer does not start, later reservations of this place are not binding: the first buyer that starts
 gets it. [real s]"""
 
-REPLUG_S = 30
-"""A cable that comes within this time after one was pulled is that of the same driver. [real s]"""
+REPLUG_S = 180
+"""How long after a cable was pulled the next one counts as the same driver's, who may pay on a
+kiosk's page in between. [real s]"""
 
 LEFT_S = 600.0
 """How long a buyer's requests are restricted after its car has left. In this time, the buyer is

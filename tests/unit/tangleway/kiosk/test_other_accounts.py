@@ -72,6 +72,31 @@ async def test_the_driver_takes_over_from_a_sale_without_power(
             assert "has taken over" in (await deal.result()).reason
 
 
+async def test_a_visitor_who_plugs_in_again_takes_over_within_a_minute(
+    town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The stranger is the first to buy for each cable, and asks for one watt."""
+    await town.grant("stranger")
+    needs = Needs(energy_wh=5_000, place="left")
+    async with town_kiosk(town, "mill") as at, shopper(town, "stranger") as stranger:
+        stranger.desk.goes_on, other = True, stranger.runtime.key_pair.public_key
+        monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda _, account: account != other)
+        await plug(shop)
+        first = await stranger.agree(Service.CHARGE, needs)
+        assert await first.begin(1)
+        await town.clock.sleep(30)
+
+        await plug(shop, is_in=False)
+        await first.result()
+        second = await stranger.agree(Service.CHARGE, needs)
+        assert await second.begin(1)
+        live = await pay(at, "visitor")
+        await plug(shop)
+        async with town.clock.timeout(60):
+            await until_charging(at, live)
+        assert "has taken over" in (await second.result()).reason
+
+
 async def test_a_visitor_can_pay_while_an_account_holds_the_empty_outlet(
     town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
