@@ -101,7 +101,7 @@ class PastSales:
             [each for each in (*surplus, *expired) if each.number != sale.number]
         )
 
-    async def tend(self) -> None:
+    async def forget_old_daily(self) -> None:
         """Delete old sales now and once a day, until this is cancelled."""
         while True:
             await self.forget_old()

@@ -212,13 +212,24 @@ class BankPayments:
         return state.captured
 
     async def _capture_or_cancel(self, payment: BankPayment, amount: int) -> None:
-        # The operator's account may have a higher minimum, but it has accepted the authorised sum.
+        """Capture at least an amount; cancel the payment if nothing is due or can be captured."""
         least, authorised = self.provider.minimum(payment.order.currency), payment.order.amount
-        for captured in (min(max(amount, least), authorised), authorised) if amount else ():
-            with suppress(SumTooSmallError):
-                await self.provider.capture(payment.payment_id, captured)
-                return
-        await self.provider.cancel(payment.payment_id)
+        if not amount:
+            await self.provider.cancel(payment.payment_id)
+            return
+        if await self._try_to_capture(payment, min(max(amount, least), authorised)):
+            return
+        # The operator's account may have a higher minimum, but it has accepted the authorised sum.
+        if not await self._try_to_capture(payment, authorised):
+            await self.provider.cancel(payment.payment_id)
+
+    async def _try_to_capture(self, payment: BankPayment, amount: int) -> bool:
+        """Capture an amount; return False if it is too small for the provider."""
+        try:
+            await self.provider.capture(payment.payment_id, amount)
+        except SumTooSmallError:
+            return False
+        return True
 
     async def _refund_excess(self, payment: BankPayment, due: int) -> int:
         """Refund money that was captured but is not due; return what the kiosk keeps."""

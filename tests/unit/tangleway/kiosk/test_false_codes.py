@@ -1,32 +1,51 @@
 """A false code can lead to the page of another visitor's sale, which no stranger may steer."""
 
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 from charger_agent import Pricing
-from tests.market.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
+from tests.market.shops import ENERGY_PRICE, Settings, car_park, charger, open_shop, tariff
 from tests.market.town import GRANT, Town
-from tests.market.town_kiosk import SAME_PRICE, town_kiosk
+from tests.market.town_kiosk import SAME_PRICE, TownKiosk, town_kiosk
 from tests.unit.tangleway.kiosk.test_own_debts import OUTLETS
-from tests.visitor_phone import phone_of
+from tests.visitor_phone import Phone, phone_of
+
+SQUARE = car_park(pricing=SAME_PRICE)
+
+MILL = charger(outlets=OUTLETS, pricing=Pricing(tariff=tariff(energy=ENERGY_PRICE), load_percent=0))
+
+
+@asynccontextmanager
+async def kiosk_and_two_phones(
+    town: Town, seller: Settings, folder: Path
+) -> AsyncIterator[tuple[TownKiosk, Phone, Phone]]:
+    async with (
+        town.playing(limit_s=100_000),
+        open_shop(town, seller),
+        town_kiosk(town, seller.name) as at,
+        at.phones(folder) as settings,
+        phone_of(settings) as first,
+        phone_of(settings) as second,
+    ):
+        yield at, first, second
+
+
+async def buy(at: TownKiosk, phone: Phone, page: str, *, until: str = 'value="stop"') -> str:
+    """Pay on a page with a new card, and return the path of the sale's page."""
+    phone.code = await at.cards.issue(GRANT)
+    await phone.load(page)
+    await phone.tap(code=phone.code)
+    await phone.until(until)
+    return phone.address[phone.address.index("/sale/") :]
 
 
 async def test_a_visitor_cannot_leave_with_another_stay(town: Town, tmp_path: Path) -> None:
     """The own stay would go on until its money is used up."""
-    async with (
-        town.playing(limit_s=100_000),
-        open_shop(town, car_park(pricing=SAME_PRICE)),
-        town_kiosk(town, "square") as at,
-        at.phones(tmp_path) as settings,
-        phone_of(settings) as thief,
-        phone_of(settings) as visitor,
-    ):
-        for phone in (thief, visitor):
-            phone.code = await at.cards.issue(GRANT)
-            await phone.load("/at/square")
-            await phone.tap(code=phone.code)
-            await phone.until("I am at the exit")
-        own = visitor.address.removeprefix(settings.address)
-        shown = await visitor.load(thief.address.removeprefix(settings.address))
+    async with kiosk_and_two_phones(town, SQUARE, tmp_path) as (at, thief, visitor):
+        false_code = await buy(at, thief, "/at/square", until="I am at the exit")
+        own = await buy(at, visitor, "/at/square", until="I am at the exit")
+        shown = await visitor.load(false_code)
         assert "This phone does not know whose car this is" in shown
         assert "I am at the exit" not in shown
         assert "I am at the exit" in await visitor.tap(code=visitor.code)
@@ -34,18 +53,8 @@ async def test_a_visitor_cannot_leave_with_another_stay(town: Town, tmp_path: Pa
 
 
 async def test_a_stranger_stops_no_charge(town: Town, tmp_path: Path) -> None:
-    async with (
-        town.playing(limit_s=100_000),
-        open_shop(town, charger()),
-        town_kiosk(town, "mill") as at,
-        at.phones(tmp_path) as settings,
-        phone_of(settings) as visitor,
-        phone_of(settings) as stranger,
-    ):
-        await visitor.load("/at/mill/left")
-        await visitor.tap(code=await at.cards.issue(GRANT))
-        await visitor.until('value="stop"')
-        await stranger.load(visitor.address.removeprefix(settings.address))
+    async with kiosk_and_two_phones(town, MILL, tmp_path) as (at, visitor, stranger):
+        await stranger.load(await buy(at, visitor, "/at/mill/left"))
         assert "does not know whose car this is" in await stranger.tap(do="stop")
         (live,) = at.kiosk._live.values()
         assert not live.is_stopped.is_set()
@@ -53,37 +62,19 @@ async def test_a_stranger_stops_no_charge(town: Town, tmp_path: Path) -> None:
 
 async def test_one_phone_steers_two_charges(town: Town, tmp_path: Path) -> None:
     """A couple pays with two cards; for the first charge, the phone asks for its card again."""
-    same_price = Pricing(tariff=tariff(energy=ENERGY_PRICE), load_percent=0)
-    async with (
-        town.playing(limit_s=100_000),
-        open_shop(town, charger(outlets=OUTLETS, pricing=same_price)),
-        town_kiosk(town, "mill") as at,
-        at.phones(tmp_path) as settings,
-        phone_of(settings) as phone,
-    ):
-        codes = {name: await at.cards.issue(GRANT) for name in ("left", "right")}
-        addresses = []
-        for name, code in codes.items():
-            await phone.load(f"/at/mill/{name}")
-            await phone.tap(code=code)
-            await phone.until('value="stop"')
-            addresses.append(phone.address)
-        await phone.load(addresses[0].removeprefix(settings.address))
+    async with kiosk_and_two_phones(town, MILL, tmp_path) as (at, phone, _):
+        first, first_code = await buy(at, phone, "/at/mill/left"), phone.code
+        await buy(at, phone, "/at/mill/right")
+        await phone.load(first)
         assert "does not know whose car this is" in await phone.tap(do="stop")
-        await phone.tap(code=codes["left"])
-        assert phone.address == addresses[0]
+        await phone.tap(code=first_code)
+        assert phone.address.endswith(first)
         await phone.tap(do="stop")
         assert [each.is_stopped.is_set() for each in at.kiosk._live.values()][:1] == [True]
 
 
 async def test_a_typed_code_finds_the_second_opening(town: Town, tmp_path: Path) -> None:
-    async with (
-        town.playing(limit_s=100_000),
-        open_shop(town, car_park(pricing=SAME_PRICE)),
-        town_kiosk(town, "square") as at,
-        at.phones(tmp_path) as settings,
-        phone_of(settings) as phone,
-    ):
+    async with kiosk_and_two_phones(town, SQUARE, tmp_path) as (at, phone, _):
         code = await at.cards.issue(GRANT)
         live = await at.park(await at.cards.find(code))
         live.stop()
