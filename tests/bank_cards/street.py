@@ -15,8 +15,10 @@ from parking_agent import ParkingPricing
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import Kiosk, KioskSettings, LinkedIds, PrepaidCards, VisitorSale
 from tangleway.kiosk.bank.setup import bank_payments, bank_sales
+from tangleway.kiosk.forms import Seal
 from tangleway.kiosk.page_server import serve_pages
-from tangleway.kiosk.pages import Pages
+from tangleway.kiosk.pages import Pages, SaleForm
+from tangleway.kiosk.phones import PHONE
 from tangleway.runtime import SystemClock
 from tests.bank_cards.checkout import GOOD_CARD, Checkout, checkout
 from tests.integration.servers import free_port
@@ -85,6 +87,14 @@ class Visitor:
         assert "Checkout" in self.text, self.text
         return await self.tap("Pay", number=number, **fields)
 
+    async def send_stop(self, number: str) -> str:
+        """Send the form that stops a sale, even if its page has none."""
+        phone = next(each.value for each in self._session.cookie_jar if each.key == PHONE)
+        form = {"seal": Seal(SECRET).close(SaleForm(number=number), phone), "do": "stop"}
+        origin = self._street.settings.origin
+        address = f"{origin}/sale/{number}"
+        return await self._open("POST", address, data=form, headers={"Origin": origin})
+
     async def until(self, text: str) -> str:
         """Load the page again until it shows a text."""
         for _ in range(150):
@@ -141,9 +151,9 @@ class Street:
         order = list(self.stripe.sessions.values())[index].order
         return await self.kiosk.sale(order["success_url"].rpartition("/")[2])
 
-    async def plug(self) -> None:
+    async def plug(self, *, is_in: bool = True) -> None:
         driver = self.shop.trade._drivers["left"]
-        driver.plug_in(11_000)
+        driver.plug_in(11_000) if is_in else driver.unplug()
         await self.shop.trade._handle_status("left", await driver.status())
 
     async def until_cost(self, cents: int) -> None:

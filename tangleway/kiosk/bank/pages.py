@@ -10,13 +10,14 @@ A *false code* is a QR code that a thief has put up, with the address of the thi
 from urllib.parse import quote as url_quote
 
 from aiohttp import web
+from msgspec.structs import replace
 
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.kiosk.bank.provider import PageOrder
 from tangleway.kiosk.bank.records import BankPayment
 from tangleway.kiosk.bank.sales import BankSales
-from tangleway.kiosk.errors import ReservationDeclinedError
+from tangleway.kiosk.errors import ReservationDeclinedError, TooManyPagesError
 from tangleway.kiosk.forms import OldFormError
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.layout import REFRESH_S, PageLayout
@@ -81,7 +82,7 @@ class BankPages:
 
         Raises:
             OldFormError: The price is too old.
-            ReservationDeclinedError: The provider does not answer.
+            ReservationDeclinedError: The provider does not answer, or the phone gets no page.
         """
         known = self._phones.bank_payers(request)
         # A phone that has left the payment page for this purchase gets the same page again.
@@ -92,19 +93,38 @@ class BankPages:
         if self._kiosk.now_us() > quote.shown_us + FORM_US:
             raise OldFormError(Reason.OLD_PRICE)
 
-        payer = await self._sales.payer_for(number, quote, known)
-        order = self._order(request, quote, number=number, payer=payer)
-        client = _client_for(request, quote)
         try:
-            payment = await self._sales.open_page(
-                number, payer, quote, order=order, client=client, known=known
-            )
+            payment = await self._open_own_or_shared_page(request, number, quote)
+        except TooManyPagesError as error:
+            raise ReservationDeclinedError(_advice_in_a_crowd(quote)) from error
         except UnavailableError as error:
             raise ReservationDeclinedError(Reason.BANK_OFFLINE) from error
 
         response = web.HTTPSeeOther(f"/bank/{payment.number}?go")
         self._phones.keep_bank_payer(request, response, payment.payer)
         return response
+
+    async def _open_own_or_shared_page(
+        self, request: web.Request, number: str, quote: ShownPrice
+    ) -> BankPayment:
+        """Return a payment with its page. A car that is plugged in needs none of its address."""
+        try:
+            return await self._open_page(request, number, quote)
+        except TooManyPagesError:
+            if quote.service is not Service.CHARGE or quote.plugged_us is None:
+                raise
+        return await self._open_page(request, number, replace(quote, is_shared=True))
+
+    async def _open_page(self, request: web.Request, number: str, quote: ShownPrice) -> BankPayment:
+        known, client = (
+            self._phones.bank_payers(request),
+            _client_whose_limit_counts(request, quote),
+        )
+        payer = await self._sales.payer_for(number, quote, known)
+        order = self._order(request, quote, number=number, payer=payer)
+        return await self._sales.open_page(
+            number, payer, quote, order=order, client=client, known=known
+        )
 
     async def lead_to_stay(
         self, request: web.Request, code: str, seller: str
@@ -198,15 +218,25 @@ class BankPages:
         return await self._phones.parked_at(request, payment.quote.seller) is None
 
 
-def _client_for(request: web.Request, quote: ShownPrice) -> str:
+def _client_whose_limit_counts(request: web.Request, quote: ShownPrice) -> str:
     """Return whose pages a new one counts among, so that other purchases keep no car inside.
 
-    A parked car is a client of its own. Anybody can ask for a lost ticket, so an address is
-    one client for the lost tickets of a car park.
+    A parked car is a client of its own, and so are the shared pages of an outlet. Anybody can ask
+    for a lost ticket, so an address is one client for the lost tickets of a car park.
     """
+    if quote.is_shared:
+        return f"the car at {quote.outlet}"
     if quote.has_no_ticket:
         return f"{client_of(request)} without a ticket at {quote.seller}"
     return quote.stay or client_of(request)
+
+
+def _advice_in_a_crowd(quote: ShownPrice) -> Reason:
+    """Return how a visitor gets a payment page whose client has opened too many."""
+    if quote.service is Service.CHARGE and quote.plugged_us is None:
+        return Reason.PLUG_IN_FIRST
+    is_per_address = not quote.stay or quote.has_no_ticket
+    return Reason.CROWDED_NETWORK if is_per_address else Reason.BANK_OFFLINE
 
 
 def _price_address(payment: BankPayment) -> str:
