@@ -16,7 +16,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.negotiation.endings import PlaceTakenReason
+from tangleway.negotiation import PlaceTakenReason
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.errors import PlaceTakenError
 from tangleway.runtime.notes import NoteStore
