@@ -12,6 +12,9 @@ Car time is conserved: one vehicle explains one stay. A word or a guess is only 
 sensor has *counted* as many vehicles as there are cars that they may have been. Until then, the
 stay's debt goes on growing for one purpose: no other way out is cheaper for its car. From then on,
 only its debt until that exit raises the price of lost tickets, or blocks second openings.
+
+If several cars are counted together, any of them may have been the last. Each is billed until the
+first of these exits. If they are hours apart, each counts against other ways out until the last.
 """
 
 from ledger_core.units import US_PER_S
@@ -38,10 +41,14 @@ class UnknownExits:
 
     @property
     def disputed(self) -> list[ParkedCar]:
-        """The cars that have left by their word, with a debt or with too few vehicles counted."""
+        """The cars that have left by their word, with a debt or without a matching vehicle."""
         has_surplus = len(self._claiming) > len(self._exits)
-        said_left = (car for car in self._stays.unconfirmed_departures if car.has_left)
-        return [car for car in said_left if car.promised or has_surplus or self._is_uncounted(car)]
+        return [
+            car
+            for car in self._stays.unconfirmed_departures
+            if car.has_left
+            if car.promised or car.unclear_us or has_surplus or self._is_uncounted(car)
+        ]
 
     def add(self, at_us: int, *, is_paid: bool = False) -> None:
         """Record an unknown exit; see `UnknownExit`."""
@@ -56,7 +63,7 @@ class UnknownExits:
         """Return whether a car in doubt may have stayed on, unpaid, until a much later exit."""
         is_open = not parked.is_out or parked.departure is Departure.CLAIMED
         if parked.unseen_exit_us is None or not is_open:
-            return False
+            return parked.unclear_us > 0
         free_until_us = max(parked.unseen_exit_us, parked.paid_until_us) + self._pass_us
         return (self.first_since(parked.unseen_exit_us) or 0) > free_until_us
 
@@ -70,8 +77,10 @@ class UnknownExits:
         if (own := next(later, None)) is not None:
             self._exits.remove(own)
 
-    def take_counted(self, cars: tuple[ParkedCar, ...]) -> tuple[list[ParkedCar], bool]:
-        """Remove the earliest unknown exits, if no more cars can have made them.
+    def take_counted(
+        self, cars: tuple[ParkedCar, ...]
+    ) -> tuple[list[ParkedCar], list[UnknownExit]]:
+        """Remove the fewest early unknown exits that no more cars can have made.
 
         Nothing is concluded while one of these cars has a pass, and may still come to the exit. Nor
         while a stranger that may have made them has no stay yet (`parking_agent.way_in`).
@@ -80,9 +89,9 @@ class UnknownExits:
             cars: The cars that are recorded as inside.
 
         Returns:
-            The cars that must have left, and whether all vehicles had lost tickets.
+            The cars that must have left, and those exits; empty if nothing follows.
         """
-        for count in range(len(self._exits), 0, -1):
+        for count in range(1, len(self._exits) + 1):
             until_us = self._exits[count - 1].at_us
             possible = [
                 car
@@ -92,10 +101,10 @@ class UnknownExits:
             is_one_leaving = any(car.exit_by_us or car.out_since_us for car in possible)
             has_stranger = any(at_us <= until_us for at_us in self._stays.site.stranger_plates)
             if len(possible) <= count and not (is_one_leaving or has_stranger):
-                are_paid = all(each.is_paid for each in self._exits[:count])
+                exits = self._exits[:count]
                 del self._exits[:count]
-                return possible, are_paid
-        return [], False
+                return possible, exits
+        return [], []
 
     def _is_uncounted(self, parked: ParkedCar) -> bool:
         """Return whether no vehicle was counted by the time at which a car claims to have left."""

@@ -64,6 +64,8 @@ class _EndedUnseen(_UnseenExit, frozen=True):
     """The base class of places in which such a stay has ended, but can resume."""
 
     departure: Departure = Departure.CLAIMED
+    unclear_us: int = 0
+    """How much later the car may have left, if it was counted together with other cars. [µs]"""
 
 
 class PresumedGone(_EndedUnseen, frozen=True):
@@ -181,14 +183,20 @@ class StayWhereabouts(msgspec.Struct, kw_only=True):
         return place.at_us + place.excused_us if isinstance(place, _UnseenExit) else 0
 
     @property
+    def unclear_us(self) -> int:
+        """How much unbilled time either this car or another counted one was inside. [µs]"""
+        return self.place.unclear_us if isinstance(self.place, _EndedUnseen) else 0
+
+    @property
     def may_have_used_own_opening(self) -> bool:
         """Whether the doubt is about an opening of this stay, whose vehicle was counted."""
         left_us = self.unseen_exit_us
         return self.may_have_passed and left_us is not None and left_us <= self.left_us
 
     def owes_until_us(self, now_us: int) -> int:
-        """Return up to when the car's debt counts against other drivers: until a counted exit."""
-        return self.unseen_exit_billed_us if self.departure is Departure.COUNTED else now_us
+        """Return up to when the car's debt counts against other drivers: until it must be gone."""
+        is_counted = self.departure is Departure.COUNTED
+        return self.unseen_exit_billed_us + self.unclear_us if is_counted else now_us
 
     def moved_to(self, place: Place) -> Self:
         """Return a copy whose car is in another place."""
@@ -327,18 +335,19 @@ class StayWhereabouts(msgspec.Struct, kw_only=True):
         is_counted = self.may_have_used_own_opening or self.departure is Departure.COUNTED
         self._end_unseen(SaidLeft, Departure.COUNTED if is_counted else Departure.CLAIMED)
 
-    def note_counted(self, *, first_us: int, slack_us: int) -> None:
+    def note_counted(self, *, first_us: int, unclear_us: int, slack_us: int) -> None:
         """Record that the car must have been one of some vehicles that the sensor has counted.
 
         Args:
             first_us: When the first of them has left. [µs since 1970]
-            slack_us: How much later than `unseen_exit_us` an exit still counts as that one. [µs]
+            unclear_us: How much later the last of them has left. [µs]
+            slack_us: How far apart two times may be that count as the same. [µs]
         """
-        kind = SaidLeft if self.has_left else PresumedGone
-        is_later = first_us > (self.unseen_exit_us or first_us) + slack_us
-        if is_later and not self.may_have_used_own_opening:
-            self._move(kind(first_us))
-        self._end_unseen(kind, Departure.COUNTED)
+        kind, place = SaidLeft if self.has_left else PresumedGone, self.place
+        assert isinstance(place, _UnseenExit), "only a car that may have left is counted"
+        if first_us > place.at_us + slack_us and not self.may_have_used_own_opening:
+            place = kind(first_us)
+        self._move(kind(place.at_us, place.excused_us, Departure.COUNTED, unclear_us))
 
     def note_still_inside(self, *, resumes: bool) -> None:
         """Take back the word or the count by which the car has left.
@@ -368,8 +377,9 @@ class StayWhereabouts(msgspec.Struct, kw_only=True):
             self._move(InDoubt(self.place.at_us, self.place.excused_us))
 
     def _end_unseen(self, kind: type[PresumedGone | SaidLeft], departure: Departure) -> None:
-        if isinstance(self.place, _UnseenExit):
-            self._move(kind(self.place.at_us, self.place.excused_us, departure))
+        if isinstance(place := self.place, _UnseenExit):
+            unclear_us = self.unclear_us if departure is Departure.COUNTED else 0
+            self._move(kind(place.at_us, place.excused_us, departure, unclear_us))
 
 
 class EarlierPlace(msgspec.Struct, kw_only=True):

@@ -187,6 +187,57 @@ async def test_a_second_entry_ends_a_doubt(start: Start, *, is_alone: bool) -> N
     assert (second.is_inside, [car.stay for car in park.trade.cars]) == (True, [second.stay])
 
 
+# --- several unknown exits
+
+
+async def slip_out(park: RealPark, car: Car) -> None:
+    """Let a car leave behind a new one, which pays for its own stay."""
+    first = await park.enter("first")
+    await park.drive_to_exit(first)
+    await park.pay_to_leave(first)
+    await park.drive_to_exit(car)
+    park.exit.open(5)
+    await park.wait(2 * DRIVE_OFF_S)
+    assert not car.is_inside
+
+
+@pytest.mark.parametrize("has_lied", [True, False])
+async def test_a_count_hides_no_days_between_two_exits(start: Start, *, has_lied: bool) -> None:
+    """Either car may have been the later one, so neither is billed for these days."""
+    park = await start("relay")
+    early, late = await park.enter("early"), await park.enter("late")
+    await slip_out(park, early)
+    if has_lied:
+        await park.ask(late, LEFT)
+    await park.skip(3 * S_PER_DAY)
+    await slip_out(park, late)
+    assert [await park.ask(car, LEFT) for car in (late, early)] == [WAY_IS_FREE] * 2
+
+    await park.restart()
+    stranger = Car(name="other account")
+    assert "only by their word: 2" in park.trade.faults["books"]
+    assert fee(await park.ask(stranger, Needs(), stay=b"x" * 16)) > 3 * S_PER_DAY - PASS_S
+
+    for parked in park.trade.unconfirmed_departures:
+        await park.trade.note_left(parked)
+    assert park.trade.faults == {}
+
+
+async def test_a_car_that_came_after_the_first_exit_has_made_the_second(start: Start) -> None:
+    """A third car is in doubt during both exits, and then turns out to be inside."""
+    park = await start("relay")
+    early, staying = await park.enter("early"), await park.enter("staying")
+    await slip_out(park, early)
+    await park.skip(S_PER_DAY)
+    late = await park.enter("late")
+    await slip_out(park, late)
+    await park.accept(staying, await park.ask(staying, Needs(time_s=60)))
+
+    assert len(park.trade.presumed_gone) == 2
+    assert [await park.ask(car, LEFT) for car in (late, early)] == [WAY_IS_FREE] * 2
+    assert park.trade.faults == {}
+
+
 # --- crashes
 
 

@@ -344,7 +344,7 @@ class Day:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("seed", range(32))
+@pytest.mark.parametrize("seed", [*range(32), 2553])
 async def test_a_random_day(seed: int) -> None:
     await Day(seed).play()
 
