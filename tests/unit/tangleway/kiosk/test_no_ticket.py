@@ -1,17 +1,19 @@
 """A driver without a stay of their own pays on the kiosk's page, and gets out."""
 
 import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from pathlib import Path
 
 import pytest
 
-from parking_agent import ParkingPricing
+from parking_agent import ParkingPricing, ParkingSettings
 from parking_agent.agent import ParkingAgent
 from tangleway.buying import OfferRefusedError
 from tangleway.kiosk.forms import Seal
 from tangleway.kiosk.pages import SaleForm
 from tangleway.runtime import SystemClock
-from tests.market.shops import HOUR_PRICE, car_park, open_shop, tariff
+from tests.market.shops import HOUR_PRICE, Shop, car_park, open_shop, tariff
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import town_kiosk
 from tests.patience import beside
@@ -23,12 +25,25 @@ from tests.visitor_phone import phone_of
 pytestmark = pytest.mark.heavy
 
 
-async def test_a_car_that_staff_let_in_gets_out(tmp_path: Path) -> None:
-    town = Town(speed=1.0)
+@pytest.fixture
+def town() -> Town:
+    return Town(speed=1.0)
+
+
+@asynccontextmanager
+async def watched(town: Town, settings: ParkingSettings) -> AsyncIterator[Shop]:
+    """Yield a car park that reads its exit's sensor."""
     async with (
         town.playing(10_000, step_s=0.25),
-        open_shop(town, SQUARE) as shop,
+        open_shop(town, settings) as shop,
         beside(shop.trade.watch()),
+    ):
+        yield shop
+
+
+async def test_a_car_that_staff_let_in_gets_out(town: Town, tmp_path: Path) -> None:
+    async with (
+        watched(town, SQUARE) as shop,
         town_kiosk(town, "square") as at,
         at.phones(tmp_path) as settings,
         phone_of(settings) as phone,
@@ -54,13 +69,8 @@ async def test_a_car_that_staff_let_in_gets_out(tmp_path: Path) -> None:
         assert (shop.trade.cars, shop.trade.faults) == ((), {})
 
 
-async def test_a_ticket_survives_a_restart_of_the_kiosk_and_needs_its_car() -> None:
-    town = Town(speed=1.0)
-    async with (
-        town.playing(10_000, step_s=0.25),
-        open_shop(town, SQUARE) as shop,
-        beside(shop.trade.watch()),
-    ):
+async def test_a_ticket_survives_a_restart_of_the_kiosk_and_needs_its_car(town: Town) -> None:
+    async with watched(town, SQUARE) as shop:
         async with town_kiosk(town, "square") as at:
             card = await at.card()
             await shop.trade.note_entered()
@@ -82,8 +92,9 @@ async def test_a_ticket_survives_a_restart_of_the_kiosk_and_needs_its_car() -> N
             assert (await at.cards.balance(card), await at.kiosk.parked_by(card)) == (balance, None)
 
 
-async def test_a_car_park_that_does_not_advertise_them_is_not_asked(tmp_path: Path) -> None:
-    town = Town(speed=1.0)
+async def test_a_car_park_that_does_not_advertise_them_is_not_asked(
+    town: Town, tmp_path: Path
+) -> None:
     async with (
         town.playing(1_000, step_s=0.25),
         open_shop(town, car_park()),
@@ -96,9 +107,8 @@ async def test_a_car_park_that_does_not_advertise_them_is_not_asked(tmp_path: Pa
             await at.kiosk.lost_ticket("square")
 
 
-async def test_a_lost_card_pays_only_until_its_car_has_gone() -> None:
+async def test_a_lost_card_pays_only_until_its_car_has_gone(town: Town) -> None:
     """With the real agent, which advertises lost tickets and reads the sensor."""
-    town = Town(speed=1.0)
     async with town.playing(10_000, step_s=0.25), town.runtime(SQUARE, "car_park") as runtime:
         agent = ParkingAgent(SQUARE, runtime)
         async with beside(agent.run()), town_kiosk(town, "square") as at:
@@ -111,9 +121,9 @@ async def test_a_lost_card_pays_only_until_its_car_has_gone() -> None:
             assert (agent._trade.cars, lost.sale.paid < HOUR_PRICE / 20) == ((), True)
 
 
-async def test_a_known_car_pays_its_running_agreement_only_once() -> None:
+async def test_a_known_car_pays_its_running_agreement_only_once(town: Town) -> None:
     """The driver's phone is empty, so a friend buys a lost ticket."""
-    town, square = Town(speed=1.0), car_park(entry=BARRIER, exit=BARRIER)
+    square = car_park(entry=BARRIER, exit=BARRIER)
     async with town.playing(10_000, step_s=0.5), town.runtime(square, "car_park") as runtime:
         agent = ParkingAgent(square, runtime)
         trade = agent._trade
@@ -138,13 +148,10 @@ async def test_a_known_car_pays_its_running_agreement_only_once() -> None:
             assert (by_own <= 1, by_friend >= HOUR_PRICE / 30, trade.paid_twice) == (True, True, {})
 
 
-async def test_a_ticket_that_costs_nothing_opens_the_exit() -> None:
-    town = Town(speed=1.0)
+async def test_a_ticket_that_costs_nothing_opens_the_exit(town: Town) -> None:
     free = ParkingPricing(tariff=tariff(time=0, parking_time=0))
     async with (
-        town.playing(10_000, step_s=0.25),
-        open_shop(town, car_park(pricing=free, exit=SENSED)) as shop,
-        beside(shop.trade.watch()),
+        watched(town, car_park(pricing=free, exit=SENSED)) as shop,
         town_kiosk(town, "square") as at,
     ):
         await shop.trade.note_entered()
@@ -156,13 +163,10 @@ async def test_a_ticket_that_costs_nothing_opens_the_exit() -> None:
         assert (shop.trade.cars, live.sale.paid, live.sale.stay) == ((), 0, "")
 
 
-async def test_no_phone_stops_a_ticket_that_is_being_paid(tmp_path: Path) -> None:
+async def test_no_phone_stops_a_ticket_that_is_being_paid(town: Town, tmp_path: Path) -> None:
     """The phones that share a bank's page all count as the payer's."""
-    town = Town(speed=1.0)
     async with (
-        town.playing(10_000, step_s=0.25),
-        open_shop(town, SQUARE) as shop,
-        beside(shop.trade.watch()),
+        watched(town, SQUARE) as shop,
         town_kiosk(town, "square") as at,
         at.phones(tmp_path) as settings,
         phone_of(settings) as phone,
