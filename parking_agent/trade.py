@@ -16,7 +16,7 @@ three kinds of dialogues:
   (`parking_agent.way_in`).
 - A continued stay: the car has entered in an earlier dialogue, and buys more time or pays its debt.
   The dialogue is in `_quoted_debts`.
-- A late payment: the same, but the car has left on a promise. See `Terms.is_paid_later`.
+- A late payment (`Terms.is_paid_later`): the same, but only for a promise. It moves no car.
 """
 
 from contextlib import suppress
@@ -249,7 +249,8 @@ class ParkingTrade(ParkingOffers):
         if terms.dialogue in self._quoted_debts:
             parked, debt = self._quoted_debts[terms.dialogue]
             self._take_over_billing(parked, debt, terms)
-            if memory is not None and memory.call is not None and memory.call.needs.time_s > 0:
+            call = None if memory is None or terms.is_paid_later else memory.call
+            if call is not None and call.needs.time_s > 0:
                 parked.note_booking()
         else:
             parked = await self._let_in(terms)
@@ -287,7 +288,9 @@ class ParkingTrade(ParkingOffers):
         if refusal := self._why_outdated(terms):
             raise DeliveryOverError(refusal, why=StopReason.LOCAL)
 
-        self._resume_if_presumed_gone(parked)
+        if not terms.is_paid_later:
+            self._resume_if_presumed_gone(parked)
+            self._way_out.revoke_exit(parked)
         if not parked.is_out and parked.ticket is None and parked.car != terms.buyer:
             # It pays from a new account, but is the same car.
             self.inside.leave(parked.car, parked.stay)
@@ -298,8 +301,6 @@ class ParkingTrade(ParkingOffers):
         billed_until_us = max(debt.paid_until_us, parked.paid_until_us)
         parked.unbilled_us = max(0, parked.counts_from_us - billed_until_us)
         parked.note(terms.dialogue)
-        if not parked.is_out:  # A late payment takes no second opening away.
-            self._way_out.revoke_exit(parked)
 
     def _next_billing_us(self, debt: Debt) -> int:
         """Return when the paid time ends, or the current time if it has ended. [µs since 1970]
@@ -364,6 +365,8 @@ class ParkingTrade(ParkingOffers):
             DeliveryOverError: Staff have let the car out, or it may have left.
         """
         visit = self._visit_of(terms)
+        if terms.is_paid_later:
+            return self._reading(visit, at_s=self._clock.story_s())
         if visit.is_cut_off:
             raise DeliveryOverError("this car may have left", why=StopReason.LOCAL)
         if visit.is_opened and not visit.parked.is_out:
@@ -384,9 +387,10 @@ class ParkingTrade(ParkingOffers):
     async def end(self, terms: Terms, why: StopReason | None = None) -> Reading:
         """Return the final count of the car's time; a car that leaves is now at the exit."""
         visit, until_s = self._visit_of(terms), self._clock.story_s()
+        if terms.is_paid_later:
+            return self._reading(visit, at_s=until_s)
         if visit.memory is None or visit.memory.wants_out:
-            if not visit.parked.has_left:
-                simulate_arrival(self._exit)
+            simulate_arrival(self._exit)
         elif visit.is_cut_off and (left_us := visit.parked.may_have_left_us) is not None:
             until_s = self._steady_time.story_s(left_us)
 
@@ -422,7 +426,7 @@ class ParkingTrade(ParkingOffers):
             DriverError: The exit is faulty; the agent keeps trying to open it.
         """
         visit = self._visits.get(memory.dialogue)
-        if visit is None or visit.parked.has_left:
+        if visit is None or visit.parked.has_left or (memory.terms and memory.terms.is_paid_later):
             return
         visit.is_ledger_slow = True
         if memory.wants_out and memory.is_vouched_for:
@@ -481,7 +485,11 @@ class ParkingTrade(ParkingOffers):
 
     async def _record_late_payment(self, parked: ParkedCar, amount: int) -> None:
         parked.promised, parked.billed_in = max(0, parked.promised - amount), b""
-        if not parked.promised:  # If the car is inside after all, it owes only the time since.
+        # If the car is inside after all, it owes only the time since.
+        if not parked.has_left:
+            parked.paid += amount
+            parked.paid_until_us += 0 if parked.promised or not amount else parked.promised_us
+        elif not parked.promised:
             self._settle_until_exit(parked)
         await self._save(parked)
 

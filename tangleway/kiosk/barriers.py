@@ -22,7 +22,7 @@ from tangleway.kiosk.questions import SharedAnswers
 from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sale_queries import SaleQueries
-from tangleway.kiosk.sales import VisitorSale, bay_of, load_sale
+from tangleway.kiosk.sales import SaleStage, VisitorSale, bay_of, load_sale
 from tangleway.kiosk.seller_offers import (
     QUESTIONS_MAX,
     QUOTE_S,
@@ -181,7 +181,8 @@ class CarParkBarriers:
 
     def may_open_again(self, sale: VisitorSale) -> bool:
         """Return whether a driver may still ask for a second opening of the exit."""
-        return not sale.stay and self._clock.now_us() < sale.left_us + EXIT_AGAIN_US
+        is_recent = self._clock.now_us() < sale.left_us + EXIT_AGAIN_US
+        return not sale.stay and (is_recent or sale.stage is SaleStage.OWING)
 
     async def open_again(self, sale: VisitorSale, *, client: str = "") -> bool:
         """See `Kiosk.open_again`."""
@@ -202,7 +203,26 @@ class CarParkBarriers:
             stay = UNKNOWN_STAY.hex()
             if await self._refuses_with(Ending.EXIT_IS_FREE, order, stay=stay, buyer=buyer):
                 return True
+        if sale.stage is SaleStage.OWING:
+            await self._end_promise_in_doubt(sale)
         return False
+
+    async def _end_promise_in_doubt(self, sale: VisitorSale) -> None:
+        """Tell a car park that a car is inside, if it may have left on a promise that is unpaid.
+
+        Otherwise, the sale would last until the ledger is back, and no other one could begin.
+
+        Raises:
+            OfferRefusedError: The sale is about to end, and its page then shows the way out.
+        """
+        try:
+            shown = await self._offers.exit_price(sale.quote.seller, sale.quote.stay)
+        except OfferRefusedError:
+            return
+        if shown.may_have_left_us is not None and not await self._buyer.reaches_ledger():
+            order = self._order(sale, time_s=WAY_OUT_S, is_inside=True)
+            await self._refuses_with(Ending.EXIT_IS_FREE, order, stay=sale.quote.stay)
+            raise OfferRefusedError(Reason.OLD_PRICE)
 
     def may_enter_again(self, sale: VisitorSale) -> bool:
         """Return whether a driver may still ask for a second opening of the entry."""

@@ -2,8 +2,9 @@
 
 The car park lets such a car out if the kiosk promises to pay later. The promise is in the book of
 debts (`Runtime.debts`) before it is made, and only the car park ends it: it takes the payment, or
-says that nothing is due. If the car does not leave after all, its stay goes on. The offer for a
-car that has left on a promise has `Terms.is_paid_later`.
+says that nothing is due. If the car is certainly still inside, its stay goes on instead. If the car
+park cannot tell, the promise is paid, and the driver can say later that the car is inside. The
+offer for a promise has `Terms.is_paid_later`.
 
 If the car park refuses the payment for days, the visitor gets the money back, and the debt stays
 in the book for the staff. The kiosk does not pay it from its own money: a car park and a visitor
@@ -29,12 +30,13 @@ from tangleway.buying import (
 )
 from tangleway.kiosk.live_sales import LiveSale, save_changes
 from tangleway.kiosk.past_sales import PastSales
+from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.reservations import Reservations
 from tangleway.kiosk.sales import SALES_KEPT_US, SaleStage, VisitorSale, bay_of
 from tangleway.kiosk.seller_offers import WAY_OUT_S, SellerOffers, is_exit_free, is_sellers_refusal
 from tangleway.kiosk.stay_accounts import StayAccounts
-from tangleway.negotiation import WAY_IS_FREE, Memory, Usage
+from tangleway.negotiation import PAID_LATER, WAY_IS_FREE, Memory, Usage
 from tangleway.runtime import DebtEntry, DebtKind
 
 PROMISE_AGAIN_S = 10.0
@@ -197,11 +199,12 @@ class DeferredPayments:
             result = await self._buyer.result_of(live.sale.dialogue)
             if result is not None and result.paid:
                 return result.paid
-            if await self._has_missed_exit(live.sale):
+            missed = await self._offer_after_missed_exit(live.sale)
+            if missed is not None and await self._has_promise_ended(live.sale, missed):
                 return None
 
             try:
-                await self._try_to_pay(live)
+                await self._try_to_pay(live, is_in_doubt=missed is not None)
             except TanglewayError as error:
                 if await self._may_release_visitor(live, error):
                     return 0
@@ -236,19 +239,35 @@ class DeferredPayments:
         self._report_unpaid(live.sale, str(error))
         return True
 
-    async def _has_missed_exit(self, sale: VisitorSale) -> bool:
-        """Return whether a car has promised to pay, but did not come to the exit in time."""
+    async def _offer_after_missed_exit(self, sale: VisitorSale) -> ShownPrice | None:
+        """Return the price of the way out if a car was not seen leaving in time; otherwise None."""
         if self._clock.now_us() < sale.left_us + LEAVES_WITHIN_US:
-            return False
+            return None
         try:
             shown = await self._offers.exit_price(sale.quote.seller, sale.quote.stay)
         except TanglewayError:
-            return False
+            return None
         is_due = shown.tariff.cost(Usage()) > 0  # Not if it only waits for a broken exit.
-        return is_due and shown.place == bay_of(sale)
+        return shown if is_due and shown.place == bay_of(sale) else None
 
-    async def _try_to_pay(self, live: LiveSale) -> None:
-        """Pay the debt of a car that has already left the car park.
+    async def _has_promise_ended(self, sale: VisitorSale, missed: ShownPrice) -> bool:
+        """Return whether a car that has missed the exit owes its promise as a part of its debt."""
+        if missed.may_have_left_us is None:
+            return True
+        order = self._offers.order(sale.quote.seller, PAID_LATER, time_s=WAY_OUT_S, at_most=None)
+        try:
+            offer = await self._buyer.price(order, stay=bytes.fromhex(sale.quote.stay))
+        except TanglewayError as error:
+            return is_exit_free(error)
+        await self._buyer.decline(offer, "the kiosk has only asked")
+        return False
+
+    async def _try_to_pay(self, live: LiveSale, *, is_in_doubt: bool) -> None:
+        """Pay what a car has promised.
+
+        Args:
+            is_in_doubt: Whether the car park does not know that the car has left. Earlier releases
+                have no doubts, and do not understand a request for the promise alone.
 
         Raises:
             OfferRefusedError: The car park demands nothing, or has not taken the payment.
@@ -256,7 +275,8 @@ class DeferredPayments:
         """
         quote, reserved = live.sale.quote, await self._reservations.reserve(live.sale)
         # A request without a time would mean that the driver asks for the exit.
-        order = self._offers.order(quote.seller, "", time_s=WAY_OUT_S, at_most=reserved)
+        place = PAID_LATER if is_in_doubt else ""
+        order = self._offers.order(quote.seller, place, time_s=WAY_OUT_S, at_most=reserved)
 
         async def request_offer() -> PricedOffer:
             offer = await self._offers.request_offer(buyer, order, stay=quote.stay)
@@ -269,6 +289,8 @@ class DeferredPayments:
 
         async with self._accounts.buyer() as buyer:
             offer = await self._accounts.funded_offer(buyer, request_offer)
+            if is_in_doubt:
+                await self._let_driver_take_back(quote.stay)
             await save_changes(self._journal, live, dialogue=offer.deal.memory.dialogue.hex())
             purchase = await buyer.buy(offer, visit=live.purchases)
             await purchase.stop(Reason.LEAVES)
@@ -276,6 +298,11 @@ class DeferredPayments:
         # While the ledger is offline, a missing payment does not count as refused.
         if not result.paid and await self._buyer.reaches_ledger():
             raise OfferRefusedError(result.reason or Reason.ENDED)
+
+    async def _let_driver_take_back(self, stay: str) -> None:
+        """Let the pages of a stay's earlier sales offer to say that the car is still inside."""
+        for sale in [each for each in self._past.ended.values() if each.stay == stay]:
+            await self._past.change(sale.number, is_said_left=True)
 
     def _report_unpaid(self, sale: VisitorSale, reason: str) -> None:
         """Tell the staff that a car park did not get its money for a car that has left."""

@@ -3,12 +3,14 @@
 import pytest
 
 from parking_agent.way_out import DRIVE_OFF_S
-from tangleway.negotiation import Needs
+from tangleway.negotiation import PAID_LATER, PAY_LATER, UNKNOWN_STAY, WAY_IS_FREE, Needs
 from tests.parking import bench
-from tests.parking.real_cars import PASS_S
+from tests.parking.real_cars import PASS_S, Car, RealPark
 from tests.parking.test_one_payment import LEFT, Start, debtor, fee, start, unknown_exit
 
 __all__ = ["start"]
+
+PROMISE = Needs(time_s=60, place=PAID_LATER)
 
 
 async def test_a_promise_is_due_while_its_car_is_under_the_barrier(start: Start) -> None:
@@ -79,6 +81,61 @@ async def test_a_driver_who_knows_no_stay_can_pay_after_reading_the_price(start:
     await unknown_exit(park)
     price = fee(await park.ask(car, LEFT, stay=bytes(16)))
     assert fee(await park.ask(car, LEFT, stay=bytes(16))) == price > 600
+
+
+async def promise_unseen(park: RealPark) -> tuple[Car, int]:
+    """Let a car's pass expire after an opening that no sensor saw it use; return its promise."""
+    car, park.is_node_online = await debtor(park, owes_s=600), False
+    await park.pay_to_leave(car)
+    promised = park.trade.status["promised"]
+    await park.ask(car, Needs(), stay=UNKNOWN_STAY)
+    await park.skip(3_600)
+    park.is_node_online = True
+    return car, promised
+
+
+async def test_a_promise_outlasts_its_pass_if_the_car_may_have_left(start: Start) -> None:
+    park = await start("relay")
+    car, promised = await promise_unseen(park)
+    await park.restart()
+    offer = await park.ask(car, PROMISE)
+    assert fee(offer) == promised > 600
+    await park.pay(car, offer)
+    assert (park.last_pass_ends_us, park.trade.status["promised"]) == (0, 0)
+    assert await park.ask(car, PROMISE) == await park.ask(car, LEFT) == WAY_IS_FREE
+    assert park.trade.cars == ()
+
+
+@pytest.mark.parametrize("pays_promise", [True, False])
+async def test_a_car_that_stays_after_its_promise_pays_its_time_once(
+    start: Start, *, pays_promise: bool
+) -> None:
+    park = await start("relay")
+    car, _ = await promise_unseen(park)
+    offer = await park.ask(car, PROMISE)
+    if pays_promise:
+        await park.pay(car, offer)
+    await park.pay_to_leave(car)
+    assert not await park.accept(car, offer)
+    assert car.paid == pytest.approx(park.now_s - car.entered_s, abs=5)
+
+
+@pytest.mark.parametrize("is_node_online", [True, False])
+async def test_paying_a_promise_never_opens_the_exit(start: Start, *, is_node_online: bool) -> None:
+    """Without a time and a stay, it would otherwise look like a `leave` step."""
+    park, keeps_promise = await start("relay"), Needs(place=PAID_LATER)
+    car, park.is_node_online = await debtor(park, owes_s=60), False
+    await park.pay_to_leave(car)
+    assert await park.ask(car, keeps_promise, stay=b"") == PAY_LATER
+    assert not park.exit.is_open
+
+    await park.drive_to_exit(car, waits_s=4 * DRIVE_OFF_S)
+    await park.drive_to_exit(follower := Car(name="follower", entered_s=0))
+    park.is_node_online = is_node_online
+    await park.pay(car, await park.ask(car, keeps_promise, stay=b""))
+    await park.wait(2 * DRIVE_OFF_S)
+    assert (car.is_inside, follower.is_inside) == (False, True)
+    assert (park.trade.status["promised"] == 0) == is_node_online
 
 
 @pytest.mark.heavy

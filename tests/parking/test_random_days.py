@@ -14,7 +14,7 @@ from parking_agent.parking_site import BOOKED_DEBT_S
 from parking_agent.pass_rules import NEXT_DRIVER_S
 from parking_agent.way_out import DRIVE_OFF_S
 from parking_agent.whereabouts import Departure
-from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs
+from tangleway.negotiation import PAID_LATER, UNKNOWN_STAY, WAY_IS_FREE, Needs
 from tests.parking.real_cars import BANDS, DRIVE_S, EXITS, PASS_S, PRICING, Car, RealPark, Sale
 
 STEPS = 60
@@ -137,6 +137,8 @@ class Day:
         for car, sale in list(park.sales):
             if sale.final:
                 await park.settle(car, sale)
+        for car in self._cars[::2]:  # The others are slower, or pay with their next request.
+            await park.pay(car, await park.ask(car, Needs(time_s=60, place=PAID_LATER)))
 
     async def _restart(self, _car: Car) -> None:
         park, outage_s = self.park, self._chance.choice((0, 0, 600))

@@ -11,7 +11,7 @@ from tangleway.buying import OfferRefusedError
 from tangleway.kiosk import SaleStage, deferred_payments
 from tangleway.kiosk.reasons import Reason
 from tangleway.runtime import DebtKind, DriverSilentError
-from tests.market.shops import car_park, open_shop
+from tests.market.shops import Shop, car_park, open_shop
 from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import TownKiosk, town_kiosk
 from tests.unit.tangleway.kiosk.test_locked_in import SENSED
@@ -117,6 +117,23 @@ async def leave_without_ledger(at: TownKiosk, card: str, number: str) -> None:
     await at.kiosk.begin("leaving", card, shown)
 
 
+async def promise(at: TownKiosk, card: str, number: str) -> None:
+    """Do the same, and wait until the car park has accepted the promise."""
+    await leave_without_ledger(at, card, number)
+    while (await at.kiosk.sale("leaving")).stage is not SaleStage.OWING:
+        await at.town.clock.sleep(0.1)
+
+
+def lose_answers_after_promise(town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Deliver no message while the car park has a promise."""
+
+    def carry(deliver: Callable[[], None], **_: str) -> None:
+        if not shop.trade.status["promised"]:
+            deliver()
+
+    monkeypatch.setattr(town.network, "carry", carry)
+
+
 async def test_a_promise_is_kept_although_nobody_heard_the_answer(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -124,12 +141,7 @@ async def test_a_promise_is_kept_although_nobody_heard_the_answer(
     async with town.playing(limit_s=4_000), open_shop(town, car_park()) as shop:
         earned = town.balance("square")
         card, number = await parked(town, "square")
-
-        def carry(deliver: Callable[[], None], **_: str) -> None:
-            if not shop.trade.status["promised"]:
-                deliver()
-
-        monkeypatch.setattr(town.network, "carry", carry)
+        lose_answers_after_promise(town, shop, monkeypatch)
         async with town_kiosk(town, "square") as at:
             await leave_without_ledger(at, card, number)
             while not shop.trade.status["promised"]:
@@ -157,9 +169,7 @@ async def test_a_car_park_that_refuses_a_promised_payment_locks_no_card(
     ):
         card, number = await parked(town, "square", "plaza")
         async with town_kiosk(town, "square", "plaza") as at:
-            await leave_without_ledger(at, card, number)
-            while (await at.kiosk.sale("leaving")).stage is not SaleStage.OWING:
-                await town.clock.sleep(0.1)
+            await promise(at, card, number)
             reserved = GRANT - await at.cards.balance(card)
             monkeypatch.setattr(shop.trade, "quote", lambda *_: "the register is broken")
             town.ledger.away = 0
@@ -198,9 +208,7 @@ async def test_an_outage_between_two_refusals_ends_no_promise(
         card, number = await parked(town, "square")
         with pytest.MonkeyPatch.context() as fault:
             async with town_kiosk(town, "square") as at:
-                await leave_without_ledger(at, card, number)
-                while (await at.kiosk.sale("leaving")).stage is not SaleStage.OWING:
-                    await town.clock.sleep(0.1)
+                await promise(at, card, number)
                 fault.setattr(shop.trade, "quote", lambda *_: "the register is broken")
                 town.ledger.away = 0
                 while not (await at.kiosk.sale("leaving")).refused_us:
@@ -225,9 +233,7 @@ async def test_a_promise_is_kept_although_the_exit_was_broken(
         card, number = await parked(town, "square")
         async with town_kiosk(town, "square") as at:
             monkeypatch.setattr(shop.trade, "_open_barrier", fail)
-            await leave_without_ledger(at, card, number)
-            while (await at.kiosk.sale("leaving")).stage is not SaleStage.OWING:
-                await town.clock.sleep(0.1)
+            await promise(at, card, number)
             town.ledger.away = 0
             await town.clock.sleep(60)
             assert len(shop.trade.cars) == 1

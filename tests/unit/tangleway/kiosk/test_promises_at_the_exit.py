@@ -1,81 +1,135 @@
 """A promise to pay lasts for as long as it can open the exit."""
 
-from collections.abc import Callable
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 
 import pytest
 
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
+from parking_agent import ParkingSettings
 from parking_agent.pass_rules import NEXT_DRIVER_S
-from tangleway.kiosk import SaleStage
+from tangleway.buying import OfferRefusedError
 from tangleway.runtime import DriverSilentError
-from tests.market.shops import car_park, open_shop
-from tests.market.town import Town
+from tests.market.shops import Shop, car_park, open_shop
+from tests.market.town import GRANT, Town
 from tests.market.town_kiosk import TownKiosk, town_kiosk
 from tests.unit.tangleway.kiosk.test_locked_in import SENSED
-from tests.unit.tangleway.kiosk.test_promises import ended, leave_without_ledger, parked
+from tests.unit.tangleway.kiosk.test_promises import (
+    ended,
+    leave_without_ledger,
+    lose_answers_after_promise,
+    parked,
+    promise,
+)
 
 
-async def promise(at: TownKiosk, card: str, number: str) -> None:
-    await leave_without_ledger(at, card, number)
-    while (await at.kiosk.sale("leaving")).stage is not SaleStage.OWING:
-        await at.town.clock.sleep(0.1)
+async def fail(*_: object, **__: object) -> None:
+    raise DriverSilentError("no answer")
+
+
+@asynccontextmanager
+async def promised(
+    town: Town, settings: ParkingSettings, *, breaks_exit: pytest.MonkeyPatch | None = None
+) -> AsyncIterator[tuple[Shop, TownKiosk]]:
+    """Yield a car park and a kiosk whose sale "leaving" has promised; the ledger is offline."""
+    async with town.playing(limit_s=6_000), open_shop(town, settings) as shop:
+        card, number = await parked(town, "square")
+        async with town_kiosk(town, "square") as at:
+            if breaks_exit is not None:
+                breaks_exit.setattr(shop.trade, "_open_barrier", fail)
+            await promise(at, card, number)
+            yield shop, at
 
 
 async def test_the_exit_opens_for_a_promise_although_its_sensor_misses_the_car(town: Town) -> None:
-    async with town.playing(limit_s=4_000), open_shop(town, car_park(exit=SENSED)) as shop:
-        card, number = await parked(town, "square")
-        async with town_kiosk(town, "square") as at:
-            await promise(at, card, number)
-            assert await at.kiosk.open_again(await at.kiosk.sale("leaving"))
-            await town.clock.sleep(5)
-            assert shop.trade._exit.pulses == 1
-            town.ledger.away = 0
+    async with promised(town, car_park(exit=SENSED)) as (shop, at):
+        assert await at.kiosk.open_again(await at.kiosk.sale("leaving"))
+        await town.clock.sleep(5)
+        assert shop.trade._exit.pulses == 1
+        town.ledger.away = 0
+
+
+async def miss_car(at: TownKiosk, *, outage_s: float) -> None:
+    """Open the exit for a promise while its sensor detects nothing, and let the outage go on."""
+    assert await at.kiosk.open_again(await at.kiosk.sale("leaving"))
+    await at.town.clock.sleep(outage_s)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("outage_s", [5, 40 * S_PER_MINUTE])
+async def test_a_promise_is_paid_although_the_sensor_has_missed_the_car(
+    town: Town, outage_s: int
+) -> None:
+    async with promised(town, car_park(exit=SENSED)) as (shop, at):
+        amount = shop.trade.status["promised"]
+        await miss_car(at, outage_s=outage_s)
+        town.ledger.away = 0
+        assert (await ended(at, "leaving")).paid == amount > 0
+        assert (shop.trade.status["promised"], shop.trade._exit.pulses) == (0, 1)
+
+
+@pytest.mark.heavy
+async def test_a_driver_who_has_stayed_gets_out_after_the_promise_is_paid(town: Town) -> None:
+    async with promised(town, car_park(exit=SENSED)) as (shop, at):
+        await miss_car(at, outage_s=5)
+        town.ledger.away = 0
+        card, (parked_car,) = (await ended(at, "leaving")).payer, shop.trade.cars
+
+        await at.kiosk.take_back_left(await at.kiosk.just_left(card, "square"))
+        (inside,) = await at.kiosk.stays_of(card, "square")
+        await at.kiosk.begin("late", card, await at.kiosk.way_out(inside))
+        await shop.trade._exit.drive_through()
+        await ended(at, "late")
+        assert shop.trade.cars == ()
+        assert GRANT - await at.cards.balance(card) == parked_car.paid
+
+
+@pytest.mark.heavy
+async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: Town) -> None:
+    async with promised(town, car_park(exit=SENSED)) as (shop, at):
+        first = shop.trade.status["promised"]
+        await miss_car(at, outage_s=20 * S_PER_MINUTE)
+        with pytest.raises(OfferRefusedError, match="load the page again"):
+            await at.kiosk.open_again(await at.kiosk.sale("leaving"))
+        sale = await ended(at, "leaving")
+        assert sale.paid == 0
+
+        await at.kiosk.begin("late", sale.payer, await at.kiosk.way_out(sale))
+        await shop.trade._exit.drive_through()
+        town.ledger.away = 0
+        assert (await ended(at, "late")).paid > first
+        assert (shop.trade.cars, shop.trade.status["promised"]) == ((), 0)
 
 
 async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
     """The vehicle at the exit may be another car, whose driver is about to pay."""
-    async with town.playing(limit_s=4_000), open_shop(town, car_park(exit=SENSED)) as shop:
-        card, number = await parked(town, "square")
-        async with town_kiosk(town, "square") as at:
-            await promise(at, card, number)
-            town.ledger.away = 0
-            await town.clock.sleep(2 * NEXT_DRIVER_S)
-            shop.trade._exit.vehicle_comes()
-            await town.clock.sleep(NEXT_DRIVER_S - 2)
-            assert shop.trade._exit.pulses == 0
+    async with promised(town, car_park(exit=SENSED)) as (shop, _):
+        town.ledger.away = 0
+        await town.clock.sleep(2 * NEXT_DRIVER_S)
+        shop.trade._exit.vehicle_comes()
+        await town.clock.sleep(NEXT_DRIVER_S - 2)
+        assert shop.trade._exit.pulses == 0
 
 
 @pytest.mark.heavy
 async def test_a_lost_answer_ends_no_promise(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
     """The exit is broken, and the car park's answer about the promise does not arrive."""
-
-    async def fail(*_: object, **__: object) -> None:
-        raise DriverSilentError("no answer")
-
-    async with town.playing(limit_s=6_000), open_shop(town, car_park()) as shop:
-        card, number = await parked(town, "square")
-        async with town_kiosk(town, "square") as at:
-            monkeypatch.setattr(shop.trade, "_open_barrier", fail)
-            await promise(at, card, number)
-            town.ledger.away = 0
-            await town.clock.sleep(59 * S_PER_MINUTE)
-            monkeypatch.setattr(at.kiosk._offers, "exit_price", fail)
-            await town.clock.sleep(3 * S_PER_MINUTE)
-            monkeypatch.undo()
-            assert (await ended(at, "leaving")).paid > 0
+    async with promised(town, car_park(), breaks_exit=monkeypatch) as (_, at):
+        town.ledger.away = 0
+        await town.clock.sleep(59 * S_PER_MINUTE)
+        monkeypatch.setattr(at.kiosk._offers, "exit_price", fail)
+        await town.clock.sleep(3 * S_PER_MINUTE)
+        monkeypatch.undo()
+        assert (await ended(at, "leaving")).paid > 0
 
 
 @pytest.mark.heavy
 async def test_a_promise_is_kept_if_the_car_park_allows_more_time(town: Town) -> None:
-    settings = car_park(exit=SENSED, leave_within_s=S_PER_HOUR / 2)
-    async with town.playing(limit_s=4_000), open_shop(town, settings) as shop:
-        card, number = await parked(town, "square")
-        async with town_kiosk(town, "square") as at:
-            await promise(at, card, number)
-            town.ledger.away = 0
-            await town.clock.sleep(29 * S_PER_MINUTE)
-            await shop.trade._exit.drive_through()
-            assert (await ended(at, "leaving")).paid > 0
+    async with promised(town, car_park(exit=SENSED, leave_within_s=S_PER_HOUR / 2)) as (shop, at):
+        town.ledger.away = 0
+        await town.clock.sleep(29 * S_PER_MINUTE)
+        await shop.trade._exit.drive_through()
+        assert (await ended(at, "leaving")).paid > 0
 
 
 @pytest.mark.heavy
@@ -83,22 +137,15 @@ async def test_a_promise_is_kept_if_the_car_park_allows_more_time(town: Town) ->
 async def test_a_promise_is_kept_if_the_exit_is_broken_for_long(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_ledger_back: bool
 ) -> None:
-    async def fail(*_: object, **__: object) -> None:
-        raise DriverSilentError("the barrier does not answer")
-
-    async with town.playing(limit_s=6_000), open_shop(town, car_park()) as shop:
-        card, number = await parked(town, "square")
-        async with town_kiosk(town, "square") as at:
-            monkeypatch.setattr(shop.trade, "_open_barrier", fail)
-            await promise(at, card, number)
-            if is_ledger_back:
-                town.ledger.away = 0
-            await town.clock.sleep(70 * S_PER_MINUTE)
-            monkeypatch.undo()
-            await town.clock.sleep(2 * S_PER_MINUTE)
-            assert not shop.trade.cars
+    async with promised(town, car_park(), breaks_exit=monkeypatch) as (shop, at):
+        if is_ledger_back:
             town.ledger.away = 0
-            assert (await ended(at, "leaving")).paid > 0
+        await town.clock.sleep(70 * S_PER_MINUTE)
+        monkeypatch.undo()
+        await town.clock.sleep(2 * S_PER_MINUTE)
+        assert not shop.trade.cars
+        town.ledger.away = 0
+        assert (await ended(at, "leaving")).paid > 0
 
 
 async def test_a_promise_is_kept_if_the_kiosk_restarts_before_the_car_leaves(
@@ -107,12 +154,7 @@ async def test_a_promise_is_kept_if_the_kiosk_restarts_before_the_car_leaves(
     """The kiosk was killed before the car park's answer."""
     async with town.playing(limit_s=4_000), open_shop(town, car_park(exit=SENSED)) as shop:
         card, number = await parked(town, "square")
-
-        def carry(deliver: Callable[[], None], **_: str) -> None:
-            if not shop.trade.status["promised"]:
-                deliver()
-
-        monkeypatch.setattr(town.network, "carry", carry)
+        lose_answers_after_promise(town, shop, monkeypatch)
         async with town_kiosk(town, "square") as at:
             await leave_without_ledger(at, card, number)
             while not shop.trade.status["promised"]:
