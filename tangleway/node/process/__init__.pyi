@@ -12,7 +12,6 @@ from .exposition import NodeExposition as NodeExposition, ValidatorExposition as
 from .metrics import Counts as Counts, RateMeter as RateMeter, ValidatorCounts as ValidatorCounts
 from .startup import (
     choosing_engine as choosing_engine,
-    collect_garbage_rarely as collect_garbage_rarely,
     freeze_objects as freeze_objects,
     say_ready as say_ready,
     say_standby as say_standby,
