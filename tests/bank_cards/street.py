@@ -77,6 +77,12 @@ class Visitor:
         address = origin + action[1] if action else self.address
         return await self._open("POST", address, data=sent | fields, headers={"Origin": origin})
 
+    async def follow(self, link: str) -> str:
+        """Open the link with this text."""
+        found = re.search(f'<a href="([^"]+)">{link}', self.page)
+        assert found is not None, self.text
+        return await self._open("GET", found[1])
+
     async def choose_bank(self, path: str = "/at/mill/left") -> str:
         """Scan a code, and go to the payment page."""
         await self.load(path)

@@ -188,15 +188,18 @@ class BankPages:
         # A false code must not lead a visitor to the payment for a stranger's car.
         is_own = payment.payer in self._phones.bank_payers(request)
         address = payment.page.address if payment.page and is_own and not payment.payment_id else ""
+        # A stranger can force a shared charge on the visitor, who must be able to decline it.
+        warns = bool(address) and is_leaving and payment.quote.is_shared_charge
         page = self._layout.render(
             request,
             "bank",
-            refresh_s=0 if payment.closed_us else REFRESH_S,
+            refresh_s=0 if payment.closed_us or warns else REFRESH_S,
+            warns=warns,
             payment=payment,
             payment_address=address,
             back=_price_address(payment),
         )
-        if address and is_leaving:
+        if address and is_leaving and not warns:
             page.headers["Refresh"] = f"0; url={address}"
         return page
 
