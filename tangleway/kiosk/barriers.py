@@ -164,7 +164,10 @@ class CarParkBarriers:
 
     async def take_back_left(self, sale: VisitorSale, *, client: str = "") -> None:
         """See `Kiosk.take_back_left`."""
-        if not (sale.is_said_left and sale.stay):
+        # The request would end an open promise. The page of that sale has its own button.
+        owing = (each for each in self._sales.latest_first() if each.stage is SaleStage.OWING)
+        has_promise = any(each.quote.stay == sale.stay for each in owing)
+        if has_promise or not (sale.is_said_left and sale.stay):
             return
         order = self._order(sale, time_s=WAY_OUT_S, is_inside=True)
         is_gone = await self._answers.get(
@@ -208,9 +211,10 @@ class CarParkBarriers:
         return False
 
     async def _end_promise_in_doubt(self, sale: VisitorSale) -> None:
-        """Tell a car park that a car is inside, if it may have left on a promise that is unpaid.
+        """Tell a car park that a car in doubt is inside, if its promise cannot be paid now.
 
-        Otherwise, the sale would last until the ledger is back, and no other one could begin.
+        Otherwise, the sale would last until both sides reach the ledger, and no other one could
+        begin.
 
         Raises:
             OfferRefusedError: The sale is about to end, and its page then shows the way out.
@@ -219,10 +223,12 @@ class CarParkBarriers:
             shown = await self._offers.exit_price(sale.quote.seller, sale.quote.stay)
         except OfferRefusedError:
             return
-        if shown.may_have_left_us is not None and not await self._buyer.reaches_ledger():
+        if shown.may_have_left_us is None:
+            return
+        if sale.refused_us or not await self._buyer.reaches_ledger():
             order = self._order(sale, time_s=WAY_OUT_S, is_inside=True)
             await self._refuses_with(Ending.EXIT_IS_FREE, order, stay=sale.quote.stay)
-            raise OfferRefusedError(Reason.OLD_PRICE)
+        raise OfferRefusedError(Reason.MORE_IS_DUE)
 
     def may_enter_again(self, sale: VisitorSale) -> bool:
         """Return whether a driver may still ask for a second opening of the entry."""

@@ -208,9 +208,10 @@ class DeferredPayments:
             except TanglewayError as error:
                 if await self._may_release_visitor(live, error):
                     return 0
-                if _refuses_payment(error):
+                if _refuses_payment(error) and missed is None:
                     raise
                 # Reported as an outage, because only refusals lengthen the pause between attempts.
+                # A driver who is still inside may be waiting for the next one.
                 raise UnavailableError(str(error)) from error
 
     async def _may_release_visitor(self, live: LiveSale, error: TanglewayError) -> bool:
@@ -282,8 +283,10 @@ class DeferredPayments:
             offer = await self._offers.request_offer(buyer, order, stay=quote.stay)
             if offer.terms.is_paid_later:
                 return offer
-            await buyer.decline(offer, Reason.LEAVES)  # The car park has forgotten the car.
-            nothing_due = OfferRefusedError(WAY_IS_FREE)
+            await buyer.decline(offer, Reason.LEAVES)
+            if offer.terms.bay == bay_of(live.sale):  # The next attempt asks about that first.
+                raise UnavailableError("the car park has not seen the car leave")
+            nothing_due = OfferRefusedError(WAY_IS_FREE)  # The car park has forgotten the car.
             nothing_due.why = Ending.EXIT_IS_FREE
             raise nothing_due
 

@@ -1,18 +1,21 @@
 """A promise to pay lasts for as long as it can open the exit."""
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
+from inspect import iscoroutinefunction
 
 import pytest
 
+from ledger_core import UnavailableError
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
-from parking_agent import ParkingSettings
+from parking_agent import ParkingPricing, ParkingSettings
 from parking_agent.pass_rules import NEXT_DRIVER_S
 from tangleway.buying import OfferRefusedError
+from tangleway.negotiation import Tariff
 from tangleway.runtime import DriverSilentError
 from tests.market.shops import Shop, car_park, open_shop
-from tests.market.town import GRANT, Town
-from tests.market.town_kiosk import TownKiosk, town_kiosk
+from tests.market.town import GRANT, Town, TownLedger
+from tests.market.town_kiosk import PRICES, TownKiosk, town_kiosk
 from tests.unit.tangleway.kiosk.test_locked_in import SENSED
 from tests.unit.tangleway.kiosk.test_promises import (
     ended,
@@ -25,6 +28,21 @@ from tests.unit.tangleway.kiosk.test_promises import (
 
 async def fail(*_: object, **__: object) -> None:
     raise DriverSilentError("no answer")
+
+
+class LedgerConnection:
+    """One agent's connection to a ledger, which can break while others reach the ledger."""
+
+    def __init__(self, ledger: TownLedger) -> None:
+        self._ledger = ledger
+        self.is_broken = False
+
+    def __getattr__(self, name: str) -> object:
+        member = getattr(self._ledger, name)
+        return self._fail if self.is_broken and iscoroutinefunction(member) else member
+
+    async def _fail(self, *_: object, **__: object) -> None:
+        raise UnavailableError("the node is offline")
 
 
 @asynccontextmanager
@@ -89,7 +107,7 @@ async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: 
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         first = shop.trade.status["promised"]
         await miss_car(at, outage_s=20 * S_PER_MINUTE)
-        with pytest.raises(OfferRefusedError, match="load the page again"):
+        with pytest.raises(OfferRefusedError, match="more is due"):
             await at.kiosk.open_again(await at.kiosk.sale("leaving"))
         sale = await ended(at, "leaving")
         assert sale.paid == 0
@@ -99,6 +117,64 @@ async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: 
         town.ledger.away = 0
         assert (await ended(at, "late")).paid > first
         assert (shop.trade.cars, shop.trade.status["promised"]) == ((), 0)
+
+
+@pytest.mark.heavy
+async def test_a_driver_who_has_stayed_gets_out_while_only_the_car_park_lacks_the_ledger(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    connection = LedgerConnection(town.ledger)
+    async with town.playing(limit_s=6_000), AsyncExitStack() as stack:
+        with monkeypatch.context() as patch:
+            patch.setattr(town, "ledger", connection)
+            shop = await stack.enter_async_context(open_shop(town, car_park(exit=SENSED)))
+        card, number = await parked(town, "square")
+        at = await stack.enter_async_context(town_kiosk(town, "square"))
+        await ended(at, number)
+        connection.is_broken = True
+        await promise(at, card, number)
+        await miss_car(at, outage_s=5)
+        town.ledger.away = 0
+        await town.clock.sleep(20 * S_PER_MINUTE)
+
+        with pytest.raises(OfferRefusedError, match="more is due"):
+            await at.kiosk.open_again(await at.kiosk.sale("leaving"))
+        async with town.clock.timeout(5 * S_PER_MINUTE):  # The kiosk may be trying to pay.
+            sale = await ended(at, "leaving")
+        await at.kiosk.begin("late", card, await at.kiosk.way_out(sale))
+        await shop.trade._exit.drive_through()
+        assert (sale.paid, shop.trade.cars) == (0, ())
+
+
+@pytest.mark.heavy
+async def test_an_earlier_page_ends_no_promise_that_can_be_paid(town: Town) -> None:
+    """Its driver has said "left" in vain, and takes that back when the car is really gone."""
+    async with town.playing(limit_s=6_000), open_shop(town, car_park(exit=SENSED)):
+        card, number = await parked(town, "square")
+        async with town_kiosk(town, "square") as at:
+            await at.kiosk.confirm_left(await ended(at, number))
+            await promise(at, card, number)
+            await miss_car(at, outage_s=5)
+            town.ledger.away = 0
+            await town.clock.sleep(15 * S_PER_MINUTE + 10)
+            await at.kiosk.take_back_left(await at.kiosk.sale(number))
+            assert (await ended(at, "leaving")).paid > 0
+
+
+@pytest.mark.heavy
+async def test_a_lost_answer_ends_no_promise_of_a_car_in_doubt(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The request for the exit's price fails. The debt has its maximum, so an offer comes."""
+    pricing = ParkingPricing(tariff=Tariff(elements=PRICES.elements, maximum=400))
+    async with promised(town, car_park(exit=SENSED, pricing=pricing)) as (_, at):
+        await miss_car(at, outage_s=59 * S_PER_MINUTE)
+        monkeypatch.setattr(at.kiosk._offers, "exit_price", fail)
+        await town.clock.sleep(2 * S_PER_MINUTE)
+        town.ledger.away = 0
+        await town.clock.sleep(S_PER_MINUTE)
+        monkeypatch.undo()
+        assert (await ended(at, "leaving")).paid > 0
 
 
 async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
