@@ -111,8 +111,8 @@ class ParkingTrade(ParkingOffers):
 
     def _restore_payment(self, memory: Memory, terms: Terms) -> None:
         """Continue the payment of a car that has left after promising to pay."""
-        parked = self._car_named_in_call(memory)
-        if parked is not None:
+        stay = None if memory.call is None else memory.call.stay
+        if (parked := self._find_promising_car(memory.partner, stay)) is not None:
             self._quoted_debts[memory.dialogue] = (parked, self._debt(parked))
             if memory.first is not None:
                 self._visits[memory.dialogue] = self._resume_visit(parked, memory, terms)

@@ -18,6 +18,8 @@ import math
 from collections.abc import Collection
 from functools import partial
 
+from msgspec import UNSET
+
 from tangleway.buying import (
     BOOKING_MAX_S,
     CarParkStay,
@@ -27,7 +29,7 @@ from tangleway.buying import (
     VisitRecord,
     ending_of,
 )
-from tangleway.negotiation import Instant, Memory, Needs, Service, Tariff, Terms
+from tangleway.negotiation import PAID_LATER, Instant, Memory, Needs, Service, Tariff, Terms
 from tangleway.runtime import (
     Advert,
     BuyerSessions,
@@ -236,7 +238,11 @@ class ParkingStays:
         if promise.cost >= promised:
             return True  # It is paid, even if the car park asks for more.
 
-        deal = await self._agree(stay, left_s=0, budget=promised - promise.cost)
+        budget = promised - promise.cost
+        deal = await self._agree(stay, left_s=0, budget=budget, place=PAID_LATER)
+        if deal.memory.terms is None and not promise.cost:
+            # The promise is not due on its own, so the car may still need the exit.
+            deal = await self._agree(stay, left_s=0, budget=budget)
         ending = ending_of(deal.memory)
         if ending not in EXIT_OPENS:  # Afterwards, the car park says whether that was everything.
             await self._use_agreement(promise, deal, left_s=0)
@@ -275,12 +281,15 @@ class ParkingStays:
         cost_max = stay_cost_max(first, now, left_s=left_s, speed=self._clock.speed)
         return budget if cost_max is None else min(budget, cost_max)
 
-    async def _agree(self, stay: CarParkStay, *, left_s: float, budget: int) -> Deal:
+    async def _agree(
+        self, stay: CarParkStay, *, left_s: float, budget: int, place: str = ""
+    ) -> Deal:
         """Return a dialogue in which the time is agreed, or which has ended with `EXIT_OPENS`.
 
         Args:
             left_s: The time to book; 0 to leave. [story s]
             budget: The highest price. [base units]
+            place: `PAID_LATER` to pay only a promise, which opens no exit.
 
         Raises:
             LockedInError: The car park neither sells more time nor lets the car out.
@@ -288,9 +297,11 @@ class ParkingStays:
         """
         refusals, silences = 0, 0
         reason = "it does not answer"
+        answers_without_offer = EXIT_OPENS if place else {Ending.EXIT_IS_FREE}
         while refusals < REFUSALS_MAX and silences < SILENCES_MAX:
             # After each second refusal, the car asks as if the car park had an earlier version.
-            deal = await self._ask_for_offer(stay, left_s=left_s, is_old=refusals % 2 == 1)
+            is_old = refusals % 2 == 1
+            deal = await self._ask_for_offer(stay, left_s=left_s, is_old=is_old, place=place)
             terms = None if deal is None else await deal.offer()
 
             if deal is not None and terms is not None:
@@ -298,7 +309,7 @@ class ParkingStays:
                 if is_agreed or ending_of(deal.memory) is Ending.PAYS_LATER:
                     return deal
                 refusals += 1
-            elif deal is not None and ending_of(deal.memory) is Ending.EXIT_IS_FREE:
+            elif deal is not None and ending_of(deal.memory) in answers_without_offer:
                 return deal
             elif deal is not None and deal.memory.heard >= 0:  # It has answered.
                 refusals += 1
@@ -320,13 +331,14 @@ class ParkingStays:
         return await self._budget.make_available(budget)
 
     async def _ask_for_offer(
-        self, stay: CarParkStay, *, left_s: float, is_old: bool
+        self, stay: CarParkStay, *, left_s: float, is_old: bool, place: str
     ) -> Deal | None:
         """Ask the car park for an offer for the remaining time, or only for the exit.
 
         Args:
             is_old: Whether to ask for `SHORT_S` of parking instead of the exit: a car park with an
                 earlier version of this software cannot sell only the exit.
+            place: See `_agree`; it is not sent with `is_old`.
 
         Returns:
             The new dialogue; None if the car park's advert is not found.
@@ -335,7 +347,8 @@ class ParkingStays:
         if advert is None:
             return None
         time_s = math.ceil(left_s) or (SHORT_S if is_old else 0)
-        needs = Needs(time_s=time_s, vehicle_class=self._vehicle_class)
+        named = place if place and not is_old else UNSET
+        needs = Needs(time_s=time_s, vehicle_class=self._vehicle_class, place=named)
         return self._sessions.ask(Service.PARK, needs, advert, stay=stay.entry)
 
     async def _find_car_park(self, car_park: bytes) -> Advert | None:

@@ -1,10 +1,22 @@
 """A car park never answers that nothing is due while a promise is open: the buyer would drop it."""
 
 import pytest
+from msgspec import UNSET
+from msgspec.structs import replace
 
+from parking_agent.trade import ParkingTrade
 from parking_agent.way_out import DRIVE_OFF_S
-from tangleway.negotiation import PAID_LATER, PAY_LATER, UNKNOWN_STAY, WAY_IS_FREE, Needs
+from tangleway.negotiation import (
+    PAID_LATER,
+    PAY_LATER,
+    UNKNOWN_STAY,
+    WAY_IS_FREE,
+    Cfp,
+    Memory,
+    Needs,
+)
 from tests.parking import bench
+from tests.parking.loop_gate import LOOP_GATE, RELAY_GATE
 from tests.parking.real_cars import PASS_S, Car, RealPark
 from tests.parking.test_one_payment import LEFT, Start, debtor, fee, start, unknown_exit
 
@@ -120,6 +132,17 @@ async def test_a_car_that_stays_after_its_promise_pays_its_time_once(
     assert car.paid == pytest.approx(park.now_s - car.entered_s, abs=5)
 
 
+async def test_a_restart_loses_no_payment_of_a_promise_that_names_no_stay(start: Start) -> None:
+    park = await start("relay")
+    car, promised = await promise_unseen(park)
+    sale, paid_before = await park.ask(car, PROMISE, stay=b""), car.paid
+    await park.accept(car, sale)
+    await park.sign(sale, leaves=True)
+    await park.restart()
+    await park.settle(car, sale)
+    assert (car.paid - paid_before, park.trade.status["promised"]) == (promised, 0)
+
+
 @pytest.mark.parametrize("is_node_online", [True, False])
 async def test_paying_a_promise_never_opens_the_exit(start: Start, *, is_node_online: bool) -> None:
     """Without a time and a stay, it would otherwise look like a `leave` step."""
@@ -157,4 +180,74 @@ def test_a_car_pays_its_promise_although_the_exit_was_slow(*, node_is_first: boo
 
     park = bench.play(bench.car("anna", 60), story=story)
     assert park.trade.status["promised"] == 0
+    park.check()
+
+
+async def promise_of_anna(park: bench.Bench) -> None:
+    await park.lose_agent("anna", after_s=10, for_s=150)
+    await park.world.ledger.crash()
+    park.world.process("anna").start()
+    await park.until(lambda: park.trade.status["promised"])
+
+
+@pytest.mark.heavy
+def test_a_car_in_doubt_pays_only_its_promise_and_gets_no_pass() -> None:
+    """The barrier has stayed open above the slow car, which a relay cannot tell."""
+    seen = []
+
+    async def story(park: bench.Bench) -> None:
+        await promise_of_anna(park)
+        promised, gate = park.trade.status["promised"], park.trade._exit
+        gate.vehicle_comes()
+        await park.sleep(3 * DRIVE_OFF_S)
+        gate.vehicle_leaves()
+        await park.sleep(2 * PASS_S)
+        await park.world.ledger.start()
+        await park.sleep(60)
+        (parked,) = park.trade.cars
+        seen.append((promised in await park.paid(), parked.promised, parked.exit_by_us))
+
+    site = {"exit": {"driver": RELAY_GATE}, "leave_within_s": PASS_S}
+    assert bench.play(bench.car("anna", 60), story=story, **site).cars_done
+    assert seen == [(True, 0, 0)]
+
+
+@pytest.mark.heavy
+def test_a_car_that_was_too_slow_for_its_promise_gets_another_pass() -> None:
+    """It has waited in a queue, and its started hour still costs no more than it has promised."""
+
+    async def story(park: bench.Bench) -> None:
+        await promise_of_anna(park)
+        await park.sleep(PASS_S + 20)
+        async with park.clock.timeout(60):
+            await park.trade._exit.drive_through()
+        await park.world.ledger.start()
+
+    site = {"exit": {"driver": LOOP_GATE}, "leave_within_s": PASS_S}
+    tariff = [
+        {"kind": "time", "price": bench.HOUR},
+        {"kind": "parking_time", "price": bench.HOUR, "step": 3_600},
+    ]
+    park = bench.play(bench.car("anna", 60), story=story, tariff=tariff, **site)
+    assert (park.cars_done, park.trade.cars, park.trade.status["promised"]) == (True, (), 0)
+
+
+@pytest.mark.heavy
+def test_a_car_pays_its_promise_at_a_car_park_that_ignores_the_place(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Earlier releases do that for a car that names its stay."""
+    quote = ParkingTrade.quote
+
+    def quote_without_place(trade: ParkingTrade, memory: Memory, call: Cfp, counter: None):
+        return quote(trade, memory, replace(call, needs=replace(call.needs, place=UNSET)), counter)
+
+    async def story(park: bench.Bench) -> None:
+        await promise_of_anna(park)
+        await park.sleep(20)
+        await park.world.ledger.start()
+
+    monkeypatch.setattr(ParkingTrade, "quote", quote_without_place)
+    park = bench.play(bench.car("anna", 60), story=story)
+    assert (park.trade.status["promised"], len(park.exits)) == (0, 1)
     park.check()
