@@ -9,7 +9,9 @@ which takes a third of the time that a future for each message would take.
 """
 
 import asyncio
+import select
 import sys
+from functools import cached_property
 from random import SystemRandom
 from typing import Self
 
@@ -237,16 +239,21 @@ def send(socket: Socket, frames: list[bytes]) -> None:
     socket.send(frames[-1], _NOW)
 
 
-def receive(socket: Socket) -> list[zmq.Frame]:
-    """Receive a message without waiting, faster than `recv_multipart`.
+def receive(socket: Socket) -> tuple[list[bytes], zmq.Frame]:
+    """Receive a message of a ROUTER socket without waiting, faster than `recv_multipart`.
+
+    Returns:
+        The message, and its last frame with ZeroMQ's facts about the connection.
 
     Raises:
         zmq.Again: No message is waiting.
     """
-    frames = [socket.recv(_NOW, copy=False)]
-    while frames[-1].more:
-        frames.append(socket.recv(_NOW, copy=False))
-    return frames
+    message = [socket.recv(_NOW)]  # the connection's identity, which is never the last frame
+    while True:
+        frame = socket.recv(_NOW, copy=False)
+        message.append(frame.bytes)
+        if not frame.more:
+            return message, frame
 
 
 def has_message(socket: Socket) -> bool:
@@ -276,6 +283,22 @@ class Readable:
             return
         await self._woken.wait()
         self._woken.clear()
+
+    def block(self, wait_ms: int) -> None:
+        """Stop the thread, with its event loop, until there may be something to receive.
+
+        Args:
+            wait_ms: The longest wait; `wake` does not end it. [ms]
+        """
+        if not has_message(self._socket):
+            self._poller.poll(wait_ms)
+
+    @cached_property
+    def _poller(self) -> "select.poll":
+        """Watches the descriptor. Only nodes create it: clients also run on Windows, without it."""
+        poller = select.poll()
+        poller.register(self._descriptor, select.POLLIN)
+        return poller
 
     def wake(self) -> None:
         """End a wait."""

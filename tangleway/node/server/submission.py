@@ -273,7 +273,7 @@ class PendingSubmission:
         return start, stop, cost
 
 
-class SubmissionPiece(msgspec.Struct, frozen=True):
+class SubmissionPiece(msgspec.Struct, frozen=True, gc=False):
     """Consecutive records of a submission that go into one batch."""
 
     submission: PendingSubmission

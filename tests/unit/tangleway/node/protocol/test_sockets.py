@@ -28,6 +28,7 @@ from tangleway.node.protocol.sockets import (
     bind,
     client_socket,
     connect,
+    has_message,
     receive,
     send,
     server_socket,
@@ -160,6 +161,20 @@ async def test_waiting_ends_at_once_when_something_is_there_already(ends: Ends) 
         await asyncio.wait_for(readable.wait(), 5)
 
 
+async def test_blocking_ends_with_a_message_or_after_its_time(ends: Ends) -> None:
+    """Also if the message has arrived before, so that the descriptor keeps still."""
+    server, client = ends.connected()
+    with Readable(server) as readable:
+        readable.block(1)
+        assert not has_message(server)
+
+        send(client, [b"one"])
+        while not has_message(server):
+            readable.block(3_600_000)
+        readable.block(3_600_000)
+        assert receive(server)[0][1:] == [b"one"]
+
+
 async def test_waiting_can_be_ended_by_hand(ends: Ends) -> None:
     """A stop wakes whoever waits for messages."""
     server, _ = ends.connected()
@@ -234,7 +249,7 @@ def test_a_message_is_received_whole_and_without_waiting(ends: Ends) -> None:
     send(dealer, [b"next"])
     for sent in ([b"header", b"", b"records"], [b"next"]):
         assert router.poll(PATIENCE_S * 1_000)
-        assert [frame.bytes for frame in receive(router)[1:]] == sent
+        assert receive(router)[0][1:] == sent
     with pytest.raises(zmq.Again):
         receive(router)
 
