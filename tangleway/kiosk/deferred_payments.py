@@ -3,7 +3,7 @@
 The car park lets such a car out if the kiosk promises to pay later. The promise is in the book of
 debts (`Runtime.debts`) before it is made, and only the car park ends it: it takes the payment, or
 says that nothing is due. If the car is certainly still inside, its stay goes on instead. If the car
-park cannot tell, the promise is paid, and the driver can say later that the car is inside. The
+park cannot tell, the promise is paid, and the sale's page then asks whether the car has left. The
 offer for a promise has `Terms.is_paid_later`.
 
 If the car park refuses the payment for days, the visitor gets the money back, and the debt stays
@@ -150,6 +150,8 @@ class DeferredPayments:
     async def pay(self, live: LiveSale) -> int | None:
         """Pay a car park that has let the car out on its promise.
 
+        After a payment, the sale's `is_inside` is set if the car park has not seen the car leave.
+
         Returns:
             The cost; 0 if nothing is due, or the car park does not accept the payment. None if the
             car has not left after all. [base units]
@@ -292,20 +294,14 @@ class DeferredPayments:
 
         async with self._accounts.buyer() as buyer:
             offer = await self._accounts.funded_offer(buyer, request_offer)
-            if is_in_doubt:
-                await self._let_driver_take_back(quote.stay)
-            await save_changes(self._journal, live, dialogue=offer.deal.memory.dialogue.hex())
+            dialogue = offer.deal.memory.dialogue.hex()
+            await save_changes(self._journal, live, dialogue=dialogue, is_inside=is_in_doubt)
             purchase = await buyer.buy(offer, visit=live.purchases)
             await purchase.stop(Reason.LEAVES)
             result = await purchase.result()
         # While the ledger is offline, a missing payment does not count as refused.
         if not result.paid and await self._buyer.reaches_ledger():
             raise OfferRefusedError(result.reason or Reason.ENDED)
-
-    async def _let_driver_take_back(self, stay: str) -> None:
-        """Let the pages of a stay's earlier sales offer to say that the car is still inside."""
-        for sale in [each for each in self._past.ended.values() if each.stay == stay]:
-            await self._past.change(sale.number, is_said_left=True)
 
     def _report_unpaid(self, sale: VisitorSale, reason: str) -> None:
         """Tell the staff that a car park did not get its money for a car that has left."""

@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 from inspect import iscoroutinefunction
+from pathlib import Path
 
 import pytest
 
@@ -16,7 +17,7 @@ from tangleway.runtime import DriverSilentError
 from tests.market.shops import Shop, car_park, open_shop
 from tests.market.town import GRANT, Town, TownLedger
 from tests.market.town_kiosk import PRICES, TownKiosk, town_kiosk
-from tests.unit.tangleway.kiosk.test_locked_in import SENSED
+from tests.unit.tangleway.kiosk.test_locked_in import SENSED, park_and_kill_the_kiosk
 from tests.unit.tangleway.kiosk.test_promises import (
     ended,
     leave_without_ledger,
@@ -24,6 +25,7 @@ from tests.unit.tangleway.kiosk.test_promises import (
     parked,
     promise,
 )
+from tests.visitor_phone import phone_of
 
 
 async def fail(*_: object, **__: object) -> None:
@@ -87,14 +89,37 @@ async def test_a_promise_is_paid_although_the_sensor_has_missed_the_car(
 
 
 @pytest.mark.heavy
+async def test_a_driver_whose_promise_was_paid_in_doubt_frees_the_bay(
+    town: Town, tmp_path: Path
+) -> None:
+    async with town.playing(limit_s=6_000), open_shop(town, car_park(exit=SENSED)) as shop:
+        code, number = await park_and_kill_the_kiosk(town, "square")
+        async with town_kiosk(town, "square") as at:
+            card = await at.cards.find(code)
+            await promise(at, card, number)
+            await miss_car(at, outage_s=5)
+            town.ledger.away = 0
+            await ended(at, "leaving")
+            balance = await at.cards.balance(card)
+
+            async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
+                await phone.load("/at/square")
+                assert "Have you left at " in await phone.tap(code=code)
+                phone.text = phone.text.partition("</form>")[0]
+                page = await phone.tap(do="left")
+            assert ("Nothing is due" in page, "My car is still inside" in page) == (True, True)
+            assert (shop.trade.cars, await at.cards.balance(card)) == ((), balance)
+
+
+@pytest.mark.heavy
 async def test_a_driver_who_has_stayed_gets_out_after_the_promise_is_paid(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         await miss_car(at, outage_s=5)
         town.ledger.away = 0
         card, (parked_car,) = (await ended(at, "leaving")).payer, shop.trade.cars
 
-        await at.kiosk.take_back_left(await at.kiosk.just_left(card, "square"))
         (inside,) = await at.kiosk.stays_of(card, "square")
+        assert inside.number == "leaving", "the page that the driver has open shows the way out"
         await at.kiosk.begin("late", card, await at.kiosk.way_out(inside))
         await shop.trade._exit.drive_through()
         await ended(at, "late")
