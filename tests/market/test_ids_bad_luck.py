@@ -331,10 +331,12 @@ class Driver:
         if story.chance.random() < 1 / 5:  # The driver is impatient, or the plug was loose.
             await story.pause(1, 40)
             is_read = await self._plug_in()
+        was_alone = len(station.cars) == 1
         if self.is_car and station.asks:  # A cable that comes meanwhile may have sent the id.
             await story.clock.sleep(STATUS_DELAY_S)
         self._was_clear = is_read and not (self._has_idle_neighbour or self._has_new_neighbour)
-        if self.is_car and is_read and (len(station.cars) == 1 or not station.asks):
+        is_alone = was_alone and len(station.cars) == 1
+        if self.is_car and is_read and (is_alone or not station.asks):
             return True
 
         if not await self._sees_energy():
@@ -345,6 +347,7 @@ class Driver:
         if not self.is_car and station.asks and story.chance.random() < 2 / 3:
             has_neighbour = self._has_idle_neighbour or self._has_new_neighbour
             is_clear = station.is_charging(self._bay) and not has_neighbour
+            self._was_clear &= not has_neighbour
             self._show_id()
             await story.clock.sleep(2)
             if is_clear and story.failed_s < story.now_s - 60:
