@@ -96,6 +96,16 @@ class PresentedId(msgspec.Struct, frozen=True, kw_only=True, tag="id", tag_field
         before_s = self.plugged_before_s.get(place)
         return 0 if before_s is None else self.read_us - before_s * US_PER_S
 
+    def new_cables_us(self, *, beside: str) -> list[int]:
+        """Return the times of the cables that came within `PLUG_IN_US`. [µs since the Unix epoch]
+
+        Args:
+            beside: The outlet to leave out. If it is faulty, its cable has no name, and stays in.
+        """
+        named_s = (age_s for place, age_s in self.plugged_before_s.items() if place != beside)
+        ages_us = (age_s * US_PER_S for age_s in (*named_s, *self.other_cables_s))
+        return [self.read_us - age_us for age_us in ages_us if age_us <= PLUG_IN_US]
+
 
 class StationCar(NamedTuple):
     """A car that may belong to the owner of an id."""
