@@ -2,7 +2,7 @@
 
 A `Reason` is stored in the journal, and raised in errors, as its English sentence. That sentence is
 also its key in the catalogues. A site sends a code for the end of a delivery (`StopReason`), but
-refuses with a sentence for programs and staff. `reason_of` finds the `Reason` for both.
+most of its refusals have only a sentence. `reason_of` finds the `Reason` for both.
 
 A site's sentence only chooses the wording of a page. What the kiosk does depends on an `Ending`.
 """
@@ -165,6 +165,7 @@ SITE_PHRASES = {
     ],
     Reason.FULL: ["all bays are taken"],
     Reason.STILL_PLUGGED_IN: ["unplug it and plug it in again"],
+    Reason.REPLUG: ["pull out its cable"],
     Reason.OTHER_CAR_HERE: [
         "is occupied",
         "is taken by",

@@ -178,7 +178,9 @@ async def replug_after_stall(bench: Bench, *, out_s: int) -> Memory:
     await bench.wait(1, stalled)
     await bench.trade.pause(stalled.terms)
     await bench.wait(10, stalled)
-    assert bench.ask("anna") == f"outlet '1' is occupied: {REPLUG_ADVICE}"
+    refusal = bench.ask("anna")
+    assert refusal == f"outlet '1' is occupied: {REPLUG_ADVICE}"
+    assert ending_to_send(refusal) == ending_in(refusal) == Ending.PLACE_TAKEN
 
     bench.device.has_car = False
     with pytest.raises(DeliveryOverError, match="the cable was pulled"):

@@ -72,6 +72,29 @@ async def test_the_driver_takes_over_from_a_sale_without_power(
             assert "has taken over" in (await deal.result()).reason
 
 
+async def test_the_page_of_an_idle_sales_outlet_advises_to_plug_in_again(
+    town: Town, shop: Shop, tmp_path: Path
+) -> None:
+    """The visitor has not paid yet. The stranger is the first to buy for each cable."""
+    await town.grant("stranger")
+    needs = Needs(energy_wh=5_000, place="left")
+    async with (
+        town_kiosk(town, "mill") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+        shopper(town, "stranger") as stranger,
+    ):
+        stranger.desk.goes_on = True
+        for text in ("count to five, and plug it in again", "Charge for up to"):
+            await plug(shop)
+            deal = await stranger.agree(Service.CHARGE, needs)
+            assert await deal.begin(1)
+            await town.clock.sleep(30)
+            assert text in await phone.load("/at/mill/left")
+            await plug(shop, is_in=False)
+            await deal.result()
+
+
 async def test_a_visitor_who_plugs_in_again_takes_over_within_a_minute(
     town: Town, shop: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
