@@ -112,6 +112,7 @@ def test_a_car_may_send_its_id_after_the_call(plugged_s: int, *, is_answer: bool
         ("http://127.0.0.1:8080", "127.0.0.1:8080", True),
         ("http://127.0.0.1:8080", "0.0.0.0:8080", False),
         ("https://charge.example", "127.0.0.1:8080", False),
+        ("http://127.0.0.1.example", "127.0.0.1:8080", False),
     ],
 )
 def test_only_a_kiosk_that_no_stranger_reaches_is_local(
