@@ -43,6 +43,37 @@ async def debtor(park: RealPark, *, owes_s: int = S_PER_DAY) -> Car:
     return car
 
 
+async def pay_and_back_off(park: RealPark, car: Car) -> None:
+    """Let a car pay at the exit, and stay inside."""
+    car.is_holding_back = True
+    await park.drive_to_exit(car)
+    await park.pay_to_leave(car)
+    await park.wait(2 * DRIVE_OFF_S)
+    park.exit.back_off(car)
+    await park.wait(1)
+
+
+async def pay_far_from_exit(park: RealPark) -> Car:
+    """Return a car that has not used the opening of an exit without a sensor."""
+    car = await park.enter("car")
+    await park.pay_to_leave(car)
+    await park.wait(DRIVE_OFF_S)
+    return car
+
+
+async def pay_without_ledger(park: RealPark, car: Car, *, leaves: bool = True) -> Sale | None:
+    """Take the ledger offline, and let a car sign the voucher for its running sale."""
+    sale, park.is_node_online = park.sale_of(car), False
+    await park.pay(car, sale, leaves=leaves)
+    return sale
+
+
+async def car_at_entry(park: RealPark) -> Car:
+    park.entry.queue.append(car := Car(name="car"))
+    await park.wait(3)
+    return car
+
+
 async def unknown_exit(park: RealPark) -> None:
     """Let a car leave, and another one without a stay right behind it."""
     first, second = await park.enter("first"), Car(name="second", entered_s=0)
@@ -95,8 +126,7 @@ async def test_taking_back_an_exit_is_a_second_opening(start: Start) -> None:
 async def test_a_voucher_gives_no_second_pass_when_the_ledger_returns(start: Start) -> None:
     park = await start("relay")
     car = await park.enter("car")
-    sale, park.is_node_online = park.sale_of(car), False
-    await park.pay(car, sale)
+    sale = await pay_without_ledger(park, car)
     await park.skip(S_PER_DAY)
     await park.settle(car, sale)
     assert fee(await park.ask(car, Needs())) > S_PER_DAY
@@ -106,12 +136,7 @@ async def test_an_earlier_opening_explains_no_later_exit(start: Start) -> None:
     """The car has backed off and stayed. Its word is about a vehicle that may be another car."""
     park = await start("relay")
     car, _ = await park.enter("car"), await park.enter("other")
-    car.is_holding_back = True
-    await park.drive_to_exit(car)
-    await park.pay_to_leave(car)
-    await park.wait(2 * DRIVE_OFF_S)
-    park.exit.back_off(car)
-    await park.wait(1)
+    await pay_and_back_off(park, car)
     await park.accept(car, await park.ask(car, Needs(time_s=S_PER_HOUR)))
 
     await unknown_exit(park)
@@ -127,12 +152,7 @@ async def test_an_old_doubt_dates_no_later_exit(start: Start, *, says_left: bool
     """The car backs off from the closed exit, and follows another one out a day later."""
     park = await start("position")
     car = await park.enter("car")
-    car.is_holding_back = True
-    await park.drive_to_exit(car)
-    await park.pay_to_leave(car)
-    await park.wait(2 * DRIVE_OFF_S)
-    park.exit.back_off(car)
-    await park.wait(1)
+    await pay_and_back_off(park, car)
     if says_left:
         await park.ask(car, LEFT)
 
@@ -171,8 +191,7 @@ async def test_a_payment_counts_although_its_car_has_left(start: Start, *, resta
     park = await start("no sensor")
     car = await park.enter("car")
     await park.skip(S_PER_HOUR)
-    sale, park.is_node_online = park.sale_of(car), False
-    await park.pay(car, sale)
+    sale = await pay_without_ledger(park, car)
     if restarts:
         await park.restart()
     await park.settle(car, sale)
@@ -218,9 +237,8 @@ async def test_the_wait_at_a_broken_exit_stays_free_if_the_car_backs_off(start: 
 
 async def test_no_stay_takes_the_id_that_names_none(start: Start) -> None:
     """Otherwise, all requests for a second opening would be answered for this stay."""
-    park, car = await start("relay"), Car(name="car")
-    park.entry.queue.append(car)
-    await park.wait(3)
+    park = await start("relay")
+    car = await car_at_entry(park)
     offer = await park.ask(car, Needs(time_s=60), stay=None, dialogue=UNKNOWN_STAY)
     assert not await park.accept(car, offer)
 
@@ -243,9 +261,7 @@ async def test_a_late_payment_takes_no_second_opening_away(start: Start) -> None
 
 async def test_a_second_opening_needs_no_sensor_after_a_change_of_mind(start: Start) -> None:
     park = await start("no sensor")
-    car = await park.enter("car")
-    await park.pay_to_leave(car)
-    await park.wait(DRIVE_OFF_S)
+    car = await pay_far_from_exit(park)
     for needs in (INSIDE, LEFT):
         await park.ask(car, needs)
     assert await park.ask(car, Needs(), stay=UNKNOWN_STAY) == WAY_IS_FREE
@@ -255,9 +271,7 @@ async def test_a_second_opening_needs_no_sensor_after_a_change_of_mind(start: St
 
 async def test_an_unseen_second_opening_can_be_taken_back(start: Start) -> None:
     park = await start("no sensor")
-    car = await park.enter("car")
-    await park.pay_to_leave(car)
-    await park.wait(DRIVE_OFF_S)
+    car = await pay_far_from_exit(park)
     await park.ask(car, INSIDE)
     await park.ask(car, Needs(), stay=UNKNOWN_STAY)
     await park.skip(S_PER_DAY)
@@ -267,9 +281,8 @@ async def test_an_unseen_second_opening_can_be_taken_back(start: Start) -> None:
 async def test_an_entry_that_hangs_blocks_no_bay(
     start: Start, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    park, car = await start("relay"), Car(name="car")
-    park.entry.queue.append(car)
-    await park.wait(3)
+    park = await start("relay")
+    car = await car_at_entry(park)
     sale = await park.ask(car, Needs(time_s=60), stay=None)
     await park.trade.arrived(sale)
     monkeypatch.setattr(park.trade._entry, "pulse_open", lambda _: asyncio.Event().wait())
@@ -298,8 +311,7 @@ async def test_a_restart_keeps_a_voucher_that_has_closed_its_agreement(start: St
     park = await start("relay")
     car = await park.enter("car")
     await park.skip(S_PER_HOUR)
-    sale, park.is_node_online = park.sale_of(car), False
-    await park.pay(car, sale, leaves=False)
+    sale = await pay_without_ledger(park, car, leaves=False)
     await park.ask(car, Needs(time_s=60))
     await park.settle(car, sale)
     await park.restart()
