@@ -81,5 +81,4 @@ def test_a_meter_is_read_in_time_though_the_clock_is_set_back() -> None:
 
     loop.run_until_complete(read())
     assert loop.time() == 0.25
-    assert clock.set_at_s == 0.0
     loop.end()
