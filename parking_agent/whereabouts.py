@@ -200,8 +200,8 @@ class StayWhereabouts(msgspec.Struct, kw_only=True):
 
     def moved_to(self, place: Place) -> Self:
         """Return a copy whose car is in another place."""
-        copy = replace(self)
-        StayWhereabouts._move(copy, place)
+        copy: Self = replace(self)
+        copy._move(place)
         return copy
 
     # --- events at the entry
