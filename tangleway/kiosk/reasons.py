@@ -65,6 +65,7 @@ class Reason(StrEnum):
     CROWDED_NETWORK = translatable(
         "too many payments were begun in your network: switch Wi-Fi on or off, and try again"
     )
+    CROWDED_STAY = translatable("too many payments were begun for this car: try again in a minute")
     PLUG_IN_FIRST = translatable(
         "too many payments were begun in your network: plug in first, then scan the code again"
     )

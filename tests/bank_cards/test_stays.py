@@ -266,6 +266,20 @@ async def test_a_stranger_at_the_same_address_blocks_no_way_out(
     await check_left(street, visitor)
 
 
+async def test_a_parked_car_with_too_many_pages_is_told_so(
+    street: Street, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    visitor = await parked(street)
+    monkeypatch.setattr(sales, "CLIENT_PAGES_MAX", 0)
+    await street.kill()
+    await street.start()
+    await street.until_ended()
+    await street.town.clock.sleep(30)
+
+    await visitor.load("/at/square")
+    assert "payments were begun for this car" in await visitor.tap("Pay by card")
+
+
 async def test_a_stranger_at_the_same_address_blocks_no_lost_ticket(
     localstripe: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -239,7 +239,7 @@ def _advice_in_a_crowd(quote: ShownPrice) -> Reason:
     if quote.service is Service.CHARGE and quote.plugged_us is None:
         return Reason.PLUG_IN_FIRST
     is_per_address = not quote.stay or quote.has_no_ticket
-    return Reason.CROWDED_NETWORK if is_per_address else Reason.BANK_OFFLINE
+    return Reason.CROWDED_NETWORK if is_per_address else Reason.CROWDED_STAY
 
 
 def _price_address(payment: BankPayment) -> str:
