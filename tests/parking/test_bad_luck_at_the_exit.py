@@ -238,6 +238,20 @@ async def test_a_car_that_came_after_the_first_exit_has_made_the_second(start: S
     assert park.trade.faults == {}
 
 
+async def test_a_count_invents_no_days_after_the_last_exit(start: Start) -> None:
+    """One car is in doubt only since the second of three exits."""
+    park = await start("relay")
+    early, other = await park.enter("early"), await park.enter("other")
+    await slip_out(park, early)
+    late = await debtor(park, owes_s=3 * S_PER_DAY)
+    await slip_out(park, late)
+    await slip_out(park, other)
+
+    assert len(park.trade.presumed_gone) == 3
+    ticket = await park.ask(Car(name="other account"), Needs(), stay=b"x" * 16)
+    assert 3 * S_PER_DAY < fee(ticket) <= park.now_s
+
+
 # --- crashes
 
 
