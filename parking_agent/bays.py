@@ -87,6 +87,12 @@ class ParkingVisit:
     """Whether the ledger has not answered the payment in time, so that the voucher must do."""
 
     @property
+    def is_late_payment(self) -> bool:
+        """Whether the dialogue only pays a promise. It then pays for no other time of the stay."""
+        terms = None if self.memory is None else self.memory.terms
+        return terms is not None and terms.is_paid_later
+
+    @property
     def is_cut_off(self) -> bool:
         """Whether this bill must end, because its car is in doubt.
 

@@ -16,7 +16,8 @@ three kinds of dialogues:
   (`parking_agent.way_in`).
 - A continued stay: the car has entered in an earlier dialogue, and buys more time or pays its debt.
   The dialogue is in `_quoted_debts`.
-- A late payment (`Terms.is_paid_later`): the same, but only for a promise. It moves no car.
+- A late payment (`Terms.is_paid_later`): the same, but only for a promise. It moves no car, and
+  the stay's other time remains a debt.
 """
 
 from contextlib import suppress
@@ -32,6 +33,7 @@ from parking_agent.way_in import CAR_IN_FRONT, Arrival
 from tangleway.negotiation import (
     ENDS,
     UNKNOWN_STAY,
+    Cfp,
     Memory,
     Reading,
     State,
@@ -112,7 +114,9 @@ class ParkingTrade(ParkingOffers):
     def _restore_payment(self, memory: Memory, terms: Terms) -> None:
         """Continue the payment of a car that has left after promising to pay."""
         stay = None if memory.call is None else memory.call.stay
-        if (parked := self._find_promising_car(memory.partner, stay)) is not None:
+        begun = self._stays.of_dialogue(memory.dialogue)
+        parked = begun or self._find_promising_car(memory.partner, stay)
+        if parked is not None and memory.dialogue not in parked.credited:
             self._quoted_debts[memory.dialogue] = (parked, self._debt(parked))
             if memory.first is not None:
                 self._visits[memory.dialogue] = self._resume_visit(parked, memory, terms)
@@ -247,11 +251,7 @@ class ParkingTrade(ParkingOffers):
         self._check_id_is_unshared(terms.dialogue)
         memory = self._memories.get(terms.dialogue)
         if terms.dialogue in self._quoted_debts:
-            parked, debt = self._quoted_debts[terms.dialogue]
-            self._take_over_billing(parked, debt, terms)
-            call = None if memory is None or terms.is_paid_later else memory.call
-            if call is not None and call.needs.time_s > 0:
-                parked.note_booking()
+            parked = self._take_over_billing(terms, None if memory is None else memory.call)
         else:
             parked = await self._let_in(terms)
 
@@ -283,14 +283,17 @@ class ParkingTrade(ParkingOffers):
             if is_taken or name == UNKNOWN_STAY:
                 raise DeliveryOverError("this id is in use: ask again", why=StopReason.LOCAL)
 
-    def _take_over_billing(self, parked: ParkedCar, debt: Debt, terms: Terms) -> None:
-        """Let a new dialogue take over the billing of a car that has entered earlier."""
+    def _take_over_billing(self, terms: Terms, call: Cfp | None) -> ParkedCar:
+        """Let a new dialogue take over the billing of a car that has entered, and return it."""
+        parked, debt = self._quoted_debts[terms.dialogue]
         if refusal := self._why_outdated(terms):
             raise DeliveryOverError(refusal, why=StopReason.LOCAL)
 
         if not terms.is_paid_later:
             self._resume_if_presumed_gone(parked)
             self._way_out.revoke_exit(parked)
+            if call is not None and call.needs.time_s > 0:
+                parked.note_booking()
         if not parked.is_out and parked.ticket is None and parked.car != terms.buyer:
             # It pays from a new account, but is the same car.
             self.inside.leave(parked.car, parked.stay)
@@ -301,6 +304,7 @@ class ParkingTrade(ParkingOffers):
         billed_until_us = max(debt.paid_until_us, parked.paid_until_us)
         parked.unbilled_us = max(0, parked.counts_from_us - billed_until_us)
         parked.note(terms.dialogue)
+        return parked
 
     def _next_billing_us(self, debt: Debt) -> int:
         """Return when the paid time ends, or the current time if it has ended. [µs since 1970]
@@ -365,7 +369,7 @@ class ParkingTrade(ParkingOffers):
             DeliveryOverError: Staff have let the car out, or it may have left.
         """
         visit = self._visit_of(terms)
-        if terms.is_paid_later:
+        if visit.is_late_payment:
             return self._reading(visit, at_s=self._clock.story_s())
         if visit.is_cut_off:
             raise DeliveryOverError("this car may have left", why=StopReason.LOCAL)
@@ -387,7 +391,7 @@ class ParkingTrade(ParkingOffers):
     async def end(self, terms: Terms, why: StopReason | None = None) -> Reading:
         """Return the final count of the car's time; a car that leaves is now at the exit."""
         visit, until_s = self._visit_of(terms), self._clock.story_s()
-        if terms.is_paid_later:
+        if visit.is_late_payment:
             return self._reading(visit, at_s=until_s)
         if visit.memory is None or visit.memory.wants_out:
             simulate_arrival(self._exit)
@@ -407,7 +411,7 @@ class ParkingTrade(ParkingOffers):
         visit = self._visits.get(terms.dialogue)
         if visit is None:
             raise DriverSilentError(f"no car has entered for bay {terms.place!r}")
-        if visit.parked.has_left and not terms.is_paid_later:
+        if visit.parked.has_left and not visit.is_late_payment:
             raise DeliveryOverError("staff have let this car out", why=StopReason.LOCAL)
         return visit
 
@@ -426,9 +430,11 @@ class ParkingTrade(ParkingOffers):
             DriverError: The exit is faulty; the agent keeps trying to open it.
         """
         visit = self._visits.get(memory.dialogue)
-        if visit is None or visit.parked.has_left or (memory.terms and memory.terms.is_paid_later):
+        if visit is None:
             return
         visit.is_ledger_slow = True
+        if visit.parked.has_left or visit.is_late_payment:
+            return
         if memory.wants_out and memory.is_vouched_for:
             self._log.info(
                 "the node has not confirmed a signed payment yet; the exit opens all the same"
@@ -451,10 +457,11 @@ class ParkingTrade(ParkingOffers):
         visit = self._visits.pop(terms.dialogue, None)
         if visit is None:
             await self._cancel_reservation(terms)
-        elif terms.is_paid_later:
-            await self._record_late_payment(visit.parked, 0 if memory is None else memory.paid)
+            return
+        self._record_paid_time(visit, terms, state)
+        if visit.is_late_payment:
+            await self._save(visit.parked)
         else:
-            self._record_paid_time(visit, terms, state)
             await self._let_out_or_keep(visit.parked, terms, memory=memory, state=state)
 
     async def _let_out_or_keep(
@@ -482,16 +489,6 @@ class ParkingTrade(ParkingOffers):
             self._way_out.revoke_exit(parked)
             await self._save(parked)
             self._log.warning("a car cannot leave: it has not paid", bay=parked.bay)
-
-    async def _record_late_payment(self, parked: ParkedCar, amount: int) -> None:
-        parked.promised, parked.billed_in = max(0, parked.promised - amount), b""
-        # If the car is inside after all, it owes only the time since.
-        if not parked.has_left:
-            parked.paid += amount
-            parked.paid_until_us += 0 if parked.promised or not amount else parked.promised_us
-        elif not parked.promised:
-            self._settle_until_exit(parked)
-        await self._save(parked)
 
     async def _cancel_reservation(self, terms: Terms) -> None:
         if (parked := self._stays.of_dialogue(terms.dialogue)) is not None:
