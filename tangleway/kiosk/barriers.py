@@ -148,7 +148,7 @@ class CarParkBarriers:
 
     async def confirm_left(self, sale: VisitorSale, *, client: str = "") -> None:
         """See `Kiosk.confirm_left`."""
-        if not self._sales.is_inside(sale):
+        if not self._sales.is_inside(sale) or self._has_promise(sale.stay):
             return
         order = self._order(sale, time_s=WAY_OUT_S, has_left=True)
         has_left = await self._answers.get(
@@ -164,10 +164,7 @@ class CarParkBarriers:
 
     async def take_back_left(self, sale: VisitorSale, *, client: str = "") -> None:
         """See `Kiosk.take_back_left`."""
-        # The request would end an open promise. The page of that sale has its own button.
-        owing = (each for each in self._sales.latest_first() if each.stage is SaleStage.OWING)
-        has_promise = any(each.quote.stay == sale.stay for each in owing)
-        if has_promise or not (sale.is_said_left and sale.stay):
+        if not (sale.is_said_left and sale.stay) or self._has_promise(sale.stay):
             return
         order = self._order(sale, time_s=WAY_OUT_S, is_inside=True)
         is_gone = await self._answers.get(
@@ -181,6 +178,11 @@ class CarParkBarriers:
             await self._past.change(sale.number, is_said_left=False)
         else:
             await self._past.change(sale.number, is_inside=True, is_said_left=False)
+
+    def _has_promise(self, stay: str) -> bool:
+        """Return whether a stay has an open promise, which a driver's word would end or change."""
+        owing = (each for each in self._sales.latest_first() if each.stage is SaleStage.OWING)
+        return any(each.quote.stay == stay for each in owing)
 
     def may_open_again(self, sale: VisitorSale) -> bool:
         """Return whether a driver may still ask for a second opening of the exit."""

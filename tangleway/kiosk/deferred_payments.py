@@ -150,8 +150,6 @@ class DeferredPayments:
     async def pay(self, live: LiveSale) -> int | None:
         """Pay a car park that has let the car out on its promise.
 
-        After a payment, the sale's `is_inside` is set if the car park has not seen the car leave.
-
         Returns:
             The cost; 0 if nothing is due, or the car park does not accept the payment. None if the
             car has not left after all. [base units]
@@ -208,6 +206,8 @@ class DeferredPayments:
             try:
                 await self._try_to_pay(live, is_in_doubt=missed is not None)
             except TanglewayError as error:
+                if missed is not None and is_exit_free(error):  # The promise has just ended.
+                    return None
                 if await self._may_release_visitor(live, error):
                     return 0
                 if _refuses_payment(error) and missed is None:
@@ -254,7 +254,10 @@ class DeferredPayments:
         return shown if is_due and shown.place == bay_of(sale) else None
 
     async def _has_promise_ended(self, sale: VisitorSale, missed: ShownPrice) -> bool:
-        """Return whether a car that has missed the exit owes its promise as a part of its debt."""
+        """Return whether a car that has missed the exit owes its promise as a part of its debt.
+
+        An attempt to pay would tell that, too, but it needs the ledger for its new account.
+        """
         if missed.may_have_left_us is None:
             return True
         order = self._offers.order(sale.quote.seller, PAID_LATER, time_s=WAY_OUT_S, at_most=None)
@@ -295,7 +298,8 @@ class DeferredPayments:
         async with self._accounts.buyer() as buyer:
             offer = await self._accounts.funded_offer(buyer, request_offer)
             dialogue = offer.deal.memory.dialogue.hex()
-            await save_changes(self._journal, live, dialogue=dialogue, is_inside=is_in_doubt)
+            await save_changes(self._journal, live, dialogue=dialogue, is_in_doubt=is_in_doubt)
+            live.payment_missing_since_us = self._clock.now_us()
             purchase = await buyer.buy(offer, visit=live.purchases)
             await purchase.stop(Reason.LEAVES)
             result = await purchase.result()

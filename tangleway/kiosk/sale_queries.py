@@ -18,7 +18,6 @@ from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
 from tangleway.limits import KIOSK_UNPAID_OUTLET_S
-from tangleway.negotiation import Service
 from tangleway.runtime import Clock
 
 UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
@@ -207,11 +206,12 @@ class SaleQueries:
         Return None for other sales, and once the car has left or a later sale pays for it.
         """
         sale = live.sale
-        is_parking = sale.quote.service is Service.PARK and sale.stage is SaleStage.BUYING
-        if not is_parking or not live.is_stuck(self._clock.now_us()) or live.has_left:
+        if not (live.is_stuck(self._clock.now_us()) and live.may_need_exit):
             return None
         of_stay = [each for each in self._live.values() if each.sale.visit == sale.visit]
-        return replace(sale, stay=sale.visit) if of_stay[-1] is live and not sale.left_us else None
+        if of_stay[-1] is not live:
+            return None
+        return replace(sale, stage=SaleStage.BUYING, stay=sale.visit)
 
     def is_inside(self, sale: VisitorSale) -> bool:
         """Return whether the car of an ended sale still has to pay for its way out."""

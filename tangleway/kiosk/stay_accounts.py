@@ -22,7 +22,7 @@ s]"""
 TAKE_BACK_S = 10.0
 """How long the end of a sale waits until its account has returned the rest: the visitor's card gets
 its money back only then. So purchases that are stopped at once never move more of the kiosk's money
-than their cards hold. If the ledger is slower, `tend` collects it. [real s]"""
+than their cards hold. If the ledger is slower, `collect_leftovers` takes it back. [real s]"""
 
 CLEAR_S = 300.0
 """Longest interval between two attempts to take back the money that ended stays have left. [real
@@ -133,15 +133,15 @@ class StayAccounts:
         return self._buyer if wallet is None else self._buyer.paying_from(wallet)
 
     def collect_soon(self) -> None:
-        """Let `tend` look for money that ended stays have left."""
+        """Let `collect_leftovers` look for money that ended stays have left."""
         self._has_money_to_collect.set()
 
     async def collect(self, account: bytes) -> None:
-        """Let `tend` collect the money that was refunded to the account of an ended stay."""
+        """Let `collect_leftovers` take the money that was refunded to an ended stay's account."""
         await self._accounts.track_again(account)
         self._has_money_to_collect.set()
 
-    async def tend(self) -> None:
+    async def collect_leftovers(self) -> None:
         """Take back the money that ended stays have left, until this is cancelled.
 
         Visitors do not wait for that: with many parked cars and a slow node, it takes minutes.

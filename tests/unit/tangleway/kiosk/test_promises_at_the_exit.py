@@ -1,24 +1,27 @@
 """A promise to pay lasts for as long as it can open the exit."""
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager
 from inspect import iscoroutinefunction
 from pathlib import Path
 
 import pytest
 
-from ledger_core import UnavailableError
+from ledger_core import Kind, Records, UnavailableError
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 from parking_agent import ParkingPricing, ParkingSettings
 from parking_agent.pass_rules import NEXT_DRIVER_S
 from tangleway.buying import OfferRefusedError
+from tangleway.kiosk.live_sales import save_changes
 from tangleway.negotiation import Tariff
 from tangleway.runtime import DriverSilentError
+from tests.market.bad_luck import LONG_HOLDS
 from tests.market.shops import Shop, car_park, open_shop
 from tests.market.town import GRANT, Town, TownLedger
 from tests.market.town_kiosk import PRICES, TownKiosk, town_kiosk
 from tests.unit.tangleway.kiosk.test_locked_in import SENSED, park_and_kill_the_kiosk
 from tests.unit.tangleway.kiosk.test_promises import (
+    FOREVER,
     ended,
     leave_without_ledger,
     lose_answers_after_promise,
@@ -145,8 +148,9 @@ async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: 
 
 
 @pytest.mark.heavy
+@pytest.mark.parametrize("is_being_paid", [False, True])
 async def test_a_driver_who_has_stayed_gets_out_while_only_the_car_park_lacks_the_ledger(
-    town: Town, monkeypatch: pytest.MonkeyPatch
+    town: Town, monkeypatch: pytest.MonkeyPatch, *, is_being_paid: bool
 ) -> None:
     connection = LedgerConnection(town.ledger)
     async with town.playing(limit_s=6_000), AsyncExitStack() as stack:
@@ -162,13 +166,99 @@ async def test_a_driver_who_has_stayed_gets_out_while_only_the_car_park_lacks_th
         town.ledger.away = 0
         await town.clock.sleep(20 * S_PER_MINUTE)
 
-        with pytest.raises(OfferRefusedError, match="more is due"):
-            await at.kiosk.open_again(await at.kiosk.sale("leaving"))
-        async with town.clock.timeout(5 * S_PER_MINUTE):  # The kiosk may be trying to pay.
-            sale = await ended(at, "leaving")
+        async with town.clock.timeout(5 * S_PER_MINUTE):
+            while bool((sale := await at.kiosk.sale("leaving")).stay) != is_being_paid:
+                await town.clock.sleep(1)
+        if not is_being_paid:
+            with pytest.raises(OfferRefusedError, match="more is due"):
+                await at.kiosk.open_again(sale)
+            async with town.clock.timeout(5 * S_PER_MINUTE):  # The kiosk may be trying to pay.
+                sale = await ended(at, "leaving")
         await at.kiosk.begin("late", card, await at.kiosk.way_out(sale))
         await shop.trade._exit.drive_through()
         assert (sale.paid, shop.trade.cars) == (0, ())
+
+
+def fail_during_payment(ledger: TownLedger, step: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Bring the ledger back, until the next hold is placed or collected."""
+    submit, has_hold = ledger.submit, False
+
+    async def submit_until_hold(records: Records) -> Sequence[object]:
+        nonlocal has_hold
+        if has_hold and not ledger.away:
+            has_hold, ledger.away = False, FOREVER
+            monkeypatch.undo()
+        has_hold = Kind(int(records[0]["kind"])) is Kind.HOLD
+        return await submit(records)
+
+    ledger.away = 0
+    if step == "collected":
+        monkeypatch.setattr(ledger, "submit", submit_until_hold)
+    else:
+        setattr(ledger, step, FOREVER)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("step", ["dropped_hold", "lost_hold", "collected"])
+async def test_a_driver_gets_out_if_the_ledger_fails_again_during_the_payment(
+    town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: str, *, restarts: bool
+) -> None:
+    async with town.playing(limit_s=9_000), AsyncExitStack() as stack:
+        settings = car_park(exit=SENSED, ledger=LONG_HOLDS)
+        shop = await stack.enter_async_context(open_shop(town, settings))
+        earned = town.balance("square")
+        code, number = await park_and_kill_the_kiosk(town, "square")
+        kiosk = await stack.enter_async_context(AsyncExitStack())
+        at = await kiosk.enter_async_context(town_kiosk(town, "square"))
+        card = await at.cards.find(code)
+        await promise(at, card, number)
+        await miss_car(at, outage_s=5)
+        fail_during_payment(town.ledger, step, monkeypatch)
+        await town.clock.sleep(20 * S_PER_MINUTE)
+        assert town.ledger.away
+        if restarts:
+            await kiosk.aclose()
+            at = await kiosk.enter_async_context(town_kiosk(town, "square"))
+            await town.clock.sleep(2 * S_PER_MINUTE)
+
+        async with at.phones(tmp_path) as pages, phone_of(pages) as phone:
+            await phone.load("/at/square")
+            assert "and open the exit" in await phone.tap(code=code)
+        await at.kiosk.confirm_left(await at.kiosk.sale(number))
+        assert shop.trade.cars, "the page of an earlier sale changes no promise"
+        shown = await at.kiosk.way_out(await at.kiosk.sale("leaving"))
+        await at.kiosk.begin("late", card, shown)
+        (parked_car,) = shop.trade.cars
+        await shop.trade._exit.drive_through()
+        due = parked_car.paid + parked_car.promised
+
+        town.ledger.away = 0
+        await ended(at, "late")
+        await ended(at, "leaving")
+        await town.clock.sleep(S_PER_MINUTE)
+        assert GRANT - await at.cards.balance(card) == town.balance("square") - earned == due
+        assert (shop.trade.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
+
+
+@pytest.mark.heavy
+async def test_a_driver_who_ends_a_promise_just_before_its_payment_keeps_the_way_out(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The driver taps while an attempt to pay waits for the ledger, which then comes back."""
+    async with promised(town, car_park(exit=SENSED)) as (_, at):
+        await miss_car(at, outage_s=S_PER_HOUR)
+        accounts = at.kiosk._accounts._accounts
+
+        async def create_account_after_tap() -> object:
+            monkeypatch.undo()
+            with pytest.raises(OfferRefusedError, match="more is due"):
+                await at.kiosk.open_again(await at.kiosk.sale("leaving"))
+            town.ledger.away = 0
+            return await accounts._create_account()
+
+        monkeypatch.setattr(accounts, "_create_account", create_account_after_tap)
+        assert await at.kiosk.way_out(await ended(at, "leaving")) is not None
 
 
 @pytest.mark.heavy
@@ -200,6 +290,20 @@ async def test_a_lost_answer_ends_no_promise_of_a_car_in_doubt(
         await town.clock.sleep(S_PER_MINUTE)
         monkeypatch.undo()
         assert (await ended(at, "leaving")).paid > 0
+
+
+@pytest.mark.heavy
+async def test_an_earlier_kiosk_has_saved_a_doubt_as_is_inside(town: Town) -> None:
+    async with town.playing(limit_s=6_000), open_shop(town, car_park(ledger=LONG_HOLDS)):
+        card, number = await parked(town, "square")
+        async with town_kiosk(town, "square") as at:
+            await promise(at, card, number)
+            await save_changes(at.kiosk._journal, at.kiosk.live("leaving"), is_inside=True)
+        async with town_kiosk(town, "square") as at:
+            sale = await at.kiosk.sale("leaving")
+            assert (sale.is_inside, sale.is_in_doubt) == (False, True)
+            town.ledger.away = 0
+            await ended(at, "leaving")
 
 
 async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
