@@ -13,7 +13,7 @@ from scenarios.simulation.telemetry import unlogged
 from scenarios.simulation.world import World
 from scenarios.story.document import Story
 from tangleway.negotiation import State
-from tangleway.runtime import Entry
+from tangleway.runtime import Entry, SystemClock
 from vehicle_agent import agent
 from vehicle_agent.progress import ProgressStore
 
@@ -22,6 +22,9 @@ FUNDS = 20_000_000
 
 LATE_S = 480.0
 """After this time, a dialogue that nobody continues has missed its deadline. [virtual s]"""
+
+VIRTUAL_TIME = SystemClock()
+"""Sleeps by the event loop's time, which is virtual here."""
 
 DRIVE = {"step": "drive", "to": "far"}
 CHARGE = {"step": "charge", "energy_wh": 4_000, "budget": 6_000_000}
@@ -81,7 +84,7 @@ async def dialogue_in(world: World, name: str, state: State) -> Entry:
             for entry in await world.process(name).journal.open_dialogues():
                 if entry.state == state:
                     return entry
-            await asyncio.sleep(0.001)
+            await VIRTUAL_TIME.sleep(0.001)
 
 
 async def restart_without_node(world: World, name: str, *, ahead_s: int = 0) -> None:
@@ -90,9 +93,9 @@ async def restart_without_node(world: World, name: str, *, ahead_s: int = 0) -> 
     await process.crash()
     await world.ledger.crash()
     process.clock.offset_us = ahead_s * US_PER_S
-    await asyncio.sleep(1)
+    await VIRTUAL_TIME.sleep(1)
     process.start()
-    await asyncio.sleep(LATE_S)
+    await VIRTUAL_TIME.sleep(LATE_S)
 
 
 async def states(world: World, name: str) -> list[str]:
@@ -132,7 +135,7 @@ def test_a_car_that_still_waits_when_the_node_is_back_is_reported(
         monkeypatch.setattr(agent, "check_journal", hang_after_check)
         await restart_without_node(world, "anna")
         await world.ledger.start()
-        await asyncio.sleep(30)
+        await VIRTUAL_TIME.sleep(30)
 
     assert not is_met(DRIVE, events)
 
@@ -179,6 +182,6 @@ def test_deadlines_follow_the_sessions_time(first_s: int, then_s: int, is_faulty
         await dialogue_in(world, "gate", State.CONFIRMED)
         await world.process("anna").crash()
         clock.offset_us = then_s * US_PER_S
-        await asyncio.sleep(150 - min(0, first_s))  # The gate waits for about 120 s.
+        await VIRTUAL_TIME.sleep(150 - min(0, first_s))  # The gate waits for about 120 s.
 
     assert is_met(DRIVE, events, Plant(forgets_deadline=is_faulty)) is not is_faulty
