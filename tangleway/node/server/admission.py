@@ -22,6 +22,9 @@ issuers are active, it is limited to `TURN_S` of judging for each other waiting 
 newcomer during a flood waits for one short batch and is in the next one, and with many issuers
 batches are only as long as necessary.
 
+**Quick batches.** A few single payments that wait beside many records get a batch of their own
+first, so they do not wait for those to be checked. The next batch is a usual round again.
+
 **Weight.** Records that need look-ups on disk take longer than their cost says. A lane's weight is
 the measured factor, normally 1, and its turn is divided by it. It decays when the look-ups stop.
 
@@ -162,7 +165,7 @@ class Share:
     """Number of the issuer's queues (lanes) that contain waiting records."""
 
 
-@dataclass(slots=True)
+@dataclass(slots=True, eq=False)
 class Lane:
     """The waiting records of one issuer on one connection."""
 
@@ -244,6 +247,12 @@ TURN_MIN = 16
 """Smallest number of records that an issuer may add to a batch in its turn, even on a slow machine:
 with less, the fixed cost of batches would dominate. [records]"""
 
+QUICK_COST_MAX = 8
+"""Size of a quick batch: the ledger checks up to this many records without arrays. [records]"""
+
+QUICK_LANES_MAX = 32
+"""With more lanes there are no quick batches: a round takes long then, and so does the search."""
+
 ABOUT_BATCHES = 1_024
 """The number of batches for which an issuer still counts as active after its last record. With
 short batches this is one or two seconds, so a client that sends one record after another stays
@@ -287,6 +296,7 @@ class AdmissionQueue:
         self._pace = BatchPace()
         self._batches = 0
         self._last_contended_batch = -ABOUT_BATCHES  # the last one with several issuers waiting
+        self._was_quick = False
         self.cost = 0
         """The total cost of all waiting records. [records]"""
 
@@ -334,12 +344,15 @@ class AdmissionQueue:
         """Take the next batch: one round through all queues (lanes), up to the size limit.
 
         If no lane's turn is large enough for its next record, turns are doubled in the next round,
-        until one is.
+        until one is. A quick batch may come between two rounds.
         """
         self._batches += 1
         if len(self._shares) > 1:
             self._last_contended_batch = self._batches
-        pieces: list[SubmissionPiece] = []
+
+        pieces = [] if self._was_quick else self._take_quick_batch()
+        self._was_quick = bool(pieces)
+
         turn_factor = 1
         while self._turns and not pieces:
             self._take_round(pieces, turn_factor)
@@ -391,6 +404,28 @@ class AdmissionQueue:
         self._turns.append(lane)
         return lane
 
+    def _take_quick_batch(self) -> list[SubmissionPiece]:
+        """Empty the light lanes, if their records fit into a quick batch and the others don't."""
+        pieces: list[SubmissionPiece] = []
+        if self.cost <= QUICK_COST_MAX or self.lanes > QUICK_LANES_MAX:
+            return pieces
+
+        light = [lane for lane in self._turns if self._is_light(lane)]
+        light_cost = sum(lane.cost for lane in light)
+        if light_cost <= QUICK_COST_MAX < self.cost - light_cost:
+            for lane in light:
+                lane.deficit = lane.cost
+                self._take_from(lane, pieces, lane.cost)
+                self._turns.remove(lane)
+                self._forget_lane(lane)
+        return pieces
+
+    def _is_light(self, lane: Lane) -> bool:
+        """Return whether a lane has all that its issuer has sent, and that is quickly checked."""
+        return (
+            lane.cost <= QUICK_COST_MAX and lane.share.lanes == 1 and lane.key not in self._weights
+        )
+
     def _take_round(self, pieces: list[SubmissionPiece], turn_factor: int) -> None:
         """Take records from each lane, as many as its turn allows and the batch has room for."""
         room = max(self._pace.batch_records, self._quantum)
@@ -404,9 +439,10 @@ class AdmissionQueue:
             if lane.queue and lane.deficit > room:
                 break  # the lane continues with the rest of its turn, first in the next batch
             lane.in_round = False
-            self._turns.rotate(-1)
-            if not lane.queue:
-                self._remove_lane(lane)
+            if lane.queue:
+                self._turns.rotate(-1)
+            else:
+                self._forget_lane(self._turns.popleft())
             # An enlarged turn is only meant to get one costly record into the batch.
             if room == 0 or (pieces and turn_factor > 1):
                 break
@@ -457,10 +493,8 @@ class AdmissionQueue:
         self.cost -= taken
         return taken
 
-    def _remove_lane(self, lane: Lane) -> None:
+    def _forget_lane(self, lane: Lane) -> None:
         assert lane.cost == 0, "an empty lane has no cost"
-        assert self._turns[-1] is lane, "only the lane that had the last turn closes"
-        self._turns.pop()
         del self._lanes[lane.key]
         lane.share.lanes -= 1
         if not lane.share.lanes:

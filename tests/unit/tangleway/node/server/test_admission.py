@@ -11,6 +11,7 @@ from tangleway.node.server.admission import (
     ABOUT_BATCHES,
     COMMON_LANE,
     LOOKUP_WEIGHT,
+    QUICK_COST_MAX,
     RATE_START,
     RETRY_AFTER_MAX_S,
     RETRY_AFTER_MIN_S,
@@ -18,7 +19,7 @@ from tangleway.node.server.admission import (
     BatchPace,
     LaneClassifier,
 )
-from tangleway.node.server.submission import LookedUp, PendingSubmission, SubmissionPiece
+from tangleway.node.server.submission import LaneKey, LookedUp, PendingSubmission, SubmissionPiece
 from tangleway.node.settings import QUANTUM
 from tests.unit.tangleway.node.server.test_submission import data_record
 from tests.unit.tangleway.node.street import (
@@ -169,8 +170,48 @@ def test_a_flood_does_not_hold_up_others() -> None:
     mine = waiting(3)
     admission.admit(mine, QUIET)
     pieces = admission.take()
-    assert counts(pieces) == [QUANTUM, 3]
-    assert pieces[1].submission is mine
+    assert counts(pieces) == [3]
+    assert pieces[0].submission is mine
+
+
+def test_quick_batches_take_no_turn_from_a_large_submission() -> None:
+    """However often single payments come, every other batch is a round for all."""
+    admission = AdmissionQueue()
+    admission.admit(waiting(BATCH_MAX), FLOOD)
+
+    batches = []
+    for _ in range(4):
+        admission.admit(waiting(1), QUIET)
+        batches.append(counts(admission.take()))
+
+    assert batches == [[1], [QUANTUM, 1], [1], [QUANTUM, 1]]
+
+
+@pytest.mark.parametrize(
+    "keys",
+    [
+        pytest.param([(b"peer", b"%d" % n) for n in range(QUICK_COST_MAX + 1)], id="many issuers"),
+        pytest.param([(b"one", b"quiet"), (b"two", b"quiet")], id="several connections"),
+    ],
+)
+def test_a_flood_of_single_records_gets_no_quick_batch(keys: list[LaneKey]) -> None:
+    """Spreading records over keys or connections does not put them first."""
+    admission = AdmissionQueue()
+    admission.admit(waiting(BATCH_MAX), FLOOD)
+    for key in keys:
+        admission.admit(waiting(1), key)
+
+    assert counts(admission.take()) == [QUANTUM] + [1] * len(keys)
+
+
+def test_a_lane_that_makes_the_node_search_gets_no_quick_batch() -> None:
+    """Its few records are not quickly checked."""
+    admission = AdmissionQueue()
+    admission.record_duration(1, 0.0, looked_up=[LookedUp(QUIET, 1, 1)])
+    admission.admit(waiting(BATCH_MAX), FLOOD)
+    admission.admit(waiting(1), QUIET)
+
+    assert counts(admission.take()) == [QUANTUM, 1]
 
 
 def test_lanes_share_evenly_whatever_the_size_of_their_submissions() -> None:
@@ -239,7 +280,7 @@ def test_turns_are_short_where_others_are_about() -> None:
     admission.admit(waiting(4_000), FLOOD)
     assert counts(admission.take()) == [QUANTUM]
     admission.admit(waiting(1), QUIET)
-    assert counts(admission.take()) == [20, 1]
+    assert counts(admission.take()) == [1]
     assert counts(admission.take()) == [20]
 
 
@@ -273,7 +314,7 @@ def test_a_slow_disk_makes_turns_longer() -> None:
         admission.record_duration(100, 0.0134, judging_s=0.0034)  # 10 ms to write
     admission.admit(waiting(4_000), FLOOD)
     admission.admit(waiting(1), QUIET)
-    assert counts(admission.take()) == [166, 1]
+    assert counts(admission.take()) == [1]
     assert counts(admission.take()) == [166]
 
 
