@@ -10,7 +10,7 @@ so much in cost that they have queues of their own (`AdmissionQueue`, `QueryQueu
 
 import asyncio
 from collections import OrderedDict, deque
-from collections.abc import AsyncIterator, Callable, Hashable
+from collections.abc import AsyncIterator, Callable, Hashable, Iterator
 from contextlib import asynccontextmanager
 from typing import Any, Generic, TypeVar
 
@@ -66,6 +66,10 @@ class Lanes(Generic[_ItemT]):
         """The number of lanes in which an item waits."""
         return len(self._lanes)
 
+    def names(self) -> Iterator[Any]:
+        """Return the names of the lanes in which an item waits, in the order of their turns."""
+        return iter(self._lanes)
+
     def put(self, lane: Hashable, item: _ItemT) -> _ItemT | None:
         """Add an item; return the item that is dropped for lack of room, which may be this one."""
         self._lanes.setdefault(lane, deque()).append(item)
@@ -85,6 +89,10 @@ class Lanes(Generic[_ItemT]):
             lane = min(self._lanes, key=self._rank)
         else:
             lane = next(iter(self._lanes))
+        return self.take_from(lane)
+
+    def take_from(self, lane: Hashable) -> _ItemT:
+        """Give a lane a turn now: remove and return its oldest item; there must be one."""
         items = self._lanes.pop(lane)
         item = items.popleft()
         if items:

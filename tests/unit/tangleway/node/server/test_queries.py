@@ -9,11 +9,25 @@ import pytest
 from tangleway.node.cosigning import LogEvidence
 from tangleway.node.errors import RequestRefusedError
 from tangleway.node.process import Counts
-from tangleway.node.protocol import AskAccount, AskInfo, Cosign, Refused, decode_reply, encode
+from tangleway.node.protocol import (
+    AskAccount,
+    AskInfo,
+    AskLog,
+    Cosign,
+    Refused,
+    decode_reply,
+    encode,
+)
 from tangleway.node.protocol.codec import Message
 from tangleway.node.server import queries
 from tangleway.node.server.answers import Answers
-from tangleway.node.server.queries import QUESTION_SIZE_MAX, ROUND_US, QueryQueue
+from tangleway.node.server.queries import (
+    LOG_REST_FACTOR,
+    LOG_REST_MAX_US,
+    QUESTION_SIZE_MAX,
+    ROUND_US,
+    QueryQueue,
+)
 from tangleway.node.snapshots import SnapshotAnswers
 from tests.unit.tangleway.node.street import HandClock, running
 
@@ -24,18 +38,20 @@ class Slow:
     def __init__(self, clock: HandClock) -> None:
         self.clock = clock
 
-    def answer(self, question: AskInfo) -> list[bytes]:
+    def answer(self, question: AskInfo | AskLog, _frames: object = None) -> list[bytes]:
         """Answer after a while."""
         self.clock.now_us += question.request
         return [str(question.request).encode()]
 
 
-def asking() -> tuple[QueryQueue, Callable[[bytes, int], Message | None]]:
+def asking(
+    clock: HandClock | None = None,
+) -> tuple[QueryQueue, Callable[[bytes, int], Message | None]]:
     """Return questions, and how to ask one of a peer that takes a time. [µs]"""
-    clock = HandClock()
+    clock = clock or HandClock()
     waiting = QueryQueue(
         cast("Answers", Slow(clock)),
-        cast("LogEvidence", None),
+        cast("LogEvidence", Slow(clock)),
         cast("SnapshotAnswers", None),
         counts=Counts(),
         clock=clock,
@@ -105,6 +121,47 @@ def test_connections_share_the_time_and_not_the_number() -> None:
     answered = [answer[0] for _ in range(16) for answer in waiting.answer(spent_us=2_000)]
     assert answered.count(b"fast") == 20
     assert answered.count(b"slow") < 8
+
+
+def queue_log_readers(waiting: QueryQueue, *, took_us: int) -> None:
+    """Use up the round's time, and let two connections wait for a part of the log."""
+    question = AskLog(request=took_us, first=1)
+    for peer in (b"at once", b"first", b"second"):
+        waiting.ask(peer, question, [encode(question)])
+
+
+def answered_peers(waiting: QueryQueue) -> list[bytes]:
+    """Return who is answered in a round without a batch."""
+    return [answer[0] for answer in waiting.answer(spent_us=0)]
+
+
+def test_log_readers_rest_while_others_are_answered() -> None:
+    """The node may sleep meanwhile, and nobody is forgotten."""
+    clock = HandClock()
+    waiting, ask = asking(clock)
+    queue_log_readers(waiting, took_us=ROUND_US)
+    assert answered_peers(waiting) == [b"first"]
+    assert (waiting.are_due, waiting.can_answer_now) == (True, False)
+
+    ask(b"customer", 1)
+    assert waiting.can_answer_now
+    assert answered_peers(waiting) == [b"customer"]
+
+    clock.now_us += LOG_REST_FACTOR * ROUND_US
+    assert answered_peers(waiting) == [b"second"]
+
+
+@pytest.mark.parametrize("step_us", [LOG_REST_MAX_US, -1], ids=["longest rest", "clock set back"])
+def test_log_readers_never_rest_for_long(step_us: int) -> None:
+    """Not even after an answer that took a second."""
+    clock = HandClock()
+    waiting, _ = asking(clock)
+    queue_log_readers(waiting, took_us=1_000_000)
+    assert answered_peers(waiting) == [b"first"]
+    assert answered_peers(waiting) == []
+
+    clock.now_us += step_us
+    assert answered_peers(waiting) == [b"second"]
 
 
 def test_connections_that_ask_on_while_they_wait_leave_the_lane_of_newcomers() -> None:
