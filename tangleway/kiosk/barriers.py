@@ -148,7 +148,7 @@ class CarParkBarriers:
 
     async def confirm_left(self, sale: VisitorSale, *, client: str = "") -> None:
         """See `Kiosk.confirm_left`."""
-        if not self._sales.is_inside(sale) or self._has_promise(sale.stay):
+        if not self._sales.is_inside(sale) or self._promises(sale.stay):
             return
         order = self._order(sale, time_s=WAY_OUT_S, has_left=True)
         has_left = await self._answers.get(
@@ -164,7 +164,7 @@ class CarParkBarriers:
 
     async def take_back_left(self, sale: VisitorSale, *, client: str = "") -> None:
         """See `Kiosk.take_back_left`."""
-        if not (sale.is_said_left and sale.stay) or self._has_promise(sale.stay):
+        if not (sale.is_said_left and sale.stay) or self._promises(sale.stay):
             return
         order = self._order(sale, time_s=WAY_OUT_S, is_inside=True)
         is_gone = await self._answers.get(
@@ -179,10 +179,10 @@ class CarParkBarriers:
         else:
             await self._past.change(sale.number, is_inside=True, is_said_left=False)
 
-    def _has_promise(self, stay: str) -> bool:
-        """Return whether a stay has an open promise, which a driver's word would end or change."""
+    def _promises(self, stay: str) -> list[VisitorSale]:
+        """Return a stay's sales with an open promise, which a driver's word would end or change."""
         owing = (each for each in self._sales.latest_first() if each.stage is SaleStage.OWING)
-        return any(each.quote.stay == stay for each in owing)
+        return [each for each in owing if each.quote.stay == stay]
 
     def may_open_again(self, sale: VisitorSale) -> bool:
         """Return whether a driver may still ask for a second opening of the exit."""
@@ -227,7 +227,9 @@ class CarParkBarriers:
             return
         if shown.may_have_left_us is None:
             return
-        if sale.refused_us or not await self._buyer.reaches_ledger():
+        # A later sale may be able to pay more than this one has reserved.
+        is_refused = all(each.refused_us for each in (sale, *self._promises(sale.quote.stay)))
+        if is_refused or not await self._buyer.reaches_ledger():
             order = self._order(sale, time_s=WAY_OUT_S, is_inside=True)
             await self._refuses_with(Ending.EXIT_IS_FREE, order, stay=sale.quote.stay)
         raise OfferRefusedError(Reason.MORE_IS_DUE)

@@ -62,7 +62,7 @@ broken exit still keeps the car inside, car parks of earlier releases say so, to
 
 LEAVES_WITHIN_US = 16 * 60 * US_PER_S
 """When the kiosk begins to ask whether a car that has promised to pay has missed the exit: a minute
-later than car parks usually allow. [µs]"""
+later than car parks usually allow. It asks earlier if the payment is refused. [µs]"""
 
 _ResultT = TypeVar("_ResultT")
 
@@ -195,11 +195,13 @@ class DeferredPayments:
 
     async def _pay_once(self, live: LiveSale) -> int | None:
         """Make one attempt; return the same as `pay`, or raise why the stay is not paid yet."""
+        has_missed_exit = False
         while True:
             result = await self._buyer.result_of(live.sale.dialogue)
             if result is not None and result.paid:
                 return result.paid
-            missed = await self._offer_after_missed_exit(live.sale)
+            asks = has_missed_exit or self._clock.now_us() >= live.sale.left_us + LEAVES_WITHIN_US
+            missed = await self._offer_after_missed_exit(live.sale) if asks else None
             if missed is not None and await self._has_promise_ended(live.sale, missed):
                 return None
 
@@ -208,6 +210,10 @@ class DeferredPayments:
             except TanglewayError as error:
                 if missed is not None and is_exit_free(error):  # The promise has just ended.
                     return None
+                if missed is None and not has_missed_exit:
+                    has_missed_exit = await self._is_refused_for_debt(live.sale, error)
+                    if has_missed_exit:
+                        continue
                 if await self._may_release_visitor(live, error):
                     return 0
                 if _refuses_payment(error) and missed is None:
@@ -242,10 +248,18 @@ class DeferredPayments:
         self._report_unpaid(live.sale, str(error))
         return True
 
+    async def _is_refused_for_debt(self, sale: VisitorSale, error: TanglewayError) -> bool:
+        """Return whether a car park has demanded more than the promise, because the pass has ended.
+
+        This is no refusal of the promise, which would allow the driver to end it.
+        """
+        if not _refuses_payment(error):
+            return False
+        self._offers.forget_exit_price(sale.quote.seller, sale.quote.stay)
+        return await self._offer_after_missed_exit(sale) is not None
+
     async def _offer_after_missed_exit(self, sale: VisitorSale) -> ShownPrice | None:
         """Return the price of the way out if a car was not seen leaving in time; otherwise None."""
-        if self._clock.now_us() < sale.left_us + LEAVES_WITHIN_US:
-            return None
         try:
             shown = await self._offers.exit_price(sale.quote.seller, sale.quote.stay)
         except TanglewayError:

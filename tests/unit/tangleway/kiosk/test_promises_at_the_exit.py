@@ -1,7 +1,7 @@
 """A promise to pay lasts for as long as it can open the exit."""
 
 from collections.abc import AsyncIterator, Sequence
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from inspect import iscoroutinefunction
 from pathlib import Path
 
@@ -239,6 +239,38 @@ async def test_a_driver_gets_out_if_the_ledger_fails_again_during_the_payment(
         await town.clock.sleep(S_PER_MINUTE)
         assert GRANT - await at.cards.balance(card) == town.balance("square") - earned == due
         assert (shop.trade.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
+
+
+async def promise_again(at: TownKiosk, step: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the payment of a promise in doubt get stuck, and the sale "late" promise the rest."""
+    await miss_car(at, outage_s=5)
+    fail_during_payment(at.town.ledger, step, monkeypatch)
+    await at.town.clock.sleep(18 * S_PER_MINUTE)
+    stuck = await at.kiosk.sale("leaving")
+    await at.kiosk.begin("late", stuck.payer, await at.kiosk.way_out(stuck))
+    await at.town.clock.sleep(10)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("number", ["leaving", "late"])
+async def test_no_tap_ends_a_promise_that_can_be_paid(
+    town: Town, monkeypatch: pytest.MonkeyPatch, number: str
+) -> None:
+    """The car has left unseen. Its driver taps on the first sale's page as the pass expires."""
+    async with promised(town, car_park(exit=SENSED, ledger=LONG_HOLDS)) as (shop, at):
+        if number == "late":
+            await promise_again(at, "dropped_hold", monkeypatch)
+        assert await at.kiosk.open_again(await at.kiosk.sale(number))
+        amount, town.ledger.away = shop.trade.status["promised"], 0
+        (parked_car,) = shop.trade.cars
+        while parked_car.exit_by_us:
+            await town.clock.sleep(1)
+
+        while at.kiosk.live(number):
+            with suppress(OfferRefusedError):
+                await at.kiosk.open_again(await at.kiosk.sale("leaving"))
+            await town.clock.sleep(1)
+        assert (await ended(at, number)).paid == amount
 
 
 @pytest.mark.heavy
