@@ -198,8 +198,9 @@ class CarParkBarriers:
         )
 
     async def _request_exit(self, sale: VisitorSale) -> bool:
-        # The car park knows the car by its account: that of the way out, or else of the entry.
-        for dialogue in (sale.dialogue, sale.quote.stay):
+        # The car park knows the car by the account that has paid last. A promise does not count.
+        others = [each.dialogue for each in self._sales.latest_first() if each.visit == sale.visit]
+        for dialogue in dict.fromkeys((sale.dialogue, sale.quote.stay, *others)):
             entry = await self._journal.session(dialogue)
             terms = None if entry is None else Memory.decode(entry.snapshot).terms
             if terms is None:

@@ -252,6 +252,19 @@ async def promise_again(at: TownKiosk, step: str, monkeypatch: pytest.MonkeyPatc
 
 
 @pytest.mark.heavy
+async def test_the_exit_opens_for_a_second_promise_although_its_sensor_misses_the_car(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The car park knows the car by the account that is paying the first promise."""
+    async with promised(town, car_park(exit=SENSED, ledger=LONG_HOLDS)) as (shop, at):
+        await promise_again(at, "collected", monkeypatch)
+        assert await at.kiosk.open_again(await at.kiosk.sale("late"))
+        await town.clock.sleep(5)
+        assert shop.trade._exit.pulses == 2
+        town.ledger.away = 0
+
+
+@pytest.mark.heavy
 @pytest.mark.parametrize("number", ["leaving", "late"])
 async def test_no_tap_ends_a_promise_that_can_be_paid(
     town: Town, monkeypatch: pytest.MonkeyPatch, number: str
