@@ -91,7 +91,7 @@ _RECORD_MIN_S = 1e-7
 """The time that the node needs to check one record is never estimated lower than this. It is also
 the estimate before the first measurement. [s]"""
 
-_MEASURED_RECORDS = 8
+MEASURED_COST_MIN = 8
 """Size of the smallest batch that is used to measure the time per record. [records]"""
 
 
@@ -147,12 +147,15 @@ class BatchPace:
             return LOOKUP_WEIGHT
         self.rate = max(self.rate + NEWEST * (cost / seconds - self.rate), 1.0)
         self._overhead_s += NEWEST * (seconds - judging_s - self._overhead_s)
+        if cost < MEASURED_COST_MIN:
+            return LOOKUP_WEIGHT
+
         own_s = judging_s if worked_s is None else min(judging_s, worked_s)
-        record_s = max((own_s - _FIXED_S) / max(cost, 1), _RECORD_MIN_S)
+        record_s = max((own_s - _FIXED_S) / cost, _RECORD_MIN_S)
         if lookups:
             # All time beyond the usual is attributed to the records that were looked up.
             return 1.0 + max(record_s / self._record_s - 1.0, 0.0) * cost / lookups
-        if judging_s > 0 and cost >= _MEASURED_RECORDS:
+        if judging_s > 0:
             self._record_s += NEWEST * (record_s - self._record_s)
         return 1.0
 

@@ -46,6 +46,7 @@ from tangleway.node.protocol import (
     refuse,
 )
 from tangleway.node.server.admission import (
+    MEASURED_COST_MIN,
     RETRY_AFTER_MAX_S,
     AdmissionLimits,
     AdmissionQueue,
@@ -84,7 +85,7 @@ class _BatchTimes(msgspec.Struct, frozen=True, kw_only=True):
     judging_us: int
     """The part of that time for signatures and rules."""
     worked_us: int
-    """The processor time for them."""
+    """The processor time for them; for a small batch, the elapsed time."""
 
 
 class _Judged(msgspec.Struct, frozen=True, kw_only=True):
@@ -269,11 +270,13 @@ class Node:
         batch, records, verified = self._next_batch(now_us)
         at_us = self.gate.at_us
 
-        # Judge the records.
-        before_us = self._worked_us()
+        # Judge the records. Reading the processor time lets Linux switch to another process, so
+        # single payments do without it.
+        work_clock = self._worked_us if batch.cost >= MEASURED_COST_MIN else self._clock
+        before_us = work_clock()
         positions = np.empty(len(records), "<i8")
         codes = self._ledger.apply(records, at=at_us, verified=verified, repeated=positions)
-        worked_us = self._worked_us() - before_us
+        worked_us = work_clock() - before_us
         judging_us = self._clock() - started_us
 
         # Write the accepted ones.

@@ -445,7 +445,7 @@ class SubmissionBatch(msgspec.Struct, frozen=True):
 
     def _count_by_piece(self, chosen: Mask) -> Iterator[tuple[SubmissionPiece, int]]:
         """Yield each piece that contains chosen records, with their number."""
-        marks = chosen.tobytes()
+        marks = chosen.tobytes()  # one byte for each; searching bytes is faster than small arrays
         if True not in marks:
             return
 

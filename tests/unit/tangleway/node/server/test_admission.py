@@ -72,6 +72,12 @@ def test_small_batches_tell_nothing_of_a_record() -> None:
     assert pace.turn_records == pytest.approx(150, abs=1)
 
 
+def test_one_slow_look_up_makes_no_lane_very_heavy() -> None:
+    """A customer that repeats a record may have met a pause of the machine."""
+    pace = measured(record_us=4)
+    assert pace.record_duration(1, 0.1, judging_s=0.1, lookups=1) == LOOKUP_WEIGHT
+
+
 def test_a_busy_machine_makes_no_batch_smaller() -> None:
     """Where others take nine tenths of the time, what this process worked itself counts."""
     pace = BatchPace()
