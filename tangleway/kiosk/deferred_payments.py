@@ -60,9 +60,9 @@ NOTHING_DUE_US = S_PER_HOUR * US_PER_S
 """How long a car park may say that such a car owes nothing before the kiosk believes it: while a
 broken exit still keeps the car inside, car parks of earlier releases say so, too. [µs]"""
 
-LEAVES_WITHIN_US = 16 * 60 * US_PER_S
+LEAVES_WITHIN_US = 2 * 60 * US_PER_S
 """When the kiosk begins to ask whether a car that has promised to pay has missed the exit: a minute
-later than car parks usually allow. It asks earlier if the payment is refused. [µs]"""
+after the shortest pass has expired. It asks earlier if the payment is refused. [µs]"""
 
 _ResultT = TypeVar("_ResultT")
 
@@ -152,7 +152,7 @@ class DeferredPayments:
 
         Returns:
             The cost; 0 if nothing is due, or the car park does not accept the payment. None if the
-            car has not left after all. [base units]
+            promise has ended in another way, and the car may still be inside. [base units]
         """
         if live.sale.stage is not SaleStage.OWING:
             now_us = self._clock.now_us()
@@ -200,9 +200,11 @@ class DeferredPayments:
             result = await self._buyer.result_of(live.sale.dialogue)
             if result is not None and result.paid:
                 return result.paid
+            if await self._is_paid_by_other_sale(live.sale):
+                return None
             asks = has_missed_exit or self._clock.now_us() >= live.sale.left_us + LEAVES_WITHIN_US
             missed = await self._offer_after_missed_exit(live.sale) if asks else None
-            if missed is not None and await self._has_promise_ended(live.sale, missed):
+            if missed is not None and await self._has_promise_ended(live.sale):
                 return None
 
             try:
@@ -252,10 +254,15 @@ class DeferredPayments:
         """Return whether a car park has demanded more than the promise, because the pass has ended.
 
         This is no refusal of the promise, which would allow the driver to end it.
+
+        Raises:
+            UnavailableError: The car park has not answered, so the reason is unknown.
         """
         if not _refuses_payment(error):
             return False
         self._offers.forget_exit_price(sale.quote.seller, sale.quote.stay)
+        with suppress(OfferRefusedError):  # The next line reads this answer from the cache.
+            await self._offers.exit_price(sale.quote.seller, sale.quote.stay)
         return await self._offer_after_missed_exit(sale) is not None
 
     async def _offer_after_missed_exit(self, sale: VisitorSale) -> ShownPrice | None:
@@ -267,13 +274,25 @@ class DeferredPayments:
         is_due = shown.tariff.cost(Usage()) > 0  # Not if it only waits for a broken exit.
         return shown if is_due and shown.place == bay_of(sale) else None
 
-    async def _has_promise_ended(self, sale: VisitorSale, missed: ShownPrice) -> bool:
-        """Return whether a car that has missed the exit owes its promise as a part of its debt.
+    async def _is_paid_by_other_sale(self, sale: VisitorSale) -> bool:
+        """Return whether another sale of a stay has paid, and left nothing of the promise.
 
-        An attempt to pay would tell that, too, but it needs the ledger for its new account.
+        Car parks of earlier releases may deny a promise while their exit is broken. So an earlier
+        sale counts only if it was in doubt, which these car parks never are.
         """
-        if missed.may_have_left_us is None:
-            return True
+        has_paid = any(
+            each.cost and (each.is_in_doubt or each.began_us > sale.began_us)
+            for each in self._past.ended.values()
+            if each.quote.stay == sale.quote.stay
+        )
+        return has_paid and await self._has_promise_ended(sale)
+
+    async def _has_promise_ended(self, sale: VisitorSale) -> bool:
+        """Return whether a car park says that a promise is paid, or is a part of the debt again.
+
+        An attempt to pay would tell that, too, but it needs the ledger for its new account. The
+        exit's price does not: earlier releases also name one while a car waits at a broken exit.
+        """
         order = self._offers.order(sale.quote.seller, PAID_LATER, time_s=WAY_OUT_S, at_most=None)
         try:
             offer = await self._buyer.price(order, stay=bytes.fromhex(sale.quote.stay))

@@ -1,6 +1,6 @@
 """A promise to pay lasts for as long as it can open the exit."""
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from inspect import iscoroutinefunction
 from pathlib import Path
@@ -265,6 +265,56 @@ async def test_the_exit_opens_for_a_second_promise_although_its_sensor_misses_th
 
 
 @pytest.mark.heavy
+@pytest.mark.parametrize("step", ["dropped_hold", "lost_hold"])
+async def test_a_promise_keeps_no_money_once_another_sale_has_paid_it(
+    town: Town, monkeypatch: pytest.MonkeyPatch, step: str
+) -> None:
+    async with promised(town, car_park(exit=SENSED, ledger=LONG_HOLDS)) as (shop, at):
+        await promise_again(at, step, monkeypatch)
+        (parked_car,) = shop.trade.cars
+        await shop.trade._exit.drive_through()
+        due, town.ledger.away = parked_car.paid + parked_car.promised, 0
+        await town.clock.sleep(5 * S_PER_MINUTE)
+
+        card = (await at.kiosk.sale("late")).payer
+        assert GRANT - await at.cards.balance(card) == due
+        assert (shop.trade.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
+
+
+@pytest.mark.heavy
+async def test_a_promise_that_another_sale_has_paid_blocks_no_way_out(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The stay has reached its highest price, so the car inside never owes anything again."""
+    pricing = ParkingPricing(tariff=Tariff(elements=PRICES.elements, maximum=200))
+    settings = car_park(exit=SENSED, ledger=LONG_HOLDS, pricing=pricing)
+    async with promised(town, settings) as (shop, at):
+        await promise_again(at, "dropped_hold", monkeypatch)
+        assert await at.kiosk.open_again(await at.kiosk.sale("late"))
+        (parked_car,), town.ledger.away = shop.trade.cars, 0
+        await town.clock.sleep(20 * S_PER_MINUTE)
+
+        card = (await at.kiosk.sale("late")).payer
+        (inside,) = await at.kiosk.stays_of(card)
+        await at.kiosk.begin("last", card, await at.kiosk.way_out(inside))
+        await shop.trade._exit.drive_through()
+        assert shop.trade.cars == ()
+        assert GRANT - await at.cards.balance(card) == parked_car.paid == 200
+
+
+async def test_a_driver_who_has_missed_a_short_pass_gets_out(town: Town) -> None:
+    async with promised(town, car_park(exit=SENSED, leave_within_s=120)) as (shop, at):
+        await town.clock.sleep(3 * S_PER_MINUTE)
+        sale = await at.kiosk.sale("leaving")
+        assert await at.kiosk.is_inside(sale)
+        await at.kiosk.begin("late", sale.payer, await at.kiosk.way_out(sale))
+        await shop.trade._exit.drive_through()
+        town.ledger.away = 0
+        assert (sale.paid, shop.trade.cars) == (0, ())
+        assert (await ended(at, "late")).paid > 0
+
+
+@pytest.mark.heavy
 @pytest.mark.parametrize("number", ["leaving", "late"])
 async def test_no_tap_ends_a_promise_that_can_be_paid(
     town: Town, monkeypatch: pytest.MonkeyPatch, number: str
@@ -349,6 +399,53 @@ async def test_an_earlier_kiosk_has_saved_a_doubt_as_is_inside(town: Town) -> No
             assert (sale.is_inside, sale.is_in_doubt) == (False, True)
             town.ledger.away = 0
             await ended(at, "leaving")
+
+
+@pytest.mark.heavy
+async def test_a_lost_answer_lets_no_tap_end_a_promise(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The pass expires, and the kiosk cannot find out why its payment is refused."""
+    async with promised(town, car_park(exit=SENSED)) as (_, at):
+        await miss_car(at, outage_s=5)
+        town.ledger.away = 0
+        monkeypatch.setattr(at.kiosk._offers, "exit_price", fail)
+        await town.clock.sleep(15 * S_PER_MINUTE + 15)
+        monkeypatch.undo()
+        with suppress(OfferRefusedError):
+            await at.kiosk.open_again(await at.kiosk.sale("leaving"))
+        assert (await ended(at, "leaving")).paid > 0
+
+
+@pytest.mark.heavy
+async def test_the_exit_opens_for_a_second_promise_after_two_failed_payments(
+    town: Town, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Only the first attempt has reached the car park, and the sale names only the second."""
+    async with promised(town, car_park(exit=SENSED, ledger=LONG_HOLDS)) as (shop, at):
+        await miss_car(at, outage_s=5)
+        (parked_car,) = shop.trade.cars
+
+        def carry(deliver: Callable[[], None], **_: str) -> None:
+            if parked_car.car == parked_car.entry_account:
+                deliver()
+
+        monkeypatch.setattr(town.network, "carry", carry)
+        town.ledger.away = 0
+        while parked_car.car == parked_car.entry_account:
+            await town.clock.sleep(1)
+        town.ledger.dropped_hold = FOREVER
+        await town.clock.sleep(5 * S_PER_MINUTE)
+        monkeypatch.undo()
+        await town.clock.sleep(10 * S_PER_MINUTE)
+
+        stuck = await at.kiosk.sale("leaving")
+        await at.kiosk.begin("late", stuck.payer, await at.kiosk.way_out(stuck))
+        await town.clock.sleep(10)
+        assert await at.kiosk.open_again(await at.kiosk.sale("late"))
+        await town.clock.sleep(5)
+        assert shop.trade._exit.pulses == 2
+        town.ledger.away = 0
 
 
 async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
