@@ -39,7 +39,8 @@ quarter of the total is reserved for empty lanes, and half of that for connectio
 few records wait. More than a thousand connections can fill that, too. So such records also get into
 a full queue if they have a proof. What is queued never loses its place. Payloads are checked only
 when there is room for them. Refusing takes time, too: so if very many lanes have filled the queue,
-further submissions of busy connections are dropped without an answer. Clients repeat them.
+or hold seconds of work, further submissions of busy connections are dropped without an answer.
+Clients repeat them.
 
 **Limits on memory.** Some records are refused although the ledger's rules allow them, since
 accounts and holds need memory. Each account is kept forever, and each open hold with its record
@@ -152,6 +153,10 @@ class BatchPace:
     def crowd_batch_records(self) -> int:
         """The size of a batch while many issuers wait. [records]"""
         return int(max(CROWD_BATCH_S, self._overhead_s) / self._elapsed_record_s)
+
+    def checking_s(self, cost: int) -> float:
+        """Return how long it would take to check records, with the machine as busy as now. [s]"""
+        return cost * self._elapsed_record_s
 
     def record_duration(
         self,
@@ -349,6 +354,10 @@ CROWD_LANES = 8
 ANSWERED_LANES_MAX = 200
 """With more lanes, a refusal for each of them would noticeably delay all other requests."""
 
+CROWD_BACKLOG_S = 2.0
+"""If the records of that many lanes need longer, busy connections may add only single records, such
+as a seller's vouchers. Queuing more would delay other requests, and get none checked sooner. [s]"""
+
 QUICK_LANES_MAX = 32
 """With more lanes there are no quick batches: a round takes long then, and so does the search."""
 
@@ -413,7 +422,7 @@ class AdmissionQueue:
         return len(self._shares)
 
     def is_crowded_out(self, peer: bytes, records: bytes) -> bool:
-        """Return whether a submission is a part of a crowd's flood, and finds no room.
+        """Return whether a submission is a part of a crowd's flood, and finds no room or time.
 
         The issuer is not looked up, so a connection's common lane counts for each of them.
         """
@@ -421,6 +430,9 @@ class AdmissionQueue:
             return False
         if self._size_by_peer.get(peer, 0) <= FEW_RECORDS.most:
             return False
+        if len(records) > RECORD_SIZE and self._pace.checking_s(self.cost) > CROWD_BACKLOG_S:
+            return True
+
         has_lane = (peer, records[ISSUER]) in self._lanes or (peer, COMMON_LANE) in self._lanes
         reserve = NEWCOMERS_SHARE if has_lane else SMALL_NEWCOMERS_SHARE
         return not self._has_room(len(records) // RECORD_SIZE, 1.0 - reserve)

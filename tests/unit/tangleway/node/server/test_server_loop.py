@@ -122,6 +122,23 @@ async def test_a_short_backlog_counts_once_it_is_old(
     assert server._is_behind_a_crowd
 
 
+@pytest.mark.parametrize(("peers", "received"), [([b"site"], 9), ([b"site", b"site", b"car"], 3)])
+async def test_a_batch_waits_for_more_messages_only_while_nobody_else_waits(
+    server: Server, monkeypatch: pytest.MonkeyPatch, peers: list[bytes], received: int
+) -> None:
+    payment = request([pay(ANN, BEN)])[1:]
+    receive = Mock(side_effect=cycle([([peer, *payment], None) for peer in peers]))
+    monkeypatch.setattr(serving, "has_message", Mock(return_value=True))
+    monkeypatch.setattr(serving, "receive", receive)
+    monkeypatch.setattr(serving, "RECEIVED_MAX", 9)
+    monkeypatch.setattr(serving, "RECEIVE_S", 0.0)
+    monkeypatch.setattr(serving, "RECEIVE_MAX_S", PATIENCE_S)
+
+    server._receive()
+
+    assert receive.call_count == received
+
+
 async def test_slow_questions_get_into_lanes(
     server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
