@@ -1,6 +1,7 @@
 """The verb `kiosk`: runs a web page for buyers without an agent, and makes its codes."""
 
 import asyncio
+import gc
 import signal
 from typing import Annotated
 from urllib.parse import quote
@@ -64,6 +65,7 @@ def run(config: Config) -> None:
             await stopped.wait()
 
         def on_ready() -> None:
+            gc.freeze()  # Searching the loaded modules for garbage would delay all visitors.
             money = read_card(settings.card)
             account = encode_address(money.key_pair.public_key, network=money.network)
             announce("ready", address=settings.address, account=account)

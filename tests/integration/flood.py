@@ -214,8 +214,13 @@ async def invented_places(reader, writer, port):
     await pages(reader, writer, port, lambda number: OTHER_PLACES.stop + number)
 
 
+async def single_real_places(reader, writer, port):
+    """Ask exactly like a new visitor's phone, but once for each connection."""
+    writer.write(PAGE % (OTHER_PLACES[next(NUMBERS) % len(OTHER_PLACES)], port, b""))
+    await reader.readuntil(b"\r\n\r\n")
+
+
 async def single_invented_places(reader, writer, port):
-    """Ask like a phone, but once for each connection."""
     writer.write(PAGE % (OTHER_PLACES.stop + next(NUMBERS), port, b""))
     await reader.readuntil(b"\r\n\r\n")
 
@@ -238,6 +243,7 @@ PLAIN_HABITS = {
         single_pages,
         real_places,
         invented_places,
+        single_real_places,
         single_invented_places,
         unknown_stations,
     )

@@ -58,3 +58,16 @@ def test_pages_about_many_places_are_rendered_once():
     for number in range(50):
         page(layout, "outlet", number, place=str(number), bank=BankForm(f"bank-{number}"))
     assert cache.cache_info().misses == before + 1
+
+
+@pytest.mark.parametrize(
+    ("address", "link"),
+    [
+        ("/at/mill/1", "/at/mill/1?lang=de"),
+        ("//other.example/%22", "/other.example/%22?lang=de"),
+        ("/at/mill/1?lang=en&hours=2", "/at/mill/1?hours=2&amp;lang=de"),
+    ],
+)
+def test_a_language_link_leads_to_the_same_page(address, link):
+    request = make_mocked_request("GET", f"http://127.0.0.1{address}")
+    assert f'href="{link}"' in PageLayout(SETTINGS).render(request, "message", text="").text
