@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
+from functools import cache
 from hashlib import sha256
 from itertools import cycle
 from multiprocessing.connection import Connection
@@ -35,6 +36,10 @@ mebibyte."""
 
 PAYLOAD_SIZE = 32 * 1_024
 """Maximum size of a payload that a node accepts. [bytes]"""
+
+DIFFERENT_PAYLOADS = 31
+"""Number of payloads that the submissions of a flood share. With its own for each, a flood would
+take two gigabytes, and a virtual machine's disk stalls while that much memory is given back."""
 
 QUESTIONS_FIRST = 4
 """Number of prepared requests for the log's entries; a flood sends them repeatedly."""
@@ -231,8 +236,8 @@ def _group_into_submissions(
 
 def _sign_large_submission(order: FloodOrder, pair: KeyPair, first: int) -> FloodMessage:
     """Return a submission of DATA records that share one large payload."""
-    payload = bytes([first % 251]) * PAYLOAD_SIZE
-    digest = sha256(payload).digest()
+    payloads = _joined_payloads(first % DIFFERENT_PAYLOADS)
+    digest = sha256(payloads[:PAYLOAD_SIZE]).digest()
     records = [
         data(
             pair,
@@ -248,7 +253,12 @@ def _sign_large_submission(order: FloodOrder, pair: KeyPair, first: int) -> Floo
     sizes = [(index, PAYLOAD_SIZE) for index in range(PAYLOADS)]
     header = {"type": "submit", "version": 1, "payloads": sizes}
     joined = b"".join(record.tobytes() for record in records)
-    return FloodMessage(header, [joined, payload * PAYLOADS], PAYLOADS)
+    return FloodMessage(header, [joined, payloads], PAYLOADS)
+
+
+@cache
+def _joined_payloads(byte: int) -> bytes:
+    return bytes([byte]) * (PAYLOAD_SIZE * PAYLOADS)
 
 
 def _sign_payment(
