@@ -159,32 +159,14 @@ class Turns:
         Raises:
             QueueFullError: There is no room to wait.
         """
-        end_turn = await self.begin_turn(lane)
-        try:
-            yield
-        finally:
-            end_turn()
-
-    async def begin_turn(self, lane: Hashable) -> Callable[[], None]:
-        """Wait for a turn, and return a function that ends it; only its first call counts.
-
-        Raises:
-            QueueFullError: There is no room to wait.
-        """
         if self._free:
             self._free -= 1
         else:
             await self._wait_in(lane)
-
-        has_ended = False
-
-        def end_turn() -> None:
-            nonlocal has_ended
-            if not has_ended:
-                has_ended = True
-                self._pass_turn()
-
-        return end_turn
+        try:
+            yield
+        finally:
+            self._pass_turn()
 
     async def _wait_in(self, lane: Hashable) -> None:
         turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()

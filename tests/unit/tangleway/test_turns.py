@@ -3,7 +3,6 @@
 import asyncio
 
 from tangleway.turns import Lanes, QueueFullError, RequestCounts, Turns
-from tests.patience import until
 
 MANY = 50
 
@@ -68,16 +67,3 @@ def test_a_new_connection_waits_beside_a_thousand_busy_ones() -> None:
     assert lanes.put(counts.add("car"), "car") == "flood"
     assert len(lanes) == 1_000
     assert [lanes.take(), lanes.take()] == ["flood", "car"]
-
-
-async def test_a_turn_that_is_ended_twice_lets_only_one_task_in() -> None:
-    turns = Turns(1, room=2)
-    end_turn = await turns.begin_turn("a")
-    waiting = [asyncio.create_task(turns.begin_turn(lane)) for lane in "bc"]
-    await until(lambda: turns.waiting == 2, "the queue")
-
-    end_turn()
-    end_turn()
-    assert turns.waiting == 1
-    (await waiting[0])()
-    await waiting[1]
