@@ -44,6 +44,10 @@ ACCEPTED_AT_ONCE = 2
 """The `backlog` for asyncio's servers. They accept this many connections before any other task
 runs; `lengthen_queue` sets how many may wait."""
 
+NETWORK_THREADS = 2
+"""Number of ZeroMQ's threads for encryption. After a restart, or when a flood begins, thousands of
+clients shake hands at once, and a customer waits behind them."""
+
 ZERO_COPY_RECV = 10
 """The context option `ZMQ_ZERO_COPY_RECV` of libzmq 4.3, for which PyZMQ has no name."""
 

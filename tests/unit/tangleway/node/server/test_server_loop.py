@@ -122,10 +122,19 @@ async def test_a_short_backlog_counts_once_it_is_old(
     assert server._is_behind_a_crowd
 
 
-@pytest.mark.parametrize(("peers", "received"), [([b"site"], 9), ([b"site", b"site", b"car"], 3)])
-async def test_a_batch_waits_for_more_messages_only_while_nobody_else_waits(
-    server: Server, monkeypatch: pytest.MonkeyPatch, peers: list[bytes], received: int
+@pytest.mark.parametrize(
+    ("peers", "connections", "received"),
+    [([b"site"], 2, 9), ([b"site", b"site", b"car"], 2, 3), ([b"site", b"car"], CROWD + 1, 9)],
+)
+async def test_a_batch_waits_for_more_messages_of_one_connection_or_of_a_crowd(
+    server: Server,
+    monkeypatch: pytest.MonkeyPatch,
+    peers: list[bytes],
+    connections: int,
+    received: int,
 ) -> None:
+    monkeypatch.setattr(server, "_connections", range(connections))
+    monkeypatch.setattr(serving, "BACKLOG_MAX_S", PATIENCE_S)
     payment = request([pay(ANN, BEN)])[1:]
     receive = Mock(side_effect=cycle([([peer, *payment], None) for peer in peers]))
     monkeypatch.setattr(serving, "has_message", Mock(return_value=True))
