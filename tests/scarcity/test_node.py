@@ -53,6 +53,21 @@ def test_first_submissions_of_any_size(flood) -> None:
     assert not queue.admit(submission([record]), (b"car", b"ben"))
 
 
+@repeated(limits.CROWD_BACKLOG)
+def test_a_crowd_adds_only_single_records_to_seconds_of_work(flood) -> None:
+    queue, record = AdmissionQueue(), pay(ANN, BEN)
+    for number, owner in enumerate(flood.owners()):
+        assert queue.admit(submission([record] * 16), (b"%d" % owner, b"issuer %d" % number))
+    voucher = record.tobytes()
+    assert not queue.is_crowded_out(b"0", 2 * voucher)
+
+    for _ in range(50):  # 16,000 records now take four seconds.
+        queue.record_duration(100, 0.026, judging_s=0.025)
+    assert queue.is_crowded_out(b"0", 2 * voucher)
+    assert not queue.is_crowded_out(b"0", voucher)
+    assert not queue.is_crowded_out(b"car", 2 * voucher)
+
+
 @repeated(limits.FEW_RECORDS)
 def test_proven_records_beyond_a_full_queue(flood) -> None:
     """Strangers fill the room with 8,192 connections, and the flood's accounts add their proofs."""

@@ -70,7 +70,7 @@ from ledger_core import (
     verify_signature,
 )
 from ledger_core.units import S_PER_DAY
-from tangleway.limits import FEW_RECORDS
+from tangleway.limits import CROWD_BACKLOG, FEW_RECORDS
 from tangleway.node.errors import RequestRefusedError
 from tangleway.node.log import ISSUER, TARGET, VALID_FOR
 from tangleway.node.protocol import PAYLOAD_SIZE_MAX, RequestRefusal
@@ -354,10 +354,6 @@ CROWD_LANES = 8
 ANSWERED_LANES_MAX = 200
 """With more lanes, a refusal for each of them would noticeably delay all other requests."""
 
-CROWD_BACKLOG_S = 2.0
-"""If the records of that many lanes need longer, busy connections may add only single records, such
-as a seller's vouchers. Queuing more would delay other requests, and get none checked sooner. [s]"""
-
 QUICK_LANES_MAX = 32
 """With more lanes there are no quick batches: a round takes long then, and so does the search."""
 
@@ -430,7 +426,7 @@ class AdmissionQueue:
             return False
         if self._size_by_peer.get(peer, 0) <= FEW_RECORDS.most:
             return False
-        if len(records) > RECORD_SIZE and self._pace.checking_s(self.cost) > CROWD_BACKLOG_S:
+        if len(records) > RECORD_SIZE and self._pace.checking_s(self.cost) > CROWD_BACKLOG.most:
             return True
 
         has_lane = (peer, records[ISSUER]) in self._lanes or (peer, COMMON_LANE) in self._lanes

@@ -172,10 +172,18 @@ class OfferDesk:
         await self._answer(negotiation, envelope, frame, peer=peer)
         return None
 
-    def offer_in(self, ticket: bytes) -> Terms | None:
-        """Return the offer in a ticket; None unless this seller has written it."""
-        negotiation = self._seal.read(ticket)
-        return negotiation.memory.terms if negotiation else None
+    def is_call_or_acceptance(self, envelope: Envelope) -> bool:
+        """Return whether a message is a buyer's recent call or acceptance."""
+        is_recent = not is_from_long_ago(envelope, self._now().at_us)
+        return is_recent and isinstance(envelope.body, Cfp | Accept)
+
+    async def recorded_stay(self, envelope: Envelope) -> bytes:
+        """Return the stay that a message is about, if this seller has sold it; otherwise empty."""
+        kept = self.of_parked_cars.find(envelope.dialogue, now_s=physics_s(self._runtime.clock))
+        call = envelope.body if kept is None else kept.memory.call
+        if not isinstance(call, Cfp) or call.stay is None:
+            return b""
+        return call.stay if await _was_sold(call.stay, self._runtime.journal) else b""
 
     def why_outdated(self, negotiation: Negotiation) -> str:
         """Return why an offer no longer fits the buyer's other purchases; empty if it does.
@@ -339,7 +347,9 @@ async def is_inside(call: Cfp | None, journal: Journal) -> bool:
     """
     if call is None or call.stay is None or call.service is not Service.PARK:
         return False
-    if call.needs.time_s <= 0:
-        return True
-    entry = await journal.session(call.stay.hex())
+    return call.needs.time_s <= 0 or await _was_sold(call.stay, journal)
+
+
+async def _was_sold(stay: bytes, journal: Journal) -> bool:
+    entry = await journal.session(stay.hex())
     return entry is not None and entry.service == Service.PARK and is_sale(entry)

@@ -4,16 +4,21 @@ They wait in lanes, by the number of frames that their connection has sent (see 
 In a *crowd* of waiting frames, each connection has room for only one, and the seller rests after
 those of connections that have sent many.
 
-When a flood begins, a customer's call waits behind all its calls. So that the acceptance does not
-wait behind all its acceptances too, the answers of buyers with money go to the first lane.
+When a flood begins, all its connections are as new as a customer's. Then only a *stake* sets them
+apart, such as money or a parked car, and looking it up is less work than an offer. So in a crowd,
+the seller first looks up the stakes of calls and acceptances. Those that have one get a lane of
+their own, which takes turns with the other calls.
 """
 
 import asyncio
+import math
+from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import partial
 from itertools import count, islice
 
-from tangleway.limits import WAITING_FRAMES
+from tangleway.limits import STAKED_FRAMES, WAITING_FRAMES
 from tangleway.runtime.clock import Clock, pass_turns, physics_s
 from tangleway.turns import CROWD, REST_FACTOR, YOUNG_GROUP_MAX, Lanes, RequestCounts
 
@@ -24,12 +29,16 @@ FRAME_S = 0.01
 FRAMES_AT_ONCE = 4
 """Number of frames of a crowd after which other tasks run."""
 
-CALL_GROUP, ANSWER_GROUP = 1, 2
-"""The groups of a buyer's first frame, and of its answer to the offer."""
+STAKED_GROUP, CALL_GROUP, ANSWER_GROUP = 0, 1, 2
+"""The groups of frames with a stake, of a buyer's first frame, and of its answer to the offer."""
 
 CHECKED_AT_ONCE = 8
-"""Number of buyers whose money is looked up at the same time. The latest answers come first,
-because they would wait longest."""
+"""Number of stakes that are looked up at the same time. The latest frames come first, because they
+would wait longest."""
+
+CHECK_S = 0.1
+"""If these look-ups take longer, the node is slow, and other frames no longer yield to them.
+[real s]"""
 
 
 @dataclass(slots=True, eq=False)
@@ -37,6 +46,7 @@ class _Frame:
     peer: bytes
     content: bytes
     group: int
+    stake: bytes = b""  # empty outside `STAKED_GROUP`
 
 
 class WaitingFrames:
@@ -48,12 +58,14 @@ class WaitingFrames:
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
-        self._lanes: Lanes[_Frame] = Lanes(WAITING_FRAMES.most, rank=int)
+        self._lanes: Lanes[_Frame] = Lanes(WAITING_FRAMES.most, rank=partial(max, CALL_GROUP))
         self._sent = RequestCounts()
         self._latest_of: dict[bytes, _Frame] = {}
         self._has_frames = asyncio.Event()
-        self._unchecked: dict[_Frame, None] = {}  # the answers in a crowd, the oldest first
+        self._unchecked: dict[_Frame, None] = {}  # a crowd's calls and answers, the oldest first
         self._has_unchecked = asyncio.Event()
+        self._checking_until_s = -math.inf
+        self._frames_of_stake: Counter[bytes] = Counter()
 
     @property
     def is_crowded(self) -> bool:
@@ -68,7 +80,7 @@ class WaitingFrames:
             return
 
         frame = self._latest_of[peer] = _Frame(peer, content, self._sent.add(peer))
-        self._note_if_answer(frame)
+        self._note_if_new(frame)
         if (dropped := self._lanes.put(frame.group, frame)) is not None:
             self._forget(dropped)
         self._has_frames.set()
@@ -84,29 +96,45 @@ class WaitingFrames:
                 await process(frame.peer, frame.content)
 
                 took_s = min(physics_s(self._clock) - began_s, FRAME_S)
-                if took_s and frame.group > YOUNG_GROUP_MAX and self.is_crowded:
+                if took_s and self.is_crowded and self._rests_after(frame):
                     await self._clock.sleep(REST_FACTOR * took_s)
                 elif not self.is_crowded or next(served) % FRAMES_AT_ONCE == 0:
                     await pass_turns(1)
             self._has_frames.clear()
 
-    async def prefer_buyers(self, has_money: Callable[[bytes], Awaitable[bool]]) -> None:
-        """Move the answers whose content `has_money` to the first lane, until cancelled."""
+    async def prefer_stakes(self, stake_of: Callable[[bytes], Awaitable[bytes]]) -> None:
+        """Move a crowd's frames that have a stake to their own lane, until cancelled.
+
+        Args:
+            stake_of: Returns the name of the stake that a frame's content proves, or else empty.
+        """
 
         async def check(frame: _Frame) -> None:
-            is_preferred = await has_money(frame.content)
-            if is_preferred and frame in self._unchecked:  # It may have been served meanwhile.
-                self._move(frame, CALL_GROUP)
-            self._unchecked.pop(frame, None)
+            content = frame.content
+            stake = await stake_of(content)
+            if frame not in self._unchecked or frame.content is not content:
+                return  # It was served or replaced meanwhile.
+
+            del self._unchecked[frame]
+            if stake and self._frames_of_stake[stake] < STAKED_FRAMES.most:
+                self._move(frame, STAKED_GROUP)
+                frame.stake = stake
+                self._frames_of_stake[stake] += 1
 
         while True:
             await self._has_unchecked.wait()
             while frames := list(islice(reversed(self._unchecked), CHECKED_AT_ONCE)):
                 await asyncio.gather(*map(check, frames))
+                self._checking_until_s = physics_s(self._clock) + CHECK_S
             self._has_unchecked.clear()
 
-    def _note_if_answer(self, frame: _Frame) -> None:
-        if frame.group == ANSWER_GROUP and self.is_crowded:
+    def _rests_after(self, frame: _Frame) -> bool:
+        """Return whether other work is more urgent than further frames of the same kind."""
+        is_checking = bool(self._unchecked) and physics_s(self._clock) < self._checking_until_s
+        return frame.group > (STAKED_GROUP if is_checking else YOUNG_GROUP_MAX)
+
+    def _note_if_new(self, frame: _Frame) -> None:
+        if frame.group <= ANSWER_GROUP and self.is_crowded:
             self._unchecked[frame] = None
             self._has_unchecked.set()
         else:
@@ -114,16 +142,23 @@ class WaitingFrames:
 
     def _replace(self, waiting: _Frame, content: bytes) -> None:
         """Let a connection's newer message wait instead of its older one."""
+        self._release_stake(waiting)
         waiting.content = content
         self._move(waiting, self._sent.add(waiting.peer))
-        self._note_if_answer(waiting)
+        self._note_if_new(waiting)
 
     def _move(self, frame: _Frame, group: int) -> None:
         self._lanes.move(frame, source=frame.group, target=group)
         frame.group = group
 
+    def _release_stake(self, frame: _Frame) -> None:
+        stake, frame.stake = frame.stake, b""
+        if (others := self._frames_of_stake.pop(stake, 0) - 1) > 0:
+            self._frames_of_stake[stake] = others
+
     def _forget(self, frame: _Frame) -> None:
         """Forget a frame that has already left its lane."""
         self._unchecked.pop(frame, None)
+        self._release_stake(frame)
         if self._latest_of.get(frame.peer) is frame:
             del self._latest_of[frame.peer]

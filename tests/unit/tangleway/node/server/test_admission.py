@@ -493,19 +493,6 @@ def test_a_busy_sellers_new_lanes_are_not_dropped_while_they_have_room() -> None
     assert not admission.is_crowded_out(b"seller", voucher)
 
 
-def test_a_crowd_adds_only_single_records_to_seconds_of_work() -> None:
-    admission, voucher = AdmissionQueue(), pay(ANN, BEN).tobytes()
-    for number in range(1_000):
-        admission.admit(waiting(16), (b"%d" % number, b"issuer %d" % number))
-    assert not admission.is_crowded_out(b"0", 2 * voucher)
-
-    for _ in range(50):  # 16,000 records now take four seconds.
-        admission.record_duration(100, 0.026, judging_s=0.025)
-    assert admission.is_crowded_out(b"0", 2 * voucher)
-    assert not admission.is_crowded_out(b"0", voucher)
-    assert not admission.is_crowded_out(b"newcomer", 2 * voucher)
-
-
 def test_a_slow_disk_makes_turns_longer() -> None:
     """Where writing takes long, a turn is worth half of that: shorter ones would gain nothing."""
     admission = AdmissionQueue()
