@@ -144,7 +144,9 @@ class Turns:
     """
 
     def __init__(self, at_once: int, *, room: int, rank: Rank | None = None) -> None:
-        self._free = at_once
+        self.at_once = at_once
+        """A change of this limit takes effect as turns begin and end."""
+        self._working = 0
         self._waiting: Lanes[asyncio.Future[None]] = Lanes(room, rank=rank)
 
     @property
@@ -159,8 +161,8 @@ class Turns:
         Raises:
             QueueFullError: There is no room to wait.
         """
-        if self._free:
-            self._free -= 1
+        if self._working < self.at_once and not self._waiting:
+            self._working += 1
         else:
             await self._wait_in(lane)
         try:
@@ -182,9 +184,9 @@ class Turns:
             raise
 
     def _pass_turn(self) -> None:
-        """Give a turn that has ended to the next task that still waits."""
-        while self._waiting:
+        """End a turn, and give the free ones to the next tasks that still wait."""
+        self._working -= 1
+        while self._waiting and self._working < self.at_once:
             if not (turn := self._waiting.take()).done():
                 turn.set_result(None)
-                return
-        self._free += 1
+                self._working += 1

@@ -226,3 +226,41 @@ async def test_a_floods_later_requests_do_not_overtake_a_visitor_at_its_address(
     may_answer.set()
     await asking
     assert answered.index(visitor) < 1.2 * visitor
+
+
+@pytest.mark.parametrize(
+    ("earlier_requests", "payer", "at_once"),
+    [
+        (0, "", page_server.FIRST_ANSWERED_AT_ONCE),
+        (0, "card", 1),
+        (1, "", page_server.ANSWERED_AT_ONCE),
+    ],
+    ids=["new connections", "beside a purchase", "older connections"],
+)
+async def test_a_crowd_of_first_requests_is_answered_in_groups_unless_somebody_buys(
+    earlier_requests: int, payer: str, at_once: int
+) -> None:
+    server, crowd_is_served = page_server.PageConnections(1_000, lambda _: ""), asyncio.Event()
+    sizes = []
+
+    async def page(_: web.Request) -> web.Response:
+        sizes.append(server._turns.at_once)
+        return web.Response()
+
+    async def step(_: web.Request) -> web.Response:
+        await crowd_is_served.wait()
+        return web.Response()
+
+    def ask(handler, payer: str = "") -> asyncio.Task[web.StreamResponse]:
+        connection = page_server.PageConnection(asyncio.Protocol(), server)
+        connection.requests, connection.payer = earlier_requests, payer
+        return asyncio.create_task(server._answer_in_turn(request, handler, connection))
+
+    request = make_mocked_request("GET", "/")
+    visitor = ask(step, payer)
+    await asyncio.gather(*[ask(page) for _ in range(200)])
+    crowd_is_served.set()
+    await visitor
+
+    assert set(sizes[10:100]) == {at_once}
+    assert sizes[-1] == page_server.ANSWERED_AT_ONCE
