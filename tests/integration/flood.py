@@ -125,6 +125,11 @@ def agreements(key, answer):
     return [attach_ticket(sealed(key, acceptance, offer.dialogue, 1), ticket)]
 
 
+def accounts_agreements(key, answer):
+    """Do the same with a key of `ACCOUNTS`, so that money sets no honest buyer apart."""
+    return agreements(key, answer)
+
+
 ZMQ_HABITS = {
     each.__name__: each
     for each in (
@@ -138,10 +143,11 @@ ZMQ_HABITS = {
         released_calls,
         calls,
         agreements,
+        accounts_agreements,
     )
 }
 
-WAITS_FOR_ANSWERS = {accounts_payments, agreements}
+WAITS_FOR_ANSWERS = {accounts_payments, agreements, accounts_agreements}
 """These send one message at a time, like honest buyers. All others send as fast as they can."""
 
 NEVER_READS = {histories}
@@ -152,12 +158,12 @@ async def speak_zmq(port, server_key, habits, opened):
     context = zmq.Context()
     context.max_sockets = len(habits) + 1
     lines = []
-    for habit in habits:
+    for habit, account in zip(habits, cycle(ACCOUNTS)):
         line = context.socket(zmq.DEALER)
         line.sndhwm = line.rcvhwm = 4
         prepare_to_connect(line, f"tcp://{HOST}:{port}", server_key)
         line.connect(f"tcp://{HOST}:{port}")
-        lines.append((line, KeyPair.generate(), habit))
+        lines.append((line, account if habit is accounts_agreements else KeyPair.generate(), habit))
     opened.set()
 
     sent_s = dict.fromkeys((line for line, _, _ in lines), 0.0)
@@ -206,23 +212,34 @@ async def single_pages(reader, writer, port):
     await reader.read()
 
 
+async def first_page(reader, writer, port, place_for):
+    """Ask exactly like a new visitor's phone, but once for each connection."""
+    writer.write(PAGE % (place_for(next(NUMBERS)), port, b""))
+    await reader.readuntil(b"\r\n\r\n")
+
+
+def real_place(number):
+    return OTHER_PLACES[number % len(OTHER_PLACES)]
+
+
+def invented_place(number):
+    return OTHER_PLACES.stop + number
+
+
 async def real_places(reader, writer, port):
-    await pages(reader, writer, port, lambda number: OTHER_PLACES[number % len(OTHER_PLACES)])
+    await pages(reader, writer, port, real_place)
 
 
 async def invented_places(reader, writer, port):
-    await pages(reader, writer, port, lambda number: OTHER_PLACES.stop + number)
+    await pages(reader, writer, port, invented_place)
 
 
 async def single_real_places(reader, writer, port):
-    """Ask exactly like a new visitor's phone, but once for each connection."""
-    writer.write(PAGE % (OTHER_PLACES[next(NUMBERS) % len(OTHER_PLACES)], port, b""))
-    await reader.readuntil(b"\r\n\r\n")
+    await first_page(reader, writer, port, real_place)
 
 
 async def single_invented_places(reader, writer, port):
-    writer.write(PAGE % (OTHER_PLACES.stop + next(NUMBERS), port, b""))
-    await reader.readuntil(b"\r\n\r\n")
+    await first_page(reader, writer, port, invented_place)
 
 
 async def unknown_stations(reader, writer, _port):

@@ -52,7 +52,15 @@ HABITS = {
         "accounts_records",
         "accounts_payments",
     ),
-    "site": ("silent", "idle", "junk", "released_calls", "calls", "agreements"),
+    "site": (
+        "silent",
+        "idle",
+        "junk",
+        "released_calls",
+        "calls",
+        "agreements",
+        "accounts_agreements",
+    ),
     "ocpp": ("silent", "unknown_stations"),
     "kiosk": ("silent", "unfinished_forms", "pages", "single_pages"),
 }

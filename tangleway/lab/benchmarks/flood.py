@@ -37,10 +37,6 @@ mebibyte."""
 PAYLOAD_SIZE = 32 * 1_024
 """Maximum size of a payload that a node accepts. [bytes]"""
 
-DIFFERENT_PAYLOADS = 31
-"""Number of payloads that the submissions of a flood share. With its own for each, a flood would
-take two gigabytes, and a virtual machine's disk stalls while that much memory is given back."""
-
 QUESTIONS_FIRST = 4
 """Number of prepared requests for the log's entries; a flood sends them repeatedly."""
 
@@ -236,7 +232,7 @@ def _group_into_submissions(
 
 def _sign_large_submission(order: FloodOrder, pair: KeyPair, first: int) -> FloodMessage:
     """Return a submission of DATA records that share one large payload."""
-    payloads = _joined_payloads(first % DIFFERENT_PAYLOADS)
+    payloads = _joined_payloads()
     digest = sha256(payloads[:PAYLOAD_SIZE]).digest()
     records = [
         data(
@@ -257,8 +253,9 @@ def _sign_large_submission(order: FloodOrder, pair: KeyPair, first: int) -> Floo
 
 
 @cache
-def _joined_payloads(byte: int) -> bytes:
-    return bytes([byte]) * (PAYLOAD_SIZE * PAYLOADS)
+def _joined_payloads() -> bytes:
+    """Return the payloads that all submissions share; separate ones would take two gigabytes."""
+    return b"p" * (PAYLOAD_SIZE * PAYLOADS)
 
 
 def _sign_payment(
