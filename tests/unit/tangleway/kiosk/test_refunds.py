@@ -183,7 +183,7 @@ async def test_a_sites_refund_of_an_unearned_fee_reaches_the_card_once(
     town, pricing = Town(speed=1.0), Pricing(tariff=tariff(flat=900, energy=ENERGY_PRICE))
     if is_late:
 
-        async def find_nothing(*_: object) -> None:
+        async def find_nothing(*_: object, after: int) -> None:
             pass
 
         monkeypatch.setattr(buying.Deal, "_find_credit_note", find_nothing)
