@@ -7,7 +7,8 @@ import pytest
 from hypothesis import given, strategies as st
 
 from charger_agent import Pricing
-from tangleway.limits import ACCOUNT_PLACE_MINUTES, STAKED_FRAMES, STRANGERS_PLACE_MINUTES
+from ledger_core import TOKEN
+from tangleway.limits import ACCOUNT_PLACE_MINUTES, STAKE, STAKED_FRAMES, STRANGERS_PLACE_MINUTES
 from tangleway.negotiation import (
     Cancel,
     Cfp,
@@ -24,7 +25,7 @@ from tangleway.runtime import ManualClock, PlaceState
 from tangleway.runtime.place_allowance import DAY_S, PlaceAllowance
 from tangleway.runtime.sessions.customers import CustomerNote
 from tangleway.runtime.sessions.tickets import TICKET_MARK, TicketSeal, attach_ticket, detach_ticket
-from tangleway.runtime.sessions.waiting_frames import WaitingFrames
+from tangleway.runtime.sessions.waiting_frames import Stake, WaitingFrames
 from tangleway.turns import CROWD
 from tests.market.shopper import shopper
 from tests.market.shops import car_park, charger, open_shop, tariff
@@ -176,7 +177,8 @@ async def look_up_stakes(waiting: WaitingFrames, count: int) -> None:
 
     async def stake_of(content):
         checked.append(content)
-        return content.partition(b" with ")[2]
+        owner = content.partition(b" with ")[2]
+        return Stake(owner, 10 * TOKEN if owner == b"much" else STAKE.most) if owner else None
 
     async with beside(waiting.prefer_stakes(stake_of)):
         await until(lambda: len(checked) == count, "all checks")
@@ -208,6 +210,17 @@ async def test_calls_with_stakes_leave_half_of_the_turns_to_a_newcomer(flood) ->
     assert 0 < passed <= (STAKED_FRAMES.most if flood.keys == 1 else CROWD + 1)
 
 
+async def test_money_on_a_thousand_keys_does_not_delay_a_larger_stake() -> None:
+    waiting = WaitingFrames(ManualClock())
+    for number in range(1_000):
+        waiting.put(b"%d" % number, b"call with stake %d" % number)
+        if number == 500:
+            waiting.put(b"car", b"call with much")
+    await look_up_stakes(waiting, 1_001 - UNCHECKED)
+
+    assert await place_of_the_car(waiting) <= 2
+
+
 async def test_a_stake_has_its_places_again_once_its_frames_are_served() -> None:
     waiting = WaitingFrames(ManualClock())
     for number in range(1_000):
@@ -228,7 +241,7 @@ async def test_a_frame_that_replaces_a_checked_one_gets_its_own_check() -> None:
     async def stake_of(content):
         checked.append(content)
         waiting.put(b"thief", b"own")
-        return b"victim" if content == b"borrowed" else b""
+        return Stake(b"victim", TOKEN) if content == b"borrowed" else None
 
     for number in range(UNCHECKED):
         waiting.put(b"%d" % number, b"call")
@@ -250,7 +263,7 @@ async def test_only_a_recent_signed_call_of_an_account_with_money_has_a_stake(to
     async with street(town, charger()) as (shop, anna, _):
         stake_of, now_us, rich = shop.desk._stake_of, town.clock.now_us(), anna.runtime.key_pair
         call = frame_of(rich, CALL, reply_by_us=now_us)
-        assert await stake_of(call) == rich.public_key
+        assert (await stake_of(call)).owner == rich.public_key
 
         invented_stay = Cfp(service=Service.PARK, needs=Needs(), stay=bytes(16))
         for frame in (
@@ -260,7 +273,7 @@ async def test_only_a_recent_signed_call_of_an_account_with_money_has_a_stake(to
             frame_of(key(0), CALL, reply_by_us=now_us),
             frame_of(key(0), invented_stay, reply_by_us=now_us),
         ):
-            assert await stake_of(frame) == b""
+            assert await stake_of(frame) is None
 
 
 async def test_a_parked_car_has_a_stake_without_any_money(town) -> None:
@@ -272,7 +285,7 @@ async def test_a_parked_car_has_a_stake_without_any_money(town) -> None:
         leaving = Cfp(service=Service.PARK, needs=Needs(), stay=stay)
 
         call = frame_of(key(0), leaving, reply_by_us=town.clock.now_us())
-        assert await shop.desk._stake_of(call) == stay
+        assert await shop.desk._stake_of(call) == Stake(stay, 0)
 
 
 def is_reserved(shop) -> bool:

@@ -6,19 +6,22 @@ those of connections that have sent many.
 
 When a flood begins, all its connections are as new as a customer's. Then only a *stake* sets them
 apart, such as money or a parked car, and looking it up is less work than an offer. So in a crowd,
-the seller first looks up the stakes of calls and acceptances. Those that have one get a lane of
-their own, which takes turns with the other calls.
+the seller first looks up the stakes of calls and acceptances. Those that have one get lanes by
+its size, which take turns with the other calls. So money that is spread over many keys delays only
+customers with as little as each of these keys.
 """
 
 import asyncio
 import math
+from bisect import bisect
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 from itertools import count, islice
+from typing import NamedTuple
 
-from tangleway.limits import STAKED_FRAMES, WAITING_FRAMES
+from tangleway.limits import STAKE, STAKED_FRAMES, WAITING_FRAMES
 from tangleway.runtime.clock import Clock, pass_turns, physics_s
 from tangleway.turns import CROWD, REST_FACTOR, YOUNG_GROUP_MAX, Lanes, RequestCounts
 
@@ -29,8 +32,12 @@ FRAME_S = 0.01
 FRAMES_AT_ONCE = 4
 """Number of frames of a crowd after which other tasks run."""
 
-STAKED_GROUP, CALL_GROUP, ANSWER_GROUP = 0, 1, 2
-"""The groups of frames with a stake, of a buyer's first frame, and of its answer to the offer."""
+CALL_GROUP, ANSWER_GROUP = 1, 2
+"""The groups of a buyer's first frame, and of its answer to the offer. Stakes have lower ones."""
+
+LARGER_STAKES = (10 * STAKE.most, 100 * STAKE.most)
+"""The balances from which a stake has another lane. Each lane takes turns from newcomers, so there
+are only a few. [base units]"""
 
 CHECKED_AT_ONCE = 8
 """Number of stakes that are looked up at the same time. The latest frames come first, because they
@@ -41,12 +48,21 @@ CHECK_S = 0.1
 [real s]"""
 
 
+class Stake(NamedTuple):
+    """What the sender of a frame has to lose."""
+
+    owner: bytes
+    """An account, or the stay of a parked car."""
+    balance: int
+    """The money in the sender's account. [base units]"""
+
+
 @dataclass(slots=True, eq=False)
 class _Frame:
     peer: bytes
     content: bytes
     group: int
-    stake: bytes = b""  # empty outside `STAKED_GROUP`
+    stake: bytes = b""  # its owner, while the frame waits in a lane for stakes
 
 
 class WaitingFrames:
@@ -102,11 +118,11 @@ class WaitingFrames:
                     await pass_turns(1)
             self._has_frames.clear()
 
-    async def prefer_stakes(self, stake_of: Callable[[bytes], Awaitable[bytes]]) -> None:
-        """Move a crowd's frames that have a stake to their own lane, until cancelled.
+    async def prefer_stakes(self, stake_of: Callable[[bytes], Awaitable[Stake | None]]) -> None:
+        """Move a crowd's frames that have a stake to the lanes for stakes, until cancelled.
 
         Args:
-            stake_of: Returns the name of the stake that a frame's content proves, or else empty.
+            stake_of: Returns the stake that a frame's content proves, if any.
         """
 
         async def check(frame: _Frame) -> None:
@@ -116,10 +132,10 @@ class WaitingFrames:
                 return  # It was served or replaced meanwhile.
 
             del self._unchecked[frame]
-            if stake and self._frames_of_stake[stake] < STAKED_FRAMES.most:
-                self._move(frame, STAKED_GROUP)
-                frame.stake = stake
-                self._frames_of_stake[stake] += 1
+            if stake is not None and self._frames_of_stake[stake.owner] < STAKED_FRAMES.most:
+                self._move(frame, -bisect(LARGER_STAKES, stake.balance))
+                frame.stake = stake.owner
+                self._frames_of_stake[stake.owner] += 1
 
         while True:
             await self._has_unchecked.wait()
@@ -131,7 +147,7 @@ class WaitingFrames:
     def _rests_after(self, frame: _Frame) -> bool:
         """Return whether other work is more urgent than further frames of the same kind."""
         is_checking = bool(self._unchecked) and physics_s(self._clock) < self._checking_until_s
-        return frame.group > (STAKED_GROUP if is_checking else YOUNG_GROUP_MAX)
+        return is_checking or frame.group > YOUNG_GROUP_MAX
 
     def _note_if_new(self, frame: _Frame) -> None:
         if frame.group <= ANSWER_GROUP and self.is_crowded:
