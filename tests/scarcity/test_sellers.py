@@ -171,9 +171,9 @@ async def test_connections_beside_running_sales(flood, monkeypatch) -> None:
     lower(monkeypatch, zmq_transport, "AGENT_CONNECTIONS", 40)
     async with ZmqTransport() as transport:
         site = transport.listen("tcp://127.0.0.1:*", key_of("mill"))
-        lines = [transport.connect(site.endpoint, key_of("mill").public_key) for _ in range(4)]
-        peers = []
-        for line in lines:
+        lines, peers = [], []
+        for _ in range(4):  # One after another, so that the site accepts them in this order.
+            lines.append(line := transport.connect(site.endpoint, key_of("mill").public_key))
             await line.send(b"a call")
             peers.append((await site.receive())[0])
         site.spare(lambda: peers[:3])
