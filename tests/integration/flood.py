@@ -126,7 +126,7 @@ def agreements(key, answer):
 
 
 def accounts_agreements(key, answer):
-    """Do the same with a key of `ACCOUNTS`, so that money sets no honest buyer apart."""
+    """Do the same with a key of `ACCOUNTS`, which has the smallest stake."""
     return agreements(key, answer)
 
 

@@ -193,7 +193,7 @@ async def test_a_buyer_with_a_stake_passes_a_crowd(frames) -> None:
         waiting.put(b"car", content + b" with money")
     await look_up_stakes(waiting, 101 - UNCHECKED if frames == [b"call"] else 101)
 
-    assert await place_of_the_car(waiting) <= 2
+    assert await place_of_the_car(waiting) <= 1
 
 
 @repeated(STAKED_FRAMES)

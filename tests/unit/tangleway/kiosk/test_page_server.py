@@ -264,3 +264,37 @@ async def test_a_crowd_of_first_requests_is_answered_in_groups_unless_somebody_b
 
     assert set(sizes[10:100]) == {at_once}
     assert sizes[-1] == page_server.ANSWERED_AT_ONCE
+
+
+async def test_pages_that_wait_for_nothing_still_take_turns() -> None:
+    """A visitor's second request arrives behind a hundred first ones."""
+    server, answered = page_server.PageConnections(MOST, lambda _: ""), []
+    request = make_mocked_request("GET", "/")
+
+    async def ask(number: int, earlier_requests: int) -> None:
+        async def page(_: web.Request) -> web.Response:
+            answered.append(number)
+            return web.Response()
+
+        connection = page_server.PageConnection(asyncio.Protocol(), server)
+        connection.requests = earlier_requests
+        await server._answer_in_turn(request, page, connection)
+
+    await asyncio.gather(*(ask(number, 0) for number in range(100)), ask(100, 1))
+    assert answered.index(100) < 80
+
+
+async def test_a_page_that_waits_keeps_no_other_one_waiting() -> None:
+    server, all_have_begun = page_server.PageConnections(MOST, lambda _: ""), asyncio.Barrier(10)
+
+    async def page(_: web.Request) -> web.Response:
+        await all_have_begun.wait()
+        return web.Response()
+
+    def ask():
+        connection = page_server.PageConnection(asyncio.Protocol(), server)
+        return server._answer_in_turn(make_mocked_request("GET", "/"), page, connection)
+
+    async with asyncio.timeout(PATIENCE_S):
+        answers = await asyncio.gather(*(ask() for _ in range(10)))
+    assert [each.status for each in answers] == [200] * 10
