@@ -6,9 +6,9 @@ those of connections that have sent many.
 
 When a flood begins, all its connections are as new as a customer's. Then only a *stake* sets them
 apart, such as money or a parked car, and looking it up is less work than an offer. So in a crowd,
-the seller first looks up the stakes of calls and acceptances. Those that have one get lanes by
-its size, which take turns with the other calls. So money that is spread over many keys delays only
-customers with as little as each of these keys.
+the seller first looks up the stakes of calls and acceptances. Frames with a stake wait in lanes
+by the sender's balance, which take turns with the lane of all other calls. So a flood that spreads
+its money over many keys does not get into the lane of a customer with a larger balance.
 """
 
 import asyncio
@@ -96,7 +96,7 @@ class WaitingFrames:
             return
 
         frame = self._latest_of[peer] = _Frame(peer, content, self._sent.add(peer))
-        self._note_if_new(frame)
+        self._queue_check_if_new(frame)
         if (dropped := self._lanes.put(frame.group, frame)) is not None:
             self._forget(dropped)
         self._has_frames.set()
@@ -112,7 +112,7 @@ class WaitingFrames:
                 await process(frame.peer, frame.content)
 
                 took_s = min(physics_s(self._clock) - began_s, FRAME_S)
-                if took_s and self.is_crowded and self._rests_after(frame):
+                if took_s and self.is_crowded and self._should_rest_after(frame):
                     await self._clock.sleep(REST_FACTOR * took_s)
                 elif not self.is_crowded or next(served) % FRAMES_AT_ONCE == 0:
                     await pass_turns(1)
@@ -144,12 +144,12 @@ class WaitingFrames:
                 self._checking_until_s = physics_s(self._clock) + CHECK_S
             self._has_unchecked.clear()
 
-    def _rests_after(self, frame: _Frame) -> bool:
-        """Return whether other work is more urgent than further frames of the same kind."""
+    def _should_rest_after(self, frame: _Frame) -> bool:
+        """Return whether to rest: during look-ups, and after a frame of a busy connection."""
         is_checking = bool(self._unchecked) and physics_s(self._clock) < self._checking_until_s
         return is_checking or frame.group > YOUNG_GROUP_MAX
 
-    def _note_if_new(self, frame: _Frame) -> None:
+    def _queue_check_if_new(self, frame: _Frame) -> None:
         if frame.group <= ANSWER_GROUP and self.is_crowded:
             self._unchecked[frame] = None
             self._has_unchecked.set()
@@ -161,7 +161,7 @@ class WaitingFrames:
         self._release_stake(waiting)
         waiting.content = content
         self._move(waiting, self._sent.add(waiting.peer))
-        self._note_if_new(waiting)
+        self._queue_check_if_new(waiting)
 
     def _move(self, frame: _Frame, group: int) -> None:
         self._lanes.move(frame, source=frame.group, target=group)
