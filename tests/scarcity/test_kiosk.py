@@ -227,6 +227,7 @@ async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
 async def test_mix_ups_that_are_acted_out(flood, town, monkeypatch) -> None:
     """Each of these visitors still gets the charge at the other outlet."""
     async with kiosk_at_cables(town, monkeypatch) as (shop, at):
+        await town.grant("kiosk", flood.times * 300)  # The seller gets about 270 for each visit.
         cards, paid_by_kiosk = [await at.cards.issue(10**6) for _ in range(flood.keys)], 0
         for number, owner in enumerate(flood.owners()):
             live = await cables.pay(at, str(number), await at.cards.find(cards[owner]))
