@@ -41,6 +41,7 @@ from .questions import (
     Forgotten as Forgotten,
     Found as Found,
     LedgerQuestions as LedgerQuestions,
+    ask_together as ask_together,
 )
 from .signed_payments import (
     SignedPayments as SignedPayments,

@@ -39,7 +39,7 @@ from tangleway.runtime.ledger.payment_fate import (
     find_payment,
 )
 from tangleway.runtime.ledger.port import LedgerPort, TransactionLike
-from tangleway.runtime.ledger.questions import LedgerQuestions
+from tangleway.runtime.ledger.questions import LedgerQuestions, ask_together
 from tangleway.runtime.ledger.wallet import Wallet, is_node_offline
 
 WRONG_CLOCK = frozenset({Verdict.NOT_YET_VALID, Verdict.EXPIRED})
@@ -402,12 +402,18 @@ class KnownParents:
             UnavailableError: When the node does not answer.
             MalformedRecordError: When the record is incomplete.
         """
-        for parent in _parents_of(signed):
-            if parent in self._known:
-                continue
-            if not isinstance(await self._questions.transaction(parent), Found):
-                return False  # Deleted or never seen: a node accepts neither as a parent.
-            self._known[parent] = None
-            if len(self._known) > PARENTS_KEPT_MAX:
-                self._known.popitem(last=False)
+        first, second = _parents_of(signed)
+        if first == second or first in self._known or second in self._known:
+            return await self._is_known(first) and await self._is_known(second)
+        return all(await ask_together(self._is_known(first), self._is_known(second)))
+
+    async def _is_known(self, parent: bytes) -> bool:
+        if parent in self._known:
+            return True
+        if not isinstance(await self._questions.transaction(parent), Found):
+            return False  # Deleted or never seen: a node accepts neither as a parent.
+
+        self._known[parent] = None
+        if len(self._known) > PARENTS_KEPT_MAX:
+            self._known.popitem(last=False)
         return True

@@ -10,6 +10,7 @@ A node that is busy or offline gives no answer: the question raises an `Unavaila
 a `RefusedError`. Only this module interprets the errors of a `LedgerPort`.
 """
 
+import asyncio
 from collections.abc import Awaitable, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
@@ -35,7 +36,7 @@ from tangleway.runtime.ledger.port import (
     TransactionLike,
 )
 
-__all__ = ["Absent", "Forgotten", "Found", "LedgerQuestions", "Page"]
+__all__ = ["Absent", "Forgotten", "Found", "LedgerQuestions", "Page", "ask_together"]
 
 PAGE = 256
 """Maximum number of transactions in one request: as many as a node returns."""
@@ -44,6 +45,7 @@ Page = Sequence[TransactionLike]
 """Transactions of one account, in order."""
 
 _ValueT = TypeVar("_ValueT")
+_OtherT = TypeVar("_OtherT")
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,6 +134,21 @@ class LedgerQuestions:
             if error.name == "TOO_MANY_QUESTIONS":
                 raise _no_answer(error) from error
             raise
+
+
+async def ask_together(
+    first: Awaitable[_ValueT], second: Awaitable[_OtherT]
+) -> tuple[_ValueT, _OtherT]:
+    """Return the answers to two questions; if one fails, raise its error and cancel the other.
+
+    A crowded node answers in rounds of all connections. Two questions in a row wait for two rounds.
+    """
+    asking = asyncio.ensure_future(first), asyncio.ensure_future(second)
+    try:
+        return await asyncio.gather(*asking)
+    finally:
+        for each in asking:
+            each.cancel()
 
 
 async def _always_answered(question: Awaitable[_ValueT]) -> _ValueT:

@@ -27,6 +27,7 @@ from tangleway.runtime.ledger import (
     NOT_YET,
     PaymentFate,
     SignedPayments,
+    ask_together,
     find_payment,
 )
 from tangleway.runtime.runtime import Runtime
@@ -48,8 +49,10 @@ async def earlier_credit_note(paid_by: bytes, target: bytes, runtime: Runtime) -
         RefusedError: Neither the node nor the journal knows whether there is a credit note.
         UnavailableError: The node is offline.
     """
-    knows_all = await knows_all_credit_notes(runtime)
-    match await _find_credit_note(paid_by, target, runtime):
+    knows_all, earlier = await ask_together(
+        knows_all_credit_notes(runtime), _find_credit_note(paid_by, target, runtime)
+    )
+    match earlier:
         case Found(credit_note):
             return credit_note
         case Forgotten() if not knows_all:
