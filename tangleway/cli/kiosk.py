@@ -74,7 +74,8 @@ def run(config: Config) -> None:
         await run_until_first_done(run_kiosk(settings, on_ready=on_ready), until_stopped())
 
     try:
-        asyncio.run(serve())
+        with asyncio.Runner(loop_factory=_new_event_loop) as runner:
+            runner.run(serve())
     except TanglewayError:
         raise
     except Exception as error:
@@ -83,6 +84,15 @@ def run(config: Config) -> None:
         bug = RuntimeError("one of its tasks was cancelled from within")
         bug.__cause__ = error
         raise typer.Exit(report_failure(bug, "kiosk")) from error
+
+
+def _new_event_loop() -> asyncio.AbstractEventLoop:
+    """Return uvloop's event loop if it is installed: it serves a crowd of phones in less time."""
+    try:
+        import uvloop
+    except ImportError:
+        return asyncio.new_event_loop()
+    return uvloop.new_event_loop()
 
 
 verbs.add_typer(kiosk_cards.verbs)
