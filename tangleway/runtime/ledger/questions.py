@@ -139,16 +139,15 @@ class LedgerQuestions:
 async def ask_together(
     first: Awaitable[_ValueT], second: Awaitable[_OtherT]
 ) -> tuple[_ValueT, _OtherT]:
-    """Return the answers to two questions; if one fails, raise its error and cancel the other.
+    """Return the answers to two questions; if the first one fails, cancel the second.
 
     A crowded node answers in rounds of all connections. Two questions in a row wait for two rounds.
     """
-    asking = asyncio.ensure_future(first), asyncio.ensure_future(second)
+    asking_second = asyncio.ensure_future(second)
     try:
-        return await asyncio.gather(*asking)
+        return await first, await asking_second
     finally:
-        for each in asking:
-            each.cancel()
+        asking_second.cancel()
 
 
 async def _always_answered(question: Awaitable[_ValueT]) -> _ValueT:

@@ -1,12 +1,12 @@
-"""Two questions wait for the node at the same time, and neither outlives the other's failure."""
+"""Two questions wait for the node at the same time, and fail as if they were asked in a row."""
 
 import asyncio
 
 import pytest
 
 from ledger_core import UnavailableError
+from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.ledger import ask_together
-from tests.patience import until
 
 
 async def test_both_are_asked_before_either_is_answered():
@@ -16,16 +16,28 @@ async def test_both_are_asked_before_either_is_answered():
         await both.wait()
         return answer
 
-    assert tuple(await ask_together(ask("tips"), ask("account"))) == ("tips", "account")
+    assert await ask_together(ask("tips"), ask("account")) == ("tips", "account")
 
 
-@pytest.mark.parametrize("order", [list, reversed])
-async def test_a_failure_is_raised_as_it_is_and_cancels_the_other_question(order):
+async def fail():
+    raise UnavailableError("the node is offline")
+
+
+async def test_a_failure_of_the_first_cancels_the_second():
     unanswered = asyncio.get_running_loop().create_future()
+    with pytest.raises(UnavailableError, match="offline"):
+        await ask_together(fail(), unanswered)
+    assert unanswered.cancelled()
 
-    async def fail():
-        raise UnavailableError("the node is offline")
+
+async def test_the_first_is_finished_although_the_second_fails():
+    """Before a refund, the first one notes in the journal that credit notes are missing."""
+    notes = []
+
+    async def ask_and_note():
+        await pass_turns(10)
+        notes.append("lacking")
 
     with pytest.raises(UnavailableError, match="offline"):
-        await ask_together(*order([unanswered, fail()]))
-    await until(unanswered.cancelled, "the end of the other question")
+        await ask_together(ask_and_note(), fail())
+    assert notes == ["lacking"]
