@@ -25,6 +25,9 @@ RESEND_FACTOR = 2.0
 """Each further wait for an answer is longer by this factor, so that a busy node does not get even
 more requests."""
 
+TIMER_EARLY_S = 0.001
+"""How much too early a timer may end: uvloop counts in whole milliseconds. [s]"""
+
 RETRY_AFTER_S = 1.0
 """Recommended wait before trying again after a node has not answered. [s]"""
 
@@ -155,7 +158,7 @@ class PendingRequests:
     def _resend_or_fail(self, pending: _Pending) -> None:
         if pending.answer.done():
             return
-        if asyncio.get_running_loop().time() < pending.deadline_s:
+        if asyncio.get_running_loop().time() + TIMER_EARLY_S < pending.deadline_s:
             self._send_and_wait(pending)
             return
         kind = NodeOverloadedError if pending.was_refused else NodeSilentError
