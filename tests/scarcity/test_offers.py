@@ -196,6 +196,22 @@ async def test_a_buyer_with_a_stake_passes_a_crowd(frames) -> None:
     assert await place_of_the_car(waiting) <= 1
 
 
+async def test_a_repeated_call_is_looked_up_before_those_that_came_meanwhile() -> None:
+    waiting, checked = WaitingFrames(ManualClock()), []
+
+    async def stake_of(content):
+        checked.append(content)
+
+    for number in range(1_000):
+        waiting.put(b"%d" % number, b"call")
+        if number in {500, 999}:
+            waiting.put(b"car", b"call with money")
+    async with beside(waiting.prefer_stakes(stake_of)):
+        await until(lambda: checked, "the first checks")
+
+    assert checked[0] == b"call with money"
+
+
 @repeated(STAKED_FRAMES)
 async def test_calls_with_stakes_leave_half_of_the_turns_to_a_newcomer(flood) -> None:
     waiting = WaitingFrames(ManualClock())

@@ -93,6 +93,9 @@ class WaitingFrames:
         if self.is_crowded and (waiting := self._latest_of.get(peer)) is not None:
             if content != waiting.content:  # An honest buyer repeats a request that waits.
                 self._replace(waiting, content)
+            elif waiting in self._unchecked:  # Newer connections must not keep it from its check.
+                del self._unchecked[waiting]
+                self._unchecked[waiting] = None
             return
 
         frame = self._latest_of[peer] = _Frame(peer, content, self._sent.add(peer))
