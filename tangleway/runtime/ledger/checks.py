@@ -404,6 +404,7 @@ class KnownParents:
         """
         first, second = _parents_of(signed)
         if first == second or first in self._known or second in self._known:
+            # At most one question is needed, and usually none: that is not worth a task.
             return await self._is_known(first) and await self._is_known(second)
         return all(await ask_together(self._is_known(first), self._is_known(second)))
 

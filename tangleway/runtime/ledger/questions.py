@@ -139,7 +139,7 @@ class LedgerQuestions:
 async def ask_together(
     first: Awaitable[_ValueT], second: Awaitable[_OtherT]
 ) -> tuple[_ValueT, _OtherT]:
-    """Return the answers to two questions; if the first one fails, cancel the second.
+    """Ask two questions together, and return both answers; if the first fails, cancel the second.
 
     A crowded node answers in rounds of all connections. Two questions in a row wait for two rounds.
     """

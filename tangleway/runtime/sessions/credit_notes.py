@@ -49,6 +49,7 @@ async def earlier_credit_note(paid_by: bytes, target: bytes, runtime: Runtime) -
         RefusedError: Neither the node nor the journal knows whether there is a credit note.
         UnavailableError: The node is offline.
     """
+    # The journal's check comes first, so that a failed search does not cancel it.
     knows_all, earlier = await ask_together(
         knows_all_credit_notes(runtime), _find_credit_note(paid_by, target, runtime)
     )

@@ -9,6 +9,7 @@ import pytest
 import uvloop
 
 from tangleway.kiosk.page_server import ACCEPTED_AT_ONCE, accept_connections
+from tangleway.runtime.clock import pass_turns
 from tests.integration.servers import free_port
 
 
@@ -31,8 +32,7 @@ async def accepted_in_each_round(port, crowd):
             while accepted.total() < crowd:
                 rounds += 1
                 await asyncio.sleep(0)
-            for _ in range(5):  # The last connections are closed in later rounds.
-                await asyncio.sleep(0)
+            await pass_turns(5)  # The last connections are closed in later rounds.
     return list(accepted.values())
 
 
