@@ -61,11 +61,6 @@ class Lanes(Generic[_ItemT]):
     def __len__(self) -> int:
         return self._count
 
-    @property
-    def lane_count(self) -> int:
-        """The number of lanes in which an item waits."""
-        return len(self._lanes)
-
     def names(self) -> Iterator[Any]:
         """Return the names of the lanes in which an item waits, in the order of their turns."""
         return iter(self._lanes)

@@ -133,6 +133,7 @@ class BatchPace:
         [1/s]"""
         self._record_s = _RECORD_MIN_S
         self._elapsed_record_s = _RECORD_MIN_S  # including look-ups and other processes
+        self._latest_record_s = _RECORD_MIN_S  # the same, in the latest batch alone
         self._overhead_s = 0.0
 
     @property
@@ -152,7 +153,8 @@ class BatchPace:
     @property
     def crowd_batch_records(self) -> int:
         """The size of a batch while many issuers wait. [records]"""
-        return int(max(CROWD_BATCH_S, self._overhead_s) / self._elapsed_record_s)
+        record_s = max(self._elapsed_record_s, self._latest_record_s)  # A flood begins suddenly.
+        return int(max(CROWD_BATCH_S, self._overhead_s) / record_s)
 
     def checking_s(self, cost: int) -> float:
         """Return how long it would take to check records, with the machine as busy as now. [s]"""
@@ -189,7 +191,7 @@ class BatchPace:
         if cost < MEASURED_COST_MIN:
             return LOOKUP_WEIGHT
 
-        elapsed_s = max((judging_s - _FIXED_S) / cost, _RECORD_MIN_S)
+        elapsed_s = self._latest_record_s = max((judging_s - _FIXED_S) / cost, _RECORD_MIN_S)
         self._elapsed_record_s += NEWEST * (elapsed_s - self._elapsed_record_s)
 
         own_s = judging_s if worked_s is None else min(judging_s, worked_s)

@@ -648,3 +648,11 @@ def test_when_the_node_stops_everybody_hears_so() -> None:
     assert admission.clear() == [begun]
     assert list(begun.codes[64:]) == [Verdict.BUSY] * 36
     assert (admission.cost, admission.lanes, admission.take()) == (0, 0, [])
+
+
+def test_a_crowds_batches_shrink_after_the_first_slow_one() -> None:
+    pace = measured(record_us=20)
+    assert pace.crowd_batch_records > 500
+
+    pace.record_duration(500, 0.2, judging_s=0.2)
+    assert pace.crowd_batch_records == 30

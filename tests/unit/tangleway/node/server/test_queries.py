@@ -217,6 +217,63 @@ def test_between_the_messages_of_a_crowd_each_lane_gets_one_answer() -> None:
     assert [answer[0] for answer in waiting.answer_each_lane()] == [b"0", b"car"]
 
 
+def queue_slow_crowd(waiting: QueryQueue, *, took_us: int, kinds: int = 1) -> None:
+    """Let connections wait with slow questions, in as many lanes as there are kinds."""
+    waiting.ask(b"x", AskInfo(request=ROUND_US), [b""])
+    for kind in range(kinds):
+        for number in [*range(50)] * 2 ** (kind + 2):
+            waiting.ask(b"%d %d" % (kind, number), AskInfo(request=took_us), [b""])
+
+
+ROUNDS = pytest.mark.parametrize(
+    "next_round",
+    [QueryQueue.answer_each_lane, lambda waiting: waiting.answer(spent_us=1)],
+    ids=["between messages", "between batches"],
+)
+
+
+@ROUNDS
+def test_a_slow_answer_delays_only_its_own_lane(next_round) -> None:
+    waiting, ask = asking()
+    queue_slow_crowd(waiting, took_us=20 * ROUND_US)
+    assert len(next_round(waiting)) == 1
+
+    ask(b"car", 100)
+    assert next_round(waiting) == [[b"car", b"100"]]
+
+
+@ROUNDS
+@pytest.mark.parametrize("kinds", [1, 4])
+def test_more_lanes_get_no_more_time(next_round, kinds: int) -> None:
+    """Each lane can overdraw once; apart from that, they share the time of the rounds."""
+    clock, took_us, rounds = HandClock(), 20 * ROUND_US, 400
+    waiting, _ = asking(clock)
+    queue_slow_crowd(waiting, took_us=took_us, kinds=kinds)
+    began_us = clock.now_us
+
+    for _ in range(rounds):
+        next_round(waiting)
+
+    assert 0.8 * rounds * ROUND_US < clock.now_us - began_us <= rounds * ROUND_US + kinds * took_us
+
+
+def test_many_slow_lanes_keep_no_batch_waiting() -> None:
+    waiting, _ = asking()
+    queue_slow_crowd(waiting, took_us=queries.OVERDRAFTS_MAX_US, kinds=4)
+
+    assert [len(waiting.answer_each_lane()) for _ in range(4)] == [1, 1, 0, 0]
+
+
+def test_a_lanes_answer_is_not_lost_to_a_client_that_does_not_read() -> None:
+    waiting, ask = asking()
+    ask(b"x", ROUND_US)
+    ask(b"deaf", 1)
+    ask(b"car", 1)
+    waiting.slow_clients = {b"deaf"}
+
+    assert waiting.answer_each_lane() == [[b"car", b"1"]]
+
+
 def test_who_takes_no_answers_gets_none() -> None:
     """His questions wait, others are answered, and nothing is worked out in vain."""
     waiting, ask = asking()

@@ -163,3 +163,26 @@ async def test_slow_questions_get_into_lanes(
     server._receive()
 
     assert server._node.has_questions
+
+
+@pytest.mark.parametrize(("connections", "is_first"), [(CROWD + 1, True), (CROWD, False)])
+async def test_questions_go_before_a_batch_while_a_crowds_records_pile_up(
+    server: Server, monkeypatch: pytest.MonkeyPatch, connections: int, is_first: bool
+) -> None:
+    node, answered = server._node, []
+    monkeypatch.setattr(server, "_connections", range(connections))
+    monkeypatch.setattr(server, "_replies", Mock(send=answered.extend))
+    monkeypatch.setattr(node._admission, "_batch_size", lambda: 1)
+    monkeypatch.setattr(serving, "BACKLOG_MAX_S", PATIENCE_S)
+    node.receive([b"crowd", *request([pay(ANN, BEN)] * 2)[1:]])
+    await server._work_then_wait(Mock(Readable))
+    assert server._is_behind_a_crowd == is_first
+
+    node.queries._left_us = 0
+    node.receive([b"car", encode(AskInfo(request=1))])
+    await server._work_then_wait(Mock(Readable))
+
+    assert [each[0] for each in answered] == (
+        [b"car", b"crowd"] if is_first else [b"crowd", b"car"]
+    )
+    assert not server._is_behind_a_crowd
