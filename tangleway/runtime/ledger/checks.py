@@ -15,6 +15,7 @@ with a RECLAIM the buyer takes back a hold that has expired.
 `KnownParents`, at the end, lets a seller check that the ledger will know a voucher's parents.
 """
 
+import asyncio
 import contextlib
 from collections import OrderedDict
 from dataclasses import dataclass, replace
@@ -39,7 +40,7 @@ from tangleway.runtime.ledger.payment_fate import (
     find_payment,
 )
 from tangleway.runtime.ledger.port import LedgerPort, TransactionLike
-from tangleway.runtime.ledger.questions import LedgerQuestions, ask_together
+from tangleway.runtime.ledger.questions import LedgerQuestions
 from tangleway.runtime.ledger.wallet import Wallet, is_node_offline
 
 WRONG_CLOCK = frozenset({Verdict.NOT_YET_VALID, Verdict.EXPIRED})
@@ -406,7 +407,12 @@ class KnownParents:
         if first == second or first in self._known or second in self._known:
             # At most one question is needed, and usually none: that is not worth a task.
             return await self._is_known(first) and await self._is_known(second)
-        return all(await ask_together(self._is_known(first), self._is_known(second)))
+
+        asking_second = asyncio.ensure_future(self._is_known(second))
+        try:  # An unknown first parent decides, even if the second question gets no answer.
+            return await self._is_known(first) and await asking_second
+        finally:
+            asking_second.cancel()
 
     async def _is_known(self, parent: bytes) -> bool:
         if parent in self._known:

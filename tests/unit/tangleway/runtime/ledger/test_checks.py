@@ -278,6 +278,21 @@ class TestKnownParents:
         voucher[40:72] = bytes(32)
         assert not await KnownParents(pair.town.ledger).are_known(bytes(voucher))
 
+    async def test_an_unknown_first_one_is_no_outage(self, pair: Pair, monkeypatch) -> None:
+        """Both are asked for at once, and the node fails before it has answered for the second."""
+        known, both_are_asked = KnownParents(pair.town.ledger), asyncio.Barrier(2)
+        voucher = bytearray(await self.voucher(pair))
+        voucher[8:40] = bytes(32)
+
+        async def is_known(parent: bytes) -> bool:
+            await both_are_asked.wait()
+            if any(parent):
+                raise UnavailableError("the node is offline")
+            return False
+
+        monkeypatch.setattr(known, "_is_known", is_known)
+        assert not await known.are_known(bytes(voucher))
+
     async def test_what_is_no_record_has_no_parents(self, pair: Pair) -> None:
         """A record cut short is the buyer's mistake."""
         with pytest.raises(InputError):
