@@ -20,13 +20,13 @@ from tangleway.buying import OfferRefusedError
 from tangleway.kiosk.questions import RateLimit
 from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
-from tangleway.limits import BANK_OUTLET_CHECKS, KIOSK_PLACE_QUESTIONS
+from tangleway.limits import BANK_OUTLET_CHECKS, KIOSK_PLACE_PAGES, KIOSK_PLACE_QUESTIONS
 from tangleway.negotiation import Service
 from tangleway.runtime import Clock
 from tangleway.turns import Turns
 
 QUESTIONS_US = 2 * US_PER_S
-"""The time in which `KIOSK_PLACE_QUESTIONS` counts. [µs]"""
+"""The time in which `KIOSK_PLACE_QUESTIONS` and `KIOSK_PLACE_PAGES` count. [µs]"""
 
 OWN_PRICE_US = 10 * S_PER_MINUTE * US_PER_S
 """How long a place shows its own price after a purchase at an estimate. That price may be higher,
@@ -66,6 +66,7 @@ class PriceEstimates:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._questions = RateLimit(KIOSK_PLACE_QUESTIONS.most, per_us=QUESTIONS_US)
+        self._pages = RateLimit(KIOSK_PLACE_PAGES.most, per_us=QUESTIONS_US, counts_refused=True)
         self._latest: dict[_Kind, ShownPrice] = {}
         self._purchases: dict[str, _Purchase] = {}
         """By payer, the oldest first. Each payer has only one: refused purchases are free."""
@@ -82,7 +83,8 @@ class PriceEstimates:
             ask_place: Asks the seller for its price at this place.
             ask_site: Asks the seller for its price at any place.
         """
-        if self._questions.admit(self._clock.now_us()):
+        now_us = self._clock.now_us()
+        if self._pages.admit(now_us) and self._questions.admit(now_us):
             return await ask_place()
 
         if (purchase := self._purchase_at(place)) is not None:

@@ -31,7 +31,7 @@ class Seal:
     """
 
     def __init__(self, secret: bytes) -> None:
-        self._secret = secret
+        self._keyed = hmac.new(secret, digestmod="sha256")  # A copy is faster than a new one.
 
     def close(self, value: msgspec.Struct, phone: str) -> str:
         """Return a value as text for a form or cookie, protected against changes.
@@ -62,5 +62,6 @@ class Seal:
             raise OldFormError(Reason.OLD_PAGE) from error
 
     def _mac(self, kind: type, phone: str, content: bytes) -> bytes:
-        names = f"{kind.__name__} {len(phone)} {phone}".encode()
-        return hmac.digest(self._secret, names + content, "sha256")
+        mac = self._keyed.copy()
+        mac.update(f"{kind.__name__} {len(phone)} {phone}".encode() + content)
+        return mac.digest()

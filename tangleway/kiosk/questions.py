@@ -36,21 +36,27 @@ _AnswerT = TypeVar("_AnswerT")
 
 
 class RateLimit:
-    """A limit on the number of events in a sliding time window."""
+    """A limit on the number of events in a sliding time window.
 
-    def __init__(self, most: int, *, per_us: int) -> None:
+    Args:
+        counts_refused: Whether refused events count, too. A flood then gets nothing until it ends.
+    """
+
+    def __init__(self, most: int, *, per_us: int, counts_refused: bool = False) -> None:
         self._most = most
         self._per_us = per_us
-        self._events_us = deque[int]()
+        self._counts_refused = counts_refused
+        self._events_us = deque[int](maxlen=most)
 
     def admit(self, now_us: int) -> bool:
-        """Count an event if the limit allows it, and return whether it does."""
+        """Count an event, and return whether the limit allows it."""
         while self._events_us and abs(now_us - self._events_us[0]) >= self._per_us:
             self._events_us.popleft()
-        if len(self._events_us) >= self._most:
-            return False
-        self._events_us.append(now_us)
-        return True
+
+        is_allowed = len(self._events_us) < self._most
+        if is_allowed or self._counts_refused:
+            self._events_us.append(now_us)
+        return is_allowed
 
 
 class SharedAnswers(Generic[_QuestionT, _AnswerT]):

@@ -27,7 +27,7 @@ def render_shared(template: Template, values: Mapping[str, Any]) -> str:
     texts: dict[str, str] = {}
 
     def blank(name: str, text: str) -> str:
-        texts[name] = text
+        texts[name] = escape(text)
         return text and f"{MARK}{name}{MARK}"  # Templates may ask whether a text is empty.
 
     quote, bank = values["quote"], values["bank"]
@@ -38,11 +38,14 @@ def render_shared(template: Template, values: Mapping[str, Any]) -> str:
         "bank": bank and bank._replace(seal=blank("bank seal", bank.seal)),
     }
 
-    parts = _render_with_blanks(template, tuple(shared.items())).split(MARK)
-    parts[1::2] = [escape(texts[name]) for name in parts[1::2]]
+    parts = list(_render_with_blanks(template, tuple(shared.items())))
+    parts[1::2] = [texts[name] for name in parts[1::2]]
     return "".join(parts)
 
 
 @lru_cache
-def _render_with_blanks(template: Template, values: tuple[tuple[str, Hashable], ...]) -> str:
-    return template.render(values)
+def _render_with_blanks(
+    template: Template, values: tuple[tuple[str, Hashable], ...]
+) -> tuple[str, ...]:
+    """Return a page's fixed texts, with the names of the blanks between them."""
+    return tuple(template.render(values).split(MARK))

@@ -3,8 +3,10 @@
 import asyncio
 from contextlib import AsyncExitStack, aclosing, asynccontextmanager, suppress
 from functools import partial
+from unittest.mock import AsyncMock, Mock
 
 import pytest
+from aiohttp.test_utils import make_mocked_request
 
 from charger_agent.drivers.simulated import SimulatedCharger
 from ledger_core import UnavailableError
@@ -15,6 +17,7 @@ from tangleway.kiosk import estimates, page_server, past_sales, questions
 from tangleway.kiosk.bank import links, sales
 from tangleway.kiosk.bank.links import OFFER_NOTE
 from tangleway.kiosk.bank.records import PAYMENT_NOTE
+from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.sales import CABLE_US
 from tangleway.kiosk.seller_offers import SellerOffers
 from tangleway.runtime import (
@@ -28,7 +31,7 @@ from tangleway.turns import QueueFullError
 from tests.bank_cards.conftest import localstripe as localstripe
 from tests.bank_cards.street import MILL, SQUARE, Visitor, open_street
 from tests.integration.servers import free_port
-from tests.market.shops import car_park, charger, open_shop
+from tests.market.shops import car_park, charger, open_shop, tariff
 from tests.market.town_kiosk import town_kiosk
 from tests.patience import until
 from tests.scarcity.repeating import repeated
@@ -68,6 +71,40 @@ async def test_forms(flood, monkeypatch, is_complete) -> None:
         assert await answer_to(port, headers={"X-Forwarded-For": VISITOR}) == "a page"
 
 
+@repeated(limits.KIOSK_PURCHASE_PAUSES)
+async def test_forms_that_make_a_crowd_pause(flood, monkeypatch) -> None:
+    """They stay unanswered, as if purchases went on, and a visitor is the last of the crowd."""
+    server, visitor_is_served = page_server.PageConnections(2_000, lambda _: ""), asyncio.Event()
+    requests = {method: make_mocked_request(method, "/") for method in ("GET", "POST")}
+    monkeypatch.setattr(page_server, "TURN_S", 1e-6)
+    server._clock = Mock(wraps=server._clock)
+
+    def ask(method, handler, *, client, earlier_requests=0):
+        connection = page_server.PageConnection(asyncio.Protocol(), server)
+        connection.client, connection.requests = client, earlier_requests
+        return server._answer_in_turn(requests[method], handler, connection)
+
+    forms = asyncio.gather(
+        *(
+            ask(
+                "POST",
+                lambda _: visitor_is_served.wait(),
+                client=address(owner),
+                earlier_requests=1,
+            )
+            for owner in flood.owners()
+        )
+    )
+    page = AsyncMock(return_value="a page")
+    pages = await asyncio.gather(*(ask("GET", page, client=VISITOR) for _ in range(800)))
+    visitor_is_served.set()
+    await forms
+
+    assert pages[-1] == "a page"
+    pauses = sum(each.args[0] > 0 for each in server._clock.sleep.call_args_list)
+    assert 0 <= pauses - limits.KIOSK_PURCHASE_PAUSES.most // 2 <= 800 / page_server.PAGES_PER_PAUSE
+
+
 @repeated(limits.KIOSK_PRICE_QUESTIONS, limits.KIOSK_KEPT_PRICES)
 async def test_questions_about_invented_outlets(flood, monkeypatch) -> None:
     lower(monkeypatch, questions, "KIOSK_PRICE_QUESTIONS", 100)
@@ -92,6 +129,28 @@ async def test_questions_about_invented_outlets(flood, monkeypatch) -> None:
         failed = [each for each in await flooding if isinstance(each, UnavailableError)]
         assert len(failed) == flood.times - 100 - 4
         assert len(answers._asked) <= 50 + 4
+
+
+@repeated(limits.KIOSK_PLACE_PAGES)
+async def test_pages_about_places_without_a_pause(flood) -> None:
+    """They take five seconds. Each gets a price, and a visitor after them gets the exact one."""
+    clock, shown = (
+        Mock(),
+        ShownPrice(seller="mill", place="", tariff=tariff(energy=400), at_most=1, shown_us=0),
+    )
+    prices, ask_place = estimates.PriceEstimates(clock), AsyncMock(return_value=shown)
+    price_at = partial(
+        prices.price_at, kind=(0, ""), is_named=True, ask_place=ask_place, ask_site=AsyncMock()
+    )
+    prices.note_price(shown)
+
+    for number, owner in enumerate(flood.owners()):
+        clock.now_us.return_value = number * 5_000
+        assert (await price_at(str(owner))).tariff == shown.tariff
+    assert ask_place.call_count == limits.KIOSK_PLACE_QUESTIONS.most
+
+    clock.now_us.return_value += estimates.QUESTIONS_US
+    assert not (await price_at("visitor")).is_estimate
 
 
 async def test_questions_without_a_sale_do_not_fill_the_journal(town, monkeypatch) -> None:

@@ -5,6 +5,7 @@ import socket
 import struct
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from unittest.mock import AsyncMock
 
 import pytest
 from aiohttp import ClientSession, web
@@ -298,3 +299,27 @@ async def test_a_page_that_waits_keeps_no_other_one_waiting() -> None:
     async with asyncio.timeout(PATIENCE_S):
         answers = await asyncio.gather(*(ask() for _ in range(10)))
     assert [each.status for each in answers] == [200] * 10
+
+
+@pytest.mark.parametrize(("method", "is_handled"), [("GET", False), ("POST", True)])
+async def test_only_a_form_counts_after_its_connection_has_closed(method, is_handled) -> None:
+    """A tap on Stop must work even if the phone loses its network while the form waits."""
+    server, page = page_server.PageConnections(MOST, lambda _: ""), AsyncMock()
+    connection = page_server.PageConnection(asyncio.Protocol(), server)
+    connection.connection_lost(None)
+
+    await server._answer_in_turn(make_mocked_request(method, "/"), page, connection)
+
+    assert page.called == is_handled
+
+
+@pytest.mark.parametrize(
+    ("payer", "requests", "group"),
+    [("card", page_server.PURCHASE_REQUESTS, 1), ("card", 100, 7), ("", 2, 2)],
+)
+async def test_a_payer_has_the_first_rank_for_one_purchase(payer, requests, group) -> None:
+    server = page_server.PageConnections(MOST, lambda _: "")
+    connection = page_server.PageConnection(asyncio.Protocol(), server)
+    connection.payer, connection.requests = payer, requests - 1
+
+    assert server._lane_of(make_mocked_request("GET", "/"), connection)[0] == group

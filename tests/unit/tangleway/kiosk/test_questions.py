@@ -9,7 +9,7 @@ from multidict import CIMultiDict
 from charger_agent.agent import ChargerAgent
 from tangleway.buying import OfferRefusedError
 from tangleway.kiosk.page_server import client_of
-from tangleway.kiosk.questions import SharedAnswers
+from tangleway.kiosk.questions import RateLimit, SharedAnswers
 from tangleway.runtime import ManualClock
 from tests.market.shops import charger, open_shop
 from tests.market.town import Town
@@ -98,3 +98,11 @@ def test_a_client_is_the_one_that_the_nearest_proxy_names(
     headers = CIMultiDict([("X-Forwarded-For", each) for each in forwarded])
     request = make_mocked_request("GET", "/", headers).clone(remote=remote)
     assert client_of(request) == expected
+
+
+@pytest.mark.parametrize(("counts_refused", "admitted"), [(False, 30), (True, 3)])
+def test_a_flood_can_count_against_its_own_rate_limit(counts_refused, admitted) -> None:
+    limit = RateLimit(3, per_us=100, counts_refused=counts_refused)
+
+    assert sum(limit.admit(now_us) for now_us in range(1_000)) == admitted
+    assert limit.admit(1_100), "the flood has ended"

@@ -71,3 +71,11 @@ def test_pages_about_many_places_are_rendered_once():
 def test_a_language_link_leads_to_the_same_page(address, link):
     request = make_mocked_request("GET", f"http://127.0.0.1{address}")
     assert f'href="{link}"' in PageLayout(SETTINGS).render(request, "message", text="").text
+
+
+def test_the_links_of_a_paused_page_keep_its_other_parameters():
+    request = make_mocked_request("GET", "/sale/7?paused=1&a=%26%22%3F")
+    text = PageLayout(SETTINGS).render(request, "message", text="", refresh_s=5).text
+
+    assert 'href="/sale/7?a=%26%22%3F&amp;paused=1">Update now' in text
+    assert 'href="/sale/7?a=%26%22%3F">Update automatically' in text
