@@ -15,7 +15,7 @@ from random import randrange
 
 import zmq
 
-from ledger_core import KeyPair, transfer
+from ledger_core import RECORD_SIZE, KeyPair, transfer
 from tangleway.connections import allow_many_files
 from tangleway.negotiation import Accept, Cfp, Envelope, Needs, Propose, Service, seal, unseal
 from tangleway.node.protocol import AskAccount, AskHistory, SubmitRecords, encode
@@ -92,6 +92,12 @@ def accounts_payments(key, answer):
     return accounts_records(key, answer)
 
 
+def accounts_singles(key, answer):
+    """Send only the first of these records, so that it is as small as an honest payment."""
+    header, orphans = accounts_records(key, answer)
+    return [header, orphans[:RECORD_SIZE]]
+
+
 def junk(_key, _answer):
     next(NUMBERS)
     return [os.urandom(300)]
@@ -139,6 +145,7 @@ ZMQ_HABITS = {
         records,
         accounts_records,
         accounts_payments,
+        accounts_singles,
         junk,
         released_calls,
         calls,
@@ -147,7 +154,7 @@ ZMQ_HABITS = {
     )
 }
 
-WAITS_FOR_ANSWERS = {accounts_payments, agreements, accounts_agreements}
+WAITS_FOR_ANSWERS = {accounts_payments, accounts_singles, agreements, accounts_agreements}
 """These send one message at a time, like honest buyers. All others send as fast as they can."""
 
 NEVER_READS = {histories}
@@ -242,6 +249,12 @@ async def single_invented_places(reader, writer, port):
     await first_page(reader, writer, port, invented_place)
 
 
+async def abandoned_pages(reader, writer, port):
+    """Give up on each page after a second, so that its request waits without a connection."""
+    async with asyncio.timeout(1):
+        await single_real_places(reader, writer, port)
+
+
 async def unknown_stations(reader, writer, _port):
     writer.write(
         b"GET /ocpp/CP-%d HTTP/1.1\r\nHost: here\r\nUpgrade: websocket\r\n" % next(NUMBERS)
@@ -262,6 +275,7 @@ PLAIN_HABITS = {
         invented_places,
         single_real_places,
         single_invented_places,
+        abandoned_pages,
         unknown_stations,
     )
 }

@@ -51,6 +51,7 @@ HABITS = {
         "records",
         "accounts_records",
         "accounts_payments",
+        "accounts_singles",
     ),
     "site": (
         "silent",
@@ -246,7 +247,14 @@ async def test_a_thousand_connections_slow_a_purchase_by_less_than_two_seconds(
 @pytest.mark.slow
 @pytest.mark.parametrize("address", ["", "198.51.100.1"], ids=["shared", "own"])
 @pytest.mark.parametrize(
-    "habit", ["real_places", "invented_places", "single_real_places", "single_invented_places"]
+    "habit",
+    [
+        "real_places",
+        "invented_places",
+        "single_real_places",
+        "single_invented_places",
+        "abandoned_pages",
+    ],
 )
 async def test_questions_about_other_places_slow_a_purchase_by_less_than_two_seconds(
     tmp_path, server_program, habit, address
