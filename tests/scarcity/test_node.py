@@ -16,6 +16,7 @@ from tangleway.node.protocol import POSITION_SIZE, bind, client_socket, connect,
 from tangleway.node.server import AdmissionQueue, queries, server
 from tests.patience import until
 from tests.scarcity.repeating import key, repeated
+from tests.unit.tangleway.node.server.test_admission import crowd_of_issuers
 from tests.unit.tangleway.node.server.test_queries import asking
 from tests.unit.tangleway.node.server.test_stakes import EVE, held, metered
 from tests.unit.tangleway.node.street import ANN, BEN, pay, submission, submit
@@ -51,6 +52,25 @@ def test_first_submissions_of_any_size(flood) -> None:
     for _ in range(limits.FEW_RECORDS.most):
         assert queue.admit(submission([record]), (b"car", b"ann"))
     assert not queue.admit(submission([record]), (b"car", b"ben"))
+
+
+@repeated(limits.STAKED_HEAD_STARTS)
+def test_single_records_that_take_the_head_starts(flood) -> None:
+    """Each has a connection of its own. The flood's money is enough for one account."""
+    queue, record = crowd_of_issuers(record_us=400, issuers=300), pay(ANN, BEN)
+    for number, owner in enumerate(flood.owners()):
+        lane = b"stranger %d" % number, b"eve %d" % owner
+        queue.admit(submission([record]), lane, has_stake=lambda _, owner=owner: owner == 0)
+
+    penniless, funded = submission([record]), submission([record])
+    queue.admit(penniless, (b"other car", b"ben"))
+    queue.admit(funded, (b"car", b"ann"), has_stake=lambda _: True)
+    queue.take()
+    assert (funded.waiting, penniless.waiting) == (0, 1)
+
+    while queue.take():
+        pass
+    assert not penniless.waiting
 
 
 @repeated(limits.CROWD_BACKLOG)

@@ -22,7 +22,8 @@ issuers are active, it is limited to `TURN_S` of judging for each other waiting 
 newcomer during a flood waits for one short batch and is in the next one, and with many issuers
 batches are only as long as necessary. Accounts cost almost nothing, so if very many issuers wait,
 their turns shrink until a round fits into `ROUND_BATCHES`. And if a round takes several batches, a
-connection with only a few records gets its first turn in the next one.
+connection with only a few records gets its first turn in the next one. The last of these *head
+starts* are for accounts with money.
 
 **Proof.** Strangers can name an issuer on many connections, with repeated or forged records, to
 make its lanes' shares tiny. But they cannot send a new record of it. So in a crowd of lanes, those
@@ -61,6 +62,7 @@ from ledger_core import (
     RECORD_SIZE,
     SIGNED_SIZE,
     SMALL_BATCH_MAX,
+    TOKEN,
     Kind,
     Ledger,
     Records,
@@ -70,7 +72,7 @@ from ledger_core import (
     verify_signature,
 )
 from ledger_core.units import S_PER_DAY
-from tangleway.limits import CROWD_BACKLOG, FEW_RECORDS
+from tangleway.limits import CROWD_BACKLOG, FEW_RECORDS, STAKED_HEAD_STARTS
 from tangleway.node.errors import RequestRefusedError
 from tangleway.node.log import ISSUER, TARGET, VALID_FOR
 from tangleway.node.protocol import PAYLOAD_SIZE_MAX, RequestRefusal
@@ -260,6 +262,11 @@ COMMON_LANE = b""
 records whose issuers are unknown, and all records of connections that have sent invalid
 signatures."""
 
+HEAD_START_BALANCE = TOKEN
+"""The balance for `STAKED_HEAD_STARTS`: less than a usual purchase. [base units]"""
+
+SubmissionCheck = Callable[[PendingSubmission], bool]
+
 
 class LaneClassifier:
     """Assigns each submission to a queue (lane), normally the queue of its account."""
@@ -296,6 +303,11 @@ class LaneClassifier:
         if not is_signed:
             self.distrust(submission.peer)
         return is_signed
+
+    def has_stake(self, submission: PendingSubmission) -> bool:
+        """Return whether the first record has a proof, and its issuer has money."""
+        has_money = self._ledger.balance(submission.issuer) >= HEAD_START_BALANCE
+        return has_money and self.has_proof(submission)
 
     def distrust(self, peer: bytes) -> None:
         """Remember that a connection has sent an invalid signature."""
@@ -439,7 +451,9 @@ class AdmissionQueue:
         self,
         submission: PendingSubmission,
         key: LaneKey,
-        has_proof: Callable[[PendingSubmission], bool] = lambda _: False,
+        has_proof: SubmissionCheck = lambda _: False,
+        *,
+        has_stake: SubmissionCheck = lambda _: False,
     ) -> bool:
         """Queue a submission, or refuse it if there is no room or nothing to judge.
 
@@ -447,6 +461,7 @@ class AdmissionQueue:
             submission: The submission; if it is not queued, all its records have verdicts.
             key: The connection and issuer of its lane.
             has_proof: See `LaneClassifier.has_proof`; called only in a crowd or a full queue.
+            has_stake: See `LaneClassifier.has_stake`; called only if head starts are scarce.
 
         Returns:
             Whether the submission is queued.
@@ -474,7 +489,7 @@ class AdmissionQueue:
             lane = self._open_lane(key)
             is_proven = is_full or (lane.share.needs_proofs and has_proof(submission))
             if are_few:
-                self._give_head_start(lane, size)
+                self._give_head_start(lane, submission, has_stake)
         if is_proven:
             lane.mark_as_proven()
         submission.lane = key
@@ -559,7 +574,9 @@ class AdmissionQueue:
         if size := self._size_by_peer.pop(peer, 0) + change:
             self._size_by_peer[peer] = size
 
-    def _give_head_start(self, lane: Lane, size: int) -> None:
+    def _give_head_start(
+        self, lane: Lane, submission: PendingSubmission, has_stake: SubmissionCheck
+    ) -> None:
         """Let the first records of the newest lane pass, if a round takes several batches.
 
         Such records get at most half of a batch, so that the other lanes keep moving.
@@ -567,11 +584,19 @@ class AdmissionQueue:
         if self.cost <= self._quantum:  # The usual case needs no calculation.
             return
         batch_records = self._batch_size()
-        is_long = self.cost > batch_records or self.lanes > BATCH_LANES_MAX
-        if is_long and self._head_starts + size <= min(batch_records, BATCH_LANES_MAX) // 2:
-            self._head_starts += size
-            lane.deficit, lane.in_round = size, True  # This is its whole turn.
-            self._turns.rotate()
+        if self.cost <= batch_records and self.lanes <= BATCH_LANES_MAX:
+            return
+
+        size = submission.cost + submission.ballast
+        left = min(batch_records, BATCH_LANES_MAX) // 2 - self._head_starts - size
+        if left < STAKED_HEAD_STARTS.most:
+            if left < 0 or size > 1 or lane.share.proven or not has_stake(submission):
+                return
+            lane.mark_as_proven()  # So the issuer's other connections get none of this reserve.
+
+        self._head_starts += size
+        lane.deficit, lane.in_round = size, True  # This is its whole turn.
+        self._turns.rotate()
 
     def _open_lane(self, key: LaneKey) -> Lane:
         share = self._shares.setdefault(key[1], Share())

@@ -431,7 +431,10 @@ class Node:
         ):
             submission.turn_away(Verdict.BUSY, RETRY_AFTER_MAX_S)
         is_queued = submission.unanswered > 0 and self._admission.admit(
-            submission, self._classifier.lane(submission), self._classifier.has_proof
+            submission,
+            self._classifier.lane(submission),
+            self._classifier.has_proof,
+            has_stake=self._classifier.has_stake,
         )
         if is_queued:
             self._unanswered_requests.add(request_key)

@@ -408,8 +408,8 @@ def test_a_few_records_pass_a_crowd_but_get_only_half_of_a_batch() -> None:
 
     admission.take()
     served = [not each.waiting for each in customers]
-    assert served[:39] == [True] * 39
-    assert not any(served[41:])
+    assert served[:38] == [True] * 38
+    assert not any(served[39:])
 
 
 def test_a_head_start_is_a_lanes_whole_turn() -> None:
@@ -656,3 +656,14 @@ def test_a_crowds_batches_shrink_after_the_first_slow_one() -> None:
 
     pace.record_duration(500, 0.2, judging_s=0.2)
     assert pace.crowd_batch_records == 30
+
+
+async def test_a_stake_needs_money_and_its_owners_signature(tmp_path: Path) -> None:
+    async with running(tmp_path) as node:
+        has_stake, forged = node._classifier.has_stake, pay(ANN, BEN).copy()
+        forged["signature"][5] ^= 1
+        assert not has_stake(submission([forged], peer=b"eve"))
+        assert has_stake(submission([pay(ANN, BEN)]))
+
+        await submit(node, [pay(ANN, BEN)])  # Ann had exactly one token.
+        assert not has_stake(submission([pay(ANN, BEN, sequence=1)]))
