@@ -306,9 +306,13 @@ async def test_only_a_form_counts_after_its_connection_has_closed(method, is_han
     """A tap on Stop must work even if the phone loses its network while the form waits."""
     server, page = page_server.PageConnections(MOST, lambda _: ""), AsyncMock()
     connection = page_server.PageConnection(asyncio.Protocol(), server)
-    connection.connection_lost(None)
+    request, server._turns.at_once = make_mocked_request(method, "/"), 1
 
-    await server._answer_in_turn(make_mocked_request(method, "/"), page, connection)
+    async with server._turns.turn((1,)):
+        asking = asyncio.create_task(server._answer_in_turn(request, page, connection))
+        await until(lambda: server._turns.waiting == 1, "the queue")
+        connection.connection_lost(None)
+    await asyncio.wait({asking})
 
     assert page.called == is_handled
 

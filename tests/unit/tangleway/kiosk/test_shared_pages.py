@@ -79,3 +79,10 @@ def test_the_links_of_a_paused_page_keep_its_other_parameters():
 
     assert 'href="/sale/7?a=%26%22%3F&amp;paused=1">Update now' in text
     assert 'href="/sale/7?a=%26%22%3F">Update automatically' in text
+
+
+def test_a_shared_message_leads_each_phone_back_to_its_own_page():
+    layout, request = PageLayout(SETTINGS), make_mocked_request("GET", "/")
+    for back in ("/at/mill/1", "", '/at/mill/"2"'):
+        shared = layout.render(request, "message", text="No.", back=back, is_shared=True)
+        assert shared.text == layout.render(request, "message", text="No.", back=back).text
