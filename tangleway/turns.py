@@ -12,7 +12,9 @@ import asyncio
 from collections import OrderedDict, deque
 from collections.abc import AsyncIterator, Callable, Hashable, Iterator
 from contextlib import asynccontextmanager
-from typing import Any, Generic, TypeVar
+from functools import partial
+from itertools import count
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from ledger_core import UnavailableError
 
@@ -33,7 +35,7 @@ REST_FACTOR = 2
 """How long it rests, as a multiple of the time that a request took. So a flood gets a third of the
 time, and running sales never wait long for the processor."""
 
-Rank = Callable[[Any], int]
+Rank = Callable[[Any], int | tuple[int, int]]
 
 _ItemT = TypeVar("_ItemT")
 
@@ -64,6 +66,10 @@ class Lanes(Generic[_ItemT]):
     def names(self) -> Iterator[Any]:
         """Return the names of the lanes in which an item waits, in the order of their turns."""
         return iter(self._lanes)
+
+    def oldest(self, lane: Hashable) -> _ItemT:
+        """Return the next item of a lane; there must be one."""
+        return self._lanes[lane][0]
 
     def put(self, lane: Hashable, item: _ItemT) -> _ItemT | None:
         """Add an item; return the item that is dropped for lack of room, which may be this one."""
@@ -125,8 +131,13 @@ class RequestCounts:
         """Count a request, and return its group: 1 for the first, 2 for the next two, and so on."""
         if len(self._counts) >= CONNECTIONS_COUNTED_MAX and connection not in self._counts:
             self._counts.clear()
-        count = self._counts[connection] = self._counts.get(connection, 0) + 1
-        return count.bit_length()
+        sent = self._counts[connection] = self._counts.get(connection, 0) + 1
+        return sent.bit_length()
+
+
+class _Waiter(NamedTuple):
+    arrival: int
+    turn: asyncio.Future[None]
 
 
 class Turns:
@@ -135,14 +146,19 @@ class Turns:
     Args:
         at_once: Maximum number of tasks that work at the same time.
         room: Maximum number of tasks that wait.
-        rank: See `Lanes`.
+        rank: See `Lanes`. Within a rank, the extra turns go to the task that has waited longest.
+            Otherwise a few requests in many short lanes would multiply the wait in a long one.
     """
 
-    def __init__(self, at_once: int, *, room: int, rank: Rank | None = None) -> None:
+    def __init__(
+        self, at_once: int, *, room: int, rank: Callable[[Any], int] | None = None
+    ) -> None:
         self.at_once = at_once
         """A change of this limit takes effect as turns begin and end."""
         self._working = 0
-        self._waiting: Lanes[asyncio.Future[None]] = Lanes(room, rank=rank)
+        self._arrivals = count()
+        by_age = None if rank is None else partial(self._rank_and_arrival, rank)
+        self._waiting: Lanes[_Waiter] = Lanes(room, rank=by_age)
 
     @property
     def waiting(self) -> int:
@@ -165,11 +181,16 @@ class Turns:
         finally:
             self._pass_turn()
 
+    def _rank_and_arrival(self, rank: Callable[[Any], int], lane: Hashable) -> tuple[int, int]:
+        return rank(lane), self._waiting.oldest(lane).arrival
+
     async def _wait_in(self, lane: Hashable) -> None:
         turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        dropped = self._waiting.put(lane, turn)
-        if dropped is not None and not dropped.done():
-            dropped.set_exception(QueueFullError("too many requests are waiting: try again soon"))
+        dropped = self._waiting.put(lane, _Waiter(next(self._arrivals), turn))
+        if dropped is not None and not dropped.turn.done():
+            dropped.turn.set_exception(
+                QueueFullError("too many requests are waiting: try again soon")
+            )
 
         try:
             await turn
@@ -182,6 +203,6 @@ class Turns:
         """End a turn, and give the free ones to the next tasks that still wait."""
         self._working -= 1
         while self._waiting and self._working < self.at_once:
-            if not (turn := self._waiting.take()).done():
+            if not (turn := self._waiting.take().turn).done():
                 turn.set_result(None)
                 self._working += 1

@@ -11,9 +11,10 @@ import time
 from contextlib import suppress
 from functools import cache
 from itertools import count, cycle
-from random import randrange
+from random import choice, randrange
 
 import zmq
+from aiohttp.http import SERVER_SOFTWARE
 
 from ledger_core import RECORD_SIZE, KeyPair, transfer
 from tangleway.connections import allow_many_files
@@ -191,6 +192,13 @@ async def speak_zmq(port, server_key, habits, opened):
 
 PAGE = b"GET /at/mill/%d HTTP/1.1\r\nHost: 127.0.0.1:%d\r\n%s\r\n"
 
+BROWSER = f"User-Agent: {SERVER_SOFTWARE}\r\n".encode()
+"""The header with which the tests' visitors name their browser."""
+
+OTHER_PATHS = (
+    b"/ /card /card/1 /sale/1 /style.css /logo /favicon.ico /at/mill /no-ticket/x /x".split()
+)
+
 OTHER_PLACES = range(3, 202)
 """The outlets that a large site has besides the honest buyers' two."""
 
@@ -221,7 +229,7 @@ async def single_pages(reader, writer, port):
 
 async def first_page(reader, writer, port, place_for):
     """Ask exactly like a new visitor's phone, but once for each connection."""
-    writer.write(PAGE % (place_for(next(NUMBERS)), port, b""))
+    writer.write(PAGE % (place_for(next(NUMBERS)), port, BROWSER))
     await reader.readuntil(b"\r\n\r\n")
 
 
@@ -247,6 +255,14 @@ async def single_real_places(reader, writer, port):
 
 async def single_invented_places(reader, writer, port):
     await first_page(reader, writer, port, invented_place)
+
+
+async def other_pages(reader, writer, port):
+    """Ask once for each connection, in as many different ways as possible."""
+    next(NUMBERS)
+    parts = choice([b"GET", b"HEAD"]), choice(OTHER_PATHS), port, choice([b"close", b"keep-alive"])
+    writer.write(b"%s %s HTTP/1.1\r\nHost: 127.0.0.1:%d\r\nConnection: %s\r\n\r\n" % parts)
+    await reader.readuntil(b"\r\n\r\n")
 
 
 async def abandoned_pages(reader, writer, port):
@@ -275,6 +291,7 @@ PLAIN_HABITS = {
         invented_places,
         single_real_places,
         single_invented_places,
+        other_pages,
         abandoned_pages,
         unknown_stations,
     )

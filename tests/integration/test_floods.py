@@ -196,7 +196,8 @@ class Street:
 
         assert flood.returncode == 0, (self.folder / "flood.log").read_text()
         print(  # noqa: T201  (the figures of the manual)
-            f"\n{door}, {' '.join(habits)}: {flood.stdout.readline().strip()} requests;"
+            f"\n{door}, {' '.join(dict.fromkeys(habits))}:"
+            f" {flood.stdout.readline().strip()} requests;"
             f" {len(times_s)} purchases, quiet {quiet_s:.2f} s,"
             f" median {median(times_s):.2f} s, slowest {max(times_s):.2f} s"
         )
@@ -266,4 +267,17 @@ async def test_questions_about_other_places_slow_a_purchase_by_less_than_two_sec
     ) as street:
         street.visitor_address = address
         slowed_s, _ = await street.slowed_s("kiosk", [habit], connections=1_000, seconds=seconds)
+    assert slowed_s < SLOWED_MAX_S
+
+
+@pytest.mark.slow
+async def test_a_floods_other_pages_take_no_turns_from_a_visitor(tmp_path, server_program):
+    """Nine in ten connections ask like the visitor, and the others try to open many lanes."""
+    seconds, habits = float(os.environ.get("FLOOD_S", "60")), ["single_real_places"] * 9
+    async with open_street(
+        tmp_path, server_program, has_kiosk=True, other_places=OTHER_PLACES
+    ) as street:
+        slowed_s, _ = await street.slowed_s(
+            "kiosk", [*habits, "other_pages"], connections=1_000, seconds=seconds
+        )
     assert slowed_s < SLOWED_MAX_S

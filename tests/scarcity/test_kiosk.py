@@ -13,7 +13,7 @@ from ledger_core import UnavailableError
 from tangleway import limits
 from tangleway.buying import OfferRefusedError
 from tangleway.connections import allow_many_files
-from tangleway.kiosk import estimates, page_server, past_sales, questions
+from tangleway.kiosk import estimates, page_server, past_sales, purchase_steps, questions
 from tangleway.kiosk.bank import links, sales
 from tangleway.kiosk.bank.links import OFFER_NOTE
 from tangleway.kiosk.bank.records import PAYMENT_NOTE
@@ -38,7 +38,13 @@ from tests.scarcity.repeating import repeated
 from tests.scarcity.test_sellers import lower
 from tests.unit.tangleway.kiosk import test_cables as cables, test_estimates as estimated
 from tests.unit.tangleway.kiosk.test_locked_in import SENSED
-from tests.unit.tangleway.kiosk.test_page_server import VISITOR, OnePage, answer_to, form
+from tests.unit.tangleway.kiosk.test_page_server import (
+    VISITOR,
+    OnePage,
+    answer_to,
+    form,
+    place_in_crowd,
+)
 from tests.unit.tangleway.kiosk.test_past_sales import empty_card, records, refused
 
 
@@ -102,7 +108,19 @@ async def test_forms_that_make_a_crowd_pause(flood, monkeypatch) -> None:
 
     assert pages[-1] == "a page"
     pauses = sum(each.args[0] > 0 for each in server._clock.sleep.call_args_list)
-    assert 0 <= pauses - limits.KIOSK_PURCHASE_PAUSES.most // 2 <= 800 / page_server.PAGES_PER_PAUSE
+    assert (
+        0 <= pauses - limits.KIOSK_PURCHASE_PAUSES.most // 2 <= 800 / purchase_steps.PAGES_PER_PAUSE
+    )
+
+
+@repeated(limits.KIOSK_PAYERS_PASSES, short=200)
+async def test_requests_with_cards_behind_a_visitor(flood) -> None:
+    first_page = make_mocked_request("GET", "/")
+    with_cards = [first_page.clone(headers={"Cookie": f"card={each}"}) for each in flood.owners()]
+
+    place = await place_in_crowd([first_page] * 50, first_page, with_cards)
+
+    assert place <= (50 + limits.KIOSK_PAYERS_PASSES.most) * 8 / 7
 
 
 @repeated(limits.KIOSK_PRICE_QUESTIONS, limits.KIOSK_KEPT_PRICES)

@@ -13,6 +13,7 @@ from aiohttp.test_utils import make_mocked_request
 
 from tangleway.kiosk import page_server
 from tangleway.kiosk.page_server import serve_pages
+from tangleway.kiosk.purchase_steps import FIRST_ANSWERED_AT_ONCE
 from tests.integration.servers import free_port
 from tests.patience import PATIENCE_S, until
 
@@ -232,9 +233,9 @@ async def test_a_floods_later_requests_do_not_overtake_a_visitor_at_its_address(
 @pytest.mark.parametrize(
     ("earlier_requests", "payer", "at_once"),
     [
-        (0, "", page_server.FIRST_ANSWERED_AT_ONCE),
+        (0, "", FIRST_ANSWERED_AT_ONCE),
         (0, "card", 1),
-        (1, "", page_server.ANSWERED_AT_ONCE),
+        (7, "", page_server.ANSWERED_AT_ONCE),
     ],
     ids=["new connections", "beside a purchase", "older connections"],
 )
@@ -317,13 +318,38 @@ async def test_only_a_form_counts_after_its_connection_has_closed(method, is_han
     assert page.called == is_handled
 
 
-@pytest.mark.parametrize(
-    ("payer", "requests", "group"),
-    [("card", page_server.PURCHASE_REQUESTS, 1), ("card", 100, 7), ("", 2, 2)],
-)
-async def test_a_payer_has_the_first_rank_for_one_purchase(payer, requests, group) -> None:
-    server = page_server.PageConnections(MOST, lambda _: "")
-    connection = page_server.PageConnection(asyncio.Protocol(), server)
-    connection.payer, connection.requests = payer, requests - 1
+async def place_in_crowd(before, visitor, after=()) -> int:
+    """Return how many requests of new connections are answered before the visitor's."""
+    server, answered = page_server.PageConnections(MOST, lambda _: ""), []
 
-    assert server._lane_of(make_mocked_request("GET", "/"), connection)[0] == group
+    async def ask(request, *, is_visitor=False) -> None:
+        async def page(_: web.Request) -> None:
+            answered.append(is_visitor)
+
+        connection = page_server.PageConnection(asyncio.Protocol(), server)
+        connection.payer = request.cookies.get("card", "")
+        connection.client = request.headers.get("X-Forwarded-For", "")
+        await server._answer_in_turn(request, page, connection)
+
+    await asyncio.gather(*map(ask, before), ask(visitor, is_visitor=True), *map(ask, after))
+    return answered.index(True)
+
+
+async def test_a_floods_other_lanes_do_not_multiply_the_wait_in_its_longest() -> None:
+    alike = make_mocked_request("GET", "/")
+    others = [
+        make_mocked_request(method, "/", headers={"X-Forwarded-For": THIEF})
+        for method in ("GET", "POST")
+    ]
+    assert await place_in_crowd([alike] * 500, alike, others * 700) <= 500 * 8 / 7
+
+
+async def test_a_visitor_with_another_browser_passes_a_flood_at_its_address() -> None:
+    phone = make_mocked_request("GET", "/", headers={"User-Agent": "Phone"})
+    assert await place_in_crowd([make_mocked_request("GET", "/")] * 1_000, phone) < 100
+
+
+async def test_a_payer_passes_a_crowd() -> None:
+    alike = make_mocked_request("GET", "/")
+    paying = make_mocked_request("GET", "/", headers={"Cookie": "card=1"})
+    assert await place_in_crowd([alike] * 200, paying) < 5

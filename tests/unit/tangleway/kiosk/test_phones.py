@@ -58,7 +58,7 @@ async def test_only_a_sealed_card_spares_a_connection(
 
     def note_payer(_self, _request, connection):
         payers.append(connection.payer)
-        return (0,)
+        return page_server.PageLane(1, 1, 1, is_form=False, is_frequent=False)
 
     monkeypatch.setattr(page_server.PageConnections, "_lane_of", note_payer)
     async with (
