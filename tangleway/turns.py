@@ -67,8 +67,8 @@ class Lanes(Generic[_ItemT]):
         """Return the names of the lanes in which an item waits, in the order of their turns."""
         return iter(self._lanes)
 
-    def oldest(self, lane: Hashable) -> _ItemT:
-        """Return the next item of a lane; there must be one."""
+    def peek(self, lane: Hashable) -> _ItemT:
+        """Return the next item of a lane without removing it; there must be one."""
         return self._lanes[lane][0]
 
     def put(self, lane: Hashable, item: _ItemT) -> _ItemT | None:
@@ -182,7 +182,7 @@ class Turns:
             self._pass_turn()
 
     def _rank_and_arrival(self, rank: Callable[[Any], int], lane: Hashable) -> tuple[int, int]:
-        return rank(lane), self._waiting.oldest(lane).arrival
+        return rank(lane), self._waiting.peek(lane).arrival
 
     async def _wait_in(self, lane: Hashable) -> None:
         turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()

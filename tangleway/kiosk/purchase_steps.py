@@ -1,4 +1,7 @@
-"""Divides a kiosk's time between running purchases and a crowd that waits for its first pages."""
+"""Divides a kiosk's time between running purchases and a crowd that waits for its first pages.
+
+The *first pages* of a connection are those while it is young, see `YOUNG_GROUP_MAX`.
+"""
 
 import asyncio
 from typing import NamedTuple
@@ -30,7 +33,7 @@ class Pace(NamedTuple):
     pauses: bool
 
 
-class TokenBucket:
+class Quota:
     """An allowance that is full at first, and is refilled in small parts."""
 
     def __init__(self, most: int) -> None:
@@ -38,7 +41,7 @@ class TokenBucket:
         self.left = float(most)
 
     def take(self) -> bool:
-        """Use up one, and return whether one was left."""
+        """Take one from the quota, and return whether one was left."""
         if self.left < 1:
             return False
         self.left -= 1
@@ -55,8 +58,8 @@ class PurchaseSteps:
         self._payers_steps: set[asyncio.Future[web.StreamResponse]] = set()
         self._other_steps: set[asyncio.Future[web.StreamResponse]] = set()
         self._until_s = 0.0
-        self._pauses = TokenBucket(KIOSK_PURCHASE_PAUSES.most)
-        self.passes = TokenBucket(KIOSK_PAYERS_PASSES.most)
+        self._pauses = Quota(KIOSK_PURCHASE_PAUSES.most)
+        self.passes = Quota(KIOSK_PAYERS_PASSES.most)
         """For payers' requests that go before a crowd."""
 
     def next_pace(self) -> Pace:
