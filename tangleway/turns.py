@@ -166,8 +166,11 @@ class Turns:
         return len(self._waiting)
 
     @asynccontextmanager
-    async def turn(self, lane: Hashable) -> AsyncIterator[None]:
+    async def turn(self, lane: Hashable, *, head_start: int = 0) -> AsyncIterator[None]:
         """Wait for a turn, which lasts as long as the `async with` block.
+
+        Args:
+            head_start: For the extra turns, the task counts as if it had come so many earlier.
 
         Raises:
             QueueFullError: There is no room to wait.
@@ -175,7 +178,7 @@ class Turns:
         if self._working < self.at_once and not self._waiting:
             self._working += 1
         else:
-            await self._wait_in(lane)
+            await self._wait_in(lane, arrival=next(self._arrivals) - head_start)
         try:
             yield
         finally:
@@ -184,9 +187,9 @@ class Turns:
     def _rank_and_arrival(self, rank: Callable[[Any], int], lane: Hashable) -> tuple[int, int]:
         return rank(lane), self._waiting.peek(lane).arrival
 
-    async def _wait_in(self, lane: Hashable) -> None:
+    async def _wait_in(self, lane: Hashable, *, arrival: int) -> None:
         turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        dropped = self._waiting.put(lane, _Waiter(next(self._arrivals), turn))
+        dropped = self._waiting.put(lane, _Waiter(arrival, turn))
         if dropped is not None and not dropped.turn.done():
             dropped.turn.set_exception(
                 QueueFullError("too many requests are waiting: try again soon")

@@ -13,7 +13,14 @@ from ledger_core import UnavailableError
 from tangleway import limits
 from tangleway.buying import OfferRefusedError
 from tangleway.connections import allow_many_files
-from tangleway.kiosk import estimates, page_server, past_sales, purchase_steps, questions
+from tangleway.kiosk import (
+    estimates,
+    page_server,
+    page_turns,
+    past_sales,
+    purchase_steps,
+    questions,
+)
 from tangleway.kiosk.bank import links, sales
 from tangleway.kiosk.bank.links import OFFER_NOTE
 from tangleway.kiosk.bank.records import PAYMENT_NOTE
@@ -43,8 +50,8 @@ from tests.unit.tangleway.kiosk.test_page_server import (
     OnePage,
     answer_to,
     form,
-    place_in_crowd,
 )
+from tests.unit.tangleway.kiosk.test_page_turns import place_in_crowd
 from tests.unit.tangleway.kiosk.test_past_sales import empty_card, records, refused
 
 
@@ -58,7 +65,7 @@ async def test_forms(flood, monkeypatch, is_complete) -> None:
     """They never end, or wait for an answer; a web server in front names their address."""
     allow_many_files()
     monkeypatch.setattr(page_server, "CONNECTIONS_MAX", 40)
-    lower(monkeypatch, page_server, "KIOSK_REQUESTS", 10)
+    lower(monkeypatch, page_turns, "KIOSK_REQUESTS", 10)
     page, port, readers = OnePage(), free_port(), []
     page.may_answer.clear()
 
@@ -80,15 +87,15 @@ async def test_forms(flood, monkeypatch, is_complete) -> None:
 @repeated(limits.KIOSK_PURCHASE_PAUSES)
 async def test_forms_that_make_a_crowd_pause(flood, monkeypatch) -> None:
     """They stay unanswered, as if purchases went on, and a visitor is the last of the crowd."""
-    server, visitor_is_served = page_server.PageConnections(2_000, lambda _: ""), asyncio.Event()
+    server, visitor_is_served = page_turns.PageTurns(), asyncio.Event()
     requests = {method: make_mocked_request(method, "/") for method in ("GET", "POST")}
-    monkeypatch.setattr(page_server, "TURN_S", 1e-6)
+    monkeypatch.setattr(page_turns, "TURN_S", 1e-6)
     server._clock = Mock(wraps=server._clock)
 
     def ask(method, handler, *, client, earlier_requests=0):
-        connection = page_server.PageConnection(asyncio.Protocol(), server)
+        connection = page_turns.Asker()
         connection.client, connection.requests = client, earlier_requests
-        return server._answer_in_turn(requests[method], handler, connection)
+        return server.answer(requests[method], handler, connection)
 
     forms = asyncio.gather(
         *(

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.kiosk import page_server, phones
+from tangleway.kiosk import page_turns, phones
 from tangleway.kiosk.pages import SCANNED_US
 from tests.market.shops import car_park, charger, open_shop
 from tests.market.town import GRANT, Town
@@ -56,11 +56,11 @@ async def test_only_a_sealed_card_spares_a_connection(
 ) -> None:
     payers = []
 
-    def note_payer(_self, _request, connection):
+    def note_payer(_self, connection, kind, _habit):
         payers.append(connection.payer)
-        return page_server.PageLane(1, 1, 1, is_form=False, is_frequent=False)
+        return page_turns.PageLane(1, 1, 1, kind, is_frequent=False)
 
-    monkeypatch.setattr(page_server.PageConnections, "_lane_of", note_payer)
+    monkeypatch.setattr(page_turns.PageTurns, "_lane_of", note_payer)
     async with (
         town.playing(),
         open_shop(town, charger()),
