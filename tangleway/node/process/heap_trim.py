@@ -12,9 +12,9 @@ from collections.abc import Callable
 BUSY_S = 0.75
 """Processor time within a second from which a node is busy. [s]"""
 
-CALM_S = 0.25
-"""Processor time within a second up to which a node is calm. It is far below `BUSY_S`, so that a
-steady load never counts as both. [s]"""
+CALM_SHARE = 1 / 3
+"""The part of its busiest second up to which a node is calm. A fixed time would not do: on a slow
+machine, the usual payments exceed it. And a steady load never counts as both busy and calm."""
 
 
 def trim_heap() -> None:
@@ -40,15 +40,14 @@ class HeapTrimTimer:
         self._worked_s = worked_s
         self._trim = trim
         self._last_worked_s = worked_s()
-        self._was_busy = False
+        self._busiest_s = 0.0
 
     def return_if_calm(self) -> None:
         """Return the memory if that is due; call this once a second."""
         worked_s = self._worked_s()
         load_s, self._last_worked_s = worked_s - self._last_worked_s, worked_s
 
-        if load_s >= BUSY_S:
-            self._was_busy = True
-        elif self._was_busy and load_s <= CALM_S:
-            self._was_busy = False
+        self._busiest_s = max(self._busiest_s, load_s)
+        if self._busiest_s >= BUSY_S and load_s <= min(CALM_SHARE * self._busiest_s, BUSY_S):
+            self._busiest_s = 0.0
             self._trim()

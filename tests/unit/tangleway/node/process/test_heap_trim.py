@@ -14,7 +14,8 @@ from tangleway.node.process.heap_trim import HeapTrimTimer, trim_heap
     ("loads_s", "expected"),
     [
         pytest.param([0.1, 0.1, 0.1], [], id="always calm"),
-        pytest.param([1.2, 0.5, 0.9, 0.4], [], id="never calm"),
+        pytest.param([1.2, 0.5, 0.9, 0.45], [], id="never calm"),
+        pytest.param([0.3, 1.3, 0.3, 0.3], [2], id="slow machine"),
         pytest.param([0.6, 0.1, 0.6, 0.1], [], id="never busy"),
         pytest.param([1.2, 0.5, 0.1, 0.1, 1.2, 0.0], [2, 5], id="two floods"),
     ],
