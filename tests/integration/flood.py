@@ -19,7 +19,16 @@ from aiohttp.http import SERVER_SOFTWARE
 from ledger_core import RECORD_SIZE, KeyPair, transfer
 from tangleway.connections import allow_many_files
 from tangleway.negotiation import Accept, Cfp, Envelope, Needs, Propose, Service, seal, unseal
-from tangleway.node.protocol import AskAccount, AskHistory, SubmitRecords, encode
+from tangleway.node.protocol import (
+    AskAccount,
+    AskHistory,
+    AskHold,
+    AskInfo,
+    AskTips,
+    AskTransaction,
+    SubmitRecords,
+    encode,
+)
 from tangleway.runtime import SystemClock
 from tangleway.runtime.links.zmq_transport import prepare_to_connect
 from tangleway.runtime.sessions.tickets import attach_ticket, detach_ticket
@@ -45,6 +54,20 @@ def idle(_key, _answer):
 
 def questions(key, _answer):
     return [encode(AskAccount(request=next(NUMBERS), public_key=key.public_key))]
+
+
+def varied_questions(key, _answer):
+    """Ask what a purchase asks, and only after each answer, so as to wait in the same lanes."""
+    number, unknown = next(NUMBERS), os.urandom(32)
+    kinds = [
+        AskAccount(request=number, public_key=key.public_key),
+        AskHistory(request=number, public_key=key.public_key),
+        AskHold(request=number, id=unknown),
+        AskInfo(request=number),
+        AskTips(request=number),
+        AskTransaction(request=number, id=unknown),
+    ]
+    return [encode(choice(kinds))]
 
 
 def histories(_key, _answer):
@@ -142,6 +165,7 @@ ZMQ_HABITS = {
     for each in (
         idle,
         questions,
+        varied_questions,
         histories,
         records,
         accounts_records,
@@ -155,7 +179,13 @@ ZMQ_HABITS = {
     )
 }
 
-WAITS_FOR_ANSWERS = {accounts_payments, accounts_singles, agreements, accounts_agreements}
+WAITS_FOR_ANSWERS = {
+    varied_questions,
+    accounts_payments,
+    accounts_singles,
+    agreements,
+    accounts_agreements,
+}
 """These send one message at a time, like honest buyers. All others send as fast as they can."""
 
 NEVER_READS = {histories}
@@ -249,12 +279,23 @@ async def invented_places(reader, writer, port):
     await pages(reader, writer, port, invented_place)
 
 
+async def single_visitors_place(reader, writer, port):
+    await first_page(reader, writer, port, lambda _: 1)
+
+
 async def single_real_places(reader, writer, port):
     await first_page(reader, writer, port, real_place)
 
 
 async def single_invented_places(reader, writer, port):
     await first_page(reader, writer, port, invented_place)
+
+
+async def single_queries(reader, writer, port):
+    """Ask once for each connection, with a query, so that the page is made in the slower way."""
+    request = PAGE % (real_place(next(NUMBERS)), port, BROWSER)
+    writer.write(request.replace(b" HTTP", b"?hours=2 HTTP"))
+    await reader.readuntil(b"\r\n\r\n")
 
 
 async def other_pages(reader, writer, port):
@@ -289,8 +330,10 @@ PLAIN_HABITS = {
         single_pages,
         real_places,
         invented_places,
+        single_visitors_place,
         single_real_places,
         single_invented_places,
+        single_queries,
         other_pages,
         abandoned_pages,
         unknown_stations,

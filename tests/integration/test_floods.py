@@ -252,12 +252,13 @@ async def test_a_thousand_connections_slow_a_purchase_by_less_than_two_seconds(
     [
         "real_places",
         "invented_places",
+        "single_visitors_place",
         "single_real_places",
         "single_invented_places",
         "abandoned_pages",
     ],
 )
-async def test_questions_about_other_places_slow_a_purchase_by_less_than_two_seconds(
+async def test_questions_about_places_slow_a_purchase_by_less_than_two_seconds(
     tmp_path, server_program, habit, address
 ):
     """The site is so large that its advert names only ranges of outlets."""
@@ -271,13 +272,15 @@ async def test_questions_about_other_places_slow_a_purchase_by_less_than_two_sec
 
 
 @pytest.mark.slow
-async def test_a_floods_other_pages_take_no_turns_from_a_visitor(tmp_path, server_program):
-    """Nine in ten connections ask like the visitor, and the others try to open many lanes."""
-    seconds, habits = float(os.environ.get("FLOOD_S", "60")), ["single_real_places"] * 9
+@pytest.mark.parametrize(("other", "in_ten"), [("other_pages", 1), ("single_queries", 8)])
+async def test_a_floods_other_pages_take_no_turns_from_a_visitor(
+    tmp_path, server_program, other, in_ten
+):
+    """Some connections ask like the visitor. The others open many lanes, or need slower pages."""
+    seconds = float(os.environ.get("FLOOD_S", "60"))
+    habits = ["single_real_places"] * (10 - in_ten) + [other] * in_ten
     async with open_street(
         tmp_path, server_program, has_kiosk=True, other_places=OTHER_PLACES
     ) as street:
-        slowed_s, _ = await street.slowed_s(
-            "kiosk", [*habits, "other_pages"], connections=1_000, seconds=seconds
-        )
+        slowed_s, _ = await street.slowed_s("kiosk", habits, connections=1_000, seconds=seconds)
     assert slowed_s < SLOWED_MAX_S

@@ -431,12 +431,17 @@ class AdmissionQueue:
         """The number of issuers with waiting records; all unknown ones count as one."""
         return len(self._shares)
 
+    @property
+    def has_crowd(self) -> bool:
+        """Whether records wait in very many lanes."""
+        return len(self._lanes) > ANSWERED_LANES_MAX
+
     def is_crowded_out(self, peer: bytes, records: bytes) -> bool:
         """Return whether a submission is a part of a crowd's flood, and finds no room or time.
 
         The issuer is not looked up, so a connection's common lane counts for each of them.
         """
-        if len(self._lanes) <= ANSWERED_LANES_MAX:
+        if not self.has_crowd:
             return False
         if self._size_by_peer.get(peer, 0) <= FEW_RECORDS.most:
             return False

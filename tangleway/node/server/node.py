@@ -70,6 +70,9 @@ from tangleway.node.store import OpenedLedger
 
 __all__ = ["Message", "Node"]
 
+ASKED_BATCHES = 8
+"""For so many of a crowd's batches after a question, the next one of its purchase is expected."""
+
 OF_THE_LATEST = (AskAccount, AskHistory, AskHold, AskReceipt, AskTips, AskTransaction)
 """Questions that only the latest copy of the ledger can answer. An old one would, for example,
 return a used sequence number or omit a recent payment."""
@@ -177,6 +180,9 @@ class Node:
         self._announcer = Announcer(clock())
         self._indexer = Indexer(state)
         self.counts = Counts()
+        self._last_asked_batch = -ASKED_BATCHES
+        self.wasted_s = 0.0
+        """How long the last batch kept questions waiting for a crowd's refused records. [s]"""
 
         self._events: list[Message] = []
         self._evidence = LogEvidence(
@@ -345,6 +351,8 @@ class Node:
             looked_up=judged.batch.looked_up(judged.codes) if judged.has_refusals else (),
         )
 
+        self.wasted_s = self._wasted_in(judged) if judged.has_refusals else 0.0
+
         self.counts.batches += 1
         self.counts.judged += len(judged.codes)
         self.counts.batch_records.add(len(judged.codes))
@@ -353,6 +361,14 @@ class Node:
         self.counts.submission_us.add_all(
             [times.ended_us - submission.received_us for submission in judged.answered]
         )
+
+    def _wasted_in(self, judged: _Judged) -> float:
+        """Return the time for a batch's refused records, if a crowd waits and somebody asks. [s]"""
+        is_asked = self.counts.batches < self._last_asked_batch + ASKED_BATCHES
+        if not (is_asked and self._admission.has_crowd):
+            return 0.0
+        refused_share = float((judged.codes > Verdict.ALREADY_ACCEPTED).mean())
+        return refused_share * judged.times.judging_us / 1e6
 
     def stop(self) -> list[Message]:
         """Refuse all waiting requests, and return the replies."""
@@ -389,6 +405,7 @@ class Node:
         if isinstance(request, OF_THE_LATEST) and not self.gate.may_serve():
             return None
         self._indexer.catch_up()
+        self._last_asked_batch = self.counts.batches
         return self.queries.ask(peer, request, frames)
 
     def _next_batch(self, now_us: int) -> tuple[SubmissionBatch, Records, Mask | None]:

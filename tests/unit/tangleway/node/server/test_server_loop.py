@@ -10,7 +10,7 @@ import pytest
 
 from tangleway.node.process import HeapTrimTimer
 from tangleway.node.protocol import AskInfo, AskLog, Readable, encode
-from tangleway.node.server import server as serving
+from tangleway.node.server import admission, server as serving
 from tangleway.node.server.server import BACKLOG_MAX, CROWD, NEXT_REQUEST_MS, Server
 from tests.patience import PATIENCE_S
 from tests.unit.tangleway.node.street import ANN, BEN, NODE_PAIR, pay, request, running
@@ -186,3 +186,34 @@ async def test_questions_go_before_a_batch_while_a_crowds_records_pile_up(
         [b"car", b"crowd"] if is_first else [b"crowd", b"car"]
     )
     assert not server._is_behind_a_crowd
+
+
+@pytest.mark.parametrize(
+    ("lanes", "is_refused", "is_asked", "rests"),
+    [
+        pytest.param(5, True, True, True, id="crowd with refused records"),
+        pytest.param(5, False, True, False, id="crowd with good records"),
+        pytest.param(5, True, False, False, id="nobody asks"),
+        pytest.param(2, True, True, False, id="few lanes"),
+    ],
+)
+async def test_a_node_takes_time_for_questions_after_a_crowds_refused_records(
+    server, monkeypatch, lanes, is_refused, is_asked, rests
+) -> None:
+    node, receive = server._node, Mock(return_value=False)
+    monkeypatch.setattr(admission, "ANSWERED_LANES_MAX", 2)
+    monkeypatch.setattr(node._admission, "_batch_size", lambda: 1)
+    monkeypatch.setattr(node, "_clock", count(node._clock() + 10_000).__next__)
+    monkeypatch.setattr(serving, "time", Mock(perf_counter=count(step=0.001).__next__))
+    monkeypatch.setattr(server, "_connections", range(CROWD + 1))
+    monkeypatch.setattr(server, "_receive", receive)
+
+    payment = request([pay(ANN, BEN, amount=10**17 if is_refused else 1)])[1:]
+    for lane in range(lanes):
+        node.receive([b"%d" % lane, *payment])
+    if is_asked:
+        node.receive([b"car", encode(AskInfo(request=1))])
+    await server._work_then_wait(Mock(Readable))
+
+    assert node.counts.batches == 1
+    assert (receive.call_count > 1) == rests
