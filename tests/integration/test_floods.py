@@ -246,6 +246,17 @@ async def test_a_thousand_connections_slow_a_purchase_by_less_than_two_seconds(
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("beside", [(), ("accounts_singles",)], ids=["alone", "with_records"])
+async def test_questions_like_a_purchases_slow_it_by_less_than_two_seconds(
+    tmp_path, server_program, beside
+):
+    seconds, habits = float(os.environ.get("FLOOD_S", "60")), ["varied_questions", *beside]
+    async with open_street(tmp_path, server_program, has_kiosk=False) as street:
+        slowed_s, _ = await street.slowed_s("node", habits, connections=1_000, seconds=seconds)
+    assert slowed_s < SLOWED_MAX_S
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("address", ["", "198.51.100.1"], ids=["shared", "own"])
 @pytest.mark.parametrize(
     "habit",

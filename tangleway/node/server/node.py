@@ -58,6 +58,7 @@ from tangleway.node.server.payees import Payees
 from tangleway.node.server.queries import QueryQueue
 from tangleway.node.server.service_gate import ServiceGate, UnsureClock
 from tangleway.node.server.stakes import StakeMeter
+from tangleway.node.server.subjects import QuestionSubjects
 from tangleway.node.server.submission import (
     Codes,
     Mask,
@@ -191,7 +192,12 @@ class Node:
         self.answers = Answers(state.ledger, state.lookups, state.tips, random=random, clock=clock)
         self.answers.is_sure = self.gate.may_serve
         self.queries = QueryQueue(
-            self.answers, self._evidence, SnapshotAnswers(state), counts=self.counts, clock=clock
+            self.answers,
+            self._evidence,
+            SnapshotAnswers(state),
+            subjects=QuestionSubjects(state.ledger, state.lookups),
+            counts=self.counts,
+            clock=clock,
         )
 
     @property
@@ -402,10 +408,11 @@ class Node:
             if self._limits is not None:
                 self._limits.check(submission.records)
             return self._submit(submission, sender)
-        if isinstance(request, OF_THE_LATEST) and not self.gate.may_serve():
-            return None
+        if isinstance(request, OF_THE_LATEST):
+            if not self.gate.may_serve():
+                return None
+            self._last_asked_batch = self.counts.batches
         self._indexer.catch_up()
-        self._last_asked_batch = self.counts.batches
         return self.queries.ask(peer, request, frames)
 
     def _next_batch(self, now_us: int) -> tuple[SubmissionBatch, Records, Mask | None]:

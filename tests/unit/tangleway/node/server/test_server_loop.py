@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from tangleway.node.process import HeapTrimTimer
-from tangleway.node.protocol import AskInfo, AskLog, Readable, encode
+from tangleway.node.protocol import AskInfo, AskLog, AskTips, Readable, encode
 from tangleway.node.server import admission, server as serving
 from tangleway.node.server.server import BACKLOG_MAX, CROWD, NEXT_REQUEST_MS, Server
 from tests.patience import PATIENCE_S
@@ -212,7 +212,7 @@ async def test_a_node_takes_time_for_questions_after_a_crowds_refused_records(
     for lane in range(lanes):
         node.receive([b"%d" % lane, *payment])
     if is_asked:
-        node.receive([b"car", encode(AskInfo(request=1))])
+        node.receive([b"car", encode(AskTips(request=1))])
     await server._work_then_wait(Mock(Readable))
 
     assert node.counts.batches == 1

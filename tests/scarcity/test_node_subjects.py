@@ -1,0 +1,78 @@
+"""A flood asks a node the same kinds of questions as a purchase, and just as rarely."""
+
+from contextlib import asynccontextmanager
+from unittest.mock import Mock
+
+import pytest
+
+from ledger_core import hold
+from tangleway import limits
+from tangleway.node.protocol import AskAccount, AskHistory, AskHold, AskTips, AskTransaction, encode
+from tangleway.node.server import subjects
+from tests.scarcity.repeating import key, repeated
+from tests.unit.tangleway.node.server.test_queries import asking
+from tests.unit.tangleway.node.street import ANN, BEN, id_of, pay, running, signed, submit
+
+HOLD = signed(hold, BEN, target=ANN.public_key, amount=1, sequence=0)
+
+
+@asynccontextmanager
+async def node_with_hold(folder, monkeypatch):
+    """Run a node at which Ann and Ben have money, and Ben has a hold."""
+    monkeypatch.setattr(subjects, "HEAD_START_BALANCE", 100)
+    async with running(folder) as node:
+        await submit(node, [pay(ANN, BEN, amount=200), HOLD])
+        yield node
+
+
+def place_of_car(node, crowds_questions, *cars_questions):
+    """Return the number of answers before the car's first; the crowd has a connection for each."""
+    node.queries._left_us = 0
+    for number, question in enumerate(crowds_questions):
+        node.receive([b"%d" % number, encode(question)])
+    for question in cars_questions:
+        node.receive([b"car", encode(question)])
+    return [answer[0] for answer in node.answer()].index(b"car")
+
+
+@pytest.mark.parametrize("kind", [AskAccount, AskHistory])
+@repeated(limits.SUBJECT_ASKERS)
+async def test_questions_about_accounts(flood, tmp_path, monkeypatch, kind):
+    """The first of the flood's accounts has money."""
+    accounts = [key(owner) if owner else ANN for owner in flood.owners()]
+    crowds = [kind(request=1, public_key=each.public_key) for each in accounts]
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        for _ in range(limits.SUBJECT_ASKERS.most + 1):  # Each answer frees its place.
+            place = place_of_car(node, crowds, kind(request=1, public_key=BEN.public_key))
+            assert place <= 2 * limits.SUBJECT_ASKERS.most + 1
+
+
+@pytest.mark.parametrize("kind", [AskHold, AskTransaction])
+async def test_a_question_about_a_payers_record_counts_for_later_ones(tmp_path, monkeypatch, kind):
+    unknown, tips = kind(request=1, id=b"?" * 32), AskTips(request=1)
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        assert place_of_car(node, [unknown] * 100, unknown) == 100
+        assert place_of_car(node, [unknown] * 100, kind(request=1, id=id_of(HOLD))) <= 1
+        assert place_of_car(node, [tips] * 100, tips) <= 1
+
+
+async def test_a_question_about_an_account_counts_for_the_one_before(tmp_path, monkeypatch):
+    """A wallet asks for tips and for its account at the same time."""
+    tips, account = AskTips(request=1), AskAccount(request=2, public_key=BEN.public_key)
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        place_of_car(node, [tips] * 100, tips)
+        assert place_of_car(node, [tips] * 100, tips, account) <= 1
+
+
+def test_subjects_go_first_only_for_half_of_the_time():
+    """An answer with a subject takes ten times as long; afterwards, the other lane has its turn."""
+    waiting, ask = asking()
+    waiting._subjects = Mock(take_place=lambda peer, _: b"ann" if b"eve" in peer else b"")
+    waiting._left_us = 0
+    for number in range(100):
+        ask(b"%d" % number, 10)
+    for number in range(4):
+        ask(b"eve %d" % number, 100)
+
+    answered = [answer[0] for answer in waiting.answer(spent_us=0)]
+    assert answered[:2] == [b"eve 0", b"0"]
