@@ -47,6 +47,10 @@ CHECK_S = 0.1
 """If these look-ups take longer, the node is slow, and other frames no longer yield to them.
 [real s]"""
 
+SALE_STEP_S = 0.5
+"""How long a crowd's frames without a stake yield to a running sale after each of its frames. The
+sale needs the journal and the node several times, and would wait for offers each time. [real s]"""
+
 
 class Stake(NamedTuple):
     """What the sender of a frame has to lose."""
@@ -80,7 +84,7 @@ class WaitingFrames:
         self._has_frames = asyncio.Event()
         self._unchecked: dict[_Frame, None] = {}  # a crowd's calls and answers, the oldest first
         self._has_unchecked = asyncio.Event()
-        self._checking_until_s = -math.inf
+        self._checking_until_s = self._selling_until_s = -math.inf
         self._frames_of_stake: Counter[bytes] = Counter()
 
     @property
@@ -103,6 +107,10 @@ class WaitingFrames:
         if (dropped := self._lanes.put(frame.group, frame)) is not None:
             self._forget(dropped)
         self._has_frames.set()
+
+    def note_sale(self) -> None:
+        """Record that a running sale has got a frame, and so needs time for its next steps."""
+        self._selling_until_s = physics_s(self._clock) + SALE_STEP_S
 
     async def serve(self, process: Callable[[bytes, bytes], Awaitable[None]]) -> None:
         """Call `process` with each frame's connection and content, until cancelled."""
@@ -148,9 +156,10 @@ class WaitingFrames:
             self._has_unchecked.clear()
 
     def _should_rest_after(self, frame: _Frame) -> bool:
-        """Return whether to rest: during look-ups, and after a frame of a busy connection."""
+        """Return whether to rest: for look-ups or a sale, and after a busy connection's frame."""
         is_checking = bool(self._unchecked) and physics_s(self._clock) < self._checking_until_s
-        return is_checking or frame.group > YOUNG_GROUP_MAX
+        is_selling = frame.group >= CALL_GROUP and physics_s(self._clock) < self._selling_until_s
+        return is_checking or is_selling or frame.group > YOUNG_GROUP_MAX
 
     def _queue_check_if_new(self, frame: _Frame) -> None:
         if frame.group <= ANSWER_GROUP and self.is_crowded:
