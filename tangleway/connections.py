@@ -243,6 +243,8 @@ class ZmqConnectionLimit:
 
     def note_peer(self, descriptor: int, peer: bytes) -> None:
         """Record the name under which a message of a connection has arrived."""
+        if descriptor not in self._open:  # Its first message can be read before its event.
+            self._read_events()
         if (connection := self._open.get(descriptor)) is not None:
             connection.peer = peer
 

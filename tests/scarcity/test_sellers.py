@@ -191,6 +191,18 @@ async def test_connections_beside_running_sales(flood, monkeypatch) -> None:
             assert list(site._connections._open.values())[:3] == sales
 
 
+async def test_a_connection_gets_its_name_even_if_its_message_is_read_first() -> None:
+    async with ZmqTransport() as transport:
+        site = transport.listen("tcp://127.0.0.1:*", key_of("mill"))
+        [monitor] = site._connections._monitors.values()
+        asyncio.get_running_loop().remove_reader(monitor.FD)
+
+        line = transport.connect(site.endpoint, key_of("mill").public_key)
+        await line.send(b"a call")
+        peer, _ = await site.receive()
+        assert [each.peer for each in site._connections._open.values()] == [peer]
+
+
 async def test_only_money_on_hold_spares_a_connection(town, monkeypatch) -> None:
     asked = []
     monkeypatch.setattr(MemoryListener, "spare", lambda _, each: asked.append(each), raising=False)
