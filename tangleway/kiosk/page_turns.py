@@ -14,8 +14,8 @@ from typing import NamedTuple
 
 from aiohttp import web
 
-from tangleway.kiosk.first_requests import FirstRequest
 from tangleway.kiosk.purchase_steps import PurchaseSteps
+from tangleway.kiosk.quick_pages import QuickRequest
 from tangleway.limits import KIOSK_REQUESTS
 from tangleway.runtime import SystemClock
 from tangleway.turns import CROWD, REST_FACTOR, YOUNG_GROUP_MAX, RequestCounts, Turns
@@ -27,8 +27,8 @@ processor and the journal, and delay the running sales there."""
 PAYERS_RANK = 0
 """The rank of a payer's request that passes a crowd of first pages."""
 
-FIRST_PASSES_SHARE = 0.5
-"""The part of the waiting requests that a `FirstRequest` passes: its page takes half of their time.
+QUICK_PASSES_SHARE = 0.5
+"""The part of the waiting requests that a `QuickRequest` passes: its page takes half of their time.
 A flood then gains hardly anything by mixing both kinds, whichever of them the visitor sends."""
 
 TURN_S = 0.005
@@ -54,8 +54,8 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 class RequestKind(IntEnum):
     """The kinds of requests that never share a lane."""
 
-    FIRST = auto()
-    """See `first_requests`."""
+    QUICK = auto()
+    """See `quick_pages`."""
     PAGE = auto()
     FORM = auto()
 
@@ -110,18 +110,18 @@ class PageTurns:
         finally:
             self._end_wait(connection)
 
-    async def wait_with_first(self, request: FirstRequest, connection: Asker) -> None:
-        """Wait until a first page may be made. That is quick, so its turn ends before.
+    async def wait_for_quick_page(self, request: QuickRequest, connection: Asker) -> None:
+        """Wait until a quick page may be made. That needs little time, so its turn ends before.
 
         Raises:
             QueueFullError: There is no room to wait.
         """
         habit = request.keep_alive, request.headers.get("user-agent")
-        lane = self._lane_of(connection, RequestKind.FIRST, habit)
+        lane = self._lane_of(connection, RequestKind.QUICK, habit)
         self._newcomers.add(connection)
         connection.waiting_for_page = asyncio.current_task()
 
-        head_start = int(FIRST_PASSES_SHARE * self._turns.waiting)
+        head_start = int(QUICK_PASSES_SHARE * self._turns.waiting)
         try:
             async with self._turns.turn(lane, head_start=head_start):
                 must_pause = self._set_pace(is_first_page=True)

@@ -8,9 +8,9 @@ from aiohttp import web
 from aiohttp.test_utils import make_mocked_request
 
 from tangleway.kiosk import page_turns
-from tangleway.kiosk.first_requests import FirstRequest
 from tangleway.kiosk.page_server import PageConnection
 from tangleway.kiosk.purchase_steps import FIRST_ANSWERED_AT_ONCE
+from tangleway.kiosk.quick_pages import QuickRequest
 from tests.patience import PATIENCE_S, until
 
 
@@ -159,12 +159,14 @@ async def test_a_payer_passes_a_crowd() -> None:
     assert await place_in_crowd([alike] * 200, paying) < 5
 
 
-async def test_first_requests_pass_only_half_of_the_slower_pages() -> None:
+async def test_quick_pages_pass_only_half_of_the_slower_pages() -> None:
     server, page = page_turns.PageTurns(), AsyncMock()
-    slower, first = make_mocked_request("GET", "/"), FirstRequest("/", "", "", {}, keep_alive=True)
+    slower, quick = make_mocked_request("GET", "/"), QuickRequest("/", "", "", {}, keep_alive=True)
 
     before = asyncio.gather(*(server.answer(slower, page, page_turns.Asker()) for _ in range(800)))
-    await asyncio.gather(*(server.wait_with_first(first, page_turns.Asker()) for _ in range(200)))
+    await asyncio.gather(
+        *(server.wait_for_quick_page(quick, page_turns.Asker()) for _ in range(200))
+    )
 
     assert 400 <= page.call_count < 600
     await before

@@ -1,4 +1,4 @@
-"""Reads the request of a new phone that has scanned a code, and writes the answer.
+"""*Quick pages*: reads the request of a new phone that has scanned a code, and writes the answer.
 
 Such a visitor cannot be told from a flood that asks the same, and so waits for all of its pages.
 aiohttp would take most of that time. So in a crowd, this one kind of request does without it.
@@ -19,7 +19,7 @@ REQUEST_SIZE_MAX = 2_048
 HEADERS_MAX = 40
 """Twice the number of headers from a browser and a web server in front of the kiosk."""
 
-FIRST_REQUEST = re.compile(
+QUICK_REQUEST = re.compile(
     r"GET (?P<path>/at/(?P<seller>\w[\w.-]*)(?:/(?P<place>\w[\w.-]*))?) HTTP/(?P<version>1\.[01])"
     rf"\r\n(?P<headers>(?:[\w-]+:[ -~]*\r\n){{1,{HEADERS_MAX}}})\r\n",
     re.ASCII,
@@ -29,7 +29,7 @@ UNUSUAL_HEADERS = frozenset({"content-length", "transfer-encoding", "expect", "u
 """With one of these, more may belong to the request, or the phone has been here before."""
 
 
-class FirstRequest(NamedTuple):
+class QuickRequest(NamedTuple):
     """A request for a price page, without cookies and without a query."""
 
     path: str
@@ -41,23 +41,23 @@ class FirstRequest(NamedTuple):
     keep_alive: bool
 
 
-class FirstPage(NamedTuple):
-    """The answer to a `FirstRequest`."""
+class QuickPage(NamedTuple):
+    """The answer to a `QuickRequest`."""
 
     html: str
     headers: Mapping[str, str]
     """They are sent unchecked, so they must contain nothing from the request."""
 
 
-MakeFirstPage = Callable[[FirstRequest, str], Awaitable[FirstPage | None]]
+MakeQuickPage = Callable[[QuickRequest, str], Awaitable[QuickPage | None]]
 """Returns the page for a request and its client; None leaves the request to aiohttp."""
 
 
-def read_first_request(received: bytes) -> FirstRequest | None:
+def read_quick_request(received: bytes) -> QuickRequest | None:
     """Return the request if a connection has sent exactly one of this kind; otherwise None."""
     if len(received) > REQUEST_SIZE_MAX:
         return None
-    if (found := FIRST_REQUEST.fullmatch(received.decode("latin-1"))) is None:
+    if (found := QUICK_REQUEST.fullmatch(received.decode("latin-1"))) is None:
         return None
 
     lines = [line.partition(":") for line in found["headers"].splitlines()]
@@ -69,10 +69,10 @@ def read_first_request(received: bytes) -> FirstRequest | None:
     if connection not in {"keep-alive", "close"}:
         return None
     keep_alive = found["version"] == "1.1" and connection == "keep-alive"
-    return FirstRequest(found["path"], found["seller"], found["place"] or "", headers, keep_alive)
+    return QuickRequest(found["path"], found["seller"], found["place"] or "", headers, keep_alive)
 
 
-def encode_response(page: FirstPage, *, keep_alive: bool) -> bytes:
+def encode_response(page: QuickPage, *, keep_alive: bool) -> bytes:
     """Return a page as an HTTP response."""
     body = page.html.encode()
     lines = [

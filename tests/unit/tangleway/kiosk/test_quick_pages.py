@@ -1,4 +1,4 @@
-"""A crowd's first pages do without aiohttp, and no phone can tell the difference."""
+"""A crowd's quick pages do without aiohttp, and no phone can tell the difference."""
 
 import asyncio
 import re
@@ -11,7 +11,7 @@ from aiohttp import web
 from aiohttp.http import HttpRequestParser
 
 from tangleway.kiosk import page_server
-from tangleway.kiosk.first_requests import FirstPage, read_first_request
+from tangleway.kiosk.quick_pages import QuickPage, read_quick_request
 from tests.integration.servers import free_port
 from tests.market.shops import charger, open_shop
 from tests.market.town import GRANT
@@ -52,7 +52,7 @@ def _always_a_crowd(monkeypatch):
     ids=lambda received: repr(received[13:70]),
 )
 def test_unusual_requests_are_left_to_aiohttp(received):
-    assert read_first_request(received) is None
+    assert read_quick_request(received) is None
 
 
 async def test_what_is_read_is_what_aiohttp_reads():
@@ -64,21 +64,21 @@ async def test_what_is_read_is_what_aiohttp_reads():
             at = random.randrange(len(changed))
             inserted = random.choices(b"\r\n\t :/.%?_-a0\x00\x85", k=random.randrange(3))
             changed[at : at + random.randrange(3)] = inserted
-        first = read_first_request(bytes(changed))
-        if first is None or "host" not in first.headers:  # The pages need their own host.
+        quick = read_quick_request(bytes(changed))
+        if quick is None or "host" not in quick.headers:  # The pages need their own host.
             continue
 
         parser = HttpRequestParser(Mock(), asyncio.get_running_loop(), 2**16)
         [(message, body)], _, rest = parser.feed_data(bytes(changed))
         assert body.at_eof()
         assert not rest
-        assert (first.path, first.keep_alive) == (message.url.path, not message.should_close)
-        assert first.headers == {key.lower(): text.strip() for key, text in message.headers.items()}
+        assert (quick.path, quick.keep_alive) == (message.url.path, not message.should_close)
+        assert quick.headers == {key.lower(): text.strip() for key, text in message.headers.items()}
         accepted += 1
     assert accepted > 500
 
 
-async def test_the_form_of_a_first_page_buys_only_on_its_own_phone(town, tmp_path):
+async def test_the_form_of_a_quick_page_buys_only_on_its_own_phone(town, tmp_path):
     async with (
         town.playing(),
         open_shop(town, charger()),
@@ -98,24 +98,24 @@ async def test_the_form_of_a_first_page_buys_only_on_its_own_phone(town, tmp_pat
 
 
 class TwoWays:
-    """Pages that say in which way they were made. Only the place 1 has a first page."""
+    """Pages that say in which way they were made. Only the place 1 has a quick page."""
 
     def __init__(self):
         self.port, self.waiting, self.may_answer = free_port(), 0, asyncio.Event()
 
     def application(self):
         application = web.Application()
-        application[page_server.MAKE_FIRST_PAGE] = self._first
+        application[page_server.MAKE_QUICK_PAGE] = self._quick
         application.router.add_get("/at/mill/{place}", self._usual)
         return application
 
-    async def _first(self, request, _client):
+    async def _quick(self, request, _client):
         self.waiting += 1
         try:
             await self.may_answer.wait()
         finally:
             self.waiting -= 1
-        return FirstPage("<first 1>", {}) if int(request.place) == 1 else None
+        return QuickPage("<quick 1>", {}) if int(request.place) == 1 else None
 
     async def _usual(self, request):
         return web.Response(text=f"<usual {request.match_info['place']}>")
@@ -133,12 +133,12 @@ class TwoWays:
 
 
 @pytest.mark.parametrize(
-    ("place", "first"), [("1", b"first 1"), ("2", b"usual 2"), ("failing", b"usual failing")]
+    ("place", "first"), [("1", b"quick 1"), ("2", b"usual 2"), ("failing", b"usual failing")]
 )
 async def test_a_second_request_waits_for_the_first_answer(place, first):
     pages = TwoWays()
     async with pages.served(), pages.asked(request_for(place)) as (reader, writer):
-        await until(lambda: pages.waiting, "the first page")
+        await until(lambda: pages.waiting, "the quick page")
         writer.write(request_for("3", "Connection: close\r\n"))
         async with pages.asked(request_for("4?")) as (later, _):
             await later.readuntil(b"<usual 4>")
@@ -148,25 +148,25 @@ async def test_a_second_request_waits_for_the_first_answer(place, first):
 
 
 @pytest.mark.parametrize(("version", "keep_alive_s"), [("1.0", 10 * PATIENCE_S), ("1.1", 1.5)])
-async def test_a_connection_ends_after_its_first_page(monkeypatch, version, keep_alive_s):
+async def test_a_connection_ends_after_its_quick_page(monkeypatch, version, keep_alive_s):
     monkeypatch.setattr(page_server, "HEADERS_S", 1.0)
     monkeypatch.setattr(page_server, "KEEP_ALIVE_S", keep_alive_s)
     pages = TwoWays()
     pages.may_answer.set()
     async with pages.served(), pages.asked(request_for(version=version)) as (reader, _):
-        await reader.readuntil(b"<first 1>")
+        await reader.readuntil(b"<quick 1>")
         with suppress(ConnectionResetError):
             assert await reader.read() == b""
 
 
-async def test_abandoned_first_pages_are_limited_and_end_with_the_server(monkeypatch):
+async def test_abandoned_quick_pages_are_limited_and_end_with_the_server(monkeypatch):
     """They wait for a silent seller."""
     monkeypatch.setattr(page_server, "CONNECTIONS_MAX", 8)
     pages = TwoWays()
     async with pages.served():
         for count in range(8):
             async with pages.asked(request_for()):
-                await until(lambda count=count: pages.waiting > count, "the first page")
+                await until(lambda count=count: pages.waiting > count, "the quick page")
         async with pages.asked(request_for()) as (reader, _):
             await reader.readuntil(b"<usual 1>")
     assert pages.waiting == 0
