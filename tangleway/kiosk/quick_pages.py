@@ -14,10 +14,10 @@ from functools import lru_cache
 from typing import NamedTuple
 
 REQUEST_SIZE_MAX = 2_048
-"""Three times the size of a browser's first request. [bytes]"""
+"""About three times the size of Chromium's first request through Caddy. [bytes]"""
 
 HEADERS_MAX = 40
-"""Twice the number of headers from a browser and a web server in front of the kiosk."""
+"""More than twice the 16 headers of that request."""
 
 QUICK_REQUEST = re.compile(
     r"GET (?P<path>/at/(?P<seller>\w[\w.-]*)(?:/(?P<place>\w[\w.-]*))?) HTTP/(?P<version>1\.[01])"

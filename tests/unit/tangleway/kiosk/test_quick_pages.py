@@ -4,7 +4,7 @@ import asyncio
 import re
 from contextlib import asynccontextmanager, closing, suppress
 from random import Random
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from aiohttp import web
@@ -95,6 +95,24 @@ async def test_the_form_of_a_quick_page_buys_only_on_its_own_phone(town, tmp_pat
         assert not at.kiosk.sales_at("mill", "left")
         await phone.tap(code=code)
         assert "/sale/" in phone.address
+
+
+async def test_an_outlet_in_use_has_no_quick_page(town, tmp_path):
+    """In a crowd the seller is not asked, so only the kiosk knows of the sale."""
+    async with (
+        town.playing(),
+        open_shop(town, charger()),
+        town_kiosk(town, "mill") as at,
+        at.phones(tmp_path) as settings,
+        phone_of(settings) as phone,
+        phone_of(settings) as other,
+    ):
+        latest_price = await at.kiosk.quote("mill", "left")
+        await phone.load("/at/mill/left")
+        await phone.tap(code=await at.cards.issue(GRANT))
+
+        at.kiosk.quote = AsyncMock(return_value=latest_price)
+        assert "in use" in await other.load("/at/mill/left")
 
 
 class TwoWays:
