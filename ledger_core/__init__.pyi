@@ -55,6 +55,7 @@ from .errors import (
 from .holds import Hold as Hold
 from .keys import (
     KeyPair as KeyPair,
+    accounts_of_curve_key as accounts_of_curve_key,
     curve_public_key as curve_public_key,
     is_account_key as is_account_key,
     verify_signature as verify_signature,

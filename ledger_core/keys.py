@@ -24,6 +24,11 @@ KNOWN_KEYS_MAX = 4_096
 """Maximum number of keys that are remembered as valid, so that the keys of regular partners are not
 checked repeatedly."""
 
+_PRIME: int = 2**255 - 19
+"""The modulus of the curve's coordinates."""
+
+_SIGN_BIT = 1 << 255
+
 Witness: TypeAlias = Callable[[bytes, bytes, bytes], None]
 """A function that is called for each signature, with the public key, the message and the
 signature."""
@@ -194,6 +199,24 @@ def curve_public_key(public_key: bytes) -> bytes:
         raise KeyFormatError(
             f"{public_key.hex()} is not an Ed25519 public key: ask its owner for the right one."
         ) from error
+
+
+@lru_cache(KNOWN_KEYS_MAX)
+def accounts_of_curve_key(curve_key: bytes) -> tuple[bytes, ...]:
+    """Return the two Ed25519 public keys whose `curve_public_key` can be an X25519 key.
+
+    They differ only in their sign, so one secret signs for both. They are not checked. libsodium
+    lacks this direction of the map in RFC 7748, section 4.1.
+
+    >>> account = KeyPair.from_seed(bytes(32)).public_key
+    >>> account in accounts_of_curve_key(curve_public_key(account))
+    True
+    """
+    u = int.from_bytes(curve_key, "little") & ~_SIGN_BIT  # X25519 ignores that bit.
+    if u == _PRIME - 1:  # No point belongs to it.
+        return ()
+    y = (u - 1) * pow(u + 1, -1, _PRIME) % _PRIME
+    return y.to_bytes(KEY_SIZE, "little"), (y | _SIGN_BIT).to_bytes(KEY_SIZE, "little")
 
 
 def _check_size(key: bytes, name: str) -> None:

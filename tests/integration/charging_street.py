@@ -19,7 +19,6 @@ from charger_agent import ChargerSettings, OutletSettings, Pricing
 from charger_agent.agent import ChargerAgent
 from ledger_core import TOKEN, KeyPair
 from scenarios.run.funding import Grant, fund
-from tangleway.limits import STAKE
 from tangleway.negotiation import Element, ElementKind, Memory, Needs, Service, Tariff, unearned
 from tangleway.node import LedgerClient
 from tangleway.runtime import (
@@ -95,11 +94,11 @@ class Bank:
     numbers: "count[int]"
 
     @classmethod
-    async def open(cls, node: LiveNode, *, others: Sequence[bytes] = ()) -> "Bank":
+    async def open(cls, node: LiveNode, *, others: Sequence[Grant] = ()) -> "Bank":
         """Give cars, sites and other keys their first money: only a fresh ledger allows it."""
         grants = [Grant(_car_key(number).public_key, FUNDS) for number in range(CARS)]
         grants += [Grant(_site_key(number).public_key, TOKEN) for number in range(CARS)]
-        grants += [Grant(key, STAKE.most) for key in others]
+        grants += others
         client = LedgerClient(node.endpoint, node_key=node.node_key, timeout_s=PATIENCE_S)
         async with client:
             await fund(client, node.treasury, grants, now_us=SystemClock().now_us())

@@ -70,6 +70,18 @@ def varied_questions(key, _answer):
     return [encode(choice(kinds))]
 
 
+CUSTOMERS = [KeyPair.from_seed(b"%32d" % -number) for number in range(1, 301)]
+"""Other people's accounts with money. The flood uses only their public keys."""
+
+VICTIMS = [KeyPair.from_seed(bytes([role, 0] * 16)) for role in (1, 2)]
+"""The same for the honest buyer and its site."""
+
+
+def questions_about_others(_key, answer):
+    """Ask the same about accounts with money, which anybody can find in the ledger."""
+    return varied_questions(choice(CUSTOMERS if randrange(10) else VICTIMS), answer)
+
+
 def histories(_key, _answer):
     return [encode(AskHistory(request=next(NUMBERS), public_key=TREASURY, limit=256))]
 
@@ -166,6 +178,7 @@ ZMQ_HABITS = {
         idle,
         questions,
         varied_questions,
+        questions_about_others,
         histories,
         records,
         accounts_records,
@@ -181,6 +194,7 @@ ZMQ_HABITS = {
 
 WAITS_FOR_ANSWERS = {
     varied_questions,
+    questions_about_others,
     accounts_payments,
     accounts_singles,
     agreements,

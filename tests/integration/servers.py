@@ -73,10 +73,10 @@ class LiveNode:
 
 
 @contextmanager
-def live_node(folder: Path) -> Iterator[LiveNode]:
-    """Run a ledger node of network 7 for the length of a block."""
+def live_node(folder: Path, *, settings: str = "") -> Iterator[LiveNode]:
+    """Run a ledger node of network 7 for the length of a block; `settings` are more TOML lines."""
     treasury = KeyPair.from_seed(bytes([7] * 32))
-    config = str(_node_config(folder, treasury))
+    config = str(_node_config(folder, treasury, settings))
     with Path(os.devnull).open("w") as errors:
         process = template().fork("tangleway.node", "--config", config, errors=errors)
     try:
@@ -87,7 +87,7 @@ def live_node(folder: Path) -> Iterator[LiveNode]:
         process.communicate(PATIENCE_S)
 
 
-def _node_config(folder: Path, treasury: KeyPair) -> Path:
+def _node_config(folder: Path, treasury: KeyPair, settings: str = "") -> Path:
     """Write all that a node needs, where it is not there yet; return its settings file."""
     folder.mkdir(exist_ok=True)
     config = folder / "node.toml"
@@ -104,7 +104,7 @@ def _node_config(folder: Path, treasury: KeyPair) -> Path:
         _write(
             config,
             f'network = "{NETWORK}"\nkey_file = "node.key"\nengine = "sodium"\n'
-            'genesis_file = "genesis.bin"\ndata = "data"\n',
+            f'genesis_file = "genesis.bin"\ndata = "data"\n{settings}',
         )
     return config
 

@@ -22,14 +22,16 @@ import pytest
 from websockets.asyncio.client import connect
 
 from charger_agent import ChargerSettings, OutletSettings, Pricing
-from ledger_core import KeyPair
+from ledger_core import TOKEN, KeyPair
+from scenarios.run.funding import Grant
 from tangleway.buying import CardBuyer, PurchaseOrder, write_card
 from tangleway.kiosk import KioskSettings
+from tangleway.limits import STAKE
 from tangleway.runtime import BrokerSettings, LedgerSettings
 from tangleway.settings import dump, write_key
 from tests.forked_process import template
 from tests.integration.charging_street import ENERGY_TARIFF, Bank
-from tests.integration.flood import ACCOUNTS, OTHER_PLACES
+from tests.integration.flood import ACCOUNTS, CUSTOMERS, OTHER_PLACES
 from tests.integration.kiosk_street import new_card
 from tests.integration.mill import card_of
 from tests.integration.servers import NETWORK, free_port, live_node, mosquitto
@@ -66,6 +68,9 @@ HABITS = {
     "kiosk": ("silent", "unfinished_forms", "pages", "single_pages"),
 }
 """What the connections of a flood do at each port; see `flood.py`."""
+
+NODE_SETTINGS = "settle_by_payee = true"
+"""As `tangleway ledger new` writes it. Only then does the node learn the keys of connections."""
 
 SITE_KEY = KeyPair.from_seed(bytes([2, 0] * 16))
 SITE = f"mill@{SITE_KEY.public_key.hex()[:16]}"
@@ -208,10 +213,12 @@ class Street:
 @asynccontextmanager
 async def open_street(folder, server_program, *, has_kiosk, other_places=()):
     async with mosquitto(server_program("mosquitto"), folder, free_port()) as broker:
-        with live_node(folder / "node") as node, ExitStack() as processes:
+        with live_node(folder / "node", settings=NODE_SETTINGS) as node, ExitStack() as processes:
             ports = {door: free_port() for door in ("site", "ocpp", "kiosk")}
             ports["node"] = int(node.endpoint.rpartition(":")[2])
-            bank = await Bank.open(node, others=[each.public_key for each in ACCOUNTS])
+            grants = [Grant(each.public_key, STAKE.most) for each in ACCOUNTS]
+            grants += [Grant(each.public_key, TOKEN) for each in CUSTOMERS]
+            bank = await Bank.open(node, others=grants)
             street = Street(folder, bank, broker, ports, processes)
             await street.start_site(other_places)
             if has_kiosk:
@@ -247,10 +254,11 @@ async def test_a_thousand_connections_slow_a_purchase_by_less_than_two_seconds(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("beside", [(), ("accounts_singles",)], ids=["alone", "with_records"])
+@pytest.mark.parametrize("habit", ["varied_questions", "questions_about_others"])
 async def test_questions_like_a_purchases_slow_it_by_less_than_two_seconds(
-    tmp_path, server_program, beside
+    tmp_path, server_program, habit, beside
 ):
-    seconds, habits = float(os.environ.get("FLOOD_S", "60")), ["varied_questions", *beside]
+    seconds, habits = float(os.environ.get("FLOOD_S", "60")), [habit, *beside]
     async with open_street(tmp_path, server_program, has_kiosk=False) as street:
         slowed_s, _ = await street.slowed_s("node", habits, connections=1_000, seconds=seconds)
     assert slowed_s < SLOWED_MAX_S

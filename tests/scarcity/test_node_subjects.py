@@ -5,13 +5,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from ledger_core import hold
+from ledger_core import curve_public_key, hold
 from tangleway import limits
 from tangleway.node.protocol import AskAccount, AskHistory, AskHold, AskTips, AskTransaction, encode
 from tangleway.node.server import subjects
 from tests.scarcity.repeating import key, repeated
 from tests.unit.tangleway.node.server.test_queries import asking
-from tests.unit.tangleway.node.street import ANN, BEN, id_of, pay, running, signed, submit
+from tests.unit.tangleway.node.street import ANN, BEN, id_of, pay, request, running, signed, submit
 
 HOLD = signed(hold, BEN, target=ANN.public_key, amount=1, sequence=0)
 
@@ -25,13 +25,13 @@ async def node_with_hold(folder, monkeypatch):
         yield node
 
 
-def place_of_car(node, crowds_questions, *cars_questions):
+def place_of_car(node, crowds_questions, *cars_questions, sender=b""):
     """Return the number of answers before the car's first; the crowd has a connection for each."""
     node.queries._left_us = 0
     for number, question in enumerate(crowds_questions):
         node.receive([b"%d" % number, encode(question)])
     for question in cars_questions:
-        node.receive([b"car", encode(question)])
+        node.receive([b"car", encode(question)], sender)
     return [answer[0] for answer in node.answer()].index(b"car")
 
 
@@ -64,10 +64,63 @@ async def test_a_question_about_an_account_counts_for_the_one_before(tmp_path, m
         assert place_of_car(node, [tips] * 100, tips, account) <= 1
 
 
-def test_subjects_go_first_only_for_half_of_the_time():
+ABOUT_BEN = AskAccount(request=1, public_key=BEN.public_key)
+
+
+async def bring(node, peer, record):
+    node.receive(request([record], peer=peer))
+    while node.has_records:
+        await node.judge_batch()
+        node.finish_batch()
+
+
+@pytest.mark.parametrize(("owner", "passes"), [(BEN, True), (key(1), False)], ids=["ben", "broke"])
+async def test_an_accounts_key_passes_a_crowd_that_names_it(tmp_path, monkeypatch, owner, passes):
+    sender = curve_public_key(owner.public_key)
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        place = place_of_car(node, [ABOUT_BEN] * 1_000, ABOUT_BEN, sender=sender)
+    assert place == (0 if passes else 1_000)
+
+
+async def test_an_accounts_key_counts_for_few_connections(tmp_path, monkeypatch):
+    anns, bens = curve_public_key(ANN.public_key), curve_public_key(BEN.public_key)
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        node.queries._left_us = 0
+        for number in range(1_000):
+            node.receive([b"%d" % number, encode(ABOUT_BEN)], anns)
+        assert place_of_car(node, [], ABOUT_BEN, sender=bens) == limits.SUBJECT_ASKERS.most
+
+
+@pytest.mark.parametrize(
+    ("record", "passes"),
+    [(pay(BEN, ANN, sequence=1), True), (pay(BEN, ANN, sequence=9), False), (HOLD, False)],
+    ids=["new", "refused", "copied"],
+)
+async def test_only_a_new_record_proves_an_account(tmp_path, monkeypatch, record, passes):
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        await bring(node, b"car", record)
+        assert place_of_car(node, [ABOUT_BEN] * 1_000, ABOUT_BEN) == (0 if passes else 1_000)
+
+
+async def test_a_proof_counts_while_repeated_questions_still_wait(tmp_path, monkeypatch):
+    about_ann = AskAccount(request=1, public_key=ANN.public_key)
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        node.queries._left_us = 0
+        for number in range(100):
+            node.receive([b"%d" % number, encode(about_ann)])
+        for _ in range(2):
+            node.receive([b"car", encode(ABOUT_BEN)])
+
+        await bring(node, b"car", pay(BEN, ANN, sequence=1))
+        assert place_of_car(node, [], ABOUT_BEN) == 0
+
+
+@pytest.mark.parametrize("standing", [subjects.Standing.PROVEN, subjects.Standing.NAMED])
+def test_subjects_go_first_only_for_half_of_the_time(standing):
     """An answer with a subject takes ten times as long; afterwards, the other lane has its turn."""
     waiting, ask = asking()
-    waiting._subjects = Mock(take_place=lambda peer, _: b"ann" if b"eve" in peer else b"")
+    subject = subjects.Subject(b"ann", standing)
+    waiting._subjects = Mock(take_place=lambda peer, *_: subject if b"eve" in peer else None)
     waiting._left_us = 0
     for number in range(100):
         ask(b"%d" % number, 10)

@@ -240,7 +240,7 @@ def send(socket: Socket, frames: list[bytes]) -> None:
 
 
 def receive(socket: Socket) -> tuple[list[bytes], zmq.Frame]:
-    """Receive a message of a ROUTER socket without waiting, faster than `recv_multipart`.
+    """Receive a message of several frames without waiting, faster than `recv_multipart`.
 
     Returns:
         The message, and its last frame with ZeroMQ's facts about the connection.
@@ -248,7 +248,7 @@ def receive(socket: Socket) -> tuple[list[bytes], zmq.Frame]:
     Raises:
         zmq.Again: No message is waiting.
     """
-    message = [socket.recv(_NOW)]  # the connection's identity, which is never the last frame
+    message = [socket.recv(_NOW)]  # at a ROUTER socket, the connection's identity
     while True:
         frame = socket.recv(_NOW, copy=False)
         message.append(frame.bytes)

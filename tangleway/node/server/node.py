@@ -191,6 +191,7 @@ class Node:
         )
         self.answers = Answers(state.ledger, state.lookups, state.tips, random=random, clock=clock)
         self.answers.is_sure = self.gate.may_serve
+        self._subjects = QuestionSubjects(state.ledger, state.lookups)
         self.queries = self._create_query_queue(state)
 
     def _create_query_queue(self, state: OpenedLedger) -> QueryQueue:
@@ -198,7 +199,7 @@ class Node:
             self.answers,
             self._evidence,
             SnapshotAnswers(state),
-            subjects=QuestionSubjects(state.ledger, state.lookups),
+            subjects=self._subjects,
             counts=self.counts,
             clock=self._clock,
         )
@@ -337,6 +338,7 @@ class Node:
         events = []
         if judged.entry is not None:
             self._indexer.add(judged.entry)
+            self._subjects.note_payers(judged.answered)
             events.append(self._announcer.accepted(judged.entry))
 
         # Verdicts with numbers above ALREADY_ACCEPTED are refusals.
@@ -416,7 +418,7 @@ class Node:
                 return None
             self._last_asked_batch = self.counts.batches
         self._indexer.catch_up()
-        return self.queries.ask(peer, request, frames)
+        return self.queries.ask(peer, request, frames, sender)
 
     def _next_batch(self, now_us: int) -> tuple[SubmissionBatch, Records, Mask | None]:
         """Take the next batch, and set the ledger's time for it.

@@ -14,6 +14,7 @@ import numpy as np
 
 from ledger_core import (
     ID_SIZE,
+    RECORD_SIZE,
     Hold,
     Kind,
     Ledger,
@@ -23,6 +24,7 @@ from ledger_core import (
     record_ids,
 )
 from ledger_core.units import US_PER_S
+from tangleway.node.log import KIND
 from tangleway.node.server.submission import PendingSubmission
 
 
@@ -57,6 +59,9 @@ class Payees:
         Args:
             sender: The CURVE key of the connection, 32 bytes, or an empty key.
         """
+        if Kind.SETTLE not in submission.records[KIND::RECORD_SIZE]:  # Arrays take much longer.
+            return
+
         records = parse_records(submission.records)
         settles = np.flatnonzero(records["kind"] == Kind.SETTLE)
         unknown = []

@@ -1,20 +1,43 @@
-"""Finds the account that a connection's questions are about: its *subject*.
+"""Finds the account with money that a connection's questions concern: its *subject*.
 
-A flood can ask the same kinds of questions as a purchase, and just as often. But a purchase asks
-about an account with money, or about its records. So in a crowd, such connections wait in lanes of
-their own. Questions prove nothing, and anybody can name any account. Therefore each account counts
-for only a few connections at a time.
+A flood can ask the same kinds of questions as a purchase, and just as often. But a purchase moves
+money. So in a crowd, connections with a subject wait in lanes of their own.
+
+Anybody can name an account. But no stranger can connect with its key, or bring a new record of it.
+So connections with such a proof wait apart from those that only name one. Either way, an account
+counts for only a few connections at a time.
 """
 
 from collections import Counter
+from collections.abc import Iterable, Iterator
+from enum import IntEnum, auto
+from typing import NamedTuple
 
-from ledger_core import Ledger
+from ledger_core import Ledger, Verdict, accounts_of_curve_key
 from tangleway.limits import SUBJECT_ASKERS
 from tangleway.node.index import Lookups
 from tangleway.node.log import ISSUER
 from tangleway.node.protocol import AskAccount, AskHistory, AskHold, AskTransaction
 from tangleway.node.server.admission import HEAD_START_BALANCE
+from tangleway.node.server.submission import PendingSubmission
 from tangleway.turns import CONNECTIONS_COUNTED_MAX
+
+
+class Standing(IntEnum):
+    """What ties a connection to its subject; the strongest tie is first."""
+
+    PROVEN = auto()
+    """It uses the account's key, or has brought a new record of it."""
+    NAMED = auto()
+    """It asks about the account, or about one of its latest records."""
+    NONE = auto()
+
+
+class Subject(NamedTuple):
+    """An account's places for connections of one standing."""
+
+    account: bytes
+    standing: Standing
 
 
 class QuestionSubjects:
@@ -23,34 +46,57 @@ class QuestionSubjects:
     def __init__(self, ledger: Ledger, lookups: Lookups) -> None:
         self._ledger = ledger
         self._lookups = lookups
-        self._latest: dict[bytes, bytes] = {}  # by connection; some questions name nothing
-        self._taken = Counter[bytes]()
+        self._payers: dict[bytes, bytes] = {}  # by connection: of its latest accepted submission
+        self._latest: dict[bytes, Subject] = {}  # by connection; some questions name nothing
+        self._taken = Counter[Subject]()
 
-    def take_place(self, peer: bytes, question: object) -> bytes:
-        """Take a place of a question's subject, or else of the connection's latest one.
+    def note_payers(self, answered: Iterable[PendingSubmission]) -> None:
+        """Remember the issuers of the submissions whose first record was new, and accepted."""
+        if len(self._payers) >= CONNECTIONS_COUNTED_MAX:
+            self._payers.clear()
+        for submission in answered:
+            if submission.codes[0] == Verdict.ACCEPTED:
+                self._payers[submission.peer] = submission.issuer
+
+    def take_place(self, peer: bytes, question: object, sender: bytes) -> Subject | None:
+        """Take a place of a connection's best subject that has money and a free place.
+
+        Args:
+            sender: The CURVE key of the connection; empty if the node does not know it.
 
         Returns:
-            The account, for `free_place`; empty if neither has money and a free place.
+            That subject, for `free_place`; None if there is none.
         """
-        for account in (self._subject_of(question), self._latest.get(peer)):
-            if account and self._has_place(account):
-                if len(self._latest) >= CONNECTIONS_COUNTED_MAX:
-                    self._latest.clear()
-                self._latest[peer] = account
-                self._taken[account] += 1
-                return account
-        return b""
+        subject = next(filter(self._has_place, self._candidates(peer, question, sender)), None)
+        if subject is not None:
+            if len(self._latest) >= CONNECTIONS_COUNTED_MAX:
+                self._latest.clear()
+            self._latest[peer] = subject
+            self._taken[subject] += 1
+        return subject
 
-    def free_place(self, account: bytes) -> None:
-        self._taken[account] -= 1
-        if not self._taken[account]:
-            del self._taken[account]
+    def free_place(self, subject: Subject) -> None:
+        self._taken[subject] -= 1
+        if not self._taken[subject]:
+            del self._taken[subject]
 
-    def _has_place(self, account: bytes) -> bool:
-        is_free = self._taken[account] < SUBJECT_ASKERS.most
-        return is_free and self._ledger.balance(account) >= HEAD_START_BALANCE
+    def _candidates(self, peer: bytes, question: object, sender: bytes) -> Iterator[Subject]:
+        """Yield a connection's possible subjects, the best one first."""
+        for owner in accounts_of_curve_key(sender) if sender else ():
+            yield Subject(owner, Standing.PROVEN)
+        if payer := self._payers.get(peer):
+            yield Subject(payer, Standing.PROVEN)
 
-    def _subject_of(self, question: object) -> bytes | None:
+        if named := self._account_in(question):
+            yield Subject(named, Standing.NAMED)
+        if latest := self._latest.get(peer):
+            yield latest
+
+    def _has_place(self, subject: Subject) -> bool:
+        is_free = self._taken[subject] < SUBJECT_ASKERS.most
+        return is_free and self._ledger.balance(subject.account) >= HEAD_START_BALANCE
+
+    def _account_in(self, question: object) -> bytes | None:
         if isinstance(question, AskAccount | AskHistory):
             return question.public_key
         if not isinstance(question, AskHold | AskTransaction):

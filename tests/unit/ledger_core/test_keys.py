@@ -3,7 +3,13 @@
 import pytest
 from nacl import bindings
 
-from ledger_core import KeyFormatError, KeyPair, curve_public_key, is_account_key
+from ledger_core import (
+    KeyFormatError,
+    KeyPair,
+    accounts_of_curve_key,
+    curve_public_key,
+    is_account_key,
+)
 
 PAIR = KeyPair.from_seed(bytes(range(32)))
 
@@ -86,6 +92,21 @@ def test_curve_keys_belong_together() -> None:
     assert bindings.crypto_scalarmult_base(PAIR.curve_secret_key()) == curve_public_key(
         PAIR.public_key
     )
+
+
+def test_a_curve_key_leads_back_to_its_account() -> None:
+    for number in range(500):
+        account = KeyPair.from_seed(b"%32d" % number).public_key
+        curve_key = curve_public_key(account)
+        accounts = accounts_of_curve_key(curve_key)
+
+        assert account in accounts
+        assert [curve_public_key(each) for each in accounts] == [curve_key] * 2
+        assert accounts_of_curve_key(curve_key[:-1] + bytes([curve_key[-1] | 128])) == accounts
+
+
+def test_the_curve_key_without_a_point_has_no_account() -> None:
+    assert accounts_of_curve_key((2**255 - 20).to_bytes(32, "little")) == ()
 
 
 def test_what_is_no_key_has_no_curve_key() -> None:
