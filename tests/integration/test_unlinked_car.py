@@ -54,6 +54,8 @@ async def test_it_leaves_no_trace(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert chances[0] != chances[1]
     assert heard == "seen"
     assert not [keys for keys in asked.values() if keys & trips and keys - trips]
+    for client, keys in asked.items():  # Only the connection of its own account uses its key.
+        assert (client._key_pair is None) == bool(keys & trips)
 
 
 async def first_heard(broker: str) -> str:

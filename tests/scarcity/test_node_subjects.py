@@ -102,6 +102,27 @@ async def test_only_a_new_record_proves_an_account(tmp_path, monkeypatch, record
         assert place_of_car(node, [ABOUT_BEN] * 1_000, ABOUT_BEN) == (0 if passes else 1_000)
 
 
+async def test_sellers_take_no_places_from_their_buyer(tmp_path, monkeypatch):
+    sellers = range(100, 100 + limits.SUBJECT_ASKERS.most)
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        for sequence, seller in enumerate(sellers, 1):
+            await bring(node, b"%d" % seller, pay(BEN, ANN, amount=1, sequence=sequence))
+        bens = curve_public_key(BEN.public_key)
+        assert place_of_car(node, [ABOUT_BEN] * 200, ABOUT_BEN, sender=bens) == 0
+
+
+async def test_waiting_questions_lose_their_place_with_the_money(tmp_path, monkeypatch):
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        node.queries._left_us = 0
+        for number in range(100):
+            node.receive([b"%d" % number, encode(AskTips(request=1))])
+        for _ in range(10):
+            node.receive([b"eve", encode(ABOUT_BEN)], curve_public_key(BEN.public_key))
+
+        await bring(node, b"other", pay(BEN, ANN, amount=150, sequence=1))
+        assert [answer[0] for answer in node.answer()[:2]] == [b"eve", b"0"]
+
+
 async def test_a_proof_counts_while_repeated_questions_still_wait(tmp_path, monkeypatch):
     about_ann = AskAccount(request=1, public_key=ANN.public_key)
     async with node_with_hold(tmp_path, monkeypatch) as node:
@@ -115,7 +136,7 @@ async def test_a_proof_counts_while_repeated_questions_still_wait(tmp_path, monk
         assert place_of_car(node, [], ABOUT_BEN) == 0
 
 
-@pytest.mark.parametrize("standing", [subjects.Standing.PROVEN, subjects.Standing.NAMED])
+@pytest.mark.parametrize("standing", list(subjects.Standing)[:-1])
 def test_subjects_go_first_only_for_half_of_the_time(standing):
     """An answer with a subject takes ten times as long; afterwards, the other lane has its turn."""
     waiting, ask = asking()

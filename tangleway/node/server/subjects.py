@@ -3,8 +3,8 @@
 A flood can ask the same kinds of questions as a purchase, and just as often. But a purchase moves
 money. So in a crowd, connections with a subject wait in lanes of their own.
 
-Anybody can name an account. But no stranger can connect with its key, or bring a new record of it.
-So connections with such a proof wait apart from those that only name one. Either way, an account
+Anybody can name an account. But only its owner can connect with its key, and only the owner and its
+sellers can bring a new record of it. So each `Standing` has its own lanes. In each, an account
 counts for only a few connections at a time.
 """
 
@@ -26,8 +26,10 @@ from tangleway.turns import CONNECTIONS_COUNTED_MAX
 class Standing(IntEnum):
     """What ties a connection to its subject; the strongest tie is first."""
 
-    PROVEN = auto()
-    """It uses the account's key, or has brought a new record of it."""
+    OWNER = auto()
+    """It uses the account's key."""
+    SUBMITTER = auto()
+    """It has brought a new record of the account."""
     NAMED = auto()
     """It asks about the account, or about one of its latest records."""
     NONE = auto()
@@ -47,7 +49,7 @@ class QuestionSubjects:
         self._ledger = ledger
         self._lookups = lookups
         self._payers: dict[bytes, bytes] = {}  # by connection: of its latest accepted submission
-        self._latest: dict[bytes, Subject] = {}  # by connection; some questions name nothing
+        self._latest: dict[bytes, bytes] = {}  # by connection; some questions name nothing
         self._taken = Counter[Subject]()
 
     def note_payers(self, answered: Iterable[PendingSubmission]) -> None:
@@ -71,7 +73,7 @@ class QuestionSubjects:
         if subject is not None:
             if len(self._latest) >= CONNECTIONS_COUNTED_MAX:
                 self._latest.clear()
-            self._latest[peer] = subject
+            self._latest[peer] = subject.account
             self._taken[subject] += 1
         return subject
 
@@ -80,21 +82,23 @@ class QuestionSubjects:
         if not self._taken[subject]:
             del self._taken[subject]
 
+    def has_money(self, subject: Subject) -> bool:
+        return self._ledger.balance(subject.account) >= HEAD_START_BALANCE
+
     def _candidates(self, peer: bytes, question: object, sender: bytes) -> Iterator[Subject]:
         """Yield a connection's possible subjects, the best one first."""
         for owner in accounts_of_curve_key(sender) if sender else ():
-            yield Subject(owner, Standing.PROVEN)
+            yield Subject(owner, Standing.OWNER)
         if payer := self._payers.get(peer):
-            yield Subject(payer, Standing.PROVEN)
+            yield Subject(payer, Standing.SUBMITTER)
 
         if named := self._account_in(question):
             yield Subject(named, Standing.NAMED)
         if latest := self._latest.get(peer):
-            yield latest
+            yield Subject(latest, Standing.NAMED)
 
     def _has_place(self, subject: Subject) -> bool:
-        is_free = self._taken[subject] < SUBJECT_ASKERS.most
-        return is_free and self._ledger.balance(subject.account) >= HEAD_START_BALANCE
+        return self._taken[subject] < SUBJECT_ASKERS.most and self.has_money(subject)
 
     def _account_in(self, question: object) -> bytes | None:
         if isinstance(question, AskAccount | AskHistory):
