@@ -7,8 +7,17 @@ import pytest
 
 from ledger_core import curve_public_key, hold
 from tangleway import limits
-from tangleway.node.protocol import AskAccount, AskHistory, AskHold, AskTips, AskTransaction, encode
+from tangleway.node.protocol import (
+    AskAccount,
+    AskHistory,
+    AskHold,
+    AskInfo,
+    AskTips,
+    AskTransaction,
+    encode,
+)
 from tangleway.node.server import subjects
+from tangleway.node.server.queries import ROUND_US, QueryLane
 from tests.scarcity.repeating import key, repeated
 from tests.unit.tangleway.node.server.test_queries import asking
 from tests.unit.tangleway.node.street import ANN, BEN, id_of, pay, request, running, signed, submit
@@ -150,3 +159,18 @@ def test_subjects_go_first_only_for_half_of_the_time(standing):
 
     answered = [answer[0] for answer in waiting.answer(spent_us=0)]
     assert answered[:2] == [b"eve 0", b"0"]
+
+
+def test_an_owners_overdraft_is_repaid_before_a_floods_many():
+    waiting, ask = asking()
+    subject = subjects.Subject(b"ann", subjects.Standing.OWNER)
+    waiting._subjects = Mock(take_place=lambda peer, *_: subject if peer == b"car" else None)
+    waiting._left_us = 0
+    for number in range(100):
+        ask(b"%d" % number, 10)
+    ask(b"car", 10)
+
+    floods = [QueryLane(AskInfo, group, False, subjects.Standing.NONE) for group in range(30)]
+    waiting._overdrafts_us = dict.fromkeys([*floods, waiting._askers[b"car"].lane], ROUND_US)
+    answers = waiting.answer_each_lane() + waiting.answer_each_lane()
+    assert [answer[0] for answer in answers] == [b"car"]

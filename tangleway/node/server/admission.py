@@ -586,7 +586,7 @@ class AdmissionQueue:
 
         Such records get at most half of a batch, so that the other lanes keep moving.
         """
-        if self.cost <= self._quantum:  # The usual case needs no calculation.
+        if self.cost <= BATCH_COST_MIN:  # The usual case needs no calculation.
             return
         batch_records = self._batch_size()
         if self.cost <= batch_records and self.lanes <= BATCH_LANES_MAX:

@@ -418,7 +418,7 @@ class Node:
                 return None
             self._last_asked_batch = self.counts.batches
         self._indexer.catch_up()
-        return self.queries.ask(peer, request, frames, sender)
+        return self.queries.ask(peer, request, frames, sender=sender)
 
     def _next_batch(self, now_us: int) -> tuple[SubmissionBatch, Records, Mask | None]:
         """Take the next batch, and set the ledger's time for it.

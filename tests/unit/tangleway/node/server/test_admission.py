@@ -412,6 +412,18 @@ def test_a_few_records_pass_a_crowd_but_get_only_half_of_a_batch() -> None:
     assert not any(served[39:])
 
 
+def test_head_starts_begin_as_soon_as_a_crowd_needs_two_batches() -> None:
+    """On a slow machine, that is long before the queue holds a whole turn's records."""
+    admission = crowd_of_issuers(record_us=400, issuers=0)
+    for number in range(200):
+        admission.admit(waiting(1), (b"%d" % number, b"%d" % number))
+    admission.admit(payment := waiting(1), (b"car", b"ann"), has_stake=lambda _: True)
+
+    admission.take()
+    assert admission.cost
+    assert not payment.waiting
+
+
 def test_a_head_start_is_a_lanes_whole_turn() -> None:
     """Otherwise tiny first submissions would bring many more records to the front."""
     admission = crowd_of_issuers(record_us=30, issuers=40)
