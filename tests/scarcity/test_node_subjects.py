@@ -5,7 +5,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from ledger_core import curve_public_key, hold
+from ledger_core import accounts_of_curve_key, curve_public_key, hold
 from tangleway import limits
 from tangleway.node.protocol import (
     AskAccount,
@@ -76,13 +76,6 @@ async def test_a_question_about_an_account_counts_for_the_one_before(tmp_path, m
 ABOUT_BEN = AskAccount(request=1, public_key=BEN.public_key)
 
 
-async def bring(node, peer, record):
-    node.receive(request([record], peer=peer))
-    while node.has_records:
-        await node.judge_batch()
-        node.finish_batch()
-
-
 @pytest.mark.parametrize(("owner", "passes"), [(BEN, True), (key(1), False)], ids=["ben", "broke"])
 async def test_an_accounts_key_passes_a_crowd_that_names_it(tmp_path, monkeypatch, owner, passes):
     sender = curve_public_key(owner.public_key)
@@ -107,7 +100,10 @@ async def test_an_accounts_key_counts_for_few_connections(tmp_path, monkeypatch)
 )
 async def test_only_a_new_record_proves_an_account(tmp_path, monkeypatch, record, passes):
     async with node_with_hold(tmp_path, monkeypatch) as node:
-        await bring(node, b"car", record)
+        batches = node.counts.batches
+        node.receive(request([pay(ANN, BEN, amount=1, sequence=1)], peer=b"other"))
+        await submit(node, [record], peer=b"car")
+        assert node.counts.batches == batches + 1  # It shared a batch with an accepted record.
         assert place_of_car(node, [ABOUT_BEN] * 1_000, ABOUT_BEN) == (0 if passes else 1_000)
 
 
@@ -115,7 +111,7 @@ async def test_sellers_take_no_places_from_their_buyer(tmp_path, monkeypatch):
     sellers = range(100, 100 + limits.SUBJECT_ASKERS.most)
     async with node_with_hold(tmp_path, monkeypatch) as node:
         for sequence, seller in enumerate(sellers, 1):
-            await bring(node, b"%d" % seller, pay(BEN, ANN, amount=1, sequence=sequence))
+            await submit(node, [pay(BEN, ANN, amount=1, sequence=sequence)], peer=b"%d" % seller)
         bens = curve_public_key(BEN.public_key)
         assert place_of_car(node, [ABOUT_BEN] * 200, ABOUT_BEN, sender=bens) == 0
 
@@ -128,7 +124,7 @@ async def test_waiting_questions_lose_their_place_with_the_money(tmp_path, monke
         for _ in range(10):
             node.receive([b"eve", encode(ABOUT_BEN)], curve_public_key(BEN.public_key))
 
-        await bring(node, b"other", pay(BEN, ANN, amount=150, sequence=1))
+        await submit(node, [pay(BEN, ANN, amount=150, sequence=1)])
         assert [answer[0] for answer in node.answer()[:2]] == [b"eve", b"0"]
 
 
@@ -141,8 +137,18 @@ async def test_a_proof_counts_while_repeated_questions_still_wait(tmp_path, monk
         for _ in range(2):
             node.receive([b"car", encode(ABOUT_BEN)])
 
-        await bring(node, b"car", pay(BEN, ANN, sequence=1))
+        await submit(node, [pay(BEN, ANN, sequence=1)], peer=b"car")
         assert place_of_car(node, [], ABOUT_BEN) == 0
+
+
+@pytest.mark.parametrize(("owner", "searches"), [(BEN, 1), (key(1), 2)], ids=["ben", "broke"])
+async def test_many_questions_cause_few_searches(tmp_path, monkeypatch, owner, searches):
+    """A search counts for no turn, and all other requests stay unread meanwhile."""
+    tips = AskTips(request=1)
+    monkeypatch.setattr(subjects, "accounts_of_curve_key", Mock(wraps=accounts_of_curve_key))
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        place_of_car(node, [tips] * 100, *[tips] * 10, sender=curve_public_key(owner.public_key))
+    assert subjects.accounts_of_curve_key.call_count == searches
 
 
 @pytest.mark.parametrize("standing", list(subjects.Standing)[:-1])

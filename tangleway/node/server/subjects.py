@@ -60,6 +60,9 @@ class QuestionSubjects:
             if submission.codes[0] == Verdict.ACCEPTED:
                 self._payers[submission.peer] = submission.issuer
 
+    def has_payer(self, peer: bytes) -> bool:
+        return peer in self._payers
+
     def take_place(self, peer: bytes, question: object, sender: bytes) -> Subject | None:
         """Take a place of a connection's best subject that has money and a free place.
 
@@ -69,7 +72,8 @@ class QuestionSubjects:
         Returns:
             That subject, for `free_place`; None if there is none.
         """
-        subject = next(filter(self._has_place, self._candidates(peer, question, sender)), None)
+        possible = self._possible_subjects(peer, question, sender)
+        subject = next(filter(self._has_place, possible), None)
         if subject is not None:
             if len(self._latest) >= CONNECTIONS_COUNTED_MAX:
                 self._latest.clear()
@@ -85,7 +89,7 @@ class QuestionSubjects:
     def has_money(self, subject: Subject) -> bool:
         return self._ledger.balance(subject.account) >= HEAD_START_BALANCE
 
-    def _candidates(self, peer: bytes, question: object, sender: bytes) -> Iterator[Subject]:
+    def _possible_subjects(self, peer: bytes, question: object, sender: bytes) -> Iterator[Subject]:
         """Yield a connection's possible subjects, the best one first."""
         for owner in accounts_of_curve_key(sender) if sender else ():
             yield Subject(owner, Standing.OWNER)
@@ -98,7 +102,7 @@ class QuestionSubjects:
             yield Subject(latest, Standing.NAMED)
 
     def _has_place(self, subject: Subject) -> bool:
-        return self._taken[subject] < SUBJECT_ASKERS.most and self.has_money(subject)
+        return self.has_money(subject) and self._taken[subject] < SUBJECT_ASKERS.most
 
     def _account_in(self, question: object) -> bytes | None:
         if isinstance(question, AskAccount | AskHistory):

@@ -162,9 +162,11 @@ def ask(node: Node, question: Request) -> tuple[Reply, list[bytes]]:
     return reply, answer[2:]
 
 
-async def submit(node: Node, records: Sequence[Records], *, number: int = 1) -> SubmissionReply:
+async def submit(
+    node: Node, records: Sequence[Records], *, number: int = 1, peer: bytes = b"peer"
+) -> SubmissionReply:
     """Hand records in and let the node judge everything that waits."""
-    answer = node.receive(request(records, number=number))
+    answer = node.receive(request(records, number=number, peer=peer))
     while node.has_records:
         for reply in await node.judge_batch():
             answer = reply

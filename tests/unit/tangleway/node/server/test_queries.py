@@ -343,6 +343,20 @@ def test_the_greediest_connection_makes_room(monkeypatch: pytest.MonkeyPatch) ->
     assert not waiting.waiting
 
 
+def test_in_a_crowd_only_connections_above_the_average_make_room() -> None:
+    """One search finds several, including modest ones; these keep their questions."""
+    waiting, ask = asking()
+    waiting._left_us = 0
+    for number in range(1_000):
+        ask(b"modest %d" % number, 1)
+    for number in range(queries.ROOM_MAX - 1_000):
+        ask(b"greedy %d" % (number % 8), 1)
+
+    for number in range(3_000):
+        ask(b"modest newcomer %d" % number, 1)
+    assert sum(peer.startswith(b"modest") for peer in waiting._askers) == 4_000
+
+
 def test_only_the_greedy_are_crowded_out_before_decoding(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(queries, "ROOM_MAX", 64)
     waiting, ask = asking()
