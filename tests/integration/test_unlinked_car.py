@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.buying import TripAccounts
+from tangleway.buying import CardBuyer, TripAccounts
 from tangleway.node import Account, LedgerClient, Transaction
 from tangleway.runtime import (
     embedded_broker,
@@ -15,6 +15,8 @@ from tangleway.runtime import (
     watch_telemetry,
 )
 from tangleway.settings import load
+from tests.integration.charging_street import Bank
+from tests.integration.mill import card_of
 from tests.integration.servers import NETWORK, live_node
 from tests.integration.test_cash_in import CAR, settings
 from vehicle_agent import VehicleSettings
@@ -56,6 +58,14 @@ async def test_it_leaves_no_trace(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
     assert not [keys for keys in asked.values() if keys & trips and keys - trips]
     for client, keys in asked.items():  # Only the connection of its own account uses its key.
         assert (client._key_pair is None) == bool(keys & trips)
+
+
+async def test_a_card_has_no_till_and_so_connects_with_its_key(tmp_path: Path) -> None:
+    with live_node(tmp_path / "node") as node:
+        async with embedded_broker() as broker:
+            card = card_of(await Bank.open(node), broker, tmp_path)
+            async with CardBuyer.open(card, folder=tmp_path / "car") as buyer:
+                assert buyer.runtime.ledger._key_pair.seed.hex() == card.key
 
 
 async def first_heard(broker: str) -> str:
