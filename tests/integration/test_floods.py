@@ -22,7 +22,7 @@ import pytest
 from websockets.asyncio.client import connect
 
 from charger_agent import ChargerSettings, OutletSettings, Pricing
-from ledger_core import TOKEN, KeyPair
+from ledger_core import TOKEN
 from scenarios.run.funding import Grant
 from tangleway.buying import CardBuyer, PurchaseOrder, write_card
 from tangleway.kiosk import KioskSettings
@@ -30,7 +30,7 @@ from tangleway.limits import STAKE
 from tangleway.runtime import BrokerSettings, LedgerSettings
 from tangleway.settings import dump, write_key
 from tests.forked_process import template
-from tests.integration.charging_street import ENERGY_TARIFF, Bank
+from tests.integration.charging_street import ENERGY_TARIFF, Bank, _site_key
 from tests.integration.flood import ACCOUNTS, CUSTOMERS, OTHER_PLACES
 from tests.integration.kiosk_street import new_card
 from tests.integration.mill import card_of
@@ -69,10 +69,7 @@ HABITS = {
 }
 """What the connections of a flood do at each port; see `flood.py`."""
 
-NODE_SETTINGS = "settle_by_payee = true"
-"""As `tangleway ledger new` writes it. Only then does the node learn the keys of connections."""
-
-SITE_KEY = KeyPair.from_seed(bytes([2, 0] * 16))
+SITE_KEY = _site_key(0)
 SITE = f"mill@{SITE_KEY.public_key.hex()[:16]}"
 POWER_W = 150_000
 """Enough for the first watt-hours at the first meter reading."""
@@ -213,7 +210,7 @@ class Street:
 @asynccontextmanager
 async def open_street(folder, server_program, *, has_kiosk, other_places=()):
     async with mosquitto(server_program("mosquitto"), folder, free_port()) as broker:
-        with live_node(folder / "node", settings=NODE_SETTINGS) as node, ExitStack() as processes:
+        with live_node(folder / "node") as node, ExitStack() as processes:
             ports = {door: free_port() for door in ("site", "ocpp", "kiosk")}
             ports["node"] = int(node.endpoint.rpartition(":")[2])
             grants = [Grant(each.public_key, STAKE.most) for each in ACCOUNTS]

@@ -235,7 +235,7 @@ class Node:
 
         Args:
             message: The connection's identity, the header, and further frames.
-            sender: The CURVE key of the connection, if the node needs it.
+            sender: The CURVE key of the connection; empty if it has none.
 
         Returns:
             The reply, or None if a later `judge_batch` or `answer` returns it, or it is dropped.

@@ -15,6 +15,9 @@ from tangleway.node.server.server import BACKLOG_MAX, CROWD, NEXT_REQUEST_MS, Se
 from tests.patience import PATIENCE_S
 from tests.unit.tangleway.node.street import ANN, BEN, NODE_PAIR, pay, request, running
 
+FRAME = {"User-Id": "00" * 32}
+"""What the server reads from a message's last frame: the key of its connection."""
+
 
 @pytest.fixture
 async def server(tmp_path: Path) -> AsyncIterator[Server]:
@@ -79,7 +82,7 @@ async def test_a_batch_waits_for_each_connection_only_behind_a_crowds_backlog(
     is_each_received: bool,
 ) -> None:
     payment = request([pay(ANN, BEN)])[1:]
-    messages = [([b"%d" % number, *payment], None) for number in range(connections)]
+    messages = [([b"%d" % number, *payment], FRAME) for number in range(connections)]
     has_message, receive = Mock(return_value=True), Mock(side_effect=cycle(messages))
     monkeypatch.setattr(serving, "has_message", has_message)
     monkeypatch.setattr(serving, "receive", receive)
@@ -106,7 +109,7 @@ async def test_a_short_backlog_counts_once_it_is_old(
     server: Server, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Between slow batches, only a few messages are received."""
-    message = [b"car", *request([pay(ANN, BEN)])[1:]], None
+    message = [b"car", *request([pay(ANN, BEN)])[1:]], FRAME
     monkeypatch.setattr(serving, "has_message", Mock(return_value=True))
     monkeypatch.setattr(serving, "receive", Mock(return_value=message))
     monkeypatch.setattr(serving, "RECEIVED_MAX", 3)
@@ -136,7 +139,7 @@ async def test_a_batch_waits_for_more_messages_of_one_connection_or_of_a_crowd(
     monkeypatch.setattr(server, "_connections", range(connections))
     monkeypatch.setattr(serving, "BACKLOG_MAX_S", PATIENCE_S)
     payment = request([pay(ANN, BEN)])[1:]
-    receive = Mock(side_effect=cycle([([peer, *payment], None) for peer in peers]))
+    receive = Mock(side_effect=cycle([([peer, *payment], FRAME) for peer in peers]))
     monkeypatch.setattr(serving, "has_message", Mock(return_value=True))
     monkeypatch.setattr(serving, "receive", receive)
     monkeypatch.setattr(serving, "RECEIVED_MAX", 9)
@@ -153,7 +156,7 @@ async def test_slow_questions_get_into_lanes(
 ) -> None:
     """Each takes longer than the time for receiving. One in each round would never be queued."""
     question = encode(AskInfo(request=1))
-    messages = (([b"%d" % number, question], None) for number in count())
+    messages = (([b"%d" % number, question], FRAME) for number in count())
     monkeypatch.setattr(serving, "has_message", Mock(return_value=True))
     monkeypatch.setattr(serving, "receive", Mock(side_effect=messages))
     monkeypatch.setattr(serving, "time", Mock(perf_counter=count(step=0.0006).__next__))
