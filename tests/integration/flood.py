@@ -34,7 +34,8 @@ from tangleway.runtime.links.zmq_transport import prepare_to_connect
 from tangleway.runtime.sessions.tickets import attach_ticket, detach_ticket
 
 HOST = "127.0.0.1"
-TREASURY = KeyPair.from_seed(bytes([7] * 32)).public_key
+TREASURY_PAIR = KeyPair.from_seed(bytes([7] * 32))
+TREASURY = TREASURY_PAIR.public_key
 """An account with a long history, see `live_node`."""
 
 NUMBERS = count(1)
