@@ -84,6 +84,15 @@ async def test_an_accounts_key_passes_a_crowd_that_names_it(tmp_path, monkeypatc
     assert place == (0 if passes else 1_000)
 
 
+async def test_a_key_counts_although_its_questions_came_before_the_crowd(tmp_path, monkeypatch):
+    bens = curve_public_key(BEN.public_key)
+    async with node_with_hold(tmp_path, monkeypatch) as node:
+        node.queries._left_us = 0
+        for _ in range(5):
+            node.receive([b"car", encode(ABOUT_BEN)], bens)
+        assert place_of_car(node, [ABOUT_BEN] * 100, ABOUT_BEN, sender=bens) == 0
+
+
 async def test_an_accounts_key_counts_for_few_connections(tmp_path, monkeypatch):
     anns, bens = curve_public_key(ANN.public_key), curve_public_key(BEN.public_key)
     async with node_with_hold(tmp_path, monkeypatch) as node:
