@@ -128,6 +128,9 @@ async def knows_all_credit_notes(runtime: Runtime) -> bool:
     payments, journal = runtime.wallet.payments, runtime.journal
     if payments is None or await journal.notes(LACKING_NOTE):
         return False
+    if await payments.is_up_to_date():
+        return True
+
     if not await payments.is_new() and await _lacks_credit_notes(payments, journal):
         await journal.note(LACKING_NOTE, b"1")
         return False
