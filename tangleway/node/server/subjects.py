@@ -1,7 +1,7 @@
 """Finds the account with money that a connection's questions concern: its *subject*.
 
 A flood can ask the same kinds of questions as a purchase, and just as often. But a purchase moves
-money. So in a crowd, connections with a subject wait in lanes of their own.
+money. So connections with a subject wait in lanes of their own.
 
 Anybody can name an account. But only its owner can connect with its key, and only the owner and its
 sellers can bring a new record of it. So each `Standing` has its own lanes. In each, an account

@@ -22,9 +22,9 @@ from tangleway.node.protocol.codec import Message
 from tangleway.node.server import queries
 from tangleway.node.server.answers import Answers
 from tangleway.node.server.queries import (
+    LANE_REST_FACTOR,
+    LANE_REST_MAX_US,
     LOG_REST_ASKERS_MAX,
-    LOG_REST_FACTOR,
-    LOG_REST_MAX_US,
     QUESTION_SIZE_MAX,
     ROUND_US,
     QueryQueue,
@@ -63,6 +63,12 @@ def asking(
         return waiting.ask(peer, question, [encode(question)])
 
     return waiting, ask
+
+
+@pytest.fixture
+def without_rests(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Leave only overdrafts to limit a crowd, as for one that waits for its answers."""
+    monkeypatch.setattr(queries, "LANE_REST_FACTOR", 0)
 
 
 def test_a_question_is_answered_at_once_while_there_is_time() -> None:
@@ -148,11 +154,11 @@ def test_log_readers_rest_while_others_are_answered() -> None:
     assert waiting.can_answer_now
     assert answered_peers(waiting) == [b"customer"]
 
-    clock.now_us += LOG_REST_FACTOR * ROUND_US
+    clock.now_us += LANE_REST_FACTOR * ROUND_US
     assert answered_peers(waiting) == [b"second"]
 
 
-@pytest.mark.parametrize("step_us", [LOG_REST_MAX_US, -1], ids=["longest rest", "clock set back"])
+@pytest.mark.parametrize("step_us", [LANE_REST_MAX_US, -1], ids=["longest rest", "clock set back"])
 def test_log_readers_never_rest_for_long(step_us: int) -> None:
     """Not even after an answer that took a second."""
     clock = HandClock()
@@ -183,7 +189,23 @@ def test_strangers_do_not_multiply_the_rests_of_a_validator(strangers: int) -> N
             clock.now_us += ROUND_US
             rested_us += ROUND_US
 
-    assert rested_us <= LOG_REST_ASKERS_MAX * LOG_REST_MAX_US
+    assert rested_us <= LOG_REST_ASKERS_MAX * LANE_REST_MAX_US
+
+
+@pytest.mark.parametrize(("connections", "rests"), [(99, False), (100, True)])
+def test_a_crowds_busy_strangers_rest_while_others_are_answered(connections, rests) -> None:
+    waiting, ask = asking(clock := HandClock())
+    waiting._left_us = 0
+    for number in 5 * list(range(connections)):
+        ask(b"%d" % number, ROUND_US)
+
+    assert len(waiting.answer(spent_us=0)) == 1
+    assert waiting.can_answer_now != rests
+    ask(b"validator", 1)
+    assert [b"validator", b"1"] in waiting.answer(spent_us=0) + waiting.answer(spent_us=0)
+
+    clock.now_us += LANE_REST_FACTOR * ROUND_US
+    assert waiting.answer(spent_us=0)
 
 
 def test_connections_that_ask_on_while_they_wait_leave_the_lane_of_newcomers() -> None:
@@ -244,6 +266,7 @@ def test_a_slow_answer_delays_only_its_own_lane(next_round) -> None:
 
 @ROUNDS
 @pytest.mark.parametrize("kinds", [1, 4])
+@pytest.mark.usefixtures("without_rests")
 def test_more_lanes_get_no_more_time(next_round, kinds: int) -> None:
     """Each lane can overdraw once; apart from that, they share the time of the rounds."""
     clock, took_us, rounds = HandClock(), 20 * ROUND_US, 400
@@ -257,6 +280,7 @@ def test_more_lanes_get_no_more_time(next_round, kinds: int) -> None:
     assert 0.8 * rounds * ROUND_US < clock.now_us - began_us <= rounds * ROUND_US + kinds * took_us
 
 
+@pytest.mark.usefixtures("without_rests")
 def test_many_slow_lanes_keep_no_batch_waiting() -> None:
     waiting, _ = asking()
     queue_slow_crowd(waiting, took_us=queries.OVERDRAFTS_MAX_US, kinds=4)
