@@ -208,6 +208,16 @@ def test_a_crowds_busy_strangers_rest_while_others_are_answered(connections, res
     assert waiting.answer(spent_us=0)
 
 
+def test_a_validator_that_repeats_its_question_is_no_busy_stranger() -> None:
+    waiting, _ = asking()
+    waiting._left_us = 0
+    for number in 5 * list(range(queries.STRANGERS_REST_ASKERS_MIN)):
+        waiting.ask(b"%d" % number, AskLog(request=ROUND_US, first=0), [b""])
+
+    assert waiting.answer(spent_us=0)
+    assert waiting.can_answer_now
+
+
 def test_connections_that_ask_on_while_they_wait_leave_the_lane_of_newcomers() -> None:
     waiting, ask = asking()
     ask(b"x", ROUND_US)
