@@ -344,7 +344,7 @@ class Index:
                 after = position
                 yield position
         waiting = self._tail.find(kind, key)
-        yield from np.unique(waiting[waiting > after]).tolist()
+        yield from dict.fromkeys(np.sort(waiting[waiting > after]).tolist())  # `unique` is slow
 
     def last_candidates(self, kind: IndexKind, row: bytes, *, before: int) -> Iterator[int]:
         """Find the last positions of records that may have a certain id, account or parent.

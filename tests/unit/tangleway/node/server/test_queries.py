@@ -23,8 +23,8 @@ from tangleway.node.server import queries
 from tangleway.node.server.answers import Answers
 from tangleway.node.server.queries import (
     LANE_REST_FACTOR,
-    LANE_REST_MAX_US,
     LOG_REST_ASKERS_MAX,
+    LOG_REST_MAX_US,
     QUESTION_SIZE_MAX,
     ROUND_US,
     QueryQueue,
@@ -158,7 +158,7 @@ def test_log_readers_rest_while_others_are_answered() -> None:
     assert answered_peers(waiting) == [b"second"]
 
 
-@pytest.mark.parametrize("step_us", [LANE_REST_MAX_US, -1], ids=["longest rest", "clock set back"])
+@pytest.mark.parametrize("step_us", [LOG_REST_MAX_US, -1], ids=["longest rest", "clock set back"])
 def test_log_readers_never_rest_for_long(step_us: int) -> None:
     """Not even after an answer that took a second."""
     clock = HandClock()
@@ -189,7 +189,7 @@ def test_strangers_do_not_multiply_the_rests_of_a_validator(strangers: int) -> N
             clock.now_us += ROUND_US
             rested_us += ROUND_US
 
-    assert rested_us <= LOG_REST_ASKERS_MAX * LANE_REST_MAX_US
+    assert rested_us <= LOG_REST_ASKERS_MAX * LOG_REST_MAX_US
 
 
 @pytest.mark.parametrize(("connections", "rests"), [(99, False), (100, True)])
@@ -206,6 +206,13 @@ def test_a_crowds_busy_strangers_rest_while_others_are_answered(connections, res
 
     clock.now_us += LANE_REST_FACTOR * ROUND_US
     assert waiting.answer(spent_us=0)
+
+
+def test_busy_strangers_of_several_lanes_rest_together() -> None:
+    waiting, _ = asking()
+    queue_slow_crowd(waiting, took_us=10, kinds=4)
+
+    assert len(waiting.answer_each_lane()) == 1
 
 
 def test_a_validator_that_repeats_its_question_is_no_busy_stranger() -> None:
