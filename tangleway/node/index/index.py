@@ -18,6 +18,7 @@ from itertools import chain
 from pathlib import Path
 
 import numpy as np
+import numpy.typing as npt
 
 from ledger_core import ID_SIZE, Bytes, Hold, Kind, Records
 from tangleway.node.index.pages import (
@@ -340,11 +341,11 @@ class Index:
         key = key_of(row)
         written = self._store.find(kind, key, after=after) if self._covered else ()
         for positions in written:
-            for position in np.unique(positions[positions > after]).tolist():
+            for position in _sorted_unique(positions[positions > after]):
                 after = position
                 yield position
         waiting = self._tail.find(kind, key)
-        yield from dict.fromkeys(np.sort(waiting[waiting > after]).tolist())  # `unique` is slow
+        yield from _sorted_unique(waiting[waiting > after])
 
     def last_candidates(self, kind: IndexKind, row: bytes, *, before: int) -> Iterator[int]:
         """Find the last positions of records that may have a certain id, account or parent.
@@ -364,9 +365,14 @@ class Index:
         waiting = self._tail.find(kind, key)
         written = self._store.find_last(kind, key, before=before) if self._covered else ()
         for positions in chain([waiting], written):
-            for position in np.unique(positions[positions < before])[::-1].tolist():
+            for position in reversed(_sorted_unique(positions[positions < before])):
                 before = position
                 yield position
 
     def close(self) -> None:
         self._store.close()
+
+
+def _sorted_unique(positions: npt.NDArray[np.integer]) -> list[int]:
+    """Return positions in rising order, without duplicates; `np.unique` takes longer."""
+    return list(dict.fromkeys(np.sort(positions).tolist()))
