@@ -90,7 +90,11 @@ async def test_a_key_counts_although_its_questions_came_before_the_crowd(tmp_pat
         node.queries._left_us = 0
         for _ in range(5):
             node.receive([b"car", encode(ABOUT_BEN)], bens)
-        assert place_of_car(node, [ABOUT_BEN] * 100, ABOUT_BEN, sender=bens) == 0
+        for number in range(100):
+            node.receive([b"%d" % number, encode(ABOUT_BEN)])
+
+        # Without its key, only the first would come before the crowd's.
+        assert [answer[0] for answer in node.answer()[:5]] == [b"car"] * 5
 
 
 async def test_an_accounts_key_counts_for_few_connections(tmp_path, monkeypatch):
