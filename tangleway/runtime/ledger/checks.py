@@ -18,7 +18,7 @@ with a RECLAIM the buyer takes back a hold that has expired.
 import asyncio
 import contextlib
 from collections import OrderedDict
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from ledger_core import (
     CLOCK_SKEW_MAX_US,
@@ -89,6 +89,8 @@ class PaymentOutcome:
     """The amount paid. [base units]"""
     credited: int = 0
     """The amount returned by a credit note. [base units]"""
+    position: int | None = field(default=None, compare=False)
+    """The transaction's position on the ledger, if the node has shown it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -336,7 +338,8 @@ class LedgerChecks:
         match await self._questions.transaction(transaction):
             case Found(closing):
                 fact = CLOSING_FACTS[Kind(int(closing.record["kind"]))]
-                return PaymentOutcome(fact, transaction, int(closing.record["amount"]))
+                amount = int(closing.record["amount"])
+                return PaymentOutcome(fact, transaction, amount, position=closing.position)
             case Absent() | Forgotten():  # The node will forget the hold, too.
                 raise UnavailableError("the node does not show yet what closed the hold: ask again")
 
