@@ -106,6 +106,12 @@ QUESTIONS_PER_CONNECTION = TILL_CONNECTION_REQUESTS.most
 """Maximum number of waiting requests per connection. A few are enough, because a car uses a new
 connection for each request."""
 
+NO_MONEY_LANE = "without money"
+"""The lane in which all requests wait that prove no money."""
+
+REFUSED_PROOFS_MAX = 100_000
+"""Number of tokens of refused redemptions that the till remembers: about 10 MB."""
+
 ASKED_NOTE = "till/asked/"
 """Prefix of the journal keys under which earlier versions have saved the requests whose payment may
 be on the ledger."""
@@ -165,6 +171,9 @@ class TillAgent:
         # Held while money or debts change, so that this happens for one request at a time.
         self._lock = asyncio.Lock()
         self._purchases = Turns(1, room=TILL_PURCHASES.most)
+        self._waiting_tokens: set[bytes] = set()
+        """The ids of the tokens in the waiting redemptions that have proved money."""
+        self._refused_proofs: set[bytes] = set()
         self._waiting_peers: dict[bytes, set[bytes]] = {}
         """The connections that wait for an answer, by the id of their request."""
         self.is_old_copy: bool | None = None
@@ -363,8 +372,7 @@ class TillAgent:
         question = read_question(frame)
         if isinstance(question, Purchase):
             return Signed(request_id_of(frame), await self._sell(question, frame))
-        async with self._lock:
-            return Paid(request_id_of(frame), await self._redeem(question, frame))
+        return Paid(request_id_of(frame), await self._redeem_in_turn(question, frame))
 
     async def _sell(self, purchase: Purchase, frame: bytes) -> tuple[bytes, ...]:
         """Sign tokens once their payment is on the ledger."""
@@ -404,7 +412,7 @@ class TillAgent:
         has_money = await sale_of(payment, runtime.journal) is not None
         with contextlib.suppress(RefusedError):  # The node's refusal says nothing about a purchase.
             has_money = has_money or (await runtime.ledger.account(issuer)).balance >= amount
-        return f"account {issuer.hex()}" if has_money else "without money"
+        return f"account {issuer.hex()}" if has_money else NO_MONEY_LANE
 
     async def _sign_once(
         self, payment: Records, keys: list[SecretKey], hidden: tuple[bytes, ...]
@@ -511,6 +519,50 @@ class TillAgent:
             raise RefusedError("this till gives no change: pay with whole trip tokens")
         value = self._settings.value
         return value * tokens + (value // self._change * change if change else 0)
+
+    async def _redeem_in_turn(self, redemption: Redemption, frame: bytes) -> bytes:
+        """Let a redemption pass those without money if one of its tokens is a *proof* of money.
+
+        A refusal takes hundreds of checks, and costs its sender no token. So a token is in only
+        one request that passes, and after a refusal it is no proof again.
+
+        Raises:
+            QueueFullError: It proves no money, and there is no room to wait.
+        """
+        request_id, tokens = request_id_of(frame), self._spent.with_epochs(redemption.tokens)
+        proof = next((each for each in tokens if each.id not in self._refused_proofs), None)
+        if proof is not None and await self._has_value(proof, request_id):
+            saved = await self._spent.payment(request_id, tokens)
+            if saved is not None and saved.is_paid:
+                return saved.record
+            if self._waiting_tokens.isdisjoint(token.id for token in tokens):
+                return await self._redeem_with_proof(redemption, frame, proof)
+
+        async with self._purchases.turn(NO_MONEY_LANE), self._lock:
+            return await self._redeem(redemption, frame)
+
+    async def _redeem_with_proof(self, redemption: Redemption, frame: bytes, proof: Token) -> bytes:
+        ids = {token.id for token in redemption.tokens}
+        self._waiting_tokens |= ids
+        try:
+            async with self._lock:
+                return await self._redeem(redemption, frame)
+        except RefusedError:
+            if len(self._refused_proofs) >= REFUSED_PROOFS_MAX:
+                self._refused_proofs.clear()
+            self._refused_proofs.add(proof.id)
+            raise
+        finally:
+            self._waiting_tokens -= ids
+
+    async def _has_value(self, token: Token, request_id: bytes) -> bool:
+        """Return whether this till has signed a token, and no other request has spent it."""
+        try:
+            self._check_token(token)
+            await self._spent.check_unspent((token,), request_id)
+        except RefusedError:
+            return False
+        return True
 
     async def _redeem(self, redemption: Redemption, frame: bytes) -> bytes:
         """Pay the value of tokens to an account, once, and return the signed payment."""

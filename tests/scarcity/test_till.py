@@ -1,16 +1,20 @@
 """Whatever strangers repeat at a till, a car gets its trip tokens."""
 
+import asyncio
 from unittest import mock
 
 import msgspec
+import pytest
 
 from ledger_core import transfer
 from tangleway import limits
 from tangleway.till import till as tills
 from tangleway.till.blind_signatures import SecretKey
+from tangleway.till.errors import ForgedTokenError
 from tangleway.till.key_epochs import issue_at
-from tangleway.till.messages import Purchase, digest_of
-from tests.market.test_till import VALUE, open_till, purse
+from tangleway.till.messages import Purchase, Redemption, digest_of
+from tangleway.till.purse import _read_token
+from tests.market.test_till import VALUE, open_till, purse, trip
 from tests.market.test_till_thieves import bare_token, payment_for
 from tests.market.town import key_of
 from tests.scarcity.repeating import key, repeated
@@ -75,3 +79,59 @@ async def test_one_paid_purchase_in_new_spellings(flood, town) -> None:
 
     assert waited_us < 2_000_000
     assert (signing.call_count, town.balance("till")) == (2, 2 * VALUE)
+
+
+@pytest.mark.parametrize("forged", [0, -1, None], ids=["first forged", "last forged", "spent"])
+@repeated(limits.TILL_PURCHASES, short=100)
+async def test_returns_that_are_refused(flood, town, forged) -> None:
+    """Each names another account, and costs no token. They arrive while the till is busy."""
+    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+        await tokens.buy(anna.wallet, 3)
+        shown = [_read_token(entry) for _, entry in await tokens._all_entries()]
+        own = shown.pop()
+        if forged is None:
+            await till.answer(msgspec.msgpack.encode(Redemption(tuple(shown), trip(0))))
+        else:
+            shown[forged] = msgspec.structs.replace(shown[forged], signature=own.signature)
+
+        (advert,) = await anna.discovery.find(tills.TILL_ROLE, 10)
+        *lines, car = (
+            anna.transport.connect(advert.endpoint, advert.public_key)
+            for _ in range(flood.keys + 1)
+        )
+        with mock.patch.object(till, "_redeem", wraps=till._redeem) as redeem:
+            async with till._lock:
+                for number, owner in enumerate(flood.owners()):
+                    request = Redemption(tuple(shown), key(number).public_key)
+                    await lines[owner].send(msgspec.msgpack.encode(request))
+                await town.clock.sleep(1)
+                await car.send(msgspec.msgpack.encode(Redemption((own,), trip(1))))
+                await town.clock.sleep(1)
+            await town.clock.sleep(5)
+
+    assert town.balance("trip 1") == VALUE
+    assert trip(1) in [call.args[0].account for call in redeem.call_args_list[:3]]
+
+
+async def test_paid_and_refused_returns_get_no_place_before_others(town) -> None:
+    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+        await tokens.buy(anna.wallet, 3)
+        first, second, third = (_read_token(entry) for _, entry in await tokens._all_entries())
+        forged = msgspec.structs.replace(third, signature=first.signature)
+        paid = msgspec.msgpack.encode(Redemption((first,), trip(0)))
+        refused = msgspec.msgpack.encode(Redemption((second, forged), trip(0)))
+
+        answer = await till.answer(paid)
+        async with till._lock:
+            assert await till.answer(paid) == answer
+
+        async with till._purchases.turn("another buyer"):
+            with pytest.raises(ForgedTokenError):
+                await till.answer(refused)
+            again = asyncio.create_task(till.answer(refused))
+            await till.answer(msgspec.msgpack.encode(Redemption((second, third), trip(1))))
+            await town.clock.sleep(1)
+            assert till._purchases.waiting == 1
+
+        await asyncio.gather(again, return_exceptions=True)
+    assert (town.balance("trip 0"), town.balance("trip 1")) == (VALUE, 2 * VALUE)

@@ -230,6 +230,11 @@ class Node:
         self._indexer.catch_up()
         return self._evidence
 
+    def forget_if_crowded_out(self, message: Message) -> bool:
+        """Forget a question that can get no room, and return whether; try this before `receive`."""
+        peer, *frames = message
+        return len(frames) == 1 and self.queries.forget_if_crowded_out(peer)  # Records need two.
+
     def receive(self, message: Message, sender: bytes = b"") -> Message | None:
         """Process a request.
 
@@ -402,9 +407,6 @@ class Node:
         )
 
     def _handle(self, peer: bytes, frames: list[bytes], sender: bytes) -> Message | None:
-        if len(frames) == 1 and self.queries.forget_if_crowded_out(peer):  # Records need two.
-            return None
-
         request = receive_request(frames)
         if isinstance(request, SubmitRecords):
             if len(frames) > 1 and self._admission.is_crowded_out(peer, frames[1]):
