@@ -74,6 +74,9 @@ SITE = f"mill@{SITE_KEY.public_key.hex()[:16]}"
 POWER_W = 150_000
 """Enough for the first watt-hours at the first meter reading."""
 
+AS_NEW_LEDGERS = "settle_by_payee = true"
+"""The setting that `tangleway ledger new` writes."""
+
 LOG_SIZE_MAX = 1_000_000
 """More than honest purchases write in a minute, and far less than a line for each request."""
 
@@ -210,7 +213,7 @@ class Street:
 @asynccontextmanager
 async def open_street(folder, server_program, *, has_kiosk, other_places=()):
     async with mosquitto(server_program("mosquitto"), folder, free_port()) as broker:
-        with live_node(folder / "node") as node, ExitStack() as processes:
+        with live_node(folder / "node", settings=AS_NEW_LEDGERS) as node, ExitStack() as processes:
             ports = {door: free_port() for door in ("site", "ocpp", "kiosk")}
             ports["node"] = int(node.endpoint.rpartition(":")[2])
             grants = [Grant(each.public_key, STAKE.most) for each in ACCOUNTS]

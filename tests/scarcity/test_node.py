@@ -8,18 +8,29 @@ from itertools import cycle
 import pytest
 import zmq
 
-from ledger_core import Verdict
+from ledger_core import Verdict, hold, release, transfer
 from tangleway import limits
 from tangleway.connections import ZmqConnectionLimit, allow_many_files
 from tangleway.node.errors import RequestRefusedError
 from tangleway.node.protocol import POSITION_SIZE, bind, client_socket, connect, server_socket
-from tangleway.node.server import AdmissionQueue, queries, server
+from tangleway.node.server import AdmissionQueue, period_stakes, queries, server, stakes
 from tests.patience import until
 from tests.scarcity.repeating import key, repeated
 from tests.unit.tangleway.node.server.test_admission import crowd_of_issuers
 from tests.unit.tangleway.node.server.test_queries import asking
-from tests.unit.tangleway.node.server.test_stakes import EVE, held, metered
-from tests.unit.tangleway.node.street import ANN, BEN, pay, submission, submit
+from tests.unit.tangleway.node.server.test_stakes import DAY_US, EVE, held, metered
+from tests.unit.tangleway.node.street import (
+    ANN,
+    BEN,
+    HandClock,
+    id_of,
+    pay,
+    signed,
+    submission,
+    submit,
+)
+
+MINUTE_US = 60_000_000
 
 
 @repeated(limits.LANE_RECORDS, limits.ROOM_RECORDS)
@@ -168,6 +179,20 @@ def test_waiting_questions(flood, monkeypatch) -> None:
     assert [b"car", b"1"] in [answer for _ in range(3) for answer in waiting.answer(spent_us=0)]
 
 
+@repeated(limits.WAITING_ASKERS)
+def test_only_a_crowd_rests_and_a_car_is_answered_meanwhile(flood) -> None:
+    waiting, ask = asking(HandClock())
+    ask(b"first", queries.ROUND_US)
+    for owner in flood.owners() * (1 if flood.keys == 1 else 4):
+        ask(b"%d" % owner, queries.ROUND_US)
+
+    assert waiting.forget_if_crowded_out(b"0") == (flood.keys > 1), "although there is room"
+    assert waiting.answer(spent_us=0)
+    assert waiting.can_answer_now == (flood.keys == 1)
+    ask(b"car", 1)
+    assert [b"car", b"1"] in waiting.answer(spent_us=0) + waiting.answer(spent_us=0)
+
+
 class Unread:
     """A ROUTER socket on which only the car reads its replies."""
 
@@ -250,6 +275,11 @@ async def fund(door, flood) -> None:
     assert set((await submit(door.node, payments)).verdicts) == {Verdict.ACCEPTED}
 
 
+def lent_to(flood) -> int:
+    """Return how many stakes Eve lends: she has one, and a single key is soon no longer fresh."""
+    return int(flood.keys > 1)
+
+
 async def accepted_of(flood, send) -> int:
     """Let each key call `send` with its next sequence number; return how often it was accepted."""
     sequences = [0] * flood.keys
@@ -269,7 +299,7 @@ async def test_new_accounts(flood, tmp_path) -> None:
         async def open_account(payer, sequence):
             return await door.send(pay(payer, next(fresh), sequence=sequence))
 
-        assert await accepted_of(flood, open_account) == 10
+        assert await accepted_of(flood, open_account) == 10 + lent_to(flood)
         assert await open_account(BEN, 0) is Verdict.ACCEPTED
 
 
@@ -278,8 +308,58 @@ async def test_small_holds(flood, tmp_path) -> None:
     async with metered(tmp_path, open_holds=10) as door:
         await fund(door, flood)
 
-        assert await accepted_of(flood, lambda *signer: door.send(held(*signer))) == 10
+        accepted = await accepted_of(flood, lambda *signer: door.send(held(*signer)))
+        assert accepted == 10 + lent_to(flood)
         assert await door.send(held(BEN, 0)) is Verdict.ACCEPTED
+
+
+@repeated(limits.STAKED_HOLDS, short=50)
+async def test_small_holds_with_one_stake_for_hours(flood, tmp_path, monkeypatch) -> None:
+    """Eve tries once a minute. After each hold, she passes her money on to her next key."""
+    monkeypatch.setattr(stakes, "STAKED_HOLDS", limits.STAKED_HOLDS._replace(most=3))
+    async with metered(tmp_path, open_holds=0) as door:
+        ledger, payer = door.node._ledger, EVE
+
+        def wait_a_minute():
+            door.clock.now_us += MINUTE_US
+            door.node.gate.check()  # Otherwise the node takes it for an outage.
+
+        async def send(build, issuer, target, amount):
+            fields = {"target": target.public_key, "amount": amount, "issued_at": door.clock.now_us}
+            sequence = ledger.next_sequence(issuer.public_key)
+            return await door.send(signed(build, issuer, sequence=sequence, **fields))
+
+        for owner in flood.owners():
+            wait_a_minute()
+            if await send(hold, payer, ANN, 1) is Verdict.ACCEPTED and flood.keys > 1:
+                await send(transfer, payer, key(owner), ledger.balance(payer.public_key))
+                payer = key(owner)
+
+        assert ledger.open_hold_count == 3 + 1 + lent_to(flood)
+        assert await send(hold, BEN, ANN, 1) is Verdict.ACCEPTED
+        assert await send(hold, payer, ANN, stakes.SMALL_HOLD) is Verdict.ACCEPTED
+
+        for _ in range(DAY_US // MINUTE_US):
+            wait_a_minute()
+        assert await send(hold, payer, ANN, 1) is Verdict.ACCEPTED
+
+
+@repeated(limits.LENT_STAKES, short=50)
+async def test_holds_of_accounts_that_a_till_has_paid(flood, tmp_path, monkeypatch) -> None:
+    """Ann is the till. Ben's kiosk pays for a stay, which returns the rest to a new account."""
+    monkeypatch.setattr(period_stakes, "STAKE", limits.STAKE._replace(most=1_000))
+    async with metered(tmp_path, open_holds=0, accounts_per_day=2) as door:
+        for owner in range(flood.keys):
+            await door.send(pay(ANN, key(owner), sequence=2 + owner, amount=100))
+
+        accepted = await accepted_of(flood, lambda *signer: door.send(held(*signer)))
+        assert accepted == (8 if flood.keys == 1 else min(flood.times, limits.LENT_STAKES.most))
+
+        stay = key(-1)
+        records = pay(BEN, stay, amount=500), held(stay, 0), pay(stay, key(-2), sequence=1)
+        for record in (*records, held(BEN, 1)):
+            assert await door.send(record) is Verdict.ACCEPTED
+        assert await door.send(held(key(-2), 0)) is Verdict.BUSY
 
 
 @repeated(limits.FREE_PAYLOAD_BYTES, short=50)
@@ -287,7 +367,7 @@ async def test_payloads(flood, tmp_path) -> None:
     async with metered(tmp_path, payload_bytes_per_day=10_000) as door:
         await fund(door, flood)
 
-        assert await accepted_of(flood, door.store) == 10
+        assert await accepted_of(flood, door.store) == 10 + lent_to(flood)
         assert await door.store(BEN, 0) is Verdict.ACCEPTED
 
 
@@ -299,3 +379,26 @@ async def test_payloads_on_a_small_disk(flood, tmp_path) -> None:
 
         assert 0 < await accepted_of(flood, door.store) <= 10
         assert await door.send(pay(BEN, ANN)) is Verdict.ACCEPTED
+
+
+@repeated(limits.FULL_DISK_RECORDS, short=50)
+async def test_payments_on_a_nearly_full_disk(flood, tmp_path, monkeypatch) -> None:
+    """An account with money still pays, a seller without any closes a hold, and room ends it."""
+    monkeypatch.setattr(stakes, "FULL_DISK_RECORDS", limits.FULL_DISK_RECORDS._replace(most=10))
+    monkeypatch.setattr(stakes, "RECOUNT_RECORDS", 1)
+    async with metered(tmp_path) as door:
+        await fund(door, flood)
+        door.is_disk_nearly_full = True
+
+        async def pay_eve(payer, sequence):
+            return await door.send(pay(payer, EVE, sequence=sequence))
+
+        assert await accepted_of(flood, pay_eve) == 10 + lent_to(flood)
+        purchase = signed(hold, BEN, target=key(0).public_key, amount=50_000, sequence=0)
+        for record in (purchase, signed(release, key(0), hold_id=id_of(purchase))):
+            assert await door.send(record) is Verdict.ACCEPTED
+
+        sequence = 10 if flood.keys == 1 else 1
+        assert await pay_eve(key(0), sequence) is Verdict.BUSY
+        door.is_disk_nearly_full = False
+        assert await pay_eve(key(0), sequence) is Verdict.ACCEPTED

@@ -5,7 +5,7 @@ from contextlib import aclosing
 import msgspec
 import pytest
 
-from tangleway.kiosk import LinkedIds
+from tangleway.kiosk import LinkedIds, SaleStage
 from tangleway.kiosk.readers import CardReaders
 from tangleway.kiosk.seller_offers import QUOTE_S
 from tangleway.runtime import ManualClock, MemoryJournal, SeenCars
@@ -68,4 +68,26 @@ async def test_purchases_that_are_stopped_at_once(flood, town) -> None:
 
         assert len(town.ledger.records) == records
         assert town.balance("kiosk") == GRANT
+        await at.park(await at.card())
+
+
+@pytest.mark.heavy
+@repeated(short=10)
+async def test_purchases_that_are_stopped_once_money_has_moved(flood, town) -> None:
+    """No car comes. The kiosk gets its money back, and a visitor parks."""
+    playing = town.playing(limit_s=10**6, step_s=1)
+    async with playing, open_shop(town, SQUARE), town_kiosk(town, "square") as at:
+        cards = [await at.card() for _ in range(flood.keys)]
+        for number, owner in enumerate(flood.owners()):
+            await town.clock.sleep(QUOTE_S)
+            shown = await at.kiosk.quote("square", "", time_s=DAY_S)
+            live = await at.kiosk.begin(str(number), cards[owner], shown)
+            while live.sale.stage is SaleStage.RESERVING:
+                await town.clock.sleep(0.05)
+            assert town.balance("kiosk") < GRANT
+
+            live.stop()
+            await live.is_over.wait()
+            assert town.balance("kiosk") == GRANT
+
         await at.park(await at.card())

@@ -146,13 +146,18 @@ class Pruner:
     def spare_bytes(self, wanted: PruneSettings) -> int:
         """Return how much payloads may add to the disk; negative if it is too full. [bytes]"""
         disk = shutil.disk_usage(self._data)
-        spare = disk.free - min(disk.total // FREE_SHARE, DISK_KEPT_FREE.most)
+        spare = disk.free - _kept_free(disk.total)
         if wanted.budget_bytes is None:
             return spare
         try:
             return min(spare, wanted.budget_bytes - self.disk_bytes)
         except FileNotFoundError:  # Another thread is replacing a file.
             return -1
+
+    def is_disk_nearly_full(self) -> bool:
+        """Return whether half of the space that payloads leave free is used up, too."""
+        disk = shutil.disk_usage(self._data)
+        return disk.free < _kept_free(disk.total) // 2
 
     def is_due(self, wanted: PruneSettings) -> bool:
         """Return quickly whether there is something to delete."""
@@ -387,6 +392,11 @@ class Pruner:
             digest=self._state.log.digest_before(self._ids.tree.size) or b"",
         )
         await asyncio.to_thread(self._snapshots.folder.save_beginning, beginning)
+
+
+def _kept_free(total_bytes: int) -> int:
+    """Return how much of a disk of this size payloads leave free. [bytes]"""
+    return min(total_bytes // FREE_SHARE, DISK_KEPT_FREE.most)
 
 
 def _ids_max(wanted: PruneSettings | None) -> int:

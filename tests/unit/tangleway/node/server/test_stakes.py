@@ -45,12 +45,14 @@ class Door:
     node: Node
     clock: HandClock
     spare_bytes: int = 10**9
+    is_disk_nearly_full: bool = False
 
     async def send(self, record: Records, payloads: Mapping[int, bytes] | None = None) -> Verdict:
         answer = self.node.receive(request([record], payloads=payloads))
         while self.node.has_records:
             [answer] = await self.node.judge_batch()
             self.node.finish_batch()
+        self.node.answer_briefly()  # Like a client's next question, this updates the index.
         return read_verdicts(answer).verdicts[0]
 
     async def store(self, issuer: KeyPair, sequence: int) -> Verdict:
@@ -63,14 +65,16 @@ class Door:
 @asynccontextmanager
 async def metered(path: Path, **limits: int) -> AsyncIterator[Door]:
     """Run a node at which Eve and Ben have two stakes each; Ann's next number is 2."""
-    clock = HandClock()
+    clock, door = HandClock(), None
     async with opened(path, clock) as state:
         with notary_of(state, path, clock=clock) as notary:
             stakes = StakeMeter(
                 state.ledger,
                 LimitSettings(**limits),
+                lookups=state.lookups,
                 clock=clock,
                 spare_bytes=lambda: door.spare_bytes,
+                is_disk_nearly_full=lambda: door is not None and door.is_disk_nearly_full,
             )
             node = Node(
                 state,
@@ -91,6 +95,12 @@ def held(payer: KeyPair, sequence: int, *, amount: int = 1) -> Records:
     return signed(hold, payer, target=ANN.public_key, amount=amount, sequence=sequence)
 
 
+async def open_without_stakes(door: Door, account: KeyPair) -> None:
+    """Let Eve pay an account, and keep too little to lend it a stake."""
+    for payment in (pay(EVE, BEN, amount=STAKE.most), pay(EVE, account, sequence=1, amount=5)):
+        assert await door.send(payment) is Verdict.ACCEPTED
+
+
 async def test_one_key_opens_only_the_accounts_of_its_stake(tmp_path: Path) -> None:
     async with metered(tmp_path, accounts_per_day=5) as door:
         opened_count = 0
@@ -108,7 +118,9 @@ async def test_money_that_is_passed_on_is_no_new_stake(tmp_path: Path) -> None:
     """Each new account would open the next; an honest one may do so in the next period."""
     async with metered(tmp_path, accounts_per_day=2) as door:
         assert await door.send(pay(EVE, key(0), amount=2 * STAKE.most)) is Verdict.ACCEPTED
-        onward = pay(key(0), key(1), amount=2 * STAKE.most)
+        borrowing = pay(key(0), key(1), amount=2 * STAKE.most)
+        assert await door.send(borrowing) is Verdict.ACCEPTED
+        onward = pay(key(1), key(2), amount=2 * STAKE.most)
         assert await door.send(onward) is Verdict.BUSY
         door.clock.now_us += PERIOD_US
         assert await door.send(onward) is Verdict.ACCEPTED
@@ -116,7 +128,7 @@ async def test_money_that_is_passed_on_is_no_new_stake(tmp_path: Path) -> None:
 
 async def test_each_day_has_its_free_accounts(tmp_path: Path) -> None:
     async with metered(tmp_path, accounts_per_day=3) as door:
-        assert await door.send(pay(EVE, key(0), amount=5)) is Verdict.ACCEPTED
+        await open_without_stakes(door, key(0))
         assert await door.send(pay(key(0), key(1))) is Verdict.BUSY
         door.clock.now_us += DAY_US
         for _ in range(2):  # After such a pause, the ledger's time follows with the second batch.
@@ -125,13 +137,13 @@ async def test_each_day_has_its_free_accounts(tmp_path: Path) -> None:
 
 
 @pytest.mark.heavy
-async def test_a_thousand_keys_get_no_more_holds_than_one(tmp_path: Path) -> None:
+async def test_a_thousand_keys_get_only_the_holds_of_their_money(tmp_path: Path) -> None:
     """A fleet's real holds need no stake, and a small hold of an account with money gets one."""
     keys = [key(number) for number in range(TRIES)]
     async with metered(tmp_path, open_holds=10) as door:
         await submit(door.node, [pay(EVE, each, sequence=at) for at, each in enumerate(keys)])
         verdicts = [await door.send(held(each, 0)) for each in keys]
-        assert verdicts == [Verdict.ACCEPTED] * 10 + [Verdict.BUSY] * (TRIES - 10)
+        assert verdicts == [Verdict.ACCEPTED] * 11 + [Verdict.BUSY] * (TRIES - 11), "Eve lends one"
 
         fleet = [held(ANN, 2 + number, amount=SMALL_HOLD) for number in range(50)]
         assert set((await submit(door.node, fleet)).verdicts) == {Verdict.ACCEPTED}
@@ -140,7 +152,7 @@ async def test_a_thousand_keys_get_no_more_holds_than_one(tmp_path: Path) -> Non
 
 async def test_closed_holds_make_room(tmp_path: Path) -> None:
     async with metered(tmp_path, open_holds=1) as door:
-        assert await door.send(pay(EVE, key(0), amount=5)) is Verdict.ACCEPTED
+        await open_without_stakes(door, key(0))
         first, second = held(key(0), 0), held(key(0), 1)
         assert [await door.send(each) for each in (first, second, first)] == [
             Verdict.ACCEPTED,

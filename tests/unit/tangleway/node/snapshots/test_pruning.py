@@ -2,6 +2,7 @@
 
 from hashlib import sha256
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -133,6 +134,18 @@ async def store_payloads(street: Street, count: int) -> list[Records]:
         await street.node.judge_batch()
         street.node.finish_batch()
     return records
+
+
+@pytest.mark.parametrize(("total", "kept"), [(10**9, 10**8), (10**12, 5 * 10**8)])
+async def test_a_disk_is_nearly_full_in_its_last_tenth_or_500_mb(
+    tmp_path, monkeypatch, total, kept
+) -> None:
+    async with small_street(tmp_path, POLICY) as street:
+        usage = SimpleNamespace(total=total, free=kept)
+        monkeypatch.setattr("shutil.disk_usage", lambda _: usage)
+        assert not street.pruner.is_disk_nearly_full()
+        usage.free -= 1
+        assert street.pruner.is_disk_nearly_full()
 
 
 async def test_payloads_need_no_snapshot_to_go(tmp_path: Path) -> None:
