@@ -521,10 +521,10 @@ class TillAgent:
         return value * tokens + (value // self._change * change if change else 0)
 
     async def _redeem_in_turn(self, redemption: Redemption, frame: bytes) -> bytes:
-        """Let a redemption pass those without money if one of its tokens is a *proof* of money.
+        """Let a redemption pass those without money if its first token is a *proof* of money.
 
         A refusal takes hundreds of checks, and costs its sender no token. So a token is in only
-        one request that passes, and after a refusal it is no proof again.
+        one request that passes, and after a refusal the next token must be the proof.
 
         Raises:
             QueueFullError: It proves no money, and there is no room to wait.

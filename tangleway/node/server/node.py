@@ -232,8 +232,8 @@ class Node:
 
     def forget_if_crowded_out(self, message: Message) -> bool:
         """Forget a question that can get no room, and return whether; try this before `receive`."""
-        peer, *frames = message
-        return len(frames) == 1 and self.queries.forget_if_crowded_out(peer)  # Records need two.
+        has_only_header = not message[2:]  # Records need another frame.
+        return has_only_header and self.queries.forget_if_crowded_out(message[0])
 
     def receive(self, message: Message, sender: bytes = b"") -> Message | None:
         """Process a request.
@@ -461,6 +461,7 @@ class Node:
             submission, waiting_cost=self._admission.cost
         ):
             submission.turn_away(Verdict.BUSY, RETRY_AFTER_MAX_S)
+            self._indexer.catch_up()  # so that the next attempt finds a fresh account's opener
         is_queued = submission.unanswered > 0 and self._admission.admit(
             submission,
             self._classifier.lane(submission),

@@ -98,6 +98,8 @@ class PeriodStakes:
         """Return who paid an account first; the account itself if the node does not know."""
         if account not in self._openers:
             history = self._lookups.history(account, after=-1, limit=1)
-            is_paid = history and history[0].record[KIND] == Kind.TRANSFER
-            self._openers[account] = history[0].record[ISSUER] if is_paid else account
+            if not history:  # The index may be behind, so this is not remembered.
+                return account
+            first = history[0].record
+            self._openers[account] = first[ISSUER] if first[KIND] == Kind.TRANSFER else account
         return self._openers[account]

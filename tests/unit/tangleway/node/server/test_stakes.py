@@ -52,7 +52,6 @@ class Door:
         while self.node.has_records:
             [answer] = await self.node.judge_batch()
             self.node.finish_batch()
-        self.node.answer_briefly()  # Like a client's next question, this updates the index.
         return read_verdicts(answer).verdicts[0]
 
     async def store(self, issuer: KeyPair, sequence: int) -> Verdict:
@@ -124,6 +123,14 @@ async def test_money_that_is_passed_on_is_no_new_stake(tmp_path: Path) -> None:
         assert await door.send(onward) is Verdict.BUSY
         door.clock.now_us += PERIOD_US
         assert await door.send(onward) is Verdict.ACCEPTED
+
+
+async def test_a_fresh_account_borrows_although_the_index_was_behind(tmp_path: Path) -> None:
+    async with metered(tmp_path, open_holds=0) as door:
+        door.node._indexer._count_max = 100  # as with a window of the usual size
+        await door.send(pay(BEN, key(0), amount=5))
+        assert await door.send(held(key(0), 0)) is Verdict.BUSY
+        assert await door.send(held(key(0), 0)) is Verdict.ACCEPTED
 
 
 async def test_each_day_has_its_free_accounts(tmp_path: Path) -> None:
