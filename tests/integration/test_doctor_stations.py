@@ -43,7 +43,7 @@ async def test_a_station_passes_but_for_its_clock(kind: str, protocol: str, name
         found = await checkup.run()
     checks = {check.name: check for check in found.checks}
     wrong = {name for name, check in checks.items() if check.verdict is not CheckVerdict.OK}
-    assert wrong == {"clock"}, found
+    assert wrong == {"clock"}, [checks[name].text for name in wrong]
     assert checks["clock"].measured == pytest.approx(3_600, abs=5)
     assert checks["protocol"].text.startswith(name)
     assert {"meter", "limit", "limit_dies", "reconnect", "fallback"} <= checks.keys()

@@ -273,17 +273,21 @@ def test_no_energy_and_no_money_appears(seed, divided):
 
 
 @pytest.mark.heavy
-def test_a_year_of_200_members_takes_seconds_and_little_memory():
-    def year():
-        return [
-            month_bills(*large_month(f"2026-{number:02}", 200, seed=number), {})
-            for number in range(1, 13)
-        ]
+def test_time_grows_with_the_members_alone():
+    """Eight times as many take eight times as long, whatever the machine's speed."""
 
-    began_s = time.process_time()
-    assert sum(len(month.bills) for month in year()) == 2_400
-    assert time.process_time() - began_s < 5
+    def took_s(members):
+        settings, readings = large_month("2026-01", members, seed=1)
+        began_s = time.process_time()
+        assert len(month_bills(settings, readings, {}).bills) == members
+        return time.process_time() - began_s
 
+    few_s, many_s = (min(took_s(members) for _ in range(3)) for members in (50, 400))
+    assert many_s < 3 * 8 * few_s
+
+
+@pytest.mark.heavy
+def test_a_month_of_200_members_takes_little_memory():
     tracemalloc.start()
     try:
         month_bills(*large_month("2026-01", 200, seed=1), {})
