@@ -57,6 +57,11 @@ def questions(key, _answer):
     return [encode(AskAccount(request=next(NUMBERS), public_key=key.public_key))]
 
 
+def padded_questions(key, answer):
+    """Add an empty frame, so that a question looks like a submission until it is decoded."""
+    return [*questions(key, answer), b""]
+
+
 def varied_questions(key, _answer):
     """Ask what a purchase asks, and only after each answer, so as to wait in the same lanes."""
     number, unknown = next(NUMBERS), os.urandom(32)
@@ -178,6 +183,7 @@ ZMQ_HABITS = {
     for each in (
         idle,
         questions,
+        padded_questions,
         varied_questions,
         questions_about_others,
         histories,

@@ -49,6 +49,7 @@ HABITS = {
         "silent",
         "idle",
         "questions",
+        "padded_questions",
         "histories",
         "records",
         "accounts_records",

@@ -12,7 +12,15 @@ from ledger_core import Verdict, hold, release, transfer
 from tangleway import limits
 from tangleway.connections import ZmqConnectionLimit, allow_many_files
 from tangleway.node.errors import RequestRefusedError
-from tangleway.node.protocol import POSITION_SIZE, bind, client_socket, connect, server_socket
+from tangleway.node.protocol import (
+    POSITION_SIZE,
+    AskInfo,
+    bind,
+    client_socket,
+    connect,
+    encode,
+    server_socket,
+)
 from tangleway.node.server import AdmissionQueue, period_stakes, queries, server, stakes
 from tests.patience import until
 from tests.scarcity.repeating import key, repeated
@@ -25,6 +33,7 @@ from tests.unit.tangleway.node.street import (
     HandClock,
     id_of,
     pay,
+    running,
     signed,
     submission,
     submit,
@@ -191,6 +200,18 @@ def test_only_a_crowd_rests_and_a_car_is_answered_meanwhile(flood) -> None:
     assert waiting.can_answer_now == (flood.keys == 1)
     ask(b"car", 1)
     assert [b"car", b"1"] in waiting.answer(spent_us=0) + waiting.answer(spent_us=0)
+
+
+@pytest.mark.parametrize("padding", [[], [b""]], ids=["plain", "with an empty frame"])
+async def test_further_frames_get_a_busy_stranger_no_more_room(tmp_path, padding) -> None:
+    question, crowd = encode(AskInfo(request=1)), limits.WAITING_ASKERS.most
+    async with running(tmp_path) as node:
+        node.queries._left_us = 0
+        for peer in [b"%d" % number for number in range(crowd)] * 10:
+            if not node.forget_if_crowded_out(message := [peer, question, *padding]):
+                node.receive(message)
+
+        assert node.queries.waiting == crowd * queries.STRANGER_QUESTIONS_MAX
 
 
 class Unread:

@@ -415,6 +415,10 @@ class Node:
             if self._limits is not None:
                 self._limits.check(submission.records)
             return self._submit(submission, sender)
+
+        # With further frames, a question has passed `forget_if_crowded_out` like a submission.
+        if len(frames) > 1 and self.queries.forget_if_crowded_out(peer):
+            return None
         if isinstance(request, OF_THE_LATEST):
             if not self.gate.may_serve():
                 return None
