@@ -14,8 +14,10 @@ from tests.market.town import GRANT
 from tests.market.town_kiosk import town_kiosk
 from tests.scarcity.repeating import repeated
 from tests.unit.tangleway.kiosk.test_linked_ids import AT, OUTLET, TAG, confirm
+from tests.unit.tangleway.kiosk.test_locked_in import SENSED
 from tests.unit.tangleway.kiosk.test_readers import TAP, TWO, link, linked_ids
 from tests.unit.tangleway.kiosk.test_refused_purchases import DAY_S, SQUARE
+from tests.visitor_phone import phone_of
 
 
 @repeated(short=20)
@@ -90,4 +92,34 @@ async def test_purchases_that_are_stopped_once_money_has_moved(flood, town) -> N
             await live.is_over.wait()
             assert town.balance("kiosk") == GRANT
 
+        await at.park(await at.card())
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("balance", [GRANT // 4, 200], ids=["full cards", "nearly empty cards"])
+@repeated(short=3)
+async def test_stays_that_are_stopped_after_the_entry(flood, town, tmp_path, balance) -> None:
+    """No car comes to the exit. The kiosk keeps a day's price for each, which their cards cover."""
+    square = msgspec.structs.replace(SQUARE, bays=flood.keys + 1, exit=SENSED)
+    await town.grant("kiosk", flood.keys * balance + GRANT)  # It covers all cards, and no more.
+    async with (
+        town.playing(limit_s=10**6, step_s=1),
+        open_shop(town, square),
+        town_kiosk(town, "square") as at,
+        at.phones(tmp_path) as settings,
+    ):
+        codes = [await at.cards.issue(balance) for _ in range(flood.keys)]
+        for owner in flood.owners():
+            async with phone_of(settings) as phone:
+                await phone.load("/at/square?hours=24")
+                await phone.tap(code=codes[owner])
+            if live := at.kiosk.live(phone.address.rpartition("/")[2]):
+                while not (live.is_over.is_set() or (live.progress and live.progress.has_begun)):
+                    await town.clock.sleep(0.25)
+                live.stop()
+                await live.is_over.wait()
+
+        kept = at.kiosk.sales.kept_for_exits()
+        assert kept <= flood.keys * balance
+        assert bool(kept) == (balance > 200)
         await at.park(await at.card())
