@@ -49,7 +49,7 @@ from ledger_core import (
     parse_records,
     verify_signature,
 )
-from tangleway.limits import TILL_CONNECTION_REQUESTS, TILL_PURCHASES, TILL_REQUESTS
+from tangleway.limits import TILL_CONNECTION_REQUESTS, TILL_PURCHASES, TILL_REQUESTS, TILL_RETURNS
 from tangleway.runtime import (
     AgentSettings,
     DebtEntry,
@@ -171,6 +171,7 @@ class TillAgent:
         # Held while money or debts change, so that this happens for one request at a time.
         self._lock = asyncio.Lock()
         self._purchases = Turns(1, room=TILL_PURCHASES.most)
+        self._returns = Turns(1, room=TILL_RETURNS.most)
         self._waiting_tokens: set[bytes] = set()
         """The ids of the tokens in the waiting redemptions that have proved money."""
         self._refused_proofs: set[bytes] = set()
@@ -527,7 +528,7 @@ class TillAgent:
         one request that passes, and after a refusal the next token must be the proof.
 
         Raises:
-            QueueFullError: It proves no money, and there is no room to wait.
+            QueueFullError: There is no room to wait.
         """
         request_id, tokens = request_id_of(frame), self._spent.with_epochs(redemption.tokens)
         proof = next((each for each in tokens if each.id not in self._refused_proofs), None)
@@ -545,7 +546,8 @@ class TillAgent:
         ids = {token.id for token in redemption.tokens}
         self._waiting_tokens |= ids
         try:
-            async with self._lock:
+            # Change is so cheap that a flood of it must not delay whole tokens.
+            async with self._returns.turn(proof.is_change), self._lock:
                 return await self._redeem(redemption, frame)
         except RefusedError:
             if len(self._refused_proofs) >= REFUSED_PROOFS_MAX:

@@ -1,9 +1,10 @@
-"""Whatever false sellers repeat, a car is served by a seller that it knows."""
+"""Whatever false sellers repeat, a car is served by a seller that it knows, or reports why not."""
 
 from contextlib import AsyncExitStack
 
 import msgspec
 import pytest
+from structlog.testing import capture_logs
 
 from tangleway import limits
 from tangleway.negotiation import Service
@@ -18,9 +19,10 @@ from tests.scarcity.repeating import key, repeated
 from tests.unit.tangleway.runtime.discovery.test_adverts import NOW_US, SELLER, advert
 from tests.unit.tangleway.runtime.discovery.test_directory import state
 from tests.unit.vehicle_agent.test_budget import KeepsHolds, holds_of
-from tests.unit.vehicle_agent.test_dishonest_sellers import lived
+from tests.unit.vehicle_agent.test_dishonest_sellers import KeepsHolds as KeepsAnyHold, lived
 from vehicle_agent import Charge, Park
 from vehicle_agent.budget import SpendingLimits
+from vehicle_agent.errors import NothingSoldError
 
 
 @repeated(limits.KNOWN_ADVERTS, limits.ONLINE_AGENTS)
@@ -87,3 +89,35 @@ async def test_sellers_that_keep_the_money_on_hold(
 
     assert 1 <= holds_of(town).count(3_000) <= limits.FAILED_TRIES.most + 1
     assert town.balance(honest.name) > earned
+
+
+@pytest.mark.heavy
+@repeated(limits.LARGE_HOLDS, limits.OPEN_TRIALS, short=12)
+async def test_false_chargers_around_a_car_that_knows_none(flood, town) -> None:
+    """They lock a bounded sum, and no step ends as if it had brought energy."""
+    steps = (Charge(budget=15_000, energy_wh=20_000),) * 3
+
+    async with town.playing(limit_s=36_000, step_s=1), AsyncExitStack() as stack:
+        for number in range(flood.keys):
+            thief = scripted_seller(town, KeepsAnyHold, f"false{number}", port=30_000 + number)
+            await stack.enter_async_context(thief)
+        with capture_logs() as logs:
+            await lived(town, stack, place="mill", itinerary=steps)
+
+    reasons = [line["reason"] for line in logs if line["event"] == "a step was skipped"]
+    assert len(reasons) == len(steps)
+    assert sum(holds_of(town)) <= (limits.LARGE_HOLDS.most + 1) * 6_200
+    if flood.keys > 1:
+        assert len(holds_of(town)) == limits.LARGE_HOLDS.most + limits.OPEN_TRIALS.most
+        assert "charges only where it has charged before" in reasons[-1]
+
+
+@pytest.mark.heavy
+async def test_a_car_reports_that_no_car_park_has_let_it_in(town) -> None:
+    async with town.playing(limit_s=7_200, step_s=1), AsyncExitStack() as stack:
+        for number in range(limits.FAILED_TRIES.most):
+            thief = scripted_seller(town, KeepsHoldsForBays, f"false{number}", port=30_000 + number)
+            await stack.enter_async_context(thief)
+        error = await lived(town, stack, itinerary=(Park(budget=20_000, duration_s=300),))
+
+    assert isinstance(error, NothingSoldError)

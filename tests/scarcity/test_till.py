@@ -113,6 +113,37 @@ async def test_returns_that_are_refused(flood, town, forged) -> None:
     assert trip(1) in [call.args[0].account for call in redeem.call_args_list[:3]]
 
 
+@pytest.mark.heavy
+@repeated(limits.TILL_RETURNS, short=100)
+async def test_returns_of_single_pieces_of_change(flood, town) -> None:
+    """Each is valid, and its money comes back. They arrive while the till is busy."""
+    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+        await tokens.buy(anna.wallet, 1)
+        for _ in range(flood.times // 50):
+            await tokens._buy(anna.wallet, 0, change=50)
+        own, *change = (_read_token(entry) for _, entry in await tokens._all_entries())
+        assert len(change) == flood.times
+
+        (advert,) = await anna.discovery.find(tills.TILL_ROLE, 10)
+        *lines, car = (
+            anna.transport.connect(advert.endpoint, advert.public_key)
+            for _ in range(flood.keys + 1)
+        )
+        with mock.patch.object(till, "_redeem", wraps=till._redeem) as redeem:
+            async with till._lock:
+                for piece, owner in zip(change, flood.owners(), strict=True):
+                    request = Redemption((piece,), key(owner).public_key)
+                    await lines[owner].send(msgspec.msgpack.encode(request))
+                await town.clock.sleep(1)
+                await car.send(msgspec.msgpack.encode(Redemption((own,), trip(1))))
+                await town.clock.sleep(1)
+                assert len(till._waiting_peers) <= limits.TILL_RETURNS.most + 1
+            await town.clock.sleep(5)
+
+    assert town.balance("trip 1") == VALUE
+    assert trip(1) in [call.args[0].account for call in redeem.call_args_list[:3]]
+
+
 async def test_paid_and_refused_returns_get_no_place_before_others(town) -> None:
     async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 3)

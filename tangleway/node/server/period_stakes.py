@@ -2,7 +2,8 @@
 
 The fresh account of a stay or a trip has no stake: its money is little, or has just arrived. So its
 first records *borrow* from its *opener*, the account that first paid it. Lent stakes are counted
-separately, so that a payee never uses up those of its payer.
+separately, so that a payee never uses up those of its payer. Stays and trips store no payloads, so
+nothing is lent for these.
 """
 
 from collections import Counter
@@ -48,7 +49,10 @@ class PeriodStakes:
             self._begin_period(now_us)
 
         return all(
-            self._use_stake(submission.records[row * RECORD_SIZE : (row + 1) * RECORD_SIZE])
+            self._use_stake(
+                submission.records[row * RECORD_SIZE : (row + 1) * RECORD_SIZE],
+                may_borrow=row not in submission.payloads,
+            )
             for row in rows
         )
 
@@ -59,7 +63,7 @@ class PeriodStakes:
         self._lent.clear()
         self._openers.clear()
 
-    def _use_stake(self, encoded: bytes) -> bool:
+    def _use_stake(self, encoded: bytes, *, may_borrow: bool) -> bool:
         """Use a stake for a record, and return whether the record may pass.
 
         Only the issuer itself can use up its stakes: forged and repeated records use none.
@@ -75,7 +79,7 @@ class PeriodStakes:
 
         has_stake = len(staked) < balance // STAKE.most
         is_fresh = balance < STAKE.most and sequence < FRESH_RECORDS
-        if not (has_stake or (is_fresh and self._ledger.has_account(issuer))):
+        if not (has_stake or (may_borrow and is_fresh and self._ledger.has_account(issuer))):
             return False
         if not verify_signature(issuer, encoded[:SIGNED_SIZE], encoded[SIGNED_SIZE:]):
             return False

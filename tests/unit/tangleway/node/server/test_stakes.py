@@ -133,6 +133,14 @@ async def test_a_fresh_account_borrows_although_the_index_was_behind(tmp_path: P
         assert await door.send(held(key(0), 0)) is Verdict.ACCEPTED
 
 
+async def test_nothing_is_lent_for_payloads(tmp_path: Path) -> None:
+    """A till pays anybody, and would lend to a flood of them."""
+    async with metered(tmp_path, open_holds=0, payload_bytes_per_day=0) as door:
+        await door.send(pay(BEN, key(0), amount=5))
+        assert await door.store(key(0), 0) is Verdict.BUSY
+        assert await door.send(held(key(0), 0)) is Verdict.ACCEPTED
+
+
 async def test_each_day_has_its_free_accounts(tmp_path: Path) -> None:
     async with metered(tmp_path, accounts_per_day=3) as door:
         await open_without_stakes(door, key(0))
