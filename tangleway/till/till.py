@@ -532,7 +532,7 @@ class TillAgent:
         """
         request_id, tokens = request_id_of(frame), self._spent.with_epochs(redemption.tokens)
         proof = next((each for each in tokens if each.id not in self._refused_proofs), None)
-        if proof is not None and await self._has_value(proof, request_id):
+        if proof is not None and await self._have_value((proof,), request_id):
             saved = await self._spent.payment(request_id, tokens)
             if saved is not None and saved.is_paid:
                 return saved.record
@@ -546,8 +546,9 @@ class TillAgent:
         ids = {token.id for token in redemption.tokens}
         self._waiting_tokens |= ids
         try:
-            # Change is so cheap that a flood of it must not delay whole tokens.
-            async with self._returns.turn(proof.is_change), self._lock:
+            # Change is so cheap that a flood of single pieces must not delay a trip.
+            lane = await self._are_worth_a_token(redemption.tokens, request_id_of(frame))
+            async with self._returns.turn(lane), self._lock:
                 return await self._redeem(redemption, frame)
         except RefusedError:
             if len(self._refused_proofs) >= REFUSED_PROOFS_MAX:
@@ -557,11 +558,20 @@ class TillAgent:
         finally:
             self._waiting_tokens -= ids
 
-    async def _has_value(self, token: Token, request_id: bytes) -> bool:
-        """Return whether this till has signed a token, and no other request has spent it."""
+    async def _are_worth_a_token(self, shown: tuple[Token, ...], request_id: bytes) -> bool:
+        """Return whether there is a valid whole token, or enough valid change for one."""
+        tokens = self._spent.with_epochs(shown)
+        if whole := tuple(token for token in tokens if not token.is_change):
+            return await self._have_value(whole[:1], request_id)
+        pieces = tokens[: self._change]
+        return len(pieces) == self._change and await self._have_value(pieces, request_id)
+
+    async def _have_value(self, tokens: tuple[Token, ...], request_id: bytes) -> bool:
+        """Return whether this till has signed tokens, and no other request has spent them."""
         try:
-            self._check_token(token)
-            await self._spent.check_unspent((token,), request_id)
+            for token in tokens:
+                self._check_token(token)
+            await self._spent.check_unspent(tokens, request_id)
         except RefusedError:
             return False
         return True

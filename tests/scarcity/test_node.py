@@ -388,7 +388,7 @@ async def test_payloads(flood, tmp_path) -> None:
     async with metered(tmp_path, payload_bytes_per_day=10_000) as door:
         await fund(door, flood)
 
-        assert await accepted_of(flood, door.store) == 10 + lent_to(flood)
+        assert await accepted_of(flood, door.store) == 10
         assert await door.store(BEN, 0) is Verdict.ACCEPTED
 
 

@@ -11,7 +11,7 @@ from tangleway import limits
 from tangleway.till import till as tills
 from tangleway.till.blind_signatures import SecretKey
 from tangleway.till.errors import ForgedTokenError
-from tangleway.till.key_epochs import issue_at
+from tangleway.till.key_epochs import change_for, issue_at
 from tangleway.till.messages import Purchase, Redemption, digest_of
 from tangleway.till.purse import _read_token
 from tests.market.test_till import VALUE, open_till, purse, trip
@@ -114,15 +114,18 @@ async def test_returns_that_are_refused(flood, town, forged) -> None:
 
 
 @pytest.mark.heavy
+@pytest.mark.parametrize("pays_in_change", [False, True], ids=["a token", "a token in change"])
 @repeated(limits.TILL_RETURNS, short=100)
-async def test_returns_of_single_pieces_of_change(flood, town) -> None:
+async def test_returns_of_single_pieces_of_change(flood, town, monkeypatch, pays_in_change) -> None:
     """Each is valid, and its money comes back. They arrive while the till is busy."""
+    room = flood.times // 2
+    monkeypatch.setattr(tills, "TILL_RETURNS", limits.TILL_RETURNS._replace(most=room))
     async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 1)
-        for _ in range(flood.times // 50):
+        for _ in range(flood.times // 50 + 1):
             await tokens._buy(anna.wallet, 0, change=50)
-        own, *change = (_read_token(entry) for _, entry in await tokens._all_entries())
-        assert len(change) == flood.times
+        whole, *change = (_read_token(entry) for _, entry in await tokens._all_entries())
+        own = tuple(change[-change_for(VALUE) :]) if pays_in_change else (whole,)
 
         (advert,) = await anna.discovery.find(tills.TILL_ROLE, 10)
         *lines, car = (
@@ -131,13 +134,13 @@ async def test_returns_of_single_pieces_of_change(flood, town) -> None:
         )
         with mock.patch.object(till, "_redeem", wraps=till._redeem) as redeem:
             async with till._lock:
-                for piece, owner in zip(change, flood.owners(), strict=True):
+                for piece, owner in zip(change, flood.owners(), strict=False):
                     request = Redemption((piece,), key(owner).public_key)
                     await lines[owner].send(msgspec.msgpack.encode(request))
                 await town.clock.sleep(1)
-                await car.send(msgspec.msgpack.encode(Redemption((own,), trip(1))))
+                await car.send(msgspec.msgpack.encode(Redemption(own, trip(1))))
                 await town.clock.sleep(1)
-                assert len(till._waiting_peers) <= limits.TILL_RETURNS.most + 1
+                assert len(till._waiting_peers) <= room + 1
             await town.clock.sleep(5)
 
     assert town.balance("trip 1") == VALUE

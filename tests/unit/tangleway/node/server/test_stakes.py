@@ -138,6 +138,8 @@ async def test_nothing_is_lent_for_payloads(tmp_path: Path) -> None:
     async with metered(tmp_path, open_holds=0, payload_bytes_per_day=0) as door:
         await door.send(pay(BEN, key(0), amount=5))
         assert await door.store(key(0), 0) is Verdict.BUSY
+        assert await door.send(held(key(0), 0, amount=6)) is Verdict.INSUFFICIENT_FUNDS
+        assert await door.store(key(0), 0) is Verdict.BUSY, "although that number has a loan now"
         assert await door.send(held(key(0), 0)) is Verdict.ACCEPTED
 
 
