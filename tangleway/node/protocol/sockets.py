@@ -257,7 +257,7 @@ def receive(socket: Socket) -> tuple[list[bytes], zmq.Frame]:
 
 
 def has_message(socket: Socket) -> bool:
-    """Return whether a message is waiting; much faster than an attempt to receive one."""
+    """Return whether a message is waiting; twice as fast as a failed attempt to receive one."""
     return bool(int(socket.get(_EVENTS)) & _IN)
 
 

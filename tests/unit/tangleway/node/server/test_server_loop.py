@@ -7,6 +7,7 @@ from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
+import zmq
 
 from tangleway.node.process import HeapTrimTimer
 from tangleway.node.protocol import AskInfo, AskLog, AskTips, Readable, encode
@@ -149,6 +150,21 @@ async def test_a_batch_waits_for_more_messages_of_one_connection_or_of_a_crowd(
     server._receive()
 
     assert receive.call_count == received
+
+
+async def test_a_stream_of_messages_is_received_without_asking_for_each(
+    server: Server, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    message = [b"site", *request([pay(ANN, BEN)])[1:]], FRAME
+    has_message, receive = Mock(return_value=True), Mock(side_effect=[*[message] * 20, zmq.Again])
+    monkeypatch.setattr(serving, "has_message", has_message)
+    monkeypatch.setattr(serving, "receive", receive)
+    monkeypatch.setattr(serving, "RECEIVE_MAX_S", PATIENCE_S)
+
+    assert server._receive()
+
+    assert (has_message.call_count, receive.call_count) == (serving.CHECKED_RECEIVES, 21)
+    assert server._backlog == 0
 
 
 async def test_slow_questions_get_into_lanes(
