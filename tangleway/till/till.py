@@ -540,6 +540,9 @@ class TillAgent:
                 return await self._redeem_with_proof(redemption, frame, proof)
 
         async with self._purchases.turn(NO_MONEY_LANE), self._lock:
+            # Otherwise their money could come back while other requests keep places with them.
+            if not self._waiting_tokens.isdisjoint(token.id for token in tokens):
+                raise QueueFullError("these trip tokens are in a waiting request: try again soon")
             return await self._redeem(redemption, frame)
 
     async def _redeem_with_proof(self, redemption: Redemption, frame: bytes, proof: Token) -> bytes:

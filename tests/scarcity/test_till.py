@@ -14,6 +14,7 @@ from tangleway.till.errors import ForgedTokenError
 from tangleway.till.key_epochs import change_for, issue_at
 from tangleway.till.messages import Purchase, Redemption, digest_of
 from tangleway.till.purse import _read_token
+from tangleway.turns import QueueFullError
 from tests.market.test_till import VALUE, open_till, purse, trip
 from tests.market.test_till_thieves import bare_token, payment_for
 from tests.market.town import key_of
@@ -145,6 +146,22 @@ async def test_returns_of_single_pieces_of_change(flood, town, monkeypatch, pays
 
     assert town.balance("trip 1") == VALUE
     assert trip(1) in [call.args[0].account for call in redeem.call_args_list[:3]]
+
+
+async def test_a_token_that_keeps_a_place_is_not_paid_to_another_request(town) -> None:
+    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+        await tokens.buy(anna.wallet, 1)
+        shown = tuple(_read_token(entry) for _, entry in await tokens._all_entries())
+        first, second = (msgspec.msgpack.encode(Redemption(shown, trip(each))) for each in (0, 1))
+
+        async with till._returns.turn("another return"):
+            waiting = asyncio.create_task(till.answer(first))
+            await town.clock.sleep(1)
+            with pytest.raises(QueueFullError):
+                await till.answer(second)
+        await waiting
+
+    assert (town.balance("trip 0"), town.balance("trip 1")) == (VALUE, 0)
 
 
 async def test_paid_and_refused_returns_get_no_place_before_others(town) -> None:
