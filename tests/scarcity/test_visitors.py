@@ -96,10 +96,10 @@ async def test_purchases_that_are_stopped_once_money_has_moved(flood, town) -> N
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("balance", [GRANT // 4, 200], ids=["full cards", "nearly empty cards"])
+@pytest.mark.parametrize("balance", [5_000, 200], ids=["full cards", "nearly empty cards"])
 @repeated(short=3)
 async def test_stays_that_are_stopped_after_the_entry(flood, town, tmp_path, balance) -> None:
-    """No car comes to the exit. The kiosk keeps a day's price for each, which their cards cover."""
+    """No car comes to the exit. The kiosk keeps each booked price, which the cards cover."""
     square = msgspec.structs.replace(SQUARE, bays=flood.keys + 1, exit=SENSED)
     await town.grant("kiosk", flood.keys * balance + GRANT)  # It covers all cards, and no more.
     async with (
@@ -111,7 +111,7 @@ async def test_stays_that_are_stopped_after_the_entry(flood, town, tmp_path, bal
         codes = [await at.cards.issue(balance) for _ in range(flood.keys)]
         for owner in flood.owners():
             async with phone_of(settings) as phone:
-                await phone.load("/at/square?hours=24")
+                await phone.load("/at/square?hours=4")
                 await phone.tap(code=codes[owner])
             if live := at.kiosk.live(phone.address.rpartition("/")[2]):
                 while not (live.is_over.is_set() or (live.progress and live.progress.has_begun)):
