@@ -528,11 +528,11 @@ class TillAgent:
         one request that passes, and after a refusal the next token must be the proof.
 
         Raises:
-            QueueFullError: There is no room to wait.
+            QueueFullError: There is no room to wait, or another waiting request has its tokens.
         """
         request_id, tokens = request_id_of(frame), self._spent.with_epochs(redemption.tokens)
         proof = next((each for each in tokens if each.id not in self._refused_proofs), None)
-        if proof is not None and await self._have_value((proof,), request_id):
+        if proof is not None and await self._are_signed_and_unspent((proof,), request_id):
             saved = await self._spent.payment(request_id, tokens)
             if saved is not None and saved.is_paid:
                 return saved.record
@@ -550,7 +550,8 @@ class TillAgent:
         self._waiting_tokens |= ids
         try:
             # Change is so cheap that a flood of single pieces must not delay a trip.
-            lane = await self._are_worth_a_token(redemption.tokens, request_id_of(frame))
+            is_large = await self._are_worth_a_token(redemption.tokens, request_id_of(frame))
+            lane = "a token or more" if is_large else "less than a token"
             async with self._returns.turn(lane), self._lock:
                 return await self._redeem(redemption, frame)
         except RefusedError:
@@ -565,11 +566,12 @@ class TillAgent:
         """Return whether there is a valid whole token, or enough valid change for one."""
         tokens = self._spent.with_epochs(shown)
         if whole := tuple(token for token in tokens if not token.is_change):
-            return await self._have_value(whole[:1], request_id)
+            return await self._are_signed_and_unspent(whole[:1], request_id)
         pieces = tokens[: self._change]
-        return len(pieces) == self._change and await self._have_value(pieces, request_id)
+        is_enough = len(pieces) == self._change
+        return is_enough and await self._are_signed_and_unspent(pieces, request_id)
 
-    async def _have_value(self, tokens: tuple[Token, ...], request_id: bytes) -> bool:
+    async def _are_signed_and_unspent(self, tokens: tuple[Token, ...], request_id: bytes) -> bool:
         """Return whether this till has signed tokens, and no other request has spent them."""
         try:
             for token in tokens:

@@ -96,12 +96,12 @@ async def test_purchases_that_are_stopped_once_money_has_moved(flood, town) -> N
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("balance", [5_000, 200], ids=["full cards", "nearly empty cards"])
+@pytest.mark.parametrize("balance", [5_000, 200], ids=["no overstay covered", "nearly empty"])
 @repeated(short=3)
 async def test_stays_that_are_stopped_after_the_entry(flood, town, tmp_path, balance) -> None:
-    """No car comes to the exit. The kiosk keeps each booked price, which the cards cover."""
+    """No car comes to the exit. The kiosk keeps no more for the stays than their cards hold."""
     square = msgspec.structs.replace(SQUARE, bays=flood.keys + 1, exit=SENSED)
-    await town.grant("kiosk", flood.keys * balance + GRANT)  # It covers all cards, and no more.
+    await town.grant("kiosk", flood.keys * balance + GRANT)  # for their cards and the visitor's
     async with (
         town.playing(limit_s=10**6, step_s=1),
         open_shop(town, square),

@@ -72,16 +72,16 @@ class PeriodStakes:
         issuer, sequence = record["issuer"].tobytes(), int(record["sequence"])
         balance = self._balance_at_start(issuer)
         staked = self._staked.get(issuer, set())
-        has_own_stakes = balance >= STAKE.most
+        is_funded = balance >= STAKE.most
         if balance >= self._unmetered_balance:
             return True
-        if sequence in staked and (has_own_stakes or may_borrow):
+        if sequence in staked and (is_funded or may_borrow):
             return True
         if sequence < self._ledger.next_sequence(issuer):
             return True  # The ledger cannot accept it again.
 
         has_stake = len(staked) < balance // STAKE.most
-        is_fresh = not has_own_stakes and sequence < FRESH_RECORDS
+        is_fresh = not is_funded and sequence < FRESH_RECORDS
         if not (has_stake or (may_borrow and is_fresh and self._ledger.has_account(issuer))):
             return False
         if not verify_signature(issuer, encoded[:SIGNED_SIZE], encoded[SIGNED_SIZE:]):
