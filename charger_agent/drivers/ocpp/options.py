@@ -74,8 +74,9 @@ class OcppOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     """The socket of the site's kiosk, which buys for holders of RFID cards and for cars that
     identify themselves. Empty for none."""
     starts_once: bool = False
-    """Whether the station starts no second transaction until the cable is unplugged. A sale to a
-    kiosk then only pauses the transaction, so that another payer can take over."""
+    """Whether the station starts no second transaction until the cable is unplugged. The end of a
+    sale then only pauses the transaction, so that another payer can take over. If that is not
+    possible, the next sale takes the connector out of service and back."""
     contact_after_s: Annotated[float, msgspec.Meta(ge=0, le=3_600)] = 5.0
     """How long to wait after a station has connected before reading its configuration, unless a
     session needs it earlier. [s]"""

@@ -1,0 +1,202 @@
+"""Lets a station that starts only once for each cable start again, without anybody unplugging.
+
+The first payer may be a stranger who stops at once. Usually the transaction is then only paused:
+see `OcppCharger.keep_for_next_sale`. But it must end if the station cannot pause, or if its meter
+signs each transaction. The next sale then *reopens* the connector: it takes it out of service and
+back, which leads from `Finishing` to `Preparing` (OCPP 1.6, 4.9: transitions F8 and H2).
+
+The statuses in between are held back, because they would look like a fault and a new cable.
+
+A station stays out of service even after a reboot. So a journal entry names the connector until the
+station has accepted its return.
+"""
+
+import asyncio
+import contextlib
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import Protocol
+
+from charger_agent.drivers.agent_ports import DriverNotes
+from charger_agent.drivers.contract import ConnectionState
+from charger_agent.drivers.ocpp.connector import Connector
+from charger_agent.drivers.ocpp.frames import Payload
+from charger_agent.drivers.ocpp.wire import StationConnection
+from tangleway.negotiation import CAR_CHANGE_S, StopReason
+from tangleway.runtime import DriverRefusedError, DriverSilentError
+
+NOTE = "ocpp_reopened/"
+"""Prefix of the journal key for a connector that may be out of service. The station's identity and
+the connector follow it."""
+
+REOPEN_S = CAR_CHANGE_S - 3
+"""How long statuses are held back at most: too short for another car to come. [real s]"""
+
+CLOSE_S = 4.0
+"""How long a station may take to report that the connector is out of service. [real s]"""
+
+RETRY_S = 15.0
+"""The interval at which a station is asked to put the connector back into service. [real s]"""
+
+WITHOUT_CABLE = frozenset({"Unavailable", "Available"})
+"""The statuses that a connector passes before it notices its cable again, in both versions."""
+
+
+class _Station(Protocol):
+    """What this module needs of a station."""
+
+    identity: str
+    connection: StationConnection
+    connectors: dict[int, Connector]
+
+    async def change_availability(self, connector: Connector, *, is_operative: bool) -> str:
+        """Put a connector into service or out of it, and return the status of the answer."""
+
+    def process_state(self, connector: Connector, status: Payload) -> None:
+        """Process a message about a connector's state."""
+
+
+class SecondStarts:
+    """Reopens the connectors of one station."""
+
+    def __init__(self, station: _Station, notes: DriverNotes) -> None:
+        self._station = station
+        self._notes = notes
+        self._clock = station.connection.clock
+        self._log = station.connection.log
+        self._held: dict[int, Payload] = {}  # the latest status of each connector being reopened
+        self._tasks: dict[int, asyncio.Task[None]] = {}  # one at a time for each connector
+
+    def receive_state(self, connector: Connector, status: Payload) -> None:
+        """Process a connector's status, or hold it back while the connector is being reopened."""
+        if connector.number in self._held:
+            self._held[connector.number] = status
+        else:
+            if _word_of(status) in {"Available", "Finishing"}:
+                connector.is_start_used = _word_of(status) == "Finishing"
+            self._station.process_state(connector, status)
+        connector.notify_waiters()
+
+    async def prepare(self, connector: Connector) -> bool:
+        """Reopen a connector whose cable has used its start; return whether the session goes on.
+
+        It ends unless the cable is still in afterwards: a later one may be a stranger's.
+        """
+        has_cable = connector.connection is ConnectionState.CONNECTED
+        if not (connector.starts_once and connector.is_start_used and has_cable):
+            return True
+
+        if (task := self._start_task(connector, self._reopen)) is not None:
+            self._held[connector.number] = {}
+            task.add_done_callback(partial(self._release_after, connector))
+        await connector.wait_until(
+            lambda: connector.number not in self._held, within_s=CAR_CHANGE_S
+        )
+
+        if connector.transaction is not None:  # The station has started by itself.
+            return False
+        if connector.connection is ConnectionState.CONNECTED and self._station.connection.is_open:
+            return True
+        has_left = connector.connection is ConnectionState.AVAILABLE
+        connector.is_awaited = False
+        connector.set_ended(StopReason.CABLE if has_left else StopReason.FAULT)
+        return False
+
+    def restore_all(self) -> None:
+        """Put connectors back into service that an outage or a crash has left out of it."""
+        for connector in self._station.connectors.values():
+            self._start_task(connector, self._restore)
+
+    def _start_task(
+        self, connector: Connector, work: Callable[[Connector], Awaitable[None]]
+    ) -> asyncio.Task[None] | None:
+        """Start work that the end of a sale does not cancel; None if earlier work still runs."""
+        if (before := self._tasks.get(connector.number)) is not None and not before.done():
+            return None
+        task = self._station.connection.start_task(partial(work, connector))
+        self._tasks[connector.number] = task
+        return task
+
+    async def _reopen(self, connector: Connector) -> None:
+        with contextlib.suppress(TimeoutError, DriverSilentError, DriverRefusedError):
+            async with self._clock.timeout(REOPEN_S):
+                if await self._close(connector):
+                    await self._open(connector)
+                    await self._wait_for(connector, _shows_cable, within_s=REOPEN_S)
+        self._release(connector)
+        await self._restore(connector)
+
+    async def _close(self, connector: Connector) -> bool:
+        """Take a connector out of service; return False if the station refuses."""
+        await self._notes.note(self._note_name(connector), b"{}")
+        try:
+            answer = await self._station.change_availability(connector, is_operative=False)
+        except DriverRefusedError:
+            answer = "Rejected"
+        if answer == "Rejected":
+            self._log.warning(
+                "the station refuses ChangeAvailability, so a car may have to be plugged in again"
+                " for a second payer",
+                connector=connector.number,
+            )
+            await self._notes.note(self._note_name(connector), None)
+            return False
+
+        await self._wait_for(connector, lambda word: word == "Unavailable", within_s=CLOSE_S)
+        return True
+
+    async def _open(self, connector: Connector) -> None:
+        """Put a connector back into service.
+
+        Raises:
+            DriverRefusedError: The station refuses.
+            DriverSilentError: The station does not answer.
+        """
+        if await self._station.change_availability(connector, is_operative=True) == "Rejected":
+            raise DriverRefusedError("the station has rejected ChangeAvailability")
+        await self._notes.note(self._note_name(connector), None)
+
+    async def _restore(self, connector: Connector) -> None:
+        """Ask the station to put a connector back into service until it accepts that."""
+        name = self._note_name(connector)
+        while name in await self._notes.notes(name):
+            try:
+                await self._open(connector)
+            except (DriverSilentError, DriverRefusedError) as error:
+                self._log.warning(
+                    "cannot put a connector back into service",
+                    connector=connector.number,
+                    reason=str(error),
+                )
+                await self._clock.sleep(RETRY_S)
+
+    async def _wait_for(
+        self, connector: Connector, is_wanted: Callable[[str], bool], *, within_s: float
+    ) -> None:
+        """Wait until the status that is held back is a wanted one. [real s]"""
+        await connector.wait_until(
+            lambda: is_wanted(_word_of(self._held[connector.number])), within_s=within_s
+        )
+
+    def _release(self, connector: Connector) -> None:
+        """Process the latest status that was held back, if there is one."""
+        if status := self._held.pop(connector.number, None):
+            self.receive_state(connector, status)
+        connector.notify_waiters()
+
+    def _release_after(self, connector: Connector, task: asyncio.Task[None]) -> None:
+        """Hold back no more statuses after a disconnection or an error has ended the work early."""
+        if self._tasks[connector.number] is task:
+            self._release(connector)
+
+    def _note_name(self, connector: Connector) -> str:
+        return f"{NOTE}{self._station.identity}/{connector.number}"
+
+
+def _word_of(status: Payload) -> str:
+    """Return the status in a `StatusNotification` of either version; empty if it has none."""
+    return str(status.get("status") or status.get("connectorStatus") or "")
+
+
+def _shows_cable(word: str) -> bool:
+    return bool(word) and word not in WITHOUT_CABLE

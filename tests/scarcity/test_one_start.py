@@ -1,0 +1,89 @@
+"""A stranger who pays first and stops does not use up the only start that a cable has."""
+
+import pytest
+
+from tests.market.town import GRANT
+from tests.scarcity.repeating import repeated
+from tests.stations.one_start import OneStart16, OneStart201, open_kerb
+from tests.unit.tangleway.kiosk.test_cables import pay
+
+pytestmark = pytest.mark.heavy
+
+WANTED_WH = 100
+
+
+class Signs16(OneStart16):
+    signs = True
+
+
+class Signs201(OneStart201):
+    signs = True
+
+
+class SixAmperes(OneStart16):
+    """It takes no limit below 6 A, so it cannot pause."""
+
+    def set_profile(self, payload):
+        periods = self.read_profile(payload["csChargingProfiles"]).periods
+        is_low = any(limit_w < 4_140 for _, limit_w in periods)
+        return "Rejected" if is_low else super().set_profile(payload)
+
+
+STATIONS = {
+    "pauses": (OneStart16, {}),
+    "1.6 signs": (Signs16, {}),
+    "2.0.1 signs": (Signs201, {}),
+    "1.6 takes no limits": (OneStart16, {"limits": "none"}),
+    "2.0.1 takes no limits": (OneStart201, {"limits": "none"}),
+    "6 A": (SixAmperes, {}),
+}
+
+
+async def charge_after_strangers(kerb, name, cards):
+    """Let strangers pay for a driver's car and stop, one after the other; return all sales."""
+    at, clock = kerb.at, kerb.at.town.clock
+    strangers = [await pay(at, f"{name} {each}", card) for each, card in enumerate(cards)]
+    await clock.sleep(3)
+    driver = await pay(at, name)
+    await clock.sleep(3)
+    await kerb.station.plug_in()
+
+    while not (driver.progress and driver.progress.energy_wh >= WANTED_WH):
+        assert not driver.is_over.is_set(), driver.sale.reason
+        for each in strangers:
+            if each.is_charging.is_set():
+                each.stop()
+        await clock.sleep(1)
+    assert strangers[0].sale.energy_wh
+
+    await kerb.station.unplug()
+    for each in [*strangers, driver]:
+        each.stop()
+        await each.is_over.wait()
+    return [each.sale for each in [*strangers, driver]]
+
+
+@pytest.mark.parametrize("station", STATIONS)
+async def test_several_strangers_at_one_cable(town, monkeypatch, station):
+    kind, options = STATIONS[station]
+    async with open_kerb(town, monkeypatch, kind, **options) as kerb:
+        sales = await charge_after_strangers(kerb, "anna", [await kerb.at.card() for _ in range(3)])
+
+        assert sum(each.energy_wh for each in sales) == pytest.approx(kerb.delivered_wh, abs=10)
+        assert sum(each.paid for each in sales) == town.balance("mill")
+        assert bool(kerb.asked("ChangeAvailability")) == (station != "pauses")
+        assert kerb.station.is_operative
+
+
+@pytest.mark.parametrize("station", ["1.6 signs", "2.0.1 takes no limits"])
+@repeated(short=2)
+async def test_a_stranger_at_each_cable(flood, town, monkeypatch, station):
+    kind, options = STATIONS[station]
+    await town.grant("kiosk", 10 * GRANT)
+    async with open_kerb(town, monkeypatch, kind, **options) as kerb:
+        cards = [await kerb.at.card() for _ in range(flood.keys)]
+        for number, owner in enumerate(flood.owners()):
+            await charge_after_strangers(kerb, f"driver {number}", [cards[owner]])
+            await town.clock.sleep(10)
+
+        assert len(kerb.asked("ChangeAvailability")) == 2 * flood.times
