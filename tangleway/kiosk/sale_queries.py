@@ -6,7 +6,7 @@ The kiosk pays for all visitors from one account, so a site cannot answer these 
 An *id* names an RFID card or a car that is linked to a prepaid card.
 """
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -17,7 +17,7 @@ from tangleway.kiosk.live_sales import LiveSale
 from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
-from tangleway.limits import KIOSK_UNPAID_OUTLET_S
+from tangleway.limits import KIOSK_STOPPED_STAYS, KIOSK_UNPAID_OUTLET_S
 from tangleway.runtime import Clock
 
 UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
@@ -46,14 +46,21 @@ class SaleQueries:
         live: The sales that have not ended, by number.
         ended: The others, by number, the oldest first.
         clock: Real time.
+        up_to: The highest price of a purchase. [base units]
     """
 
     def __init__(
-        self, live: Mapping[str, LiveSale], ended: Mapping[str, VisitorSale], clock: Clock
+        self,
+        live: Mapping[str, LiveSale],
+        ended: Mapping[str, VisitorSale],
+        clock: Clock,
+        *,
+        up_to: int,
     ) -> None:
         self._live = live
         self._ended = ended
         self._clock = clock
+        self._kept_for_stopped_max = KIOSK_STOPPED_STAYS.most * up_to
 
     def latest_first(self) -> Iterator[VisitorSale]:
         """Yield all sales; those that have not ended come first."""
@@ -248,9 +255,14 @@ class SaleQueries:
         return bool(sale.stay) and any(each.stay == sale.stay for each in self.inside())
 
     def kept_for_exits(self) -> int:
-        """Return the money kept for cars inside: the price of each dearest sale. [base units]"""
-        cheapest_first = sorted(self.inside(), key=lambda sale: sale.quote.at_most)
-        return sum({sale.stay: sale.quote.at_most for sale in cheapest_first}.values())
+        """Return the money that the kiosk's account keeps for cars inside. [base units]
+
+        Each stay keeps its booked price, unless its payer has stopped it. Booking and stopping is
+        free, so all such stays share a small sum.
+        """
+        inside = self.inside()
+        unstopped = _booked_price(sale for sale in inside if not sale.is_stopped)
+        return min(_booked_price(inside), unstopped + self._kept_for_stopped_max)
 
     # Ids.
 
@@ -304,3 +316,9 @@ class SaleQueries:
         if live.is_reduced.is_set():  # It was stopped, and has returned the rest of its money.
             return sale.reserved or 0
         return sale.quote.at_most
+
+
+def _booked_price(sales: Iterable[VisitorSale]) -> int:
+    """Return the sum of the highest price that each stay's sales have had. [base units]"""
+    cheapest_first = sorted(sales, key=lambda sale: sale.quote.at_most)
+    return sum({sale.stay: sale.quote.at_most for sale in cheapest_first}.values())

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import msgspec
 import pytest
 
 from ledger_core import TOKEN
@@ -508,3 +509,20 @@ async def test_a_phone_that_remembers_a_parked_card_can_park_a_second_car(street
     assert "For a second car, use another card" in await second.load(ENTRY)
     await second.tap("Forget my card")
     assert "Checkout" in await second.choose_bank(ENTRY)
+
+
+async def test_stopped_stays_share_what_the_kiosk_keeps_for_exits(localstripe, tmp_path) -> None:
+    """Each stop releases the bank's money. A stay that a restart has ended keeps its own price."""
+    square = msgspec.structs.replace(SQUARE, bays=6, exit=SENSED)
+    async with open_street(localstripe, tmp_path, square, speed=10) as street:
+        await parked(street)
+        booked = (await street.sale()).quote.at_most
+        for _ in range(4):
+            await (await parked(street)).tap("I am at the exit")
+            await street.until(lambda: len(street.kiosk._live) == 1)
+        assert 4 * booked > street.kiosk.sales.kept_for_exits() == street.settings.up_to
+
+        await street.kill()
+        await street.start()
+        await street.until_ended()
+        assert street.kiosk.sales.kept_for_exits() == street.settings.up_to + booked

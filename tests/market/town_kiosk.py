@@ -72,7 +72,7 @@ class KilledError(Exception):
 
 @asynccontextmanager
 async def town_kiosk(
-    town: Town, *sellers: str, currency: Currency = TOKENS
+    town: Town, *sellers: str, currency: Currency = TOKENS, up_to: int = GRANT
 ) -> AsyncIterator[TownKiosk]:
     """Run a kiosk for the length of a block, then kill it; the next one continues its journal."""
     if not town.balance("kiosk"):
@@ -81,6 +81,6 @@ async def town_kiosk(
         async with shopper(town, "kiosk") as at:
             buyer = CardBuyer(replace(at.runtime, currency=currency), at.desk)
             cards = PrepaidCards(at.runtime.journal, secret=b"s" * 32)
-            async with Kiosk.open(buyer, cards, sellers=sellers, up_to=GRANT) as kiosk:
+            async with Kiosk.open(buyer, cards, sellers=sellers, up_to=up_to) as kiosk:
                 yield TownKiosk(town, kiosk, cards)
             raise KilledError

@@ -8,6 +8,7 @@ import pytest
 from tangleway.kiosk import LinkedIds, SaleStage
 from tangleway.kiosk.readers import CardReaders
 from tangleway.kiosk.seller_offers import QUOTE_S
+from tangleway.limits import KIOSK_STOPPED_STAYS
 from tangleway.runtime import ManualClock, MemoryJournal, SeenCars
 from tests.market.shops import open_shop
 from tests.market.town import GRANT
@@ -122,4 +123,30 @@ async def test_stays_that_are_stopped_after_the_entry(flood, town, tmp_path, bal
         kept = at.kiosk.sales.kept_for_exits()
         assert kept <= flood.keys * balance
         assert bool(kept) == (balance > 200)
+        await at.park(await at.card())
+
+
+@pytest.mark.heavy
+@repeated(KIOSK_STOPPED_STAYS, short=8)
+async def test_stays_that_are_stopped_with_the_same_money(flood, town) -> None:
+    """Nothing limits a payer to one car, as with bank cards. The account covers four stays."""
+    square = msgspec.structs.replace(SQUARE, bays=flood.times + 1, exit=SENSED)
+    up_to = GRANT // 4
+    async with (
+        town.playing(limit_s=10**6, step_s=1),
+        open_shop(town, square),
+        town_kiosk(town, "square", up_to=up_to) as at,
+    ):
+        cards = [await at.card() for _ in range(flood.keys)]
+        for number, owner in enumerate(flood.owners()):
+            shown = await at.kiosk.quote("square", "", time_s=DAY_S)
+            live = await at.kiosk.begin(str(number), cards[owner], shown)
+            while not (live.progress and live.progress.has_begun):
+                assert not live.is_over.is_set(), live.sale.reason
+                await town.clock.sleep(0.25)
+            live.stop()
+            await live.is_over.wait()
+
+        assert sum(each.quote.at_most for each in at.kiosk.sales.inside()) > GRANT
+        assert at.kiosk.sales.kept_for_exits() == up_to
         await at.park(await at.card())
