@@ -258,11 +258,11 @@ class SaleQueries:
         """Return the money that the kiosk's account keeps for cars inside. [base units]
 
         Each stay keeps its booked price, unless its payer has stopped it. Booking and stopping is
-        free, so all such stays share a small sum.
+        free, and so is asking for a way out. So all such sales share a small sum.
         """
         inside = self.inside()
-        unstopped = _booked_price(sale for sale in inside if not sale.is_stopped)
-        return min(_booked_price(inside), unstopped + self._kept_for_stopped_max)
+        unstopped = (sale for sale in inside if not (sale.was_stopped or sale.quote.stay))
+        return min(_booked_price(inside), _booked_price(unstopped) + self._kept_for_stopped_max)
 
     # Ids.
 

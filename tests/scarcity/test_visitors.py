@@ -150,3 +150,33 @@ async def test_stays_that_are_stopped_with_the_same_money(flood, town) -> None:
         assert sum(each.quote.at_most for each in at.kiosk.sales.inside()) > GRANT
         assert at.kiosk.sales.kept_for_exits() == up_to
         await at.park(await at.card())
+
+
+@pytest.mark.heavy
+@repeated(KIOSK_STOPPED_STAYS, short=6)
+async def test_ways_out_that_are_asked_for_and_not_paid(flood, town) -> None:
+    """The driver says on the refused sale's page that the car has left, and takes that back."""
+    square = msgspec.structs.replace(SQUARE, bays=flood.keys + 1, exit=SENSED)
+    up_to = GRANT // 20
+    async with (
+        town.playing(limit_s=10**6, step_s=1),
+        open_shop(town, square),
+        town_kiosk(town, "square", up_to=up_to) as at,
+    ):
+        stays = []
+        for _ in range(flood.keys):
+            (live := await at.park(await at.card())).stop()
+            await live.is_over.wait()
+            stays.append((live.sale, await at.cards.find(await at.cards.issue(1))))
+        await town.clock.sleep(6 * 3_600)
+
+        for number, owner in enumerate(flood.owners()):
+            stay, empty_card = stays[owner]
+            refused = await at.kiosk.begin(str(number), empty_card, await at.kiosk.way_out(stay))
+            await refused.is_over.wait()
+            await at.kiosk.confirm_left(refused.sale)
+            await at.kiosk.take_back_left(await at.kiosk.sale(str(number)))
+
+        assert max(each.quote.at_most for each in at.kiosk.sales.inside()) > up_to
+        assert at.kiosk.sales.kept_for_exits() == up_to
+        await at.park(await at.card())

@@ -154,10 +154,67 @@ async def test_a_station_that_refuses_serves_the_next_cable(monkeypatch, kind, a
     async with after_first_payer(monkeypatch, kind, **habit) as (kerb, second):
         await kerb.at.town.clock.sleep(120)
         assert not second.is_charging.is_set()
-        assert all("Inoperative" in each.values() for each in kerb.asked("ChangeAvailability"))
 
         second.stop()
         await check_in_service(kerb)
+
+
+@KINDS
+@pytest.mark.parametrize("answer", [{"status": "OK"}, None], ids=["unreadable", "no answer"])
+async def test_a_station_that_obeys_and_does_not_say_so(monkeypatch, kind, answer):
+    def change_availability(self, is_operative):
+        OneStart.change_availability(self, is_operative)
+        return answer
+
+    habit = {"change_availability": change_availability}
+    async with after_first_payer(monkeypatch, kind, **habit) as (kerb, second):
+        await until_charging(kerb.at, second)
+        await check_in_service(kerb)
+
+
+async def test_a_station_that_reports_the_end_of_its_charge_late(monkeypatch):
+    async def stop(self, plug, reason):
+        if plug.transaction is not None:
+            await self.report("StopTransaction", self.close_transaction(plug, reason))
+            await self.clock.sleep(5)
+            await self.tell_state(plug)
+
+    async with after_first_payer(monkeypatch, OneStart16, stop=stop) as (kerb, second):
+        await until_charging(kerb.at, second)
+        assert kerb.asked("ChangeAvailability")
+
+
+@KINDS
+async def test_a_start_that_a_stranger_has_ordered_before_the_cable(monkeypatch, kind):
+    """He has stopped and pays nothing, but the station starts for him, and is refused."""
+    town = Town(speed=1.0)
+    async with open_kerb(town, monkeypatch, kind) as kerb:
+        stranger = await pay(kerb.at, "stranger")
+        await town.clock.sleep(20)
+        stranger.stop()
+        await stranger.is_over.wait()
+        await kerb.station.plug_in()
+        await town.clock.sleep(10)
+        assert kerb.station.is_used
+
+        shown = await kerb.at.kiosk.quote("mill", "left")
+        driver = await kerb.at.kiosk.begin("driver", await kerb.at.card(), shown)
+        await until_charging(kerb.at, driver)
+
+
+@KINDS
+async def test_a_site_that_restarts_between_two_payers(monkeypatch, kind):
+    async with after_first_payer(monkeypatch, kind) as (kerb, second):
+        second.stop()
+        await kerb.at.town.clock.sleep(30)
+        await kerb.crash_site()
+        await kerb.start_site()
+        await kerb.at.town.clock.sleep(30)
+        assert kerb.station.is_used
+
+        shown = await kerb.at.kiosk.quote("mill", "left")
+        driver = await kerb.at.kiosk.begin("driver", await kerb.at.card(), shown)
+        await until_charging(kerb.at, driver)
 
 
 async def test_other_stations_are_never_taken_out_of_service(monkeypatch):

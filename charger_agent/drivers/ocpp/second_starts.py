@@ -8,7 +8,7 @@ back, which leads from `Finishing` to `Preparing` (OCPP 1.6, 4.9: transitions F8
 The statuses in between are held back, because they would look like a fault and a new cable.
 
 A station stays out of service even after a reboot. So a journal entry names the connector until the
-station has accepted its return.
+station has confirmed its return.
 """
 
 import asyncio
@@ -32,7 +32,7 @@ the connector follow it."""
 REOPEN_S = CAR_CHANGE_S - 3
 """How long statuses are held back at most: too short for another car to come. [real s]"""
 
-CLOSE_S = 4.0
+REPORT_S = 4.0
 """How long a station may take to report that the connector is out of service. [real s]"""
 
 RETRY_S = 15.0
@@ -49,8 +49,8 @@ class _Station(Protocol):
     connection: StationConnection
     connectors: dict[int, Connector]
 
-    async def change_availability(self, connector: Connector, *, is_operative: bool) -> str:
-        """Put a connector into service or out of it, and return the status of the answer."""
+    async def change_availability(self, connector: Connector, *, is_operative: bool) -> None:
+        """Ask the station to put a connector into service or out of it."""
 
     def process_state(self, connector: Connector, status: Payload) -> None:
         """Process a message about a connector's state."""
@@ -77,15 +77,11 @@ class SecondStarts:
             self._station.process_state(connector, status)
         connector.notify_waiters()
 
-    async def prepare(self, connector: Connector) -> bool:
-        """Reopen a connector whose cable has used its start; return whether the session goes on.
+    async def reopen(self, connector: Connector) -> None:
+        """Reopen a connector for its session's start.
 
-        It ends unless the cable is still in afterwards: a later one may be a stranger's.
+        The session ends unless the cable is still in afterwards: a later one may be a stranger's.
         """
-        has_cable = connector.connection is ConnectionState.CONNECTED
-        if not (connector.starts_once and connector.is_start_used and has_cable):
-            return True
-
         if (task := self._start_task(connector, self._reopen)) is not None:
             self._held[connector.number] = {}
             task.add_done_callback(partial(self._release_after, connector))
@@ -93,14 +89,11 @@ class SecondStarts:
             lambda: connector.number not in self._held, within_s=CAR_CHANGE_S
         )
 
-        if connector.transaction is not None:  # The station has started by itself.
-            return False
-        if connector.connection is ConnectionState.CONNECTED and self._station.connection.is_open:
-            return True
-        has_left = connector.connection is ConnectionState.AVAILABLE
-        connector.is_awaited = False
-        connector.set_ended(StopReason.CABLE if has_left else StopReason.FAULT)
-        return False
+        is_cable_seen = connector.has_cable and self._station.connection.is_open
+        if connector.transaction is None and not is_cable_seen:
+            has_left = connector.connection is ConnectionState.AVAILABLE
+            connector.is_awaited = False
+            connector.set_ended(StopReason.CABLE if has_left else StopReason.FAULT)
 
     def restore_all(self) -> None:
         """Put connectors back into service that an outage or a crash has left out of it."""
@@ -118,65 +111,53 @@ class SecondStarts:
         return task
 
     async def _reopen(self, connector: Connector) -> None:
-        with contextlib.suppress(TimeoutError, DriverSilentError, DriverRefusedError):
+        with contextlib.suppress(TimeoutError):
             async with self._clock.timeout(REOPEN_S):
-                if await self._close(connector):
-                    await self._open(connector)
-                    await self._wait_for(connector, _shows_cable, within_s=REOPEN_S)
+                await self._notes.note(self._note_name(connector), b"{}")
+                await self._switch_out_and_back(connector)
         self._release(connector)
         await self._restore(connector)
 
-    async def _close(self, connector: Connector) -> bool:
-        """Take a connector out of service; return False if the station refuses."""
-        await self._notes.note(self._note_name(connector), b"{}")
-        try:
-            answer = await self._station.change_availability(connector, is_operative=False)
-        except DriverRefusedError:
-            answer = "Rejected"
-        if answer == "Rejected":
-            self._log.warning(
-                "the station refuses ChangeAvailability, so a car may have to be plugged in again"
-                " for a second payer",
-                connector=connector.number,
-            )
+    async def _switch_out_and_back(self, connector: Connector) -> None:
+        """Send both requests, whatever the answers are: some stations obey and do not say so."""
+        held, number = self._held, connector.number
+        is_accepted = await self._request(connector, is_operative=False)
+        is_reported = await connector.wait_until(
+            lambda: _word_of(held[number]) == "Unavailable", within_s=REPORT_S
+        )
+
+        before = held[number]
+        if await self._request(connector, is_operative=True):
             await self._notes.note(self._note_name(connector), None)
-            return False
-
-        await self._wait_for(connector, lambda word: word == "Unavailable", within_s=CLOSE_S)
-        return True
-
-    async def _open(self, connector: Connector) -> None:
-        """Put a connector back into service.
-
-        Raises:
-            DriverRefusedError: The station refuses.
-            DriverSilentError: The station does not answer.
-        """
-        if await self._station.change_availability(connector, is_operative=True) == "Rejected":
-            raise DriverRefusedError("the station has rejected ChangeAvailability")
-        await self._notes.note(self._note_name(connector), None)
+        if is_accepted or is_reported:
+            await connector.wait_until(
+                lambda: held[number] is not before and _word_of(held[number]) not in WITHOUT_CABLE,
+                within_s=REOPEN_S,
+            )
 
     async def _restore(self, connector: Connector) -> None:
-        """Ask the station to put a connector back into service until it accepts that."""
+        """Ask the station to put a connector back into service until it accepts or reports that."""
         name = self._note_name(connector)
-        while name in await self._notes.notes(name):
-            try:
-                await self._open(connector)
-            except (DriverSilentError, DriverRefusedError) as error:
-                self._log.warning(
-                    "cannot put a connector back into service",
-                    connector=connector.number,
-                    reason=str(error),
-                )
-                await self._clock.sleep(RETRY_S)
+        if name not in await self._notes.notes(name):
+            return
+        while not await self._request(connector, is_operative=True):
+            await self._clock.sleep(RETRY_S)
+            if connector.connection not in {None, ConnectionState.FAULTED}:
+                break
+        await self._notes.note(name, None)
 
-    async def _wait_for(
-        self, connector: Connector, is_wanted: Callable[[str], bool], *, within_s: float
-    ) -> None:
-        """Wait until the status that is held back is a wanted one. [real s]"""
-        await connector.wait_until(
-            lambda: is_wanted(_word_of(self._held[connector.number])), within_s=within_s
-        )
+    async def _request(self, connector: Connector, *, is_operative: bool) -> bool:
+        """Put a connector into service or out of it; return whether the station has accepted."""
+        try:
+            await self._station.change_availability(connector, is_operative=is_operative)
+        except (DriverSilentError, DriverRefusedError) as error:
+            self._log.warning(
+                "cannot reopen a connector, so its car may have to be plugged in again",
+                connector=connector.number,
+                reason=str(error),
+            )
+            return False
+        return True
 
     def _release(self, connector: Connector) -> None:
         """Process the latest status that was held back, if there is one."""
@@ -196,7 +177,3 @@ class SecondStarts:
 def _word_of(status: Payload) -> str:
     """Return the status in a `StatusNotification` of either version; empty if it has none."""
     return str(status.get("status") or status.get("connectorStatus") or "")
-
-
-def _shows_cable(word: str) -> bool:
-    return bool(word) and word not in WITHOUT_CABLE
