@@ -6,7 +6,7 @@ The kiosk pays for all visitors from one account, so a site cannot answer these 
 An *id* names an RFID card or a car that is linked to a prepaid card.
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -17,7 +17,7 @@ from tangleway.kiosk.live_sales import LiveSale
 from tangleway.kiosk.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
-from tangleway.limits import KIOSK_STOPPED_STAYS, KIOSK_UNPAID_OUTLET_S
+from tangleway.limits import KIOSK_SHARED_FOR_EXITS, KIOSK_UNPAID_OUTLET_S
 from tangleway.runtime import Clock
 
 UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
@@ -60,7 +60,7 @@ class SaleQueries:
         self._live = live
         self._ended = ended
         self._clock = clock
-        self._kept_for_stopped_max = KIOSK_STOPPED_STAYS.most * up_to
+        self._shared_for_exits = KIOSK_SHARED_FOR_EXITS.most * up_to
 
     def latest_first(self) -> Iterator[VisitorSale]:
         """Yield all sales; those that have not ended come first."""
@@ -257,12 +257,12 @@ class SaleQueries:
     def kept_for_exits(self) -> int:
         """Return the money that the kiosk's account keeps for cars inside. [base units]
 
-        Each stay keeps its booked price, unless its payer has stopped it. Booking and stopping is
-        free, and so is asking for a way out. So all such sales share a small sum.
+        A stranger can book stays and end them almost for free. So beyond what their payers have at
+        stake, all stays share a small sum.
         """
         inside = self.inside()
-        unstopped = (sale for sale in inside if not (sale.was_stopped or sale.quote.stay))
-        return min(_booked_price(inside), _booked_price(unstopped) + self._kept_for_stopped_max)
+        booked = _sum_by_stay(inside, lambda sale: sale.quote.at_most)
+        return min(booked, _sum_by_stay(inside, _stake_in) + self._shared_for_exits)
 
     # Ids.
 
@@ -318,7 +318,12 @@ class SaleQueries:
         return sale.quote.at_most
 
 
-def _booked_price(sales: Iterable[VisitorSale]) -> int:
-    """Return the sum of the highest price that each stay's sales have had. [base units]"""
-    cheapest_first = sorted(sales, key=lambda sale: sale.quote.at_most)
-    return sum({sale.stay: sale.quote.at_most for sale in cheapest_first}.values())
+def _sum_by_stay(sales: Iterable[VisitorSale], amount_of: Callable[[VisitorSale], int]) -> int:
+    """Add up the highest amount among the sales of each stay. [base units]"""
+    return sum({sale.stay: amount_of(sale) for sale in sorted(sales, key=amount_of)}.values())
+
+
+def _stake_in(sale: VisitorSale) -> int:
+    """Return what a payer has paid, or the booked price if a failure has cut the sale short."""
+    is_cut_short = sale.is_ended_by_restart or sale.stage is not SaleStage.ENDED
+    return sale.quote.at_most if is_cut_short else sale.paid

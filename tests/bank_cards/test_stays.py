@@ -520,9 +520,10 @@ async def test_stopped_stays_share_what_the_kiosk_keeps_for_exits(localstripe, t
         for _ in range(4):
             await (await parked(street)).tap("I am at the exit")
             await street.until(lambda: len(street.kiosk._live) == 1)
-        assert 4 * booked > street.kiosk.sales.kept_for_exits() == street.settings.up_to
+        kept = street.settings.up_to + sum(each.paid for each in street.kiosk.sales.inside())
+        assert 4 * booked > street.kiosk.sales.kept_for_exits() == kept
 
         await street.kill()
         await street.start()
         await street.until_ended()
-        assert street.kiosk.sales.kept_for_exits() == street.settings.up_to + booked
+        assert street.kiosk.sales.kept_for_exits() == kept + booked

@@ -5,7 +5,7 @@ import pytest
 from tests.market.town import GRANT
 from tests.scarcity.repeating import repeated
 from tests.stations.one_start import OneStart16, OneStart201, open_kerb
-from tests.unit.tangleway.kiosk.test_cables import pay
+from tests.unit.tangleway.kiosk.test_cables import pay, until_charging
 
 pytestmark = pytest.mark.heavy
 
@@ -87,3 +87,28 @@ async def test_a_stranger_at_each_cable(flood, town, monkeypatch, station):
             await town.clock.sleep(10)
 
         assert len(kerb.asked("ChangeAvailability")) == 2 * flood.times
+
+
+@pytest.mark.parametrize("kind", [OneStart16, OneStart201, Signs16, Signs201])
+@pytest.mark.parametrize("refuses", [False, True], ids=["takes orders", "refuses a second order"])
+@pytest.mark.parametrize(
+    ("stop_s", "cable_s", "start_delay_s"),
+    [(2, 20, 0.3), (2, 70, 0.3), (19, 20, 0.3), (24, 20, 8), (40, 90, 8)],
+)
+async def test_a_stranger_who_stops_before_any_energy(
+    town, monkeypatch, kind, refuses, stop_s, cable_s, start_delay_s
+):
+    """That costs him nothing, and leaves his start in the station."""
+    habits = {"refuses_second_order": refuses, "start_delay_s": start_delay_s}
+    async with open_kerb(town, monkeypatch, type("Habits", (kind,), habits)) as kerb:
+        stranger = await pay(kerb.at, "stranger")
+        await town.clock.sleep(1)
+        driver = await pay(kerb.at, "driver")
+        for second in range(max(stop_s, cable_s) + 1):
+            if second == stop_s:
+                stranger.stop()
+            if second == cable_s:
+                await kerb.station.plug_in()
+            await town.clock.sleep(1)
+
+        await until_charging(kerb.at, driver)

@@ -1,5 +1,6 @@
 """Strangers with prepaid cards keep no visitor from linking an id, or from parking."""
 
+import asyncio
 from contextlib import aclosing
 
 import msgspec
@@ -8,7 +9,7 @@ import pytest
 from tangleway.kiosk import LinkedIds, SaleStage
 from tangleway.kiosk.readers import CardReaders
 from tangleway.kiosk.seller_offers import QUOTE_S
-from tangleway.limits import KIOSK_STOPPED_STAYS
+from tangleway.limits import KIOSK_SHARED_FOR_EXITS
 from tangleway.runtime import ManualClock, MemoryJournal, SeenCars
 from tests.market.shops import open_shop
 from tests.market.town import GRANT
@@ -18,7 +19,6 @@ from tests.unit.tangleway.kiosk.test_linked_ids import AT, OUTLET, TAG, confirm
 from tests.unit.tangleway.kiosk.test_locked_in import SENSED
 from tests.unit.tangleway.kiosk.test_readers import TAP, TWO, link, linked_ids
 from tests.unit.tangleway.kiosk.test_refused_purchases import DAY_S, SQUARE
-from tests.visitor_phone import phone_of
 
 
 @repeated(short=20)
@@ -96,38 +96,15 @@ async def test_purchases_that_are_stopped_once_money_has_moved(flood, town) -> N
         await at.park(await at.card())
 
 
-@pytest.mark.heavy
-@pytest.mark.parametrize("balance", [5_000, 200], ids=["no overstay covered", "nearly empty"])
-@repeated(short=3)
-async def test_stays_that_are_stopped_after_the_entry(flood, town, tmp_path, balance) -> None:
-    """No car comes to the exit. The kiosk keeps no more for the stays than their cards hold."""
-    square = msgspec.structs.replace(SQUARE, bays=flood.keys + 1, exit=SENSED)
-    await town.grant("kiosk", flood.keys * balance + GRANT)  # for their cards and the visitor's
-    async with (
-        town.playing(limit_s=10**6, step_s=1),
-        open_shop(town, square),
-        town_kiosk(town, "square") as at,
-        at.phones(tmp_path) as settings,
-    ):
-        codes = [await at.cards.issue(balance) for _ in range(flood.keys)]
-        for owner in flood.owners():
-            async with phone_of(settings) as phone:
-                await phone.load("/at/square?hours=4")
-                await phone.tap(code=codes[owner])
-            if live := at.kiosk.live(phone.address.rpartition("/")[2]):
-                while not (live.is_over.is_set() or (live.progress and live.progress.has_begun)):
-                    await town.clock.sleep(0.25)
-                live.stop()
-                await live.is_over.wait()
-
-        kept = at.kiosk.sales.kept_for_exits()
-        assert kept <= flood.keys * balance
-        assert bool(kept) == (balance > 200)
-        await at.park(await at.card())
+async def check_serves_visitor(at, up_to) -> None:
+    """Check that the kiosk keeps only `up_to` beyond what was paid, and that a visitor parks."""
+    paid = sum(each.paid for each in at.kiosk.sales.inside())
+    assert at.kiosk.sales.kept_for_exits() == up_to + paid
+    await at.park(await at.card())
 
 
 @pytest.mark.heavy
-@repeated(KIOSK_STOPPED_STAYS, short=8)
+@repeated(KIOSK_SHARED_FOR_EXITS, short=8)
 async def test_stays_that_are_stopped_with_the_same_money(flood, town) -> None:
     """Nothing limits a payer to one car, as with bank cards. The account covers four stays."""
     square = msgspec.structs.replace(SQUARE, bays=flood.times + 1, exit=SENSED)
@@ -148,12 +125,11 @@ async def test_stays_that_are_stopped_with_the_same_money(flood, town) -> None:
             await live.is_over.wait()
 
         assert sum(each.quote.at_most for each in at.kiosk.sales.inside()) > GRANT
-        assert at.kiosk.sales.kept_for_exits() == up_to
-        await at.park(await at.card())
+        await check_serves_visitor(at, up_to)
 
 
 @pytest.mark.heavy
-@repeated(KIOSK_STOPPED_STAYS, short=6)
+@repeated(KIOSK_SHARED_FOR_EXITS, short=6)
 async def test_ways_out_that_are_asked_for_and_not_paid(flood, town) -> None:
     """The driver says on the refused sale's page that the car has left, and takes that back."""
     square = msgspec.structs.replace(SQUARE, bays=flood.keys + 1, exit=SENSED)
@@ -178,5 +154,34 @@ async def test_ways_out_that_are_asked_for_and_not_paid(flood, town) -> None:
             await at.kiosk.take_back_left(await at.kiosk.sale(str(number)))
 
         assert max(each.quote.at_most for each in at.kiosk.sales.inside()) > up_to
-        assert at.kiosk.sales.kept_for_exits() == up_to
-        await at.park(await at.card())
+        await check_serves_visitor(at, up_to)
+
+
+@pytest.mark.heavy
+async def test_stays_that_end_because_an_unknown_car_has_left(town) -> None:
+    """All cars are then in doubt, and their payers get the rest of their money back."""
+    square = msgspec.structs.replace(SQUARE, bays=7, exit=SENSED)
+    up_to = GRANT // 4
+    async with (
+        town.playing(limit_s=10**4, step_s=0.25),
+        open_shop(town, square) as park,
+        town_kiosk(town, "square", up_to=up_to) as at,
+    ):
+        stays = []
+        for number in range(5):
+            shown = await at.kiosk.quote("square", "", time_s=DAY_S)
+            stays.append(await at.kiosk.begin(str(number), await at.card(), shown))
+            await town.clock.sleep(30)
+
+        leaving = stays.pop()
+        leaving.stop()
+        await park.trade._exit.drive_through()
+        await town.clock.sleep(30)
+        following = asyncio.create_task(park.trade._exit.drive_through())
+        assert await at.kiosk.open_again(await at.kiosk.sale(leaving.sale.number))
+        await following
+        for each in stays:
+            await each.is_over.wait()
+
+        assert len(at.kiosk.sales.inside()) == len(stays)
+        await check_serves_visitor(at, up_to)

@@ -15,7 +15,7 @@ from tests.market.shops import Shop, open_shop
 from tests.market.town import Town
 from tests.market.town_kiosk import TownKiosk, town_kiosk
 from tests.patience import beside
-from tests.stations.charge_point import ChargePoint
+from tests.stations.charge_point import CONNECTION_S, ChargePoint
 from tests.stations.charging_station import ChargingStation
 from tests.stations.site import DRIVERS, URL
 from tests.stations.station import US_PER_S
@@ -32,7 +32,9 @@ class OneStart:
     """The status after a transaction."""
     signs = False
     """Whether the meter signs the values of each transaction."""
-    has_cable = is_used = False
+    refuses_second_order = False
+    """Whether it refuses a start while it still has an earlier one (MicroOcpp issue 315)."""
+    has_cable = is_used = is_ordered = False
     is_operative = True
 
     @property
@@ -58,16 +60,19 @@ class OneStart:
         await self.tell_state(self.plug)
 
     def remote_start(self, payload):
-        can_start = self.is_operative and not (self.has_cable and self.is_used)
-        return super().remote_start(payload) if can_start else "Rejected"
+        is_spent = self.has_cable and self.is_used
+        if is_spent or not self.is_operative or (self.is_ordered and self.refuses_second_order):
+            return "Rejected"
+        return super().remote_start(payload)
 
     async def begin(self, plug, request):
-        for _ in range(60):
-            if self.has_cable:
-                self.is_used = True
-                return await super().begin(plug, request)
+        self.is_ordered, until_s = True, self.now_s + CONNECTION_S
+        while not self.has_cable and self.now_s < until_s:
             await self.clock.sleep(1)
-        return None
+        if self.has_cable and not self.is_used:  # Otherwise an earlier order was quicker.
+            self.is_used = True
+            await super().begin(plug, request)
+        self.is_ordered = False
 
     async def answer(self, action, payload):
         if action != "ChangeAvailability":
