@@ -93,7 +93,7 @@ async def test_a_stranger_at_each_cable(flood, town, monkeypatch, station):
 @pytest.mark.parametrize("refuses", [False, True], ids=["takes orders", "refuses a second order"])
 @pytest.mark.parametrize(
     ("stop_s", "cable_s", "start_delay_s"),
-    [(2, 20, 0.3), (2, 70, 0.3), (19, 20, 0.3), (24, 20, 8), (40, 90, 8)],
+    [(2, 20, 0.3), (2, 70, 0.3), (19, 20, 0.3), (24, 20, 8), (40, 90, 8), (59, 59, 8)],
 )
 async def test_a_stranger_who_stops_before_any_energy(
     town, monkeypatch, kind, refuses, stop_s, cable_s, start_delay_s
@@ -112,3 +112,17 @@ async def test_a_stranger_who_stops_before_any_energy(
             await town.clock.sleep(1)
 
         await until_charging(kerb.at, driver)
+
+
+@pytest.mark.parametrize("kind", [OneStart16, OneStart201])
+async def test_a_station_that_can_start_again_only_after_a_while(town, monkeypatch, kind):
+    """A Wallbox Pulsar Plus needs 30 seconds or more (ConnectorIO/connectorio-addons PR 151)."""
+
+    class Slow(kind):
+        def remote_start(self, payload):
+            self.is_used &= self.now_s < self.plug.ended_at_s + 45
+            return super().remote_start(payload)
+
+    async with open_kerb(town, monkeypatch, Slow, starts_once=False) as kerb:
+        await charge_after_strangers(kerb, "anna", [await kerb.at.card()])
+        assert not kerb.asked("ChangeAvailability")

@@ -74,6 +74,12 @@ class OneStart:
             await super().begin(plug, request)
         self.is_ordered = False
 
+    async def start(self, plug, order):
+        """Start, unless the connector has gone out of service or got a transaction meanwhile."""
+        if self.is_operative and plug.transaction is None:
+            self.is_used = True
+            await super().start(plug, order)
+
     async def answer(self, action, payload):
         if action != "ChangeAvailability":
             return await super().answer(action, payload)
