@@ -114,15 +114,61 @@ async def test_a_stranger_who_stops_before_any_energy(
         await until_charging(kerb.at, driver)
 
 
-@pytest.mark.parametrize("kind", [OneStart16, OneStart201])
-async def test_a_station_that_can_start_again_only_after_a_while(town, monkeypatch, kind):
-    """A Wallbox Pulsar Plus needs 30 seconds or more (ConnectorIO/connectorio-addons PR 151)."""
+def slow(kind):
+    """Return a station that can start again after 45 seconds.
+
+    A Wallbox Pulsar Plus needs 30 or more (ConnectorIO/connectorio-addons PR 151).
+    """
 
     class Slow(kind):
         def remote_start(self, payload):
-            self.is_used &= self.now_s < self.plug.ended_at_s + 45
+            if self.is_used and self.now_s < self.plug.ended_at_s + 45:
+                return "Rejected"
+            self.is_used = False
             return super().remote_start(payload)
 
-    async with open_kerb(town, monkeypatch, Slow, starts_once=False) as kerb:
+    return Slow
+
+
+@pytest.mark.parametrize("kind", [OneStart16, OneStart201])
+async def test_a_station_that_can_start_again_only_after_a_while(town, monkeypatch, kind):
+    async with open_kerb(town, monkeypatch, slow(kind), starts_once=False) as kerb:
         await charge_after_strangers(kerb, "anna", [await kerb.at.card()])
         assert not kerb.asked("ChangeAvailability")
+
+
+@pytest.mark.parametrize("kind", [OneStart16, OneStart201])
+async def test_a_driver_who_leaves_a_busy_station_pays_for_no_other_car(town, monkeypatch, kind):
+    async with open_kerb(town, monkeypatch, slow(kind), starts_once=False) as kerb:
+        stranger, driver = await pay(kerb.at, "stranger"), await pay(kerb.at, "driver")
+        await town.clock.sleep(3)
+        await kerb.station.plug_in()
+        await town.clock.sleep(240)
+        stranger.stop()
+        await town.clock.sleep(12)
+        assert driver.sale.dialogue
+
+        await kerb.station.unplug()
+        await town.clock.sleep(25)
+        await kerb.station.plug_in()
+        await town.clock.sleep(120)
+        assert driver.is_over.is_set()
+        assert driver.sale.paid == 0
+
+
+async def test_a_busy_station_is_not_taken_for_one_that_refuses_profiles(town, monkeypatch):
+    """It becomes free between the request with a profile and the one without."""
+
+    class FreeInBetween(OneStart16):
+        def remote_start(self, payload):
+            answer = super().remote_start(payload)
+            self.is_used = False
+            return answer
+
+    async with open_kerb(town, monkeypatch, FreeInBetween, starts_once=False) as kerb:
+        await charge_after_strangers(kerb, "anna", [await kerb.at.card()])
+        await town.clock.sleep(10)
+        await charge_after_strangers(kerb, "ben", [await kerb.at.card()])
+
+        starts = kerb.asked("RemoteStartTransaction")
+        assert ["chargingProfile" in each for each in starts[:4]] == [True, True, False, True]
