@@ -147,6 +147,7 @@ async def test_ways_out_that_are_asked_for_and_not_paid(flood, town) -> None:
         await town.clock.sleep(6 * 3_600)
 
         for number, owner in enumerate(flood.owners()):
+            await town.clock.sleep(QUOTE_S)
             stay, empty_card = stays[owner]
             refused = await at.kiosk.begin(str(number), empty_card, await at.kiosk.way_out(stay))
             await refused.is_over.wait()
