@@ -72,8 +72,8 @@ class SecondStarts:
         if connector.number in self._held:
             self._held[connector.number] = status
         else:
-            if _word_of(status) in {"Available", "Finishing"}:
-                connector.is_start_used = _word_of(status) == "Finishing"
+            if _status_in(status) in {"Available", "Finishing"}:
+                connector.is_start_used = _status_in(status) == "Finishing"
             self._station.process_state(connector, status)
         connector.notify_waiters()
 
@@ -92,13 +92,12 @@ class SecondStarts:
         is_cable_seen = connector.has_cable and self._station.connection.is_open
         if connector.transaction is None and not is_cable_seen:
             has_left = connector.connection is ConnectionState.AVAILABLE
-            connector.is_awaited = False
-            connector.set_ended(StopReason.CABLE if has_left else StopReason.FAULT)
+            connector.give_up_start(StopReason.CABLE if has_left else StopReason.FAULT)
 
-    def restore_all(self) -> None:
+    def return_all_to_service(self) -> None:
         """Put connectors back into service that an outage or a crash has left out of it."""
         for connector in self._station.connectors.values():
-            self._start_task(connector, self._restore)
+            self._start_task(connector, self._return_to_service)
 
     def _start_task(
         self, connector: Connector, work: Callable[[Connector], Awaitable[None]]
@@ -115,38 +114,40 @@ class SecondStarts:
             async with self._clock.timeout(REOPEN_S):
                 await self._notes.note(self._note_name(connector), b"{}")
                 await self._switch_out_and_back(connector)
-        self._release(connector)
-        await self._restore(connector)
+        self._release_status(connector)
+        await self._return_to_service(connector)
 
     async def _switch_out_and_back(self, connector: Connector) -> None:
         """Send both requests, whatever the answers are: some stations obey and do not say so."""
         held, number = self._held, connector.number
-        is_accepted = await self._request(connector, is_operative=False)
+        is_accepted = await self._request_availability(connector, is_operative=False)
         is_reported = await connector.wait_until(
-            lambda: _word_of(held[number]) == "Unavailable", within_s=REPORT_S
+            lambda: _status_in(held[number]) == "Unavailable", within_s=REPORT_S
         )
 
         before = held[number]
-        if await self._request(connector, is_operative=True):
+        if await self._request_availability(connector, is_operative=True):
             await self._notes.note(self._note_name(connector), None)
         if is_accepted or is_reported:
             await connector.wait_until(
-                lambda: held[number] is not before and _word_of(held[number]) not in WITHOUT_CABLE,
+                lambda: (
+                    held[number] is not before and _status_in(held[number]) not in WITHOUT_CABLE
+                ),
                 within_s=REOPEN_S,
             )
 
-    async def _restore(self, connector: Connector) -> None:
+    async def _return_to_service(self, connector: Connector) -> None:
         """Ask the station to put a connector back into service until it accepts or reports that."""
         name = self._note_name(connector)
         if name not in await self._notes.notes(name):
             return
-        while not await self._request(connector, is_operative=True):
+        while not await self._request_availability(connector, is_operative=True):
             await self._clock.sleep(RETRY_S)
             if connector.connection not in {None, ConnectionState.FAULTED}:
                 break
         await self._notes.note(name, None)
 
-    async def _request(self, connector: Connector, *, is_operative: bool) -> bool:
+    async def _request_availability(self, connector: Connector, *, is_operative: bool) -> bool:
         """Put a connector into service or out of it; return whether the station has accepted."""
         try:
             await self._station.change_availability(connector, is_operative=is_operative)
@@ -159,7 +160,7 @@ class SecondStarts:
             return False
         return True
 
-    def _release(self, connector: Connector) -> None:
+    def _release_status(self, connector: Connector) -> None:
         """Process the latest status that was held back, if there is one."""
         if status := self._held.pop(connector.number, None):
             self.receive_state(connector, status)
@@ -168,12 +169,12 @@ class SecondStarts:
     def _release_after(self, connector: Connector, task: asyncio.Task[None]) -> None:
         """Hold back no more statuses after a disconnection or an error has ended the work early."""
         if self._tasks[connector.number] is task:
-            self._release(connector)
+            self._release_status(connector)
 
     def _note_name(self, connector: Connector) -> str:
         return f"{NOTE}{self._station.identity}/{connector.number}"
 
 
-def _word_of(status: Payload) -> str:
+def _status_in(status: Payload) -> str:
     """Return the status in a `StatusNotification` of either version; empty if it has none."""
     return str(status.get("status") or status.get("connectorStatus") or "")
