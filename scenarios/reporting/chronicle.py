@@ -2,7 +2,8 @@
 
 from scenarios.reporting.picture import Incident, PlotPoint
 from scenarios.run.diary import RunDiary
-from scenarios.run.events import FinalityMoved, LieFound, RunEvent, TimeIsUp
+from scenarios.run.events import FinalityMoved, RunEvent, TimeIsUp
+from tangleway.supervision.events import LieFound
 
 
 class Chronicle:

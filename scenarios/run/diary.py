@@ -9,12 +9,10 @@ from scenarios.run.events import (
     DatabaseFollowed,
     DatabaseStruck,
     LieBegan,
-    LieFound,
-    ProcessDied,
-    ProcessReady,
     ProcessStruck,
     RunEvent,
 )
+from tangleway.supervision.events import LieFound, ProcessDied, ProcessReady
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypeAlias
 
+from tangleway.supervision.events import ProcessEvent
+
 DATABASE = "database"
 """Name of the database that two nodes share."""
 
@@ -40,24 +42,6 @@ class StoryStepBegan:
 
 
 @dataclass(frozen=True, slots=True)
-class ProcessReady:
-    name: str
-    process_id: int
-    took_s: float
-    """How long the process took to start. [s]"""
-    stands_by: bool = False
-    """Whether the process is on standby."""
-
-
-@dataclass(frozen=True, slots=True)
-class NodeTookOver:
-    """A standby node has become active."""
-
-    name: str
-    """Name of the node's process."""
-
-
-@dataclass(frozen=True, slots=True)
 class DatabaseStruck:
     """The story stops the database's primary, and its replica takes over."""
 
@@ -68,33 +52,6 @@ class DatabaseStruck:
 @dataclass(frozen=True, slots=True)
 class DatabaseFollowed:
     """The database has a synchronous replica again."""
-
-
-@dataclass(frozen=True, slots=True)
-class ProcessEnded:
-    """A process has ended normally."""
-
-    name: str
-
-
-@dataclass(frozen=True, slots=True)
-class ProcessDied:
-    """A process has ended unexpectedly."""
-
-    name: str
-    how: str
-    """`exit code 1` or `signal SIGKILL`."""
-    last_line: str
-    """The last line of the process's log."""
-
-
-@dataclass(frozen=True, slots=True)
-class ProcessRestarts:
-    """A failed process will be restarted with the same data."""
-
-    name: str
-    wait_s: float
-    """Delay before the restart. [s]"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -112,20 +69,6 @@ class LieBegan:
 
     name: str
     """The validator."""
-
-
-@dataclass(frozen=True, slots=True)
-class LieFound:
-    """A false signature or answer was detected."""
-
-    by: str
-    """Source of the alarm: the node, or a validator."""
-    about: str
-    """Name of the liar: a validator, or the node."""
-    position: int
-    """Position of a record, or size of a checkpoint, at which two versions of the ledger differ."""
-    reason: str
-    """The problem, in a sentence."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -175,16 +118,11 @@ class TimeIsUp:
 RunEvent: TypeAlias = (
     StoryBegan
     | StoryStepBegan
-    | ProcessReady
-    | ProcessEnded
-    | ProcessDied
-    | ProcessRestarts
+    | ProcessEvent
     | ProcessStruck
-    | NodeTookOver
     | DatabaseStruck
     | DatabaseFollowed
     | LieBegan
-    | LieFound
     | FinalityMoved
     | AgentSaid
     | LedgerMoved

@@ -9,10 +9,8 @@ from datetime import datetime
 from pathlib import Path
 
 from scenarios.errors import DataFolderError
+from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.dashboard import state_folder
-
-FOLDER_MODE = 0o700
-"""Access rights of a run's folder. Only its owner may read it, because it contains keys."""
 
 ATTEMPTS_MAX = 100
 """Maximum number of runs of one story that can start in the same second."""

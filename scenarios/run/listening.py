@@ -12,7 +12,7 @@ from ledger_core import UnavailableError, record_ids
 from ledger_core.units import US_PER_MS
 from scenarios.books.finality import FinalityWatch
 from scenarios.run.cast import Cast
-from scenarios.run.events import AgentSaid, FinalityMoved, LedgerMoved, LieFound, Tell
+from scenarios.run.events import AgentSaid, FinalityMoved, LedgerMoved, Tell
 from scenarios.story.node_names import NODE
 from tangleway.node import (
     AcceptedEvent,
@@ -24,6 +24,7 @@ from tangleway.node import (
     read_policy,
 )
 from tangleway.runtime import end_tasks, watch_telemetry
+from tangleway.supervision.events import LieFound
 
 LISTEN_AGAIN_S = 1.0
 """Delay before reconnecting to a silent node. [s]"""

@@ -3,18 +3,11 @@
 import signal
 from collections.abc import Iterator
 
-from scenarios.run.child import describe_exit
 from scenarios.run.events import (
     DATABASE,
     DatabaseFollowed,
     DatabaseStruck,
     LieBegan,
-    LieFound,
-    NodeTookOver,
-    ProcessDied,
-    ProcessEnded,
-    ProcessReady,
-    ProcessRestarts,
     ProcessStruck,
     RunEvent,
     StoryStepBegan,
@@ -23,6 +16,15 @@ from scenarios.run.events import (
 from scenarios.story.node_names import NODE
 from tangleway import dashboard
 from tangleway.dashboard import Observation
+from tangleway.supervision.child import describe_exit
+from tangleway.supervision.events import (
+    LieFound,
+    NodeTookOver,
+    ProcessDied,
+    ProcessEnded,
+    ProcessReady,
+    ProcessRestarts,
+)
 
 READY = "ready"
 """The message of a process that is ready. If it is the last one before a failure, it does not

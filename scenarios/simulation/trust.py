@@ -17,7 +17,7 @@ from scenarios.books.invariants import Finding, finding_of
 from scenarios.books.receipt_trials import failed_trial, trial_of
 from scenarios.books.trust_evidence import JudgedStore, ReceiptTrial, TrustEvidence
 from scenarios.run.diary import Outage, RunDiary
-from scenarios.run.events import LieBegan, LieFound
+from scenarios.run.events import LieBegan
 from scenarios.run.last_checkpoint import wait_for_last_checkpoint
 from scenarios.simulation.client import NODE
 from scenarios.simulation.empty_world import EmptyWorld
@@ -26,6 +26,7 @@ from scenarios.simulation.validator_process import ValidatorProcess
 from tangleway.node import AcceptedEvent, AlarmEvent, DivergedError, FinalEvent
 from tangleway.node.client import GapWatch, read_event
 from tangleway.node.protocol import Message
+from tangleway.supervision.events import LieFound
 
 
 class TrustWatch:

@@ -19,6 +19,9 @@ PRIVATE_MODE = 0o600
 PRIVATE_MASK = 0o077
 """File mode mask for private files and folders: nobody else has access."""
 
+FOLDER_MODE = 0o700
+"""Access rights of a data folder. Only its owner may read it, because it contains keys."""
+
 PUBLIC_MASK = 0o022
 """File mode mask for public files: everybody may read them, but only the owner may write."""
 

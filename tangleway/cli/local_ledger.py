@@ -20,15 +20,14 @@ import structlog
 
 from ledger_core import TOKEN, Currency, KeyPair, Policy, TanglewayError, log_key
 from parking_agent import ParkingSettings, TollSettings
-from scenarios import FOLDER_MODE, Grant, Keeper, Part, RunEvent, fund
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
 from tangleway.basics.connections import allow_many_files
+from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.basics.whole_files import write_whole
 from tangleway.buying import read_card
 from tangleway.cli.ledger.new import first_record
 from tangleway.cli.network_currency import AGENTS, adopt_currency, settings_currency
 from tangleway.cli.network_folder import CUSTOMERS, POLICY, TREASURY, write_agents, write_broker
-from tangleway.cli.run_lines import RunLines
 from tangleway.cli.site_folder import (
     GENESIS,
     JOURNAL,
@@ -80,7 +79,17 @@ from tangleway.settings import (
     read_table,
     write_key,
 )
+from tangleway.supervision.child import Part
+from tangleway.supervision.events import (
+    ProcessDied,
+    ProcessEnded,
+    ProcessEvent,
+    ProcessReady,
+    ProcessRestarts,
+)
+from tangleway.supervision.keeper import Keeper
 from tangleway.wallet import encode_address
+from tangleway.wallet.funding import Grant, fund
 
 NETWORK_NUMBER = 1
 """The network's number, in all its records. Networks with a local ledger all have this number;
@@ -507,7 +516,18 @@ def _write_node_files(site: AgentSettings, folder: Path, node_key: bytes) -> Non
     write_whole(file, dump(settings).encode())
 
 
-def _log_event(happening: RunEvent) -> None:
+def _log_event(happening: ProcessEvent) -> None:
     """Log an event of the node's process, such as its start or failure."""
-    for line in RunLines().take(happening):
-        structlog.get_logger().info(line)
+    match happening:
+        case ProcessReady(_, process_id, took_s):
+            text = f"is ready: after {took_s:.1f} s (process {process_id})"
+        case ProcessDied(_, how, last_line):
+            reason = "" if how.startswith("signal") else f": {last_line}"
+            text = f"ended unexpectedly: {how}{reason}"
+        case ProcessRestarts(_, wait_s):
+            text = f"restarts: in {wait_s:.1f} s"
+        case ProcessEnded():
+            text = "has ended"
+        case _:
+            return
+    structlog.get_logger().info(f"{happening.name} {text}")

@@ -18,7 +18,6 @@ import msgspec
 from charger_agent import ChargerSettings, OutletSettings, Pricing
 from charger_agent.agent import ChargerAgent
 from ledger_core import TOKEN, KeyPair
-from scenarios.run.funding import Grant, fund
 from tangleway.negotiation import Element, ElementKind, Memory, Needs, Service, Tariff, unearned
 from tangleway.node import LedgerClient
 from tangleway.runtime import (
@@ -35,6 +34,7 @@ from tangleway.runtime import (
 from tangleway.runtime.journal.journal import Entry
 from tangleway.runtime.settings import ClockSettings
 from tangleway.settings import write_key
+from tangleway.wallet.funding import Grant, fund
 from tests.support.patience import until
 from tests.support.processes.servers import NETWORK, PATIENCE_S, LiveNode
 from tests.support.town.cars import FLAT, ROADS

@@ -15,13 +15,13 @@ from websockets.asyncio.client import connect
 
 from charger_agent import ChargerSettings, OutletSettings, Pricing
 from ledger_core import TOKEN
-from scenarios.run.funding import Grant
 from tangleway.basics.limits import STAKE
 from tangleway.buying import CardBuyer, PurchaseOrder, write_card
 from tangleway.kiosk import KioskSettings
 from tangleway.node import LedgerClient
 from tangleway.runtime import BrokerSettings, LedgerSettings
 from tangleway.settings import dump, write_key
+from tangleway.wallet.funding import Grant
 from tests.integration.charging_street import CARS, ENERGY_TARIFF, FUNDS, Bank, _car_key, _site_key
 from tests.integration.flood import ACCOUNTS
 from tests.integration.mill import card_of

@@ -8,12 +8,12 @@ from pathlib import Path
 import pytest
 
 from ledger_core import TOKEN
-from scenarios.run.funding import Grant, fund
 from tangleway.cli.command import run_command
 from tangleway.node import LedgerClient
 from tangleway.runtime import SystemClock, embedded_broker, open_runtime
 from tangleway.settings import load
 from tangleway.till import TokenPurse
+from tangleway.wallet.funding import Grant, fund
 from tests.integration.funded_agents import CAR, settings
 from tests.support.processes.forked_process import template
 from tests.support.processes.servers import PATIENCE_S, live_node

@@ -14,7 +14,7 @@ from charger_agent.sale.delivery import OutletDelivery
 from ledger_core import parse_records, record_ids
 from scenarios.books.invariants import Finding
 from scenarios.errors import StoryError
-from scenarios.run.events import ProcessDied, RunEvent
+from scenarios.run.events import RunEvent
 from scenarios.run.runner import RunOptions, run_story
 from scenarios.simulation import simulate
 from scenarios.story.document import Must, Story
@@ -22,6 +22,7 @@ from scenarios.story.loading import find_story, load_story
 from tangleway.negotiation import SellerDialogue, State, exposure, seller
 from tangleway.node.server import Payees
 from tangleway.runtime.ledger.checks import LedgerChecks, SubmissionOutcome
+from tangleway.supervision.events import ProcessDied
 from tests.support.shares import one_in
 from vehicle_agent import Drive
 

@@ -14,11 +14,11 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from ledger_core import TOKEN
-from scenarios.run.funding import Grant, fund
 from tangleway.buying import TripAccounts
 from tangleway.node import LedgerClient
 from tangleway.runtime import Runtime, SystemClock, Wallet, embedded_broker, open_runtime
 from tangleway.settings import load
+from tangleway.wallet.funding import Grant, fund
 from tests.integration.funded_agents import CAR, settings
 from tests.support.processes.forked_process import template
 from tests.support.processes.servers import PATIENCE_S, LiveNode, live_node

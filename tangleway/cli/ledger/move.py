@@ -29,7 +29,6 @@ from ledger_core import (
     log_key,
     validator_key,
 )
-from scenarios import Grant, fund
 from tangleway.basics.private_files import private_files
 from tangleway.basics.whole_files import write_whole
 from tangleway.buying import read_card
@@ -73,6 +72,7 @@ from tangleway.node.audit import stored_balances
 from tangleway.runtime import SystemClock
 from tangleway.settings import dump, load, read_key, read_table, write_key
 from tangleway.wallet import Teller, decode_address, encode_address
+from tangleway.wallet.funding import Grant, fund
 
 LARGEST_SHOWN = 5
 """Number of the largest balances that are shown, so that the owner notices a thief's account."""

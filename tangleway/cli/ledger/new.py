@@ -34,7 +34,7 @@ from ledger_core import (
     quorum_size,
     validator_key,
 )
-from scenarios import FOLDER_MODE
+from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.cli.lines import say
 from tangleway.cli.network_currency import CurrencyOption, named_currency
 from tangleway.cli.network_folder import POLICY, TREASURY, network_name, write_agents

@@ -19,7 +19,7 @@ from pathlib import Path
 from queue import SimpleQueue
 from typing import IO, TextIO
 
-FORK_SERVER = Path(__file__).parents[3] / "scenarios/run/fork_server.py"
+FORK_SERVER = Path(__file__).parents[3] / "tangleway/supervision/fork_server.py"
 """The server; its channel is explained there."""
 
 LOADED = (

@@ -6,7 +6,7 @@ import pytest
 
 from scenarios.errors import BrokerAwayError, StoryError
 from scenarios.run.broker_check import check_broker
-from scenarios.run.ports import choose_ports
+from tangleway.supervision.ports import choose_ports
 
 
 async def test_somebody_answers() -> None:

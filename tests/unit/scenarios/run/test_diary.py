@@ -1,15 +1,8 @@
 """The diary: who was away and when, who lied, who raised an alarm about whom."""
 
 from scenarios.run.diary import Alarm, Outage, RunDiary
-from scenarios.run.events import (
-    LieBegan,
-    LieFound,
-    ProcessDied,
-    ProcessEnded,
-    ProcessReady,
-    ProcessStruck,
-    RunEvent,
-)
+from scenarios.run.events import LieBegan, ProcessStruck, RunEvent
+from tangleway.supervision.events import LieFound, ProcessDied, ProcessEnded, ProcessReady
 
 
 def test_outages_are_wanted_or_not() -> None:

@@ -2,9 +2,9 @@
 
 import pytest
 
-from scenarios.run.events import ProcessDied
 from scenarios.run.observations import observed
 from tangleway.dashboard.observed import ProcessChanged
+from tangleway.supervision.events import ProcessDied
 
 
 @pytest.mark.parametrize(

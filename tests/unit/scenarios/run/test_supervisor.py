@@ -9,18 +9,18 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.errors import ProcessFailedError
-from scenarios.run import supervisor as module
-from scenarios.run.child import Part
-from scenarios.run.events import (
+from scenarios.run.events import RunEvent
+from scenarios.run.supervisor import Supervisor
+from tangleway.supervision import keeper as module
+from tangleway.supervision.child import Part
+from tangleway.supervision.errors import ProcessFailedError
+from tangleway.supervision.events import (
     LieFound,
     ProcessDied,
     ProcessEnded,
     ProcessReady,
     ProcessRestarts,
-    RunEvent,
 )
-from scenarios.run.supervisor import Supervisor
 from tests.support.patience import PATIENCE_S
 
 SAYS_READY = 'import signal, sys\nprint(\'{"event": "ready"}\', flush=True)\n'

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Self, TypeAlias
 
-from scenarios.run.forking import PARENT_DEATH, ForkedProcess, ForkServer
+from tangleway.supervision.forking import PARENT_DEATH, ForkedProcess, ForkServer
 
 USER_TIME = 11
 """Index of the user time among the fields after the process's name in Linux's /proc/PID/stat; the

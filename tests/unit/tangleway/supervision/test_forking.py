@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.run.child import Child, Part, child_environment
-from scenarios.run.forking import ForkServer
+from tangleway.supervision.child import Child, Part, child_environment
+from tangleway.supervision.forking import ForkServer
 
 PROGRAM = """
 import os, signal, sys

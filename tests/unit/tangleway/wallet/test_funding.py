@@ -3,9 +3,8 @@
 import pytest
 
 from ledger_core import KeyPair, Ledger, Records, Verdict, genesis, record_ids
-from scenarios.errors import FundingError
-from scenarios.run.funding import BATCH_SIZE, Grant, fund, grant_records
 from tangleway.node import Answer, NodeInfo, NodeSilentError
+from tangleway.wallet.funding import BATCH_SIZE, FundingError, Grant, fund, grant_records
 from tests.support.ledger.signing import signed
 
 NOW_US = 1_800_000_000_000_000

@@ -11,7 +11,7 @@ import socket
 import sys
 from contextlib import ExitStack
 
-from scenarios.errors import StoryPortError
+from tangleway.supervision.errors import StoryPortError
 
 HOST = "127.0.0.1"
 """Address of all sockets of a story. Other machines cannot reach it."""

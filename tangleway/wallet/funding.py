@@ -1,4 +1,4 @@
-"""Funds every wallet of a story once, from the treasury that owns the whole supply."""
+"""Funds the first wallets of a new ledger, from the treasury that owns the whole supply."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -7,7 +7,6 @@ from typing import Protocol
 import numpy as np
 
 from ledger_core import KeyPair, Records, UnavailableError, record_ids, transfer
-from scenarios.errors import FundingError
 from tangleway.node import Answer, NodeInfo
 
 BATCH_SIZE = 256
@@ -15,6 +14,10 @@ BATCH_SIZE = 256
 
 VALID_FOR_S = 600
 """Validity of the transfers, long enough for a node that starts slowly. [s]"""
+
+
+class FundingError(UnavailableError):
+    """The ledger refused the transfers that fund the wallets."""
 
 
 class FundingClient(Protocol):

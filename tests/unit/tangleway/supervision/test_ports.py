@@ -6,8 +6,8 @@ from contextlib import ExitStack
 
 import pytest
 
-from scenarios.errors import StoryPortError
-from scenarios.run.ports import CHOICE, HOST, choose_ports
+from tangleway.supervision.errors import StoryPortError
+from tangleway.supervision.ports import CHOICE, HOST, choose_ports
 
 
 def test_free_ports_differ_and_lie_below_outgoing_ones() -> None:
@@ -28,7 +28,7 @@ def test_a_port_is_kept_for_whoever_is_to_listen_there(monkeypatch: pytest.Monke
     """No other run chooses it, before it is listened at and in between."""
     with ExitStack() as kept:
         (port,) = choose_ports(0, kept_until=kept)
-        monkeypatch.setattr("scenarios.run.ports.CHOICE", range(port, port + 1))
+        monkeypatch.setattr("tangleway.supervision.ports.CHOICE", range(port, port + 1))
         for _ in range(2):
             with socket.create_server((HOST, port)):
                 pass
@@ -52,6 +52,8 @@ def test_no_free_port(monkeypatch: pytest.MonkeyPatch) -> None:
     with socket.socket() as other:
         other.bind((HOST, 0))
         other.listen()
-        monkeypatch.setattr("scenarios.run.ports.CHOICE", range(other.getsockname()[1], 65536)[:1])
+        monkeypatch.setattr(
+            "tangleway.supervision.ports.CHOICE", range(other.getsockname()[1], 65536)[:1]
+        )
         with pytest.raises(StoryPortError, match="no port is free between"):
             choose_ports(0)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.run.child import (
+from tangleway.supervision.child import (
     Child,
     Part,
     child_environment,
@@ -93,7 +93,7 @@ async def test_child_dies_with_its_parent(tmp_path: Path) -> None:
     starter = (
         "import asyncio, os, signal, sys\n"
         "from pathlib import Path\n"
-        "from scenarios.run.child import Child, Part\n"
+        "from tangleway.supervision.child import Child, Part\n"
         "async def main():\n"
         "    part = Part(name='p', role='r', agents=('p',), module='program', configurations=())\n"
         "    await Child.start(part, log_path=Path('log'), folder=Path('.'))\n"
