@@ -15,6 +15,7 @@ import msgspec
 
 from ledger_core import KeyPair, verify_signature
 from ledger_core.units import US_PER_S
+from tangleway.basics.locations import BarrierLocation, Location
 from tangleway.runtime.discovery.place_names import PlaceRange, is_in_ranges, names_around
 from tangleway.runtime.errors import AdvertError, EndpointError
 from tangleway.runtime.links import VERSION, Address, check_endpoint
@@ -74,6 +75,23 @@ class Advert(msgspec.Struct, frozen=True, kw_only=True, dict=True):
     def address(self) -> Address:
         """The agent's network, role and name, from which its topics are made."""
         return Address(self.network, self.role, self.agent)
+
+    @cached_property
+    def location(self) -> Location | None:
+        """The seller's latitude and longitude; None if they are missing or malformed."""
+        try:
+            location: Location = msgspec.convert(self.details.get("location"), Location)
+        except msgspec.ValidationError:
+            return self.barriers[0].location if self.barriers else None
+        return location
+
+    @cached_property
+    def barriers(self) -> list[BarrierLocation]:
+        """The seller's barriers that have a location; none if one of them is malformed."""
+        try:
+            return msgspec.convert(self.details.get("barriers"), list[BarrierLocation])
+        except msgspec.ValidationError:
+            return []
 
     def has_place(self, name: str) -> bool | None:
         """Return whether a site has an outlet or bay; None if its advert names no places."""
