@@ -88,3 +88,5 @@ class KioskReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     unknown_badges: tuple[SeenBadge, ...] = ()
     member_problems: tuple[str, ...] = ()
     """A sentence for each row of the members' file that cannot be used."""
+    alerts: dict[str, str] = {}
+    """The kiosk's other problems, by what each is about. The site shows and posts them."""

@@ -1,4 +1,4 @@
-"""Passes on the warnings in the logs of a site's parts, as lines for people."""
+"""Passes on the warnings in the logs of running parts, as lines for people."""
 
 import json
 from collections.abc import Iterator
@@ -47,4 +47,4 @@ class PartLog:
 def _is_news(event: dict[str, object]) -> bool:
     if any(each in str(event.get("reason")) for each in STARTING):
         return False
-    return event.get("level") in {"warning", "error"} or event.get("event") == CONNECTED
+    return event.get("level") in {"warning", "error", "critical"} or event.get("event") == CONNECTED
