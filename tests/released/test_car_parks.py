@@ -1,8 +1,6 @@
 """Each car that a released car park and its kiosk have saved gets out after an upgrade."""
 
-import json
 from base64 import b64decode
-from pathlib import Path
 
 import msgspec
 import pytest
@@ -11,14 +9,13 @@ from parking_agent import PARKED_NOTE
 from parking_agent.operator_console import ParkingByHand
 from tests.released.car_parks import Square, open_square
 from tests.released.debts import until
+from tests.released.stored import recorded
 from tests.released.stored_town import town_of
 from tests.support.patience import beside
 from tests.support.town.town import GRANT, Town
 
-LEFT = dict(
-    map(json.loads, Path(__file__).with_name("car_parks_a1c7b6cc.jsonl").read_bytes().splitlines())
-)
-"""Written by `car_parks.py` in the sources of that version."""
+LEFT = recorded("car_parks")
+"""Written by `car_parks.py` in the sources of each version."""
 
 LISTED = {"in doubt", "presumed gone", "said left, claimed", "slipped in, with cameras"}
 """The stories that leave something for staff to check."""
@@ -56,7 +53,7 @@ async def test_the_car_gets_out(name: str) -> None:
                 parked = square.trade._stays.find(saved["stay"])
                 assert (parked.bay, parked.since_us) == (saved["bay"], saved["since_us"])
                 assert parked.paid >= saved["paid"]
-        assert bool(ParkingByHand(square.trade).to_check) is (name in LISTED)
+        assert bool(ParkingByHand(square.trade).to_check) is (name.rpartition(" at ")[0] in LISTED)
 
         await square.sleep(30)
         async with beside(square.drives("anna", "exit")) as driving:
