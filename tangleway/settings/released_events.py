@@ -120,6 +120,9 @@ RELEASED_EVENTS = {
         "a second station calls itself so and is refused: give each its own name, and a password"
     ),
     "station refused: no common OCPP version; change the outlet's driver": ("no version in common"),
+    "station refused: its OCPP version is not supported; choose 1.6J, 2.0.1 or 2.1 in it": (
+        "station refused: its OCPP version is not supported; choose 1.6J or 2.0.1 in the station"
+    ),
     "station refused: wrong password": ("a wrong password"),
     "stopped sending settings to the station": ("no more keys are changed"),
     "telemetry is too large and was not sent": ("telemetry is too large and was not told"),

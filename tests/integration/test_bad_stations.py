@@ -292,7 +292,7 @@ async def test_strangers_and_other_versions(kind: str) -> None:
         with pytest.raises(InvalidStatus) as refused:
             await connect(station.driver.listener.url + "CP9", subprotocols=protocols, proxy=None)
         assert refused.value.response.status_code == 404
-        for other in ([Subprotocol("ocpp2.1")], None):
+        for other in ([Subprotocol("ocpp1.5")], None):
             async with connect(
                 station.driver.listener.url + "CP1", subprotocols=other, proxy=None
             ) as socket:

@@ -233,7 +233,12 @@ async def test_silent_connections_at_the_port_for_stations(flood, monkeypatch) -
     monkeypatch.setattr(listener, "HANDSHAKE_S", 1_000)
     over = asyncio.Event()
     stations = [
-        SimpleNamespace(identity=name, dialect=OCPP16, passwords=(), serve=lambda _: over.wait())
+        SimpleNamespace(
+            identity=name,
+            choose_dialect=lambda _: asyncio.sleep(0, OCPP16),
+            passwords=(),
+            serve=lambda _: over.wait(),
+        )
         for name in ("early", "late")
     ]
     port = listener.StationListener(

@@ -52,7 +52,7 @@ from tests.visits.virtual_time import MINUTE, SkippingLoop, rarer, wait
 
 FRIDAY_18_US = 1_800_036_000 * 10**6
 EURO = Currency("EUR")
-PROTOCOLS = {"ocpp16": "ocpp1.6", "ocpp201": "ocpp2.0.1"}
+PROTOCOLS = {"ocpp16": "ocpp1.6", "ocpp201": "ocpp2.0.1", "ocpp21": "ocpp2.1"}
 
 
 def visit(*, usual, drivers=tuple(PROTOCOLS)):
@@ -87,13 +87,18 @@ async def _play(story, driver):
             "tests.support.town.memory_ledger.SUPPLY": 10_000 * TOKEN,
             "tangleway.kiosk.process.read_card": lambda _: None,
             "tangleway.kiosk.process.require_kiosk_journal": lambda _: None,  # It is in memory.
-            "tangleway.lab.fakes.ocpp_link._schema_fault": lambda *_, **__: "",  # It is slow.
         }.items():
             stack.enter_context(patch(name, value))
+        if driver != "ocpp21":  # Checking each frame against its schema is slow.
+            stack.enter_context(
+                patch("tangleway.lab.fakes.ocpp_link._schema_fault", lambda *_, **__: "")
+            )
         stack.enter_context(rarer(TELEMETRY_S=3600.0))
         site = Site(stack, Path(stack.enter_context(tempfile.TemporaryDirectory())), driver)
         try:
             await story(site)
+            if driver == "ocpp21":
+                assert site.station.link.complaints == []
         finally:
             while running := [each for each in site.tasks if each.cancel()]:
                 await asyncio.wait(running, timeout=30)
@@ -140,7 +145,8 @@ class Site:
             forward: The address of the owner's own back end.
         """
         self.stack.enter_context(rarer(POLL_MAX_S=2.0) if kw <= 22 else rarer())
-        text = Path(f"examples/{self.driver_name}/charger.toml").read_text()
+        example = "ocpp16" if self.driver_name == "ocpp16" else "ocpp201"
+        text = Path(f"examples/{example}/charger.toml").read_text()
         if blocking_fee:
             text += f'[[pricing.tariff.elements]]\nkind = "parking_time"\nprice = "{blocking_fee}"'
         (self.folder / "site.toml").write_text(text.replace("[pricing]", f"[pricing]\n{more}"))

@@ -12,8 +12,8 @@ MASK = "#"
 CAR_ID = "VID:"
 """First characters of an id that a station has read from a car, not from a card (AutoCharge)."""
 
-CAR_ID_TYPE = "MacAddress"
-"""The type of such an id in OCPP 2.0.1."""
+CAR_ID_TYPES = ("MacAddress", "EVCCID", "VIN")
+"""The types of such an id. OCPP 2.0.1 has only the first."""
 
 
 def token_in(request: Mapping[str, Any]) -> str:
@@ -23,7 +23,7 @@ def token_in(request: Mapping[str, Any]) -> str:
 
 def is_from_car(request: Mapping[str, Any]) -> bool:
     """Return whether the id in a request was read from a car, not from a card."""
-    is_car_type = request.get("idToken", {}).get("type") == CAR_ID_TYPE
+    is_car_type = request.get("idToken", {}).get("type") in CAR_ID_TYPES
     return is_car_type or token_in(request).upper().startswith(CAR_ID)
 
 

@@ -22,6 +22,7 @@ from collections.abc import Sequence
 from http import HTTPStatus
 from typing import Any, Protocol
 from urllib.parse import unquote, urlsplit
+from weakref import WeakKeyDictionary
 
 from structlog.typing import FilteringBoundLogger
 from websockets.asyncio.connection import Connection
@@ -31,7 +32,7 @@ from websockets.http11 import Request, Response
 from websockets.typing import Subprotocol
 
 from charger_agent.drivers.agent_ports import DriverClock
-from charger_agent.drivers.ocpp.payloads import OCPP16, OCPP201, Dialect
+from charger_agent.drivers.ocpp.payloads import DIALECTS, Dialect
 from charger_agent.drivers.ocpp.wire import FRAME_SIZE_MAX, UNWANTED, StationLink, WireClosedError
 from ledger_core.units import US_PER_S
 from tangleway.basics.connections import (
@@ -61,9 +62,6 @@ RSA_CIPHER_SUITES = "AES128-GCM-SHA256:AES256-GCM-SHA384"
 
 HANDSHAKE_S = 10.0
 """The time limit for a handshake. [real s]"""
-
-SUBPROTOCOLS = frozenset({OCPP16.subprotocol, OCPP201.subprotocol})
-"""The names of OCPP's WebSocket subprotocols, which some stations append to the address."""
 
 STILL_HERE_S = 3.0
 """If a second station connects with the identity of a connected one, the first must answer a ping
@@ -107,10 +105,12 @@ class ExpectedStation(Protocol):
 
     identity: str
     """The last part of the station's address."""
-    dialect: Dialect
-    """The station's OCPP version."""
     passwords: tuple[bytes, ...]
     """The valid passwords for HTTP Basic authentication; none if no password is required."""
+
+    async def choose_dialect(self, offered: Sequence[Dialect]) -> Dialect | None:
+        """Return one of the versions that a new connection offers, or None if none fits."""
+        ...
 
     async def serve(self, link: StationLink) -> None:
         """Use a connection until it is closed."""
@@ -145,6 +145,7 @@ class StationListener:
         self._refusals = SparseLog(clock.now_us)
         self._starting = asyncio.Lock()
         self._sockets: dict[str, Socket] = {}
+        self._chosen = WeakKeyDictionary[ServerConnection, Dialect]()
 
     @property
     def url(self) -> str:
@@ -204,7 +205,7 @@ class StationListener:
             self._serve,
             sock=listening,
             backlog=ACCEPTED_AT_ONCE,
-            process_request=self._find_refusal,
+            process_request=self._process_request,
             select_subprotocol=self._select_version,
             ssl=self._tls,
             max_size=FRAME_SIZE_MAX,
@@ -230,7 +231,7 @@ class StationListener:
         path = request.path.partition("?")[0] if request else ""
         steps = [unquote(step, errors="replace").strip() for step in path.split("/")]
         names = [step for step in steps if step]
-        if names and names[-1].casefold() in SUBPROTOCOLS:
+        if names and names[-1].casefold() in DIALECTS:
             names.pop()
         if not names:
             return None
@@ -247,6 +248,18 @@ class StationListener:
             return self._stations[name]
         alike = [each for key, each in self._stations.items() if key.casefold() == name.casefold()]
         return alike[0] if len(alike) == 1 else None
+
+    async def _process_request(
+        self, connection: ServerConnection, request: Request
+    ) -> Response | None:
+        """Refuse a station, or choose its version: `_select_version` cannot wait for a back end."""
+        refusal = await self._find_refusal(connection, request)
+        if refusal is None and (station := self._requested_station(request)):
+            names = _offered_names(request)
+            offered = [each for name, each in DIALECTS.items() if name in names]
+            if dialect := await station.choose_dialect(offered):
+                self._chosen[connection] = dialect
+        return refusal
 
     async def _find_refusal(
         self, connection: ServerConnection, request: Request
@@ -294,21 +307,19 @@ class StationListener:
     def _select_version(
         self, connection: ServerConnection, offered: Sequence[Subprotocol]
     ) -> Subprotocol | None:
-        station = self._requested_station(connection.request)
-        wanted = station.dialect.subprotocol if station else ""
+        wanted = self._chosen[connection].subprotocol if connection in self._chosen else ""
         # Some write it in capitals; the answer repeats the offered form, which they understand.
         return next((each for each in offered if each.strip().casefold() == wanted), None)
 
     async def _serve(self, connection: ServerConnection) -> None:
         station = self._requested_station(connection.request)
         if station is None or connection.subprotocol is None:
-            request = connection.request
-            offered = ",".join(request.headers.get_all("Sec-WebSocket-Protocol")) if request else ""
+            offered = _offered_names(connection.request)
             self._refusals.write(
                 self._log.warning,
                 _version_refusal(offered),
                 station=station.identity if station else "",
-                offered=offered[:100],
+                offered=",".join(offered)[:100],
             )
             await connection.close(UNWANTED, "no subprotocol in common")
             return
@@ -316,7 +327,7 @@ class StationListener:
         self._strangers.admit(connection.transport)
         log = self._log.bind(station=station.identity)
         opened = self._sockets[station.identity] = Socket(connection, self._clock)
-        link = StationLink(opened, dialect=station.dialect, clock=self._clock, log=log)
+        link = StationLink(opened, dialect=self._chosen[connection], clock=self._clock, log=log)
         watching = asyncio.create_task(opened.watch(self._clock))
         try:
             await station.serve(link)
@@ -458,14 +469,19 @@ def _has_valid_login(request: Request, station: ExpectedStation) -> bool:
     return scheme.lower() == "basic" and is_user and any(matches)
 
 
-def _version_refusal(offered: str) -> str:
+def _offered_names(request: Request | None) -> list[str]:
+    """Return the subprotocols that a station offers, in lower case."""
+    offered = ",".join(request.headers.get_all("Sec-WebSocket-Protocol")) if request else ""
+    return [name for each in offered.split(",") if (name := each.strip().casefold())]
+
+
+def _version_refusal(names: Sequence[str]) -> str:
     """Return why a station is refused that offers these subprotocols, and what helps."""
-    names = {each.strip().casefold() for each in offered.split(",")} - {""}
     if not names:
         return (
             "station refused: it names no OCPP version; choose OCPP-J (JSON) in its settings, or"
             " update its firmware"
         )
-    if names & SUBPROTOCOLS:
+    if DIALECTS.keys() & names:
         return "station refused: no common OCPP version; change the outlet's driver"
-    return "station refused: its OCPP version is not supported; choose 1.6J or 2.0.1 in the station"
+    return "station refused: its OCPP version is not supported; choose 1.6J, 2.0.1 or 2.1 in it"

@@ -1,4 +1,4 @@
-"""What the payload of a message means, in either version: its fields, times and meter values.
+"""What the payload of a message means, in any version: its fields, times and meter values.
 
 The schemas of the library `ocpp` define what a payload may contain. The library can also check it,
 but names some faults differently from the specification, and accepts some invalid dates. Messages
@@ -22,7 +22,7 @@ import copy
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from decimal import Decimal, InvalidOperation
 from enum import StrEnum
@@ -91,6 +91,8 @@ class Dialect:
     """The ending of the names of request schemas."""
     codes: Mapping[Fault, str]
     """The specification's name for each fault."""
+    has_one_way_frames: bool = False
+    """Whether the version has SEND and CALLRESULTERROR, two frames that are never answered."""
 
     @property
     def actions(self) -> frozenset[str]:
@@ -142,6 +144,12 @@ OCPP201 = Dialect(
     },
 )
 """OCPP 2.0.1."""
+
+OCPP21 = replace(OCPP201, subprotocol="ocpp2.1", folder="v21", has_one_way_frames=True)
+"""OCPP 2.1. It adds actions, fields and values to 2.0.1, and removes none that a sale uses."""
+
+DIALECTS = {each.subprotocol: each for each in (OCPP21, OCPP201, OCPP16)}
+"""All versions by their subprotocol, the newest first."""
 
 
 # --- times
@@ -215,12 +223,13 @@ _FORMATS.checks("date-time")(_is_time)
 class RequestReader:
     """Brings one station's requests into the form of their schemas."""
 
-    def __init__(self, dialect: Dialect, log: FilteringBoundLogger) -> None:
-        self._dialect = dialect
+    def __init__(self, log: FilteringBoundLogger) -> None:
         self._log = log
         self._logged_deviations: set[tuple[str, str, str]] = set()
 
-    def read(self, action: str, payload: Payload, *, has_extra_fields: bool) -> Payload:
+    def read(
+        self, dialect: Dialect, action: str, payload: Payload, *, has_extra_fields: bool
+    ) -> Payload:
         """Return a request in standard form; one about a transaction even if it is invalid.
 
         Args:
@@ -230,16 +239,16 @@ class RequestReader:
             CallRefusedError: The request is not about a transaction, and does not fit its action.
         """
         if action in TRANSACTION_ACTIONS:
-            payload, deviations = read_as_meant(self._dialect, action, payload)
+            payload, deviations = read_as_meant(dialect, action, payload)
             for deviation in deviations:
                 self._log_once(action, deviation)
             return payload
 
         if has_extra_fields:
-            known = known_fields(self._dialect, action)
+            known = known_fields(dialect, action)
             payload = {key: value for key, value in payload.items() if key in known}
-        payload = without_empty(self._dialect, action, payload)
-        check_request(self._dialect, action, payload)
+        payload = without_empty(dialect, action, payload)
+        check_request(dialect, action, payload)
         return payload
 
     def _log_once(self, action: str, deviation: "SchemaDeviation") -> None:
@@ -313,6 +322,27 @@ def without_empty(dialect: Dialect, action: str, payload: Mapping[str, Any]) -> 
     """
     needed = schema_of(dialect, action).get("required", ())
     return {key: each for key, each in payload.items() if each is not None or key in needed}
+
+
+def connector_states(action: str, request: Payload) -> list[Payload]:
+    """Return the connectors' states in a valid request, each as a StatusNotification.
+
+    A station with OCPP 2.1 may report them only in a NotifyEvent.
+    """
+    if action != "NotifyEvent":
+        return [request] if action == "StatusNotification" else []
+    return [
+        {
+            "timestamp": request["generatedAt"],
+            "connectorStatus": event["actualValue"],
+            "evseId": evse["id"],
+            "connectorId": evse.get("connectorId", 1),
+        }
+        for event in request["eventData"]
+        if event["component"]["name"].casefold() == "connector"
+        and event["variable"]["name"].casefold() == "availabilitystate"
+        and (evse := event["component"].get("evse"))
+    ]
 
 
 def valid_part(dialect: Dialect, action: str, payload: Mapping[str, Any]) -> dict[str, Any] | None:

@@ -4,7 +4,8 @@ There are three layers. A `Wire` is the WebSocket. A `StationLink` matches reque
 one wire, and ends with it. A `StationConnection` lasts across reconnects, and uses the newest link.
 
 A request is `[2, id, action, payload]`, an answer `[3, id, payload]`, and a refusal `[4, id, code,
-text, details]`. Fractions are read as `Decimal`, so that 21.4 A are a multiple of 0.1 A.
+text, details]`. OCPP 2.1 adds two frames that get no answer: 5 refuses an answer, and 6 reports
+something. Fractions are read as `Decimal`, so that 21.4 A are a multiple of 0.1 A.
 
 The agent sends one request at a time, and the next one after the answer or the time limit. Requests
 from the station are answered one after another, in the order of their arrival; answers to the
@@ -85,6 +86,8 @@ class MessageType(IntEnum):
     CALL = 2
     RESULT = 3
     ERROR = 4
+    RESULT_ERROR = 5
+    SEND = 6
 
 
 class Call(NamedTuple):
@@ -116,6 +119,14 @@ class CallError(NamedTuple):
     """The error code from the OCPP specification; empty if it cannot be read."""
     text: str
     """The reason in words."""
+
+
+class OneWayFrame(NamedTuple):
+    """A SEND or CALLRESULTERROR of OCPP 2.1."""
+
+    kind: MessageType
+    subject: str
+    """The action of a SEND, or the error code of a CALLRESULTERROR."""
 
 
 Answer = Callable[[Call], Awaitable[Payload]]
@@ -227,6 +238,7 @@ class StationLink:
         try:
             check_response(self.dialect, action, fields)
         except CallRefusedError as error:
+            await self._refuse_answer(answer.id, error)
             raise DriverRefusedError(
                 f"cannot read the station's answer to {action}: {error}"
             ) from error
@@ -267,11 +279,15 @@ class StationLink:
     async def _process_frame(self, frame: str | bytes) -> None:
         self.trace.append((self._clock.now_us(), True, frame[:FRAME_SIZE_KEPT]))
         try:
-            match parse(frame):
+            match parse(frame, has_one_way_frames=self.dialect.has_one_way_frames):
                 case Call() as call:
                     await self._calls.put(call)
                 case CallResult() | CallError() as answer:
                     self._deliver_answer(answer)
+                case OneWayFrame(MessageType.RESULT_ERROR, code):
+                    self._log.warning("the other side cannot use one of our answers", code=code)
+                case OneWayFrame(_, action):
+                    self._log.debug("ignoring a message that needs no answer", action=action)
                 case None:
                     self._log.info("ignoring an answer without an id")
         except CallRefusedError as error:
@@ -320,6 +336,15 @@ class StationLink:
         self._log.warning("frame refused", code=code, reason=text, action=action[:50])
         await self._send(error_frame(message_id, code, text))
 
+    async def _refuse_answer(self, message_id: str, error: CallRefusedError) -> None:
+        """Report an invalid answer to its sender, if the version has a frame for that."""
+        if not self.dialect.has_one_way_frames:
+            return
+        code = self.dialect.codes[Fault(error.fault)]
+        frame = error_frame(message_id, code, str(error), kind=MessageType.RESULT_ERROR)
+        with contextlib.suppress(TimeoutError, WireClosedError):
+            await self._send(frame)
+
     async def _send(self, frame: str) -> None:
         async with self._clock.timeout(SEND_S):
             await self._wire.send(self._traced(frame))
@@ -334,7 +359,7 @@ class StationConnection:
 
     Args:
         identity: The last part of its address.
-        dialect: The station's OCPP version.
+        dialect: The OCPP version that is assumed until the station connects.
         clock: The clock for real time and story time (simulated time).
         log: The agent's log.
         answer: Answers the station's requests.
@@ -355,6 +380,7 @@ class StationConnection:
     ) -> None:
         self.identity = identity
         self.dialect = dialect
+        """The OCPP version of the newest connection."""
         self.clock = clock
         self.log = log.bind(station=identity)
         self.heard_at_us = 0
@@ -386,13 +412,14 @@ class StationConnection:
         """Use a new connection until it is closed. It replaces any earlier connection."""
         before, self._link = self._link, link
         link.trace = self.trace
+        self.dialect = link.dialect
         self.connected_at_us = self.clock.now_us()
         if before is not None:
             self.log.info("a new connection replaces the old one")
             self._cancel_tasks()
             closing = asyncio.create_task(before.close(REPLACED, "replaced by a new connection"))
             self._add_task(closing)
-        self.log.info("the station is connected")
+        self.log.info("the station is connected", version=link.dialect.subprotocol)
         self._connected.set()
         self.start_task(self._on_connected)
         try:
@@ -543,7 +570,9 @@ TEXT_LENGTH_MAX = 255
 """Maximum length of an error's description. [characters]"""
 
 
-def parse(frame: str | bytes) -> Call | CallResult | CallError | None:
+def parse(
+    frame: str | bytes, *, has_one_way_frames: bool = False
+) -> Call | CallResult | CallError | OneWayFrame | None:
     """Return the message in a frame, or None for an answer that cannot belong to a request.
 
     An empty payload may be written as `null`. A message about a transaction is accepted even with
@@ -551,6 +580,7 @@ def parse(frame: str | bytes) -> Call | CallResult | CallError | None:
 
     Args:
         frame: The WebSocket message.
+        has_one_way_frames: Whether the connection's version knows SEND and CALLRESULTERROR.
 
     Raises:
         CallRefusedError: The frame is not a message, and must be answered with this error.
@@ -570,6 +600,9 @@ def parse(frame: str | bytes) -> Call | CallResult | CallError | None:
             return CallError(number, code, text[:TEXT_LENGTH_MAX])
         case [MessageType.RESULT | MessageType.ERROR, *_]:
             return None  # An answer without a request must not be answered itself.
+        case [MessageType.RESULT_ERROR | MessageType.SEND as kind, *rest] if has_one_way_frames:
+            subject = str(rest[1]) if is_storable and len(rest) > 1 else ""
+            return OneWayFrame(MessageType(kind), subject[:50])
         case [int(), *rest]:
             reason = "a message must be a call, an answer or an error"
             raise CallRefusedError(reason, fault=Fault.KIND, message=_answer_id(rest))
@@ -631,9 +664,11 @@ def result_frame(message: str | int, payload: Mapping[str, Any]) -> str:
     return _encode([MessageType.RESULT, message, payload])
 
 
-def error_frame(message: str | int, code: str, text: str) -> str:
+def error_frame(
+    message: str | int, code: str, text: str, *, kind: MessageType = MessageType.ERROR
+) -> str:
     """Return the frame of a refusal."""
-    return _encode([MessageType.ERROR, message, code, text[:TEXT_LENGTH_MAX], {}])
+    return _encode([kind, message, code, text[:TEXT_LENGTH_MAX], {}])
 
 
 def _decode(frame: str | bytes) -> Any:  # noqa: ANN401 (whatever JSON holds)

@@ -19,6 +19,12 @@ FAKES: dict[str, FakeKind] = {
         url="ws://127.0.0.1:9201/ocpp",
         name="CP1",
     ),
+    "ocpp21": FakeKind(
+        about="charging station with OCPP 2.1",
+        where="tangleway.lab.fakes.ocpp21:FakeOcpp21",
+        url="ws://127.0.0.1:9201/ocpp",
+        name="CP1",
+    ),
     "openevse": FakeKind(
         about="OpenEVSE charger (MQTT)",
         where="tangleway.lab.fakes.openevse:FakeOpenEvse",

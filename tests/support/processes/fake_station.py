@@ -6,6 +6,7 @@ from contextlib import asynccontextmanager
 from types import MappingProxyType
 
 from tangleway.lab.fakes.ocpp16 import FakeOcpp16
+from tangleway.lab.fakes.ocpp21 import FakeOcpp21
 from tangleway.lab.fakes.ocpp201 import FakeOcpp201
 from tangleway.runtime import Clock, SystemClock
 from tests.support.drivers.setups import fake_setup
@@ -16,6 +17,7 @@ SPEED = 600.0
 KINDS: dict[str, type[FakeOcpp16 | FakeOcpp201]] = {
     "ocpp1.6": FakeOcpp16,
     "ocpp2.0.1": FakeOcpp201,
+    "ocpp2.1": FakeOcpp21,
 }
 """The fakes by subprotocol."""
 

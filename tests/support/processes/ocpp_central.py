@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from ocpp.v16 import ChargePoint as ChargePoint16, call_result as result16
+from ocpp.v21 import ChargePoint as ChargePoint21
 from ocpp.v201 import ChargePoint as ChargePoint201, call_result as result201
 from websockets.asyncio.server import ServerConnection, serve
 from websockets.exceptions import ConnectionClosed
@@ -94,10 +95,11 @@ ANSWERS201: dict[str, Callable[[Diary], object]] = {
         total_cost=diary.total_cost, id_token_info={"status": diary.id_tag_status}
     ),
     "MeterValues": lambda _: result201.MeterValues(),
+    "NotifyEvent": lambda _: result201.NotifyEvent(),
     "NotifyReport": lambda _: result201.NotifyReport(),
     "ReservationStatusUpdate": lambda _: result201.ReservationStatusUpdate(),
 }
-"""What it answers in 2.0.1."""
+"""What it answers in 2.0.1 and 2.1."""
 
 
 class _NotingStation:
@@ -126,7 +128,15 @@ class Station201(_NotingStation, ChargePoint201):  # type: ignore[misc] # the li
     """A station at a central system of 2.0.1."""
 
 
-KINDS = {"ocpp1.6": (Station16, ANSWERS16), "ocpp2.0.1": (Station201, ANSWERS201)}
+class Station21(_NotingStation, ChargePoint21):
+    """A station at a central system of 2.1."""
+
+
+KINDS = {
+    "ocpp1.6": (Station16, ANSWERS16),
+    "ocpp2.0.1": (Station201, ANSWERS201),
+    "ocpp2.1": (Station21, ANSWERS201),
+}
 """The library's class and our answers, by subprotocol."""
 
 
@@ -155,11 +165,11 @@ class Central:
 
 
 @asynccontextmanager
-async def central(protocol: str) -> AsyncIterator[Central]:
+async def central(protocol: str, port: int = 0) -> AsyncIterator[Central]:
     """Run a central system for the length of a block."""
     running = Central(protocol)
     protocols = [Subprotocol(protocol)]
-    async with serve(running.welcome, "127.0.0.1", 0, subprotocols=protocols) as server:
+    async with serve(running.welcome, "127.0.0.1", port, subprotocols=protocols) as server:
         port = next(iter(server.sockets)).getsockname()[1]
         running.url = f"ws://127.0.0.1:{port}/ocpp"
         yield running

@@ -1,4 +1,4 @@
-"""The proxy between a station with OCPP 2.0.1 and the operator's own back end.
+"""The proxy between a station with OCPP 2.0.1 or 2.1 and the operator's own back end.
 
 The station's transaction ids are used on both sides.
 """

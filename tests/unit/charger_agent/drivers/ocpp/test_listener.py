@@ -50,6 +50,9 @@ class Parrot(StationConnection):
         self.passwords = good_passwords(password)
         self.greetings: asyncio.Queue[str] = asyncio.Queue()
 
+    async def choose_dialect(self, offered):
+        return OCPP16 if OCPP16 in offered else None
+
     async def _greet(self) -> None:
         self.greetings.put_nowait("here")
 
@@ -251,13 +254,13 @@ async def test_a_station_without_a_version_gets_a_remedy_that_helps(
     assert any("it names no OCPP version; choose OCPP-J" in line["event"] for line in lines)
 
 
-async def test_a_station_of_version_2_1_is_not_told_to_change_the_driver(
+async def test_a_station_of_version_1_5_is_not_told_to_change_the_driver(
     listener: StationListener,
 ) -> None:
     with capture_logs() as lines:
-        async with station(listener, "CP1", "ocpp2.1") as socket:
+        async with station(listener, "CP1", "ocpp1.5") as socket:
             await socket.wait_closed()
-    assert any("not supported; choose 1.6J or 2.0.1" in line["event"] for line in lines)
+    assert any("not supported; choose 1.6J, 2.0.1 or 2.1" in line["event"] for line in lines)
 
 
 async def test_no_version_in_common(listener: StationListener) -> None:
