@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 from tangleway.lab.benchmarks import write_page
-from tangleway.lab.benchmarks.bars import BARS
+from tangleway.lab.benchmarks.bars import PROMISES
 from tests.support.manual_pages import ROOT
 
 FOLDER = ROOT / "docs" / "reference" / "performance"
@@ -21,7 +21,7 @@ def test_the_page_is_made_from_its_documents(tmp_path: Path) -> None:
 
 
 def test_figures_of_a_quick_run_are_not_called_met() -> None:
-    """Whatever the committed documents are, a hurry shows in the verdict of each barred figure."""
+    """Whatever the committed documents are, a hurry shows in the verdict of each promise."""
     hurried, thorough = set[str](), set[str]()
     for path in FOLDER.glob("*.json"):
         document = json.loads(path.read_bytes())
@@ -31,4 +31,4 @@ def test_figures_of_a_quick_run_are_not_called_met() -> None:
     rows = [line for line in text.splitlines() if line.startswith("| `")]
     assert len(rows) > 20
     unjudged = {row.split("`")[1] for row in rows if "not judged: quick" in row}
-    assert unjudged == {name for name in hurried - thorough if name in BARS and BARS[name].limits}
+    assert unjudged == (hurried - thorough) & PROMISES.keys()

@@ -1,7 +1,5 @@
 """The benchmark of data channels, with a load that any machine carries."""
 
-from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 
@@ -11,17 +9,11 @@ from tangleway.runtime import MemoryBroker, MemoryLink
 
 
 @pytest.mark.heavy
-def test_it_tells_how_late_messages_are(
-    tmp_path: Path, server_program: Callable[[str], Path]
-) -> None:
-    """Readers that open messages later hear the same, over both carriers, and miss none."""
-    server_program("mosquitto")
+def test_it_tells_how_late_messages_are() -> None:
+    """Readers that decode messages later receive the same, and miss none."""
     load = channels._Load("few", 50, 3, reading=1)
-    with channels._running_mosquitto(tmp_path) as tls:
-        assert tls is not None
-        for place in (f"tcp://127.0.0.1:{channels._free_port()}", tls):
-            heard = channels._measure(load, place, 1.0, folder=str(tmp_path))
-            assert (heard.lost, heard.messages > 0, heard.p99_ms >= heard.p50_ms > 0) == (0, 1, 1)
+    heard = channels._measure(load, f"tcp://127.0.0.1:{channels._free_port()}", 1.0)
+    assert (heard.lost, heard.messages > 0, heard.p99_ms >= heard.p50_ms > 0) == (0, 1, 1)
 
 
 async def test_a_tape_is_read_later_with_its_times() -> None:

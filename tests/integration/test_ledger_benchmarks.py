@@ -63,7 +63,7 @@ def test_transfers_become_durable_and_final(
     found = named(latency.run(options), tmp_path)
     assert list(found) == [
         f"node.{what}_{which}_ms"
-        for what in ("durable", "offered10k", "final")
+        for what in ("durable", "half_load", "offered10k", "final")
         for which in ("p50", "p99")
     ]
     assert 0 < found["node.durable_p50_ms"] < found["node.final_p50_ms"]

@@ -40,12 +40,17 @@ def test_every_figure_stands_beside_what_it_is_built_of(
         "node.singly",
         "node.durable_p50_ms",
         "node.durable_p99_ms",
+        "node.half_load_p50_ms",
+        "node.half_load_p99_ms",
         "node.offered10k_p50_ms",
         "node.offered10k_p99_ms",
     ]
     assert all(result.median > 0 and result.runs == 2 for result in results)
     peers = {name: result.peer.name for name, result in named.items() if result.peer}
-    assert peers == {name: DISK if name.endswith("_ms") else PEER for name in named}
+    expected = {"node.throughput": PEER, "node.durable_p50_ms": DISK}
+    if "node.singly_postgresql" in named:
+        expected |= {"node.singly": node.DATABASE, "node.singly_postgresql": PEER}
+    assert peers == expected
     assert (heard[0][:2], heard[-1]) == ((0, 2), (2, 2, "done"))
     assert list(tmp_path.iterdir()) == [], "nothing is left behind"
 

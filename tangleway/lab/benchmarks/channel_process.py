@@ -1,15 +1,13 @@
 """`python -m tangleway.lab.benchmarks.channel_process TRAFFIC`: one side of the channel benchmark.
 
 One process publishes messages, another one reads them. Both use the product's own `Publisher` and
-`Subscriber` over ZeroMQ, and each reader has its own key and connection. For comparison, plain
-messages are sent over MQTT with TLS, without signatures or end-to-end encryption. The readers'
+`Subscriber` over ZeroMQ, and each reader has its own key and connection. The readers'
 process prints one line when all readers are connected, and one with their results. The publisher
 reads both lines, and prints the results when it ends.
 """
 
 import asyncio
 import gc
-import random
 import sys
 import time
 from bisect import bisect_left
@@ -23,8 +21,6 @@ from tangleway.channels import Channel, Publisher, Reader, Subscriber
 from tangleway.lab.benchmarks.channel_tape import Tape
 from tangleway.lab.benchmarks.channel_traffic import ChannelTraffic, TrafficHeard
 from tangleway.runtime import (
-    BrokerLink,
-    BrokerSettings,
     SubscribeLink,
     SystemClock,
     ZmqPublisher,
@@ -32,8 +28,8 @@ from tangleway.runtime import (
     end_tasks,
 )
 
-NETWORK, NAME, TOPIC = "bench", "air", "bench/air"
-"""Network, channel name and topic of the messages."""
+NETWORK, NAME = "bench", "air"
+"""Network and channel name of the messages."""
 
 TICK_S = 0.002
 """Minimum pause between two messages. A message may be published late by up to this time. [s]"""
@@ -62,10 +58,6 @@ PUBLISHER = key_of(1 << 32)
 @asynccontextmanager
 async def _opened_publisher(traffic: ChannelTraffic) -> AsyncIterator[Callable[[bytes], object]]:
     """Yield the function that publishes a message."""
-    if not traffic.is_sealed:
-        async with _broker_link(traffic.place) as link:
-            yield lambda content: link.tell(TOPIC, content)
-        return
     readers = tuple(
         Reader(name=str(number), key=key_of(number).public_key.hex())
         for number in range(traffic.readers)
@@ -143,11 +135,8 @@ class _Ear:
         lost = numbers[-1] - numbers[0] + 1 - len(numbers) if numbers else expected
         return self._late_ns[first:], lost
 
-    def listen(self, traffic: ChannelTraffic, number: int, link: SubscribeLink) -> None:
+    def listen(self, number: int, link: SubscribeLink) -> None:
         """Subscribe a reader."""
-        if not traffic.is_sealed:
-            link.listen(TOPIC, lambda _topic, payload: self.record(payload))
-            return
         Subscriber(
             Channel(NETWORK, NAME, PUBLISHER.public_key),
             heard=lambda message: self.record(message.content),
@@ -163,11 +152,9 @@ async def _measure_readers(traffic: ChannelTraffic) -> None:
         for number in range(traffic.readers):
             link: SubscribeLink = await stack.enter_async_context(
                 ZmqSubscriber(traffic.place, PUBLISHER.public_key)
-                if traffic.is_sealed
-                else _broker_link(traffic.place)
             )
             reader = _Ear(None if number < traffic.reading else Tape(link))
-            reader.listen(traffic, number, reader.tape or link)
+            reader.listen(number, reader.tape or link)
             readers.append(reader)
 
         async with clock.timeout(COME_S):
@@ -211,11 +198,6 @@ def _summarize(results: list[tuple[list[int], int]], traffic: ChannelTraffic) ->
 def _write_line(line: bytes) -> None:
     sys.stdout.buffer.write(line + b"\n")
     sys.stdout.buffer.flush()
-
-
-def _broker_link(url: str) -> BrokerLink:
-    chance = random.Random(1)  # noqa: S311 (no secret)
-    return BrokerLink(BrokerSettings(url=url), clock=SystemClock(), chance=chance, log=None)
 
 
 if __name__ == "__main__":

@@ -11,7 +11,7 @@ class ChannelTraffic(msgspec.Struct, frozen=True, kw_only=True):
     end: Literal["say", "hear"]
     """Whether the process publishes (`say`) or subscribes (`hear`)."""
     place: str
-    """Address: `tcp://` for a channel, `mqtts://` for plain messages."""
+    """The publisher's address."""
     rate: int
     """Messages a second."""
     readers: int
@@ -21,11 +21,6 @@ class ChannelTraffic(msgspec.Struct, frozen=True, kw_only=True):
     measurement."""
     seconds: float
     """Length of the measurement, once all readers are connected. [s]"""
-
-    @property
-    def is_sealed(self) -> bool:
-        """Whether this is an encrypted channel, not plain messages on a broker."""
-        return self.place.startswith("tcp://")
 
 
 class TrafficHeard(msgspec.Struct, frozen=True, kw_only=True):

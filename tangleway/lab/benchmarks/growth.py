@@ -79,8 +79,6 @@ def run(options: Options, *, young: int = YOUNG, grown: int | None = None) -> li
             "growth.resident_mb",
             [after - before for after, before in zip(resident_mb, young_mb, strict=True)],
             unit="MB",
-            peer_name=f"resident at {young:,} records",
-            peer_figures=young_mb,
         ),
         summarize(
             "growth.disk_bytes",

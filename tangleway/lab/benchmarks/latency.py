@@ -16,12 +16,15 @@ import msgspec
 import zmq
 
 from tangleway.lab.benchmarks import node
-from tangleway.lab.benchmarks.building_blocks import percentiles_ms, sync_ms
+from tangleway.lab.benchmarks.building_blocks import percentiles_ms
+from tangleway.lab.benchmarks.connections import ManyConnections
 from tangleway.lab.benchmarks.load import LoadGenerator, TimedSubmission, UnexpectedVerdictError
 from tangleway.lab.benchmarks.node import (
+    FIXED_RATE,
     OFFERED,
     TransferTimes,
     durable_results,
+    single_rate,
     timed_transfers,
     times_of,
 )
@@ -126,16 +129,16 @@ def run(options: Options) -> list[Result]:
     """Measure the latency of transfers.
 
     Returns:
-        ``node.durable_…`` (one at a time), ``node.offered10k_…`` (10,000 a second, singly) and
-        ``node.final_…`` (the same, until final under 3 of 4 validators), each p50 and p99.
+        The delays that the benchmark `node` has too, and ``node.final_…``: until final under 3 of
+        4 validators, at half of the load that the node takes beside them.
 
     Raises:
         UnexpectedVerdictError: The node refused a transfer.
     """
     alone = _measure_without_validators(options)
-    finals, syncs = _measure_finality(options)
+    finals = _measure_finality(options)
     options.progress(options.runs, options.runs, "done")
-    return [*durable_results(alone), *times_of("node.final", finals, syncs)]
+    return [*durable_results(alone), *times_of("node.final", finals)]
 
 
 def _measure_without_validators(options: Options) -> list[TransferTimes]:
@@ -145,23 +148,29 @@ def _measure_without_validators(options: Options) -> list[TransferTimes]:
     with (
         tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name,
         running_node(Path(name), traffic, engine=options.engine) as load,
+        ManyConnections(load.endpoint, node_key=load.node_key) as cars,
     ):
         load.send_all(traffic.funding(), in_flight=1)
         for done in range(options.runs):
             options.progress(done, options.runs, "one at a time, and offered singly")
-            found.append(timed_transfers(load, traffic, Path(name), is_quick=options.is_quick))
+            rate = single_rate(cars, traffic, is_quick=options.is_quick)
+            found.append(
+                timed_transfers(
+                    load, traffic, Path(name), full_rate=rate, is_quick=options.is_quick
+                )
+            )
     return found
 
 
-def _measure_finality(options: Options) -> tuple[list[tuple[float, float]], list[float]]:
+def _measure_finality(options: Options) -> list[tuple[float, float]]:
     """Measure how long transfers take until validators have made them final.
 
     Returns:
-        Median and 99th percentile of each run, and the disk's time in each run. [ms]
+        Median and 99th percentile of each run. [ms]
     """
     traffic = Traffic()
     count = node.OFFERED_QUICK if options.is_quick else OFFERED
-    found, syncs = [], []
+    found = []
     with tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name:
         place = Path(name)
 
@@ -172,19 +181,22 @@ def _measure_finality(options: Options) -> tuple[list[tuple[float, float]], list
             site,
             LoadGenerator(site.endpoint, node_key=site.node_key) as load,
             FinalWatch(site.publish, node_key=site.node_key) as watch,
+            ManyConnections(site.endpoint, node_key=site.node_key) as cars,
         ):
             site.wait_for_engines()
             load.send_all(traffic.funding(), in_flight=1)
             while not watch.hears(HEARD_S):  # events before the subscription are lost
                 load.one_at_a_time(traffic.single_payments(1))
-            watch.times(load.offered_each(traffic.single_payments(FIRST), rate=OFFERED))
+            watch.times(load.offered_each(traffic.single_payments(FIRST), rate=FIXED_RATE))
 
             for done in range(options.runs):
                 options.progress(done, options.runs, "offered singly, until final")
-                syncs.append(sync_ms(place))
-                offered = load.offered_each(traffic.single_payments(count), rate=OFFERED)
+                rate = single_rate(cars, traffic, is_quick=options.is_quick) / 2
+                # Let the validators catch up with those transfers.
+                watch.times(load.offered_each(traffic.single_payments(1), rate=rate))
+                offered = load.offered_each(traffic.single_payments(count), rate=rate)
                 found.append(percentiles_ms(watch.times(offered)))
-    return found, syncs
+    return found
 
 
 def _final_at_s(found: list[tuple[int, float]], position: int) -> float:

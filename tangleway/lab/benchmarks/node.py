@@ -10,7 +10,7 @@ measured. The first case is also compared with PostgreSQL.
 """
 
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -56,11 +56,17 @@ ONE_AT_A_TIME = 500
 percentile."""
 
 OFFERED = 10_000
-"""Number of transfers that each run sends within one second, at a steady rate. [1/s]"""
+"""Number of transfers that each run sends at a steady rate."""
 
 OFFERED_QUICK = 2_000
-"""Number of transfers that a quick run sends. They are sent at the rate `OFFERED`, within a fifth
-of a second."""
+"""Number of transfers that a quick run sends at a steady rate."""
+
+FIXED_RATE = 10_000
+"""The rate of `node.offered10k`. A slow machine cannot take it, so the page shows
+`node.half_load` instead. [1/s]"""
+
+DATABASE = "PostgreSQL with signatures"
+"""Name of the reference for transfers that are sent singly."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,9 +78,10 @@ class TransferTimes:
     alone_ms: tuple[float, float]
     """Median and 99th percentile of the time that a transfer takes, if each is only sent after the
     previous one was answered. [ms]"""
+    half_load_ms: tuple[float, float]
+    """The same, at half of the rate that the node has just taken. [ms]"""
     offered_ms: tuple[float, float]
-    """Median and 99th percentile of the time that a transfer takes, if `OFFERED` transfers are sent
-    per second. [ms]"""
+    """The same, at `FIXED_RATE`. [ms]"""
 
 
 def run(options: Options) -> list[Result]:
@@ -84,8 +91,8 @@ def run(options: Options) -> list[Result]:
         ``node.throughput``, ``node.singly`` (many connections with one transfer each),
         ``node.singly_postgresql`` (the same work by PostgreSQL, if it is installed),
         ``node.durable_p50_ms`` and ``node.durable_p99_ms`` (one transfer at a time),
-        ``node.offered10k_p50_ms`` and ``node.offered10k_p99_ms`` (transfers sent one by one at a
-        steady rate of 10,000 a second).
+        ``node.half_load_…`` (transfers sent one by one, at half the rate of ``node.singly``) and
+        ``node.offered10k_…`` (the same at 10,000 a second).
 
     Raises:
         UnexpectedVerdictError: The node refused a transfer.
@@ -93,7 +100,6 @@ def run(options: Options) -> list[Result]:
     transfers = TRANSFERS_QUICK if options.is_quick else TRANSFERS
     options.progress(0, options.runs, "starting a node")
     traffic = Traffic()
-    singly = SINGLY_QUICK if options.is_quick else SINGLY
     rates, one_core_rates, times, single_rates, database_rates = [], [], [], [], []
 
     with (
@@ -109,24 +115,34 @@ def run(options: Options) -> list[Result]:
             one_core_rates.append(verify_rate(together))
             rates.append(transfers / load.send_all(together))
             options.progress(done, options.runs, "one each, over many connections")
-            single_rates.append(singly / cars.pay(traffic.single_payments(singly)))
+            single_rates.append(single_rate(cars, traffic, is_quick=options.is_quick))
             if database is not None:
                 database_rates.append(database(DATABASE_S))
             options.progress(done, options.runs, "one at a time, and offered singly")
-            times.append(timed_transfers(load, traffic, Path(name), is_quick=options.is_quick))
+            times.append(
+                timed_transfers(
+                    load, traffic, Path(name), full_rate=single_rates[-1], is_quick=options.is_quick
+                )
+            )
 
     options.progress(options.runs, options.runs, "done")
-    found = {
-        "node.throughput": rates,
-        "node.singly": single_rates,
-        "node.singly_postgresql": database_rates,
-    }
+    found = (
+        ("node.throughput", rates, PEER, one_core_rates),
+        ("node.singly", single_rates, DATABASE if database_rates else None, database_rates),
+        ("node.singly_postgresql", database_rates, PEER, one_core_rates),
+    )
     results = [
-        summarize(name, figures, unit="transfers/s", peer_name=PEER, peer_figures=one_core_rates)
-        for name, figures in found.items()
+        summarize(name, figures, unit="transfers/s", peer_name=peer, peer_figures=peer_figures)
+        for name, figures, peer, peer_figures in found
         if figures
     ]
     return [*results, *durable_results(times)]
+
+
+def single_rate(cars: ManyConnections, traffic: Traffic, *, is_quick: bool) -> float:
+    """Measure how many transfers a node takes if each is sent by itself. [1/s]"""
+    count = SINGLY_QUICK if is_quick else SINGLY
+    return count / cars.pay(traffic.single_payments(count))
 
 
 @contextmanager
@@ -150,7 +166,7 @@ def _running_postgresql(options: Options) -> Iterator["Paying | None"]:
 
 
 def timed_transfers(
-    load: LoadGenerator, traffic: Traffic, place: Path, *, is_quick: bool
+    load: LoadGenerator, traffic: Traffic, place: Path, *, full_rate: float, is_quick: bool
 ) -> TransferTimes:
     """Measure how long the disk takes to write, then how long transfers take to be durable.
 
@@ -158,12 +174,17 @@ def timed_transfers(
         load: A generator connected to the node.
         traffic: Signs the transfers.
         place: A folder on the node's disk.
+        full_rate: The `single_rate` of this run. [1/s]
         is_quick: Whether to send fewer transfers.
     """
     disk_ms = sync_ms(place)
     alone_ms = percentiles_ms(load.one_at_a_time(traffic.single_payments(ONE_AT_A_TIME)))
-    offered = traffic.single_payments(OFFERED_QUICK if is_quick else OFFERED)
-    return TransferTimes(disk_ms, alone_ms, percentiles_ms(load.offered(offered, rate=OFFERED)))
+    count = OFFERED_QUICK if is_quick else OFFERED
+    half_load_ms, offered_ms = (
+        percentiles_ms(load.offered(traffic.single_payments(count), rate=rate))
+        for rate in (full_rate / 2, FIXED_RATE)
+    )
+    return TransferTimes(disk_ms, alone_ms, half_load_ms, offered_ms)
 
 
 def durable_results(found: list[TransferTimes]) -> list[Result]:
@@ -171,25 +192,24 @@ def durable_results(found: list[TransferTimes]) -> list[Result]:
     disk_ms = [times.sync_ms for times in found]
     return [
         *times_of("node.durable", [times.alone_ms for times in found], disk_ms),
-        *times_of("node.offered10k", [times.offered_ms for times in found], disk_ms),
+        *times_of("node.half_load", [times.half_load_ms for times in found]),
+        *times_of("node.offered10k", [times.offered_ms for times in found]),
     ]
 
 
-def times_of(name: str, found: list[tuple[float, float]], syncs_ms: list[float]) -> list[Result]:
-    """Summarize median and 99th percentile, with the disk as reference.
+def times_of(
+    name: str, found: list[tuple[float, float]], syncs_ms: Sequence[float] = ()
+) -> list[Result]:
+    """Summarize median and 99th percentile.
 
     Args:
         name: Beginning of the figures' names.
         found: Median and 99th percentile of each run. [ms]
-        syncs_ms: The disk's time in each run. [ms]
+        syncs_ms: The disk's median in each run, if it is a fair reference for the median. [ms]
     """
+    medians, tails = zip(*found, strict=True)
+    disk = DISK if syncs_ms else None
     return [
-        summarize(
-            f"{name}_{which}_ms",
-            [run_[place] for run_ in found],
-            unit="ms",
-            peer_name=DISK,
-            peer_figures=syncs_ms,
-        )
-        for place, which in enumerate(("p50", "p99"))
+        summarize(f"{name}_p50_ms", medians, unit="ms", peer_name=disk, peer_figures=syncs_ms),
+        summarize(f"{name}_p99_ms", tails, unit="ms"),
     ]

@@ -15,7 +15,12 @@ SCHEMA = "tangleway.bench/1"
 """Name and version of the document's format; an incompatible format gets a new version."""
 
 _CPU_FACTS = Path("/proc/cpuinfo")
-"""Linux's file with the processor's name."""
+"""Linux's file with the processor's name and features."""
+
+IFMA, AVX512, AVX2 = "AVX-512 IFMA", "AVX-512F", "AVX2"
+
+_VECTOR_FLAGS = {"avx512ifma": IFMA, "avx512f": AVX512, "avx2": AVX2}
+"""Vector instructions by Linux's flag, the fastest first."""
 
 
 class Machine(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -23,6 +28,8 @@ class Machine(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     cpu: str
     """Name of the processor."""
+    vectors: str = ""
+    """Its fastest vector instructions, such as `AVX2`; empty if they are not known."""
     cores: int
     """Processor cores that this process may use."""
     python: str
@@ -91,6 +98,7 @@ def this_machine(*, is_quick: bool = False) -> Machine:
         load=round(os.getloadavg()[0], 2),
         is_quick=is_quick,
         cpu=_cpu_name(_CPU_FACTS) or platform.processor() or platform.machine() or "unknown",
+        vectors=_vector_instructions(_CPU_FACTS),
         cores=len(os.sched_getaffinity(0)),
         python=f"{platform.python_implementation()} {platform.python_version()}",
         os=f"{platform.system()} {platform.release()}",
@@ -185,10 +193,18 @@ def _format_number(value: float) -> str:
 
 
 def _cpu_name(facts: Path) -> str:
-    """Return the processor's name; empty if the system does not provide it."""
+    return _cpu_fact(facts, "model name")
+
+
+def _vector_instructions(facts: Path) -> str:
+    flags = _cpu_fact(facts, "flags").split()
+    return next((name for flag, name in _VECTOR_FLAGS.items() if flag in flags), "")
+
+
+def _cpu_fact(facts: Path, key: str) -> str:
+    """Return a fact about the first processor; empty if the system does not provide it."""
     try:
         lines = facts.read_text("utf-8").splitlines()
     except OSError:
         return ""
-    names = (line.partition(":")[2].strip() for line in lines if line.startswith("model name"))
-    return next(names, "")
+    return next((line.partition(":")[2].strip() for line in lines if line.startswith(key)), "")
