@@ -1,12 +1,16 @@
 """What Stripe does beyond its formats: repeated errors, limits on reads, and its own sentences."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from structlog.testing import capture_logs
 
 from ledger_core import Currency, InputError
+from ledger_core.units import US_PER_DAY
+from tangleway.kiosk.bank.refunds import BankRefunds
 from tangleway.kiosk.bank.setup import bank_payments
+from tangleway.runtime import SqlJournal
 from tests.support.kiosk.bank_card_town import Street, Visitor
 from tests.support.kiosk.stripe_checkout import KEY
 
@@ -43,13 +47,63 @@ def reads(street: Street) -> int:
     return sum(each.startswith("GET") for each in street.stripe.requests)
 
 
-@pytest.mark.parametrize("errors", [1, 7])
-async def test_a_refund_gets_through_after_server_errors(street: Street, errors: int) -> None:
+def alert(street: Street) -> str:
+    return " ".join(street.payments.refunds.alerts.values())
+
+
+async def test_a_refund_keeps_its_key_after_server_errors_and_is_left_to_staff(
+    street: Street,
+) -> None:
     """A cost below the minimum needs a refund, and Stripe repeats an error for its key."""
     visitor = await charging(street, 15)
-    street.stripe.faults = [("500", "refunds")] * errors
+    street.stripe.faults = [("500", "refunds")]
+    await visitor.tap("Stop")
+    await street.until_ended()
+    await street.until(lambda: street.stripe.requests.count("POST refunds") > 4)
+    assert await street.stripe.money() == [("succeeded", 50)], "Stripe may still pay the first one"
+    assert "is not confirmed" in alert(street)
+
+    by_hand = {"payment_intent": (await street.sale()).payment_id, "amount": 50 - street.earned()}
+    await street.stripe.ask("POST", "refunds", by_hand)
+    await street.until(lambda: not alert(street))
+    assert await street.stripe.money() == [("succeeded", street.earned())]
+
+
+async def test_a_refund_that_stays_pending_or_fails_later_is_an_alert(street: Street) -> None:
+    def with_status(_method: str, path: str, code: int, answer: dict) -> tuple[int, dict]:
+        for refund in answer.get("data", [answer]) if path == "refunds" else ():
+            refund["status"] = status
+        return code, answer
+
+    visitor, status = await charging(street, 15), "pending"
+    answer_instead(street, with_status)
     await stop_and_pay(street, visitor)
-    assert (street.stripe.faults, street.earned() < 50) == ([], True)
+    await street.until(lambda: "still pending" in alert(street))
+    status = "succeeded"
+    await street.until(lambda: not alert(street))
+    status = "failed"
+    await street.until(lambda: "has failed" in alert(street))
+    assert street.stripe.requests.count("POST refunds") == 1
+
+
+async def test_an_unconfirmed_refund_survives_a_restart_but_is_not_ordered_after_a_day(
+    street: Street,
+) -> None:
+    """Stripe has forgotten the key by then."""
+    await stop_and_pay(street, await charging(street, 60))
+    journal, clock = await SqlJournal.open(street.folder / "journal.db"), street.town.clock
+    runtime = replace(street.shop.runtime, journal=journal)
+    tomorrow = SimpleNamespace(now_us=lambda: clock.now_us() + US_PER_DAY)
+    before = BankRefunds(runtime, street.payments.provider)
+    after = BankRefunds(replace(runtime, clock=tomorrow), street.payments.provider)
+    street.stripe.faults = [("500", "refunds")]
+    try:
+        await before.order((await street.sale()).payment_id, 200_000, purpose="refund")
+        await after.load()
+        await after.check_next()
+    finally:
+        await journal.close()
+    assert (len(after.alerts), street.stripe.requests.count("POST refunds")) == (1, 1)
 
 
 async def test_a_refund_that_was_made_despite_a_server_error_is_not_repeated(

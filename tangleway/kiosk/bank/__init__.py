@@ -9,6 +9,7 @@ money for some days. At the end, the kiosk *captures* the cost, and the bank rel
 | `stripe` | Stripe as a provider |
 | `records` | the journal's record of a payment |
 | `payments` | moves the money of sales: `Payments` for bank cards and prepaid cards |
+| `refunds` | orders refunds, and follows them until they are paid |
 | `sales` | opens payment pages, and begins a sale when its page is paid |
 | `setup` | starts all this for a kiosk's settings |
 """

@@ -29,6 +29,7 @@ from tangleway.kiosk.bank.provider import (
     SumTooSmallError,
 )
 from tangleway.kiosk.bank.records import ARCHIVE_NOTE, PAYMENT_NOTE, BankPayment
+from tangleway.kiosk.bank.refunds import BankRefunds
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import PaymentServiceAwayError, ReservationDeclinedError
 from tangleway.kiosk.payments import TakenPayment
@@ -62,6 +63,7 @@ class BankPayments:
 
     def __init__(self, runtime: Runtime, provider: BankProvider, cards: PrepaidCards) -> None:
         self.provider = provider
+        self.refunds = BankRefunds(runtime, provider)
         self._cards = cards
         self._journal = runtime.journal
         self._clock = runtime.clock
@@ -120,7 +122,7 @@ class BankPayments:
         for part, (before, after) in zip(payment.parts, shares, strict=True):
             if after > before:
                 purpose = f"refund after {before}" if before else "refund"
-                await self.provider.refund(part.payment_id, after - before, purpose=purpose)
+                await self.refunds.order(part.payment_id, after - before, purpose=purpose)
 
     async def forget(self, sale: str) -> None:
         """See `ForgettingPayments`. A payment with a cost moves to the archive."""
@@ -286,7 +288,7 @@ class BankPayments:
         if (excess := payment.captured - due) <= 0:
             return payment.captured
         try:
-            await self.provider.refund(payment.payment_id, excess, purpose="excess")
+            await self.refunds.order(payment.payment_id, excess, purpose="excess")
         except RefusedError:
             text = "a visitor has paid too much, and the refund has failed: refund this sum by hand"
             self._report(text, payment, excess)

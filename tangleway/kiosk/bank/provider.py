@@ -65,6 +65,17 @@ class PaymentStatus(StrEnum):
     """The page or the authorisation has expired, or was cancelled."""
 
 
+class RefundStatus(StrEnum):
+    """The status of a refund at its provider."""
+
+    UNKNOWN = "unknown"
+    """The provider does not list it. After a server error, it may still appear."""
+    PENDING = "pending"
+    PAID = "paid"
+    """A bank can still send it back, which makes it fail."""
+    FAILED = "failed"
+
+
 class PaymentState(msgspec.Struct, frozen=True, kw_only=True):
     """What a provider knows about a payment."""
 
@@ -125,9 +136,12 @@ class BankProvider(Protocol):
     async def cancel(self, payment_id: str) -> None:
         """Release an authorised amount."""
 
-    async def refund(self, payment_id: str, amount: int, *, purpose: str) -> None:
+    async def refund(self, payment_id: str, amount: int, *, purpose: str) -> RefundStatus:
         """Return captured money, only once for each purpose, however late it is repeated.
 
         Raises:
             RefusedError: The provider will not refund it.
         """
+
+    async def refund_status(self, payment_id: str, amount: int, *, purpose: str) -> RefundStatus:
+        """Return the status of a refund. It is also paid if staff have refunded the same sum."""

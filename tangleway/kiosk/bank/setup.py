@@ -48,7 +48,9 @@ async def bank_payments(
         )
     async with ClientSession() as client:
         stripe = Stripe(client, address=settings.stripe_address, key=key, clock=runtime.clock)
-        yield BankPayments(runtime, stripe, cards)
+        payments = BankPayments(runtime, stripe, cards)
+        await payments.refunds.load()
+        yield payments
 
 
 @asynccontextmanager

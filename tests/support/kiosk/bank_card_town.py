@@ -198,6 +198,7 @@ class Street:
                     ) as self.kiosk,
                     bank_sales(self.kiosk, payments, runtime, secret=SECRET) as bank,
                 ):
+                    self.payments = payments
                     more = {"secret": SECRET, "receipts": self.folder, "bank": bank}
                     pages = Pages(self.kiosk, self.cards, ids, settings=settings, **more)
                     async with serve_pages(pages, settings.listen):
