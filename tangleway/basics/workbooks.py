@@ -9,8 +9,8 @@ import re
 from collections.abc import Sequence
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
+from html import escape
 from typing import IO, NamedTuple
-from xml.sax.saxutils import escape
 from zipfile import ZIP_DEFLATED, ZipFile
 
 HEAD = '<?xml version="1.0" encoding="UTF-8" standalone="yes"?>\n'
@@ -154,7 +154,7 @@ def _width(table: SalesTable, column: int) -> int:
 
 def _cell_xml(value: Cell, *, has_cents: bool) -> str:
     if isinstance(value, str):
-        text = escape(UNWRITABLE.sub("\N{REPLACEMENT CHARACTER}", value))
+        text = escape(UNWRITABLE.sub("\N{REPLACEMENT CHARACTER}", value), quote=False)
         return f'<c t="inlineStr"><is><t xml:space="preserve">{text}</t></is></c>'
     if isinstance(value, datetime):
         # LibreOffice cuts off fractions of a second, so the rounded number must not be too small.
