@@ -23,7 +23,7 @@ from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, ProcessCol
 from prometheus_client.core import GaugeMetricFamily, Metric
 from prometheus_client.exposition import generate_latest
 
-from tangleway.settings import EndpointError, PortInUseError
+from tangleway.basics.errors import EndpointError, PortInUseError
 
 PATIENCE_S = 2.0
 """How long the measured program may take to collect its metrics, before older ones are served.

@@ -10,11 +10,8 @@ UnavailableError (ledger_core)
 ```
 """
 
-from ledger_core import InputError, UnavailableError
-
-
-class EndpointError(InputError):
-    """An endpoint is invalid or belongs to another machine; the message explains the format."""
+from ledger_core import InputError
+from tangleway.basics.errors import EndpointError as EndpointError, PortInUseError as PortInUseError
 
 
 class SettingsError(InputError):
@@ -23,7 +20,3 @@ class SettingsError(InputError):
 
 class KeyFileError(InputError):
     """A key file is invalid; the message never shows its content."""
-
-
-class PortInUseError(UnavailableError):
-    """Another program uses the port."""

@@ -1,4 +1,4 @@
-"""Runs the suite on your own driver; see `tangleway.basics.pytest_driver` for its options."""
+"""Runs the suite on your own driver; see `tangleway.lab.pytest_driver` for its options."""
 
 from collections.abc import AsyncIterator
 from typing import Any

@@ -1,7 +1,7 @@
-"""The old name of `tangleway.basics.pytest_driver`."""
+"""The old name of `tangleway.lab.pytest_driver`."""
 
 import sys
 
-from tangleway.basics import pytest_driver
+from tangleway.lab import pytest_driver
 
 sys.modules[__name__] = pytest_driver
