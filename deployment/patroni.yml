@@ -1,4 +1,4 @@
-# Patroni's settings for one of two PostgreSQL servers; see docs/operating/postgresql.md.
+# Patroni's settings for one of several PostgreSQL servers; see docs/operating/postgresql.md.
 # On each server, change `name` and both `connect_address`. Put the passwords into the variables
 # PATRONI_SUPERUSER_PASSWORD and PATRONI_REPLICATION_PASSWORD.
 
@@ -23,6 +23,8 @@ bootstrap:
     ttl: 20
     loop_wait: 5
     retry_timeout: 5
+    # If only PostgreSQL crashes, it has this many seconds to recover before it is replaced.
+    primary_start_timeout: 10
     postgresql:
       use_pg_rewind: true
   initdb:
@@ -40,7 +42,8 @@ postgresql:
     replication:
       username: replicator
   parameters:
-    unix_socket_directories: .
+    # With a socket in the data folder, pg_rewind fails, and a lost primary cannot rejoin.
+    unix_socket_directories: ""
   pg_hba:
     - host all all samenet scram-sha-256
     - host replication replicator samenet scram-sha-256

@@ -1,4 +1,4 @@
-"""With `deployment/patroni.yml`, payments resume by themselves after the loss of a primary.
+"""With `deployment/patroni.yml`, payments resume by themselves after each loss of a primary.
 
 It needs `etcd` and `patroni` in PATH (`pip install 'patroni[etcd3]' 'psycopg[binary]'`).
 """
@@ -9,8 +9,10 @@ import signal
 import subprocess
 import tempfile
 import time
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, closing, suppress
 from functools import partial
+from http import HTTPStatus
+from http.client import HTTPConnection
 from pathlib import Path
 
 import psycopg
@@ -45,6 +47,7 @@ class Cluster:
         if self._user is not None:
             os.chown(folder, NOBODY, NOBODY)
         self._ports = free_port(), free_port()
+        self._api_ports = free_port(), free_port()
         self._etcd = f"127.0.0.1:{free_port()}"
         self._patronis = {}
         (folder / "patroni.yml").write_text((ROOT / "deployment/patroni.yml").read_text())
@@ -65,7 +68,7 @@ class Cluster:
         return f"postgresql://postgres@{hosts}/postgres?schema=street"
 
     def start(self, server: int) -> None:
-        api, database = f"127.0.0.1:{free_port()}", f"127.0.0.1:{self._ports[server]}"
+        api, database = f"127.0.0.1:{self._api_ports[server]}", f"127.0.0.1:{self._ports[server]}"
         self._patronis[server] = self._run(
             "patroni",
             "patroni.yml",
@@ -87,6 +90,12 @@ class Cluster:
 
     def has_replica(self, server: int) -> bool:
         return self._finds(server, "SELECT FROM pg_stat_replication WHERE sync_state = 'sync'")
+
+    def may_be_promoted(self, server: int) -> bool:
+        """Return whether Patroni has recorded a server as the synchronous replica."""
+        with closing(HTTPConnection("127.0.0.1", self._api_ports[server], timeout=10)) as api:
+            api.request("GET", "/synchronous")
+            return api.getresponse().status == HTTPStatus.OK
 
     def processes(self, server: int) -> list[int]:
         """Return the ids of a server's Patroni and of its PostgreSQL."""
@@ -121,8 +130,28 @@ def signal_all(processes: list[int], number: signal.Signals) -> None:
             os.kill(pid, number)
 
 
+async def lose_primary(cluster: Cluster, server: int, paying, failure: signal.Signals) -> float:
+    """End a server, and return the time from the other's promotion to the next payment. [s]"""
+    await eventually(partial(cluster.may_be_promoted, 1 - server))
+    lost, failed_s = cluster.processes(server), time.monotonic()
+    signal_all(lost, failure)
+    try:
+        await eventually(partial(cluster.is_primary, 1 - server))
+        promoted_s = time.monotonic()
+        await eventually(partial(paying.has_paid, len(paying.seen.promised) + len(PAYERS)))
+        wait_s = time.monotonic() - promoted_s
+        await eventually(paying.pair.is_whole)
+    finally:
+        signal_all(lost, signal.SIGKILL)
+
+    print(  # noqa: T201  (the figures of the manual)
+        f"\npromoted after {promoted_s - failed_s:.1f} s, next payment {wait_s:.1f} s later"
+    )
+    return wait_s
+
+
 @pytest.mark.parametrize("failure", [signal.SIGKILL, signal.SIGSTOP], ids=["killed", "frozen"])
-async def test_payments_resume_soon_after_the_promotion(
+async def test_a_lost_primary_rejoins_and_replaces_the_next_one(
     tmp_path, server_program, monkeypatch, failure
 ) -> None:
     monkeypatch.setenv("PGPASSWORD", PASSWORD)
@@ -137,21 +166,12 @@ async def test_payments_resume_soon_after_the_promotion(
 
         async with load(tmp_path, cluster.store, stint) as paying:
             await eventually(lambda: paying.pair.is_whole() and paying.has_paid(1_000))
-            lost = cluster.processes(0)
-            signal_all(lost, failure)
-            failed_s = time.monotonic()
-            if failure is signal.SIGSTOP:
-                stack.callback(signal_all, lost, signal.SIGKILL)
+            stint.waits_s.append(await lose_primary(cluster, 0, paying, failure))
 
-            await eventually(partial(cluster.is_primary, 1))
-            promoted_s = time.monotonic()
-            await eventually(partial(paying.has_paid, len(paying.seen.promised) + len(PAYERS)))
-            stint.waits_s.append(time.monotonic() - promoted_s)
-            await eventually(paying.pair.is_whole)
+            cluster.start(0)
+            await eventually(partial(cluster.has_replica, 1))
+            stint.waits_s.append(await lose_primary(cluster, 1, paying, failure))
 
-    print(  # noqa: T201  (the figures of the manual)
-        f"\npromoted after {promoted_s - failed_s:.1f} s, next payment {stint.waits_s[0]:.1f} s"
-        f" later; {stint.lost} of {stint.payments} payments lost"
-    )
+    print(f"{stint.lost} of {stint.payments} payments lost")  # noqa: T201  (for the manual)
     assert stint.is_good, stint
-    assert stint.waits_s[0] < RESUMED_MAX_S
+    assert max(stint.waits_s) < RESUMED_MAX_S
