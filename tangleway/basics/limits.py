@@ -101,11 +101,11 @@ WAITING_ASKERS = _row(
 )
 UNREAD_REPLIES = _row(
     "node",
-    65_536,
+    8_192,
     "{count} small replies for connections that do not read",
     whom="all",
     counted=AT_ONCE,
-    why="They take about 50 MB.",
+    why="They take up to 8 MiB: a longer one counts once for each KiB.",
     beyond="The oldest is dropped, like each large one; the client asks again.",
 )
 NODE_CONNECTIONS = _row(

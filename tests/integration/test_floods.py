@@ -5,9 +5,11 @@
 """
 
 import os
+from pathlib import Path
 
 import pytest
 
+from tangleway.runtime import SystemClock
 from tests.integration.flood import OTHER_PLACES
 from tests.integration.flood_street import open_street
 
@@ -62,3 +64,24 @@ async def test_purchases_go_on_during_a_flood_of_a_thousand_connections(
         tmp_path, server_program, has_kiosk=door == "kiosk", other_places=OTHER_PLACES
     ) as street:
         await street.buy_during_flood(door, HABITS[door], connections=1_000, seconds=seconds)
+
+
+def memory_mb(pid):
+    return int(Path(f"/proc/{pid}/status").read_text().partition("VmRSS:")[2].split()[0]) // 1_024
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+async def test_the_nodes_memory_is_level_from_the_fifth_minute_of_a_flood(tmp_path, server_program):
+    async with open_street(tmp_path, server_program, has_kiosk=False) as street:
+        node = street.bank.node
+        arguments = (street.ports["node"], node.node_key.hex(), 1_000, 700, *HABITS["node"])
+        flood = await street.start("flood", "tests.integration.flood", *arguments)
+        peaks_mb = [0] * 10
+        for second in range(600):
+            await SystemClock().sleep(1)
+            peaks_mb[second // 60] = max(peaks_mb[second // 60], memory_mb(node.pid))
+        assert flood.poll() is None
+
+    print(f"\nthe node's memory in each minute: {peaks_mb} MB")  # noqa: T201  (for the manual)
+    assert peaks_mb[9] == pytest.approx(peaks_mb[4], rel=0.1)

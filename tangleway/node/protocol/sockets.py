@@ -78,12 +78,12 @@ QUEUED_MAX = 1_000
 """Maximum number of messages that ZeroMQ queues for a client's connection. Further messages wait at
 their sender."""
 
-REQUESTS_QUEUED_MAX = 128
+REQUESTS_QUEUED_MAX = 16
 """Maximum number of requests that ZeroMQ queues for one connection of a node; further requests wait
-at their sender. This is enough for a batch of full submissions, or for the single records that
-arrive while a batch is processed. They need at most 128 MiB."""
+in the kernel and at their sender. ZeroMQ has no limit for all connections together, so a busy node
+holds this many for each of them. It refills a queue while the node reads it."""
 
-REPLIES_QUEUED_MAX = 256
+REPLIES_QUEUED_MAX = 64
 """Maximum number of replies that ZeroMQ queues for one connection that reads slowly (see
 `tangleway.node.server`)."""
 

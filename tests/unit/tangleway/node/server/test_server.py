@@ -134,13 +134,15 @@ async def test_others_are_not_held_up() -> None:
 
 
 async def test_what_waits_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The oldest reply goes when too many wait."""
-    monkeypatch.setattr(replying, "HELD_MAX", 3)
+    """The oldest reply goes when too many wait, or too many bytes."""
+    monkeypatch.setattr(replying, "HELD_MAX", 20)
     with linked() as (server, _, peer):
         box = ReplyQueue(server)
         stuff(box, peer)
-        box.send([[peer, b""] for _ in range(10)])
-        assert len(box) == 3
+        box.send([[peer, b""] for _ in range(30)])
+        assert len(box) == 20
+        box.send([[peer, bytes(10_000)] for _ in range(30)])
+        assert len(box) == 2
 
 
 async def test_who_has_gone_gets_nothing() -> None:
