@@ -3,7 +3,10 @@
     python fake_web_charger.py
 
 answers at 127.0.0.1:19305. Then type `plug 11000`, `unplug`, `fault`, `repair`, `cut`, `join` or
-`reboot`.
+`reboot`. The wallbox is fictional, and as simple as many cheap ones:
+
+    GET /status    {"state": "free|connected|charging|error", "power_kw": 7.4, "total_kwh": 812.345}
+    POST /limit    {"amperes": 10}    for each of three phases; 0 switches the power off
 """
 
 import asyncio
@@ -30,7 +33,8 @@ class FakeWebCharger:
     It takes its port when it is created, so that a driver can be given the address before `start`.
     """
 
-    def __init__(self, clock: StoryTime, *, port: int = 0) -> None:
+    def __init__(self, clock: StoryTime, *, port: int = 0, meter_step_wh: int = 1) -> None:
+        self._step_wh = meter_step_wh
         self.outlet = OutletPhysics(clock, rated_w=RATED_W)
         self._socket = socket.create_server(("127.0.0.1", port))
         self.address = f"127.0.0.1:{self._socket.getsockname()[1]}"
@@ -54,7 +58,9 @@ class FakeWebCharger:
         length = re.search(rb"(?i)content-length: *(\d+)", head)
         body = await reader.readexactly(int(length[1]) if length else 0)
 
-        if self._is_connected:
+        if body and b"content-type: application/json" not in head.lower():
+            writer.write(b"HTTP/1.0 415 Unsupported Media Type\r\n\r\n")
+        elif self._is_connected:
             answer = json.dumps(self._answer(head, body)).encode()
             writer.write(b"HTTP/1.0 200 OK\r\n\r\n" + answer)
         writer.close()
@@ -67,7 +73,7 @@ class FakeWebCharger:
         return {
             "state": self._state(),
             "power_kw": self.outlet.power_w / 1_000,
-            "total_kwh": int(self.outlet.energy_wh) / 1_000,
+            "total_kwh": self.outlet.energy_wh // self._step_wh * self._step_wh / 1_000,
         }
 
     def _state(self) -> str:

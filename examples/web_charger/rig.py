@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from charger_agent import ChargerDriver
+from charger_agent import SimpleCharger
 from tangleway.lab.driver_suite import FakeRig, WireClock
 from fake_web_charger import RATED_W, FakeWebCharger
 
@@ -10,9 +10,9 @@ from fake_web_charger import RATED_W, FakeWebCharger
 class Rig(FakeRig):
     """The driver and its fake charger, both with the same clock."""
 
-    def __init__(self, driver: type[ChargerDriver], options: dict[str, Any]) -> None:
+    def __init__(self, driver: type[SimpleCharger], options: dict[str, Any]) -> None:
         clock = WireClock()
-        fake = FakeWebCharger(clock)
+        fake = FakeWebCharger(clock, meter_step_wh=driver.meter_step_wh)
         super().__init__(
             driver,
             fake,

@@ -74,7 +74,7 @@ def find_driver(name: str, *, known: Mapping[str, str], calls: Sequence[str]) ->
         return "there is no driver with this name"
     try:
         found = getattr(importlib.import_module(module), attribute)
-    except (ImportError, ValueError) as error:
+    except (ImportError, NameError, SyntaxError, ValueError) as error:
         return str(error)
     except AttributeError:
         return f"{module} has no {attribute!r}"

@@ -30,6 +30,15 @@ def run_pytest(*arguments: str, folder: str = "") -> subprocess.CompletedProcess
     )
 
 
+def run_web_example(tmp_path, line, *arguments):
+    """Run the suite on a copy of the web example, whose class has one more line."""
+    folder = shutil.copytree(ROOT / "examples/web_charger", tmp_path / "mine")
+    with (folder / "web_charger.py").open("a") as file:
+        file.write(f"    {line}\n")
+    driver = ("--driver", "web_charger:WebCharger", "--driver-rig", "rig:Rig")
+    return run_pytest(*driver, *arguments, folder=str(folder))
+
+
 @pytest.mark.heavy
 def test_the_example_passes_the_suite() -> None:
     """The fictional serial charger passes with its bench, all tests of the suite and no others."""
@@ -37,7 +46,7 @@ def test_the_example_passes_the_suite() -> None:
     assert done.returncode == 0, done.stdout
     assert "29 passed, 1 skipped" in done.stdout
     summary = done.stdout.splitlines()[-1].partition(" in ")[0]
-    assert f"\n{summary}\n" in (ROOT / "docs/charging/own-driver.md").read_text("utf-8")
+    assert f"\n{summary}\n" in (ROOT / "docs/charging/driver-contract.md").read_text("utf-8")
     assert (
         "- what happens when the device's messages come twice, or late: the rig has no"
         in done.stdout
@@ -45,22 +54,20 @@ def test_the_example_passes_the_suite() -> None:
 
 
 @pytest.mark.heavy
-def test_the_web_example_passes_the_suite() -> None:
+@pytest.mark.parametrize("step_wh", [1, 10, 100])
+def test_the_web_example_passes_the_suite(tmp_path, step_wh) -> None:
     """Its wallbox cannot end a limit, so it is not tried without a connection."""
-    driver = ("--driver", "web_charger:WebCharger", "--driver-rig", "rig:Rig")
-    done = run_pytest(*driver, folder="examples/web_charger")
+    done = run_web_example(tmp_path, f"meter_step_wh = {step_wh}")
     assert done.returncode == 0, done.stdout
     assert "28 passed, 2 skipped" in done.stdout
 
 
 @pytest.mark.heavy
 def test_a_driver_that_mixes_up_its_seconds_fails(tmp_path) -> None:
-    folder = shutil.copytree(ROOT / "examples/web_charger", tmp_path / "mine")
-    file = folder / "web_charger.py"
-    file.write_text(file.read_text("utf-8").replace("sleep_story(", "sleep("), "utf-8")
-
-    driver = ("--driver", "web_charger:WebCharger", "--driver-rig", "rig:Rig")
-    done = run_pytest(*driver, "-k", "story_seconds or dies_by_itself", folder=str(folder))
+    mistake = (
+        "async def _expire_limit(self, s): await super()._expire_limit(s * self._setup.clock.speed)"
+    )
+    done = run_web_example(tmp_path, mistake, "-k", "story_seconds or dies_by_itself")
     assert "1 failed, 1 passed" in done.stdout
     assert "valid_for_s is story time" in done.stdout
 

@@ -27,6 +27,7 @@ from tangleway.cli.site import SITE_FILE
 from tangleway.cli.site.emulation import BADGE
 from tangleway.cli.site.layout import OCPP_PORTS, SiteLayout
 from tangleway.cli.site.own_address import lan_address
+from tangleway.cli.site.own_driver import EXAMPLE_OPTIONS, driver_file, driver_source
 from tangleway.cli.site.site_file import check_files_and_devices, read_parts
 from tangleway.runtime.accounts import machine_zone
 from tangleway.settings import SettingsError, read_table
@@ -94,7 +95,9 @@ def new(
         list[str] | None, _option("NAME[:N]", "A station with N connectors. Repeatable.")
     ] = None,
     up_to: Annotated[str | None, _option("AMOUNT", "The limit of one purchase.")] = None,
-    driver: Annotated[str, _option("NAME", "The stations' OCPP: ocpp16 or ocpp201.")] = "ocpp16",
+    driver: Annotated[
+        str, _option("NAME", "ocpp16, ocpp201 (also for 2.1), or box:Box to write your own.")
+    ] = "ocpp16",
     yes: Annotated[bool, Option("--yes", "-y", help="Ask nothing: take the defaults.")] = False,
 ) -> None:
     """Write the folder of a new charging site, with one file to edit.
@@ -103,8 +106,9 @@ def new(
     """
     if (folder / SITE_FILE).exists() or folder.is_file():
         raise InputError(f"{folder} has a site or is a file: name a new folder")
-    if driver not in OCPP_PORTS:
-        raise InputError(f"--driver must be {' or '.join(OCPP_PORTS)}: write others into the file")
+    own_file = None if driver in OCPP_PORTS else driver_file(folder, driver)
+    if own_file and (emulated or station):
+        raise InputError("--emulated and --station are for OCPP stations: leave them out")
     given = {
         "operator": operator,
         "postal_address": postal_address,
@@ -123,12 +127,15 @@ def new(
     is_asked = sys.stdin.isatty() and not yes
     if is_asked:
         draft.ask()
-    _write_folder(folder, draft.checked_text(), is_emulated=emulated)
+    _write_folder(folder, draft, own_file=own_file)
 
     say(f"{folder / SITE_FILE} has all settings of the site")
-    if not is_asked and (open_ones := [key for key in QUESTIONS if key not in answers]):
+    if not is_asked and (open_ones := draft.open_questions()):
         defaults = (f"{key.replace('_', ' ')} {draft.value(key) or 'none'}" for key in open_ones)
         say(f"check these defaults in it: {'; '.join(defaults)}")
+    if own_file:
+        say(f"adapt {own_file} to your wallbox, and enter its address and rating under `outlets`")
+        say(f"check it in that folder, with a car plugged in: {command_name()} doctor charger")
     say(f"start it: {command_name()} site run {quote(str(folder))}")
 
 
@@ -140,10 +147,15 @@ class _Draft(msgspec.Struct):
     is_emulated: bool
     answers: dict[str, str]
 
+    def open_questions(self) -> list[str]:
+        """Return the keys of the questions that have no answer yet."""
+        keys = (each for each in QUESTIONS if each != "station" or self._has_ocpp)
+        return [each for each in keys if each not in self.answers]
+
     def ask(self) -> None:
         """Ask for each missing answer, until it is valid."""
         self._check_without_price()
-        for key in [each for each in QUESTIONS if each not in self.answers]:
+        for key in self.open_questions():
             while key not in self.answers:
                 usual = self.value(key)
                 remark(f"{QUESTIONS[key]}{f' [{usual}]' if usual else ''}: ", end="")
@@ -185,7 +197,8 @@ class _Draft(msgspec.Struct):
         Raises:
             InputError: An answer is invalid.
         """
-        text = self._text()
+        # An own driver's file does not exist yet, so the answers are checked with a built-in one.
+        text = msgspec.structs.replace(self, driver=self._ocpp_driver)._text()  # noqa: SLF001
         with tempfile.TemporaryDirectory(prefix="tangleway-site-") as folder:
             file = Path(folder, SITE_FILE)
             file.write_text(text, "utf-8")
@@ -194,7 +207,7 @@ class _Draft(msgspec.Struct):
                     check_files_and_devices(read_parts(SiteLayout(file, read_table(file))))
             except SettingsError as error:
                 raise InputError(str(error).removeprefix(str(file)).partition(": ")[2]) from error
-        return text
+        return self._text()
 
     def _text(self) -> str:
         if not self.value("price"):
@@ -204,13 +217,14 @@ class _Draft(msgspec.Struct):
         values |= {"name": self.name, "currency": self._currency.code or ""}
         with suppress(ValueError):  # Nobody means watts.
             values["grid_limit"] += " kW" * (float(values["grid_limit"]) < 1_000)
-        port = _free_port(OCPP_PORTS[self.driver])
+        port = _free_port(OCPP_PORTS[self._ocpp_driver])
         values["listen"] = f"ws://{self._host(lambda: '0.0.0.0')}:{port}/ocpp"  # noqa: S104
 
         template = files(__package__).joinpath("site.toml.template").read_text("utf-8")
         return Template(template).substitute(
             {key: _quoted(value) for key, value in values.items()},
-            driver=self.driver,
+            driver=self._ocpp_driver,
+            no_ocpp="" if self._has_ocpp else "# ",
             outlets="\n".join(self._outlet_lines()),
             emulated=str(self.is_emulated).lower(),
             no_vat="# " if values["vat"].strip("0.,% ") == "" else "",
@@ -218,6 +232,9 @@ class _Draft(msgspec.Struct):
         )
 
     def _outlet_lines(self) -> list[str]:
+        if not self._has_ocpp:
+            outlet = f'name = "1", power_w_max = "11 kW", driver = "{self.driver}"'
+            return [f"    {{ {outlet}, options = {EXAMPLE_OPTIONS} }},"]
         lines: list[str] = []
         for word in self.value("station").replace(",", " ").split():
             name, _, count = word.partition(":")
@@ -241,6 +258,14 @@ class _Draft(msgspec.Struct):
 
     def _host(self, for_real_ones: Callable[[], str]) -> str:
         return "127.0.0.1" if self.is_emulated else for_real_ones()
+
+    @property
+    def _has_ocpp(self) -> bool:
+        return self.driver in OCPP_PORTS
+
+    @property
+    def _ocpp_driver(self) -> str:
+        return self.driver if self._has_ocpp else "ocpp16"
 
     @property
     def _currency(self) -> Currency:
@@ -271,11 +296,13 @@ def _quoted(text: str) -> str:
     return json.dumps(plain, ensure_ascii=False).replace("\x7f", "\\u007F")
 
 
-def _write_folder(folder: Path, text: str, *, is_emulated: bool) -> None:
-    members = folder / "members.csv"
+def _write_folder(folder: Path, draft: _Draft, *, own_file: Path | None) -> None:
+    text, members = draft.checked_text(), folder / "members.csv"
     try:
         folder.mkdir(parents=True, exist_ok=True)
-        if is_emulated and not members.exists():
+        if own_file and not own_file.exists():
+            own_file.write_text(driver_source(draft.driver), "utf-8")
+        if draft.is_emulated and not members.exists():
             members.write_text(f"name,badge,group,monthly limit\nTest badge,{BADGE},,\n", "utf-8")
         (folder / SITE_FILE).write_text(text, "utf-8")
     except OSError as error:

@@ -167,7 +167,7 @@ class ChargerRig(ABC):
         if before_wh is None or after_wh is None:
             return counted_wh
         flowed_wh = after_wh - before_wh
-        assert abs(flowed_wh - counted_wh) <= 2, (
+        assert abs(flowed_wh - counted_wh) <= _step_wh(self.driver) + 1, (
             f"{flowed_wh:.0f} Wh have flowed and the driver has counted {counted_wh} Wh"
         )
         return flowed_wh
@@ -195,6 +195,11 @@ class ChargerRig(ABC):
         return (await self.driver.meter()).energy_wh - before.energy_wh
 
 
+def _step_wh(driver: ChargerDriver | None) -> int:
+    """Return the declared step of a meter, by which its count may be too high or too low."""
+    return 1 if driver is None else budget_of(driver).meter_step_wh
+
+
 def least_w(power_w: int, driver: ChargerDriver | None) -> float:
     """Return the least power to expect at this limit: some devices only use whole amperes. [W]"""
     step_w = budget_of(driver).power_step_w if driver is not None and power_w else 0
@@ -207,7 +212,7 @@ def assert_about(
     """Fail unless the energy is about what this power delivers in this time."""
     expected_wh = power_w * story_s / 3_600
     least_wh = least_w(power_w, driver) * story_s / 3_600
-    assert least_wh - 1 <= energy_wh <= expected_wh + 1, (
+    assert least_wh - _step_wh(driver) <= energy_wh <= expected_wh + _step_wh(driver), (
         f"{energy_wh:.0f} Wh in {story_s:.0f} s, where {power_w} W make {expected_wh:.0f} Wh"
     )
 
@@ -253,7 +258,8 @@ class ChargerDriverSuite:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=60)
         first_wh = await rig.energy_wh_in(600)
         limit_wh = (rig.power_w_max * 60 + rig.fallback_w * 540) / 3_600
-        assert LEAST_SHARE * limit_wh - 1 <= first_wh <= limit_wh + 1
+        step_wh = _step_wh(rig.driver)
+        assert LEAST_SHARE * limit_wh - step_wh <= first_wh <= limit_wh + step_wh
         assert (await rig.driver.status()).limit_w == rig.fallback_w
         assert_about(
             await rig.energy_wh_in(3_600), power_w=rig.fallback_w, story_s=3_600, driver=rig.driver
@@ -269,7 +275,7 @@ class ChargerDriverSuite:
         """A driver that takes `valid_for_s` for real seconds keeps its limit for too long."""
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=60)
         limit_wh = (rig.power_w_max * 60 + rig.fallback_w * 90) / 3_600
-        assert await rig.energy_wh_in(150) <= limit_wh + 1, (
+        assert await rig.energy_wh_in(150) <= limit_wh + _step_wh(rig.driver), (
             "valid_for_s is story time: measure it with clock.story_s() or clock.sleep_story()"
         )
 
@@ -370,7 +376,7 @@ class ChargerDriverSuite:
         if session is None:
             return
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
-        assert await rig.energy_wh_in(60) > 0
+        assert await rig.energy_wh_in(300 if _step_wh(rig.driver) > 1 else 60) > 0
         for _ in range(2):
             await session.finish(StopReason.CREDIT)
         assert await rig.energy_wh_in(60) == 0
@@ -405,7 +411,9 @@ class ChargerDriverSuite:
 
         # Of the 1,200 s without a connection, the limit was valid for 60 s.
         limit_wh = (rig.power_w_max * 60 + rig.fallback_w * (1_140 + BACK_S)) / 3_600
-        assert after_wh - before_wh <= limit_wh + 1, "the device continues for the next car"
+        assert after_wh - before_wh <= limit_wh + _step_wh(rig.driver), (
+            "the device continues for the next car"
+        )
 
     async def test_a_lost_link_is_taken_up_again(self, rig: ChargerRig) -> None:
         """No call hangs while the connection is lost.
@@ -461,7 +469,7 @@ class ChargerDriverSuite:
         await rig.back()
         # The limit has 100 s left of its 300 s.
         limit_wh = (rig.power_w_max * 100 + rig.fallback_w * 1_100) / 3_600
-        assert await rig.flowed_wh_in(1_200) <= limit_wh + 1
+        assert await rig.flowed_wh_in(1_200) <= limit_wh + _step_wh(rig.driver)
 
     async def test_a_reboot_switches_nothing_on(self, rig: ChargerRig) -> None:
         """A restarted device delivers nothing to a car without a sale."""
@@ -490,7 +498,8 @@ class ChargerDriverSuite:
         assert_about(
             await rig.flowed_wh_in(300), power_w=rig.power_w_max, story_s=300, driver=rig.driver
         )
-        assert (await rig.driver.meter()).energy_wh >= before_wh + LEAST_SHARE * first_wh
+        counted_wh = (await rig.driver.meter()).energy_wh - before_wh
+        assert counted_wh >= LEAST_SHARE * first_wh - _step_wh(rig.driver)
 
     async def test_energy_is_that_of_all_phases(self, rig: ChargerRig) -> None:
         """Power and register match a meter beside the device, not a single phase."""

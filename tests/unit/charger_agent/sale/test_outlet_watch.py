@@ -322,8 +322,8 @@ def settings_of(**changes: object) -> ChargerSettings:
 
 LOSS = (
     "nothing stops the power if the agent fails: the device goes on at the last current, and"
-    " unpaid energy is not limited (up to 367 Wh a minute, 9.24 tokens an hour); set an"
-    " energy limit in the device, add a watchdog relay, or let a supervisor restart the agent"
+    " unpaid energy is not limited (up to 367 Wh a minute, 9.24 tokens an hour); set a"
+    " timeout or an energy limit in the device, or let a supervisor restart the agent"
     " at once"
 )
 

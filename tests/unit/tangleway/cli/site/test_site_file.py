@@ -222,3 +222,18 @@ def test_commands_take_the_folder_or_find_it(where, typed, meant):
     new_site()
     with chdir(where):
         assert with_site_folder(typed.split()) == meant.split()
+
+
+@pytest.mark.parametrize("driver", ["box", "box.py:Box", "../box:Box", "box:class", "json:Box"])
+def test_an_own_driver_needs_a_name_that_python_can_import(folder, driver):
+    assert run_here("site", "new", "yard", "--driver", driver).returncode == 2
+    assert not (folder / "yard").exists()
+
+
+def test_an_own_drivers_file_is_kept_and_its_mistake_is_named(folder):
+    (folder / "yard").mkdir()
+    (folder / "yard/typo.py").write_text("class Box\n")
+    assert run_here("site", "new", "yard", "--driver", "typo:Box").returncode == 0
+    done = run_here("site", "run", "yard")
+    assert done.returncode == 2
+    assert "typo.py, line 1" in done.stderr

@@ -1,0 +1,295 @@
+"""The base class for a user's own driver, whose wallbox reports its meter and takes a current.
+
+Such a wallbox cannot end a limit, and does not report a restart. So this class ends each limit
+itself, and repeats the current while power flows or should flow.
+"""
+
+import asyncio
+import inspect
+import json
+import math
+import traceback
+import urllib.request
+from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache
+from http.client import HTTPException
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from charger_agent.drivers.contract import (
+    ChargerStatus,
+    ConnectionState,
+    DeviceBudget,
+    DeviceFacts,
+    DriverSetup,
+    FailSafe,
+    LimitExpiry,
+    MeterValue,
+)
+from charger_agent.drivers.controlled_charger import ControlledCharger, MeterReading
+from charger_agent.drivers.plausibility import COARSE_WH
+from charger_agent.errors import (
+    DriverError,
+    DriverFaultedError,
+    DriverSilentError,
+    UnknownDriverError,
+)
+from ledger_core import TanglewayError
+
+CURRENT_MIN_A = 6
+"""Cars cannot charge with less (IEC 61851)."""
+
+STANDBY_W = 50
+"""A meter may show this much for the wallbox itself, while no car charges."""
+
+REQUEST_TIMEOUT_S = 2.0
+"""The time limit for a web request. [real s]"""
+
+CALL_TIMEOUT_S = 5.0
+"""The time limit for `read` and `set_current`, each of which may make two requests. [real s]"""
+
+ANSWER_SIZE_MAX = 1_000_000
+"""How much of a web answer is read: far more than any wallbox's status. [bytes]"""
+
+
+class ChargerReading(msgspec.Struct, frozen=True, kw_only=True):
+    """What a wallbox reports: the result of `SimpleCharger.read`."""
+
+    has_car: bool
+    """Whether a car is plugged in."""
+    power_w: float
+    """The power of all phases together."""
+    energy_wh: float
+    """The meter's register. It may restart at 0 for each car."""
+    fault: str = ""
+    """Why the wallbox is out of order; empty if it works."""
+
+    def __post_init__(self) -> None:
+        for name, value in (("power_w", self.power_w), ("energy_wh", self.energy_wh)):
+            if not isinstance(value, int | float) or not math.isfinite(value):
+                raise TypeError(f"{name} must be a number, not {value!r:.40}")
+
+
+class SimpleCharger(ControlledCharger):
+    """A driver made of two methods, `read` and `set_current`.
+
+    They are called one at a time. Each may be a coroutine, or a plain method that blocks: that runs
+    in a thread. An `OSError` means that the wallbox is offline.
+
+    Raises:
+        UnknownDriverError: The subclass lacks a method, or declares an impossible value.
+    """
+
+    phases = 3
+    """The number of phases that are connected."""
+    meter_step_wh = 1
+    """The step in which the meter counts, at most 100 Wh."""
+    current_max_a = 32
+    """The highest current that the wallbox accepts. The outlet's rating may allow less."""
+    voltage_v = 230
+    """The voltage of a phase, to convert watts to amperes."""
+    repeat_s = 10.0
+    """How often an unchanged current is sent again during a charge. [real s]"""
+    fail_safe = FailSafe(
+        dies_by=LimitExpiry.AGENT,
+        then="continues with its last current",
+        after_power_cut="follows its own settings",
+    )
+
+    def __init__(self, setup: DriverSetup) -> None:
+        super().__init__(setup)
+        self.options = setup.options
+        """The outlet's table `options` in the settings."""
+        self._driver_name = f"{type(self).__module__}:{type(self).__name__}"
+        if mistake := self._mistake_in_class():
+            raise UnknownDriverError(self._driver_name, reason=mistake, known=())
+
+        # With a single thread, an order that has timed out cannot overtake a newer one.
+        self._worker = ThreadPoolExecutor(1, thread_name_prefix="wallbox")
+        self._sent_a = 0
+        self._sent_at_s = -math.inf
+
+    # --- what a subclass writes
+
+    def read(self) -> ChargerReading | Awaitable[ChargerReading]:
+        """Return the wallbox's state and its meter."""
+        raise NotImplementedError
+
+    def set_current(self, amperes: int) -> Awaitable[None] | None:
+        """Allow a current of at least 6 A on each phase, or switch the power off for 0."""
+        raise NotImplementedError
+
+    # --- the driver's interface
+
+    @property
+    def budget(self) -> DeviceBudget:
+        """How often the wallbox is read, and its steps."""
+        return DeviceBudget(
+            read_s=1.0, meter_step_wh=int(self.meter_step_wh), power_step_w=self._ampere_w
+        )
+
+    @property
+    def least_limit_w(self) -> int:
+        """The lowest power with which a car charges."""
+        return CURRENT_MIN_A * self._ampere_w
+
+    async def open(self) -> None:
+        """Switch the power off: an agent that has failed may have left it on."""
+        self._forget_sale()
+        self.mark_stale()
+        await self._restore_state()
+        self._is_open = True
+
+    async def status(self) -> ChargerStatus:
+        """Return the wallbox's state."""
+        async with self._lock:
+            reading = await self._read_and_correct()
+        return ChargerStatus(
+            connection=_connection_state(reading),
+            enabled=self._enabled,
+            limit_w=self.limit_now_w,
+            fault=str(reading.fault or ""),
+        )
+
+    async def meter(self) -> MeterValue:
+        """Return the meter's value; a register that falls or jumps raises an error."""
+        async with self._lock:
+            return await self._read_plausible_value()
+
+    async def inspect(self) -> DeviceFacts:
+        """Return the register, so that a wrong unit shows against the wallbox's display."""
+        async with self._lock:
+            reading = await self._read_and_correct()
+        return DeviceFacts(protocol=f"that of {self._driver_name}", register_wh=reading.energy_wh)
+
+    # --- the steps of a `ControlledCharger`
+
+    async def _apply_state(self) -> None:
+        if self._is_stale or self._sent_a != self._wanted_a:
+            await self._send_current()
+
+    async def _restore_state(self) -> None:
+        async with self._lock:
+            await self._apply_state()
+
+    async def _check_works(self) -> None:
+        if fault := (await self._read_wallbox()).fault:
+            raise DriverFaultedError(f"outlet {self._setup.outlet!r}: {fault}: repair it")
+
+    async def _read(self) -> MeterReading:
+        reading = await self._read_and_correct()
+        energy_wh = round(reading.energy_wh, 3)  # In floating point, 1.001 kWh are not 1,001 Wh.
+        return MeterReading(energy_wh=energy_wh, power_w=max(0, round(reading.power_w)))
+
+    # --- calling the subclass
+
+    @property
+    def _ampere_w(self) -> int:
+        return round(self.phases * self.voltage_v)
+
+    @property
+    def _wanted_a(self) -> int:
+        amperes = min(self.wanted_w // self._ampere_w, self.current_max_a)
+        return amperes if amperes >= CURRENT_MIN_A else 0
+
+    async def _read_and_correct(self) -> ChargerReading:
+        """Read the wallbox, and send a current that it may have missed or forgotten."""
+        reading = await self._read_wallbox()
+        is_active = self._wanted_a or reading.power_w > STANDBY_W
+        if is_active and self._now_s() - self._sent_at_s >= self.repeat_s * self._setup.clock.speed:
+            self.mark_stale()
+        await self._apply_state()
+        return reading
+
+    async def _read_wallbox(self) -> ChargerReading:
+        reading = await self._call_subclass(self.read)
+        if not isinstance(reading, ChargerReading):
+            raise DriverError(
+                f"read() of {self._driver_name} returned {type(reading).__name__}: return a"
+                " ChargerReading"
+            )
+        if reading.fault:
+            self._enabled = False
+        if not reading.has_car:
+            self.expect_meter_restart()
+        return reading
+
+    async def _send_current(self) -> None:
+        amperes = self._wanted_a
+        self.mark_stale()  # until the wallbox has answered
+        await self._call_subclass(self.set_current, amperes)
+        self._sent_a, self._sent_at_s, self._is_stale = amperes, self._now_s(), False
+
+    async def _call_subclass(self, method: Callable[..., object], *arguments: int) -> object:
+        """Call one of the two methods, and turn whatever it raises into a `DriverError`."""
+        subject = f"{method.__name__}({', '.join(map(str, arguments))}) of {self._driver_name}"
+        try:
+            async with self._setup.clock.timeout(CALL_TIMEOUT_S):
+                if inspect.iscoroutinefunction(method):
+                    return await method(*arguments)
+                return await asyncio.wrap_future(self._worker.submit(method, *arguments))
+        except TanglewayError:
+            raise
+        except (OSError, HTTPException) as error:
+            self.mark_stale()  # It may be restarting.
+            self.expect_meter_restart()
+            raise DriverSilentError(
+                f"{subject} failed ({str(error) or 'no answer'}): check the wallbox of outlet"
+                f" {self._setup.outlet!r}, its address and the request"
+            ) from error
+        except Exception as error:
+            frames = traceback.extract_tb(error.__traceback__)
+            own = next((each for each in frames if each.name == method.__name__), None)
+            where = f" in {Path(own.filename).name}, line {own.lineno}" if own else ""
+            raise DriverError(
+                f"{subject} failed with {error!r}{where}: correct the driver or its options"
+            ) from error
+
+    def _mistake_in_class(self) -> str:
+        for name in ("read", "set_current"):
+            if getattr(type(self), name) is getattr(SimpleCharger, name):
+                return f"it has no method {name}: add it"
+        if self.phases not in (1, 2, 3):
+            return f"phases is {self.phases!r}: declare 1, 2 or 3"
+        if self.meter_step_wh not in range(1, COARSE_WH + 1):
+            return (
+                f"meter_step_wh is {self.meter_step_wh!r}: declare a whole number from 1 to"
+                f" {COARSE_WH}, because a coarser meter is of no use for billing"
+            )
+        return ""
+
+
+def _connection_state(reading: ChargerReading) -> ConnectionState:
+    if reading.fault:
+        return ConnectionState.FAULTED
+    if not reading.has_car:
+        return ConnectionState.AVAILABLE
+    return ConnectionState.CHARGING if reading.power_w > STANDBY_W else ConnectionState.CONNECTED
+
+
+def web_request(url: str, body: object = None) -> Any:  # noqa: ANN401 (whatever JSON holds)
+    """GET an address, or POST a body to it as JSON, without a proxy.
+
+    Returns:
+        The decoded answer, or its text if it is not JSON.
+
+    Raises:
+        OSError: The device does not answer within two seconds, or answers with an error.
+    """
+    data = None if body is None else json.dumps(body).encode()
+    headers = {} if body is None else {"Content-Type": "application/json"}
+    request = urllib.request.Request(url, data, headers)  # noqa: S310 (the owner's own address)
+    with _direct_opener().open(request, timeout=REQUEST_TIMEOUT_S) as answer:
+        content = answer.read(ANSWER_SIZE_MAX)
+    try:
+        return json.loads(content)
+    except ValueError:
+        return content.decode(errors="replace")
+
+
+@cache
+def _direct_opener() -> urllib.request.OpenerDirector:
+    return urllib.request.build_opener(urllib.request.ProxyHandler({}))
