@@ -82,7 +82,7 @@ async def test_limits_die_by_themselves(office: Central) -> None:
     options = {"sample_s": 0, "connection_timeout_s": 7_200}
     async with fake_station("ocpp1.6", office.url, options=options) as station:
         office_station = await start(office)
-        default = call.SetChargingProfile(0, profile(1, 3_000.0))
+        default = call.SetChargingProfile(0, profile(1, 5_000.0))
         assert (await office_station.call(default)).status == "Accepted"
         station.plug_in(1, 22_000)
         await office.diary.heard("StartTransaction")
@@ -96,10 +96,10 @@ async def test_limits_die_by_themselves(office: Central) -> None:
         late_s = station.clock.story_s() - began_s
         while outlet.power_w == 9_000:
             await station.clock.sleep_story(10)
-        assert outlet.power_w == 3_000
+        assert outlet.power_w == 5_000
         elapsed_s = station.clock.story_s() - began_s
         assert outlet.energy_wh >= 9_000 * (240 - late_s) / 3_600
-        assert outlet.energy_wh <= (9_000 * 240 + 3_000 * (elapsed_s - 240)) / 3_600 + 50
+        assert outlet.energy_wh <= (9_000 * 240 + 5_000 * (elapsed_s - 240)) / 3_600 + 50
 
 
 async def test_offline_messages_come_in_order(office: Central) -> None:

@@ -1,7 +1,7 @@
 """The options of a fake OCPP station: its habits, and when it starts and ends a transaction."""
 
 from collections.abc import Mapping
-from typing import Annotated
+from typing import Annotated, Literal
 
 import msgspec
 
@@ -34,6 +34,14 @@ class StationOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     """Whether the central system can set the station's clock. If not, the clock stays in 1970."""
     unit: Annotated[str, msgspec.Meta(pattern=r"^(A|W|A,W|W,A)\Z")] = "W"
     """Units of the station's schedules: `W`, `A` or `A,W`."""
+    phases: Literal[1, 3] = 3
+    """The phases of each connector. Above 44 kW, a station gives direct current instead."""
+    refuses_tenths: bool = False
+    """Whether the station refuses a limit that is no whole number, as open-ocpp often does."""
+    ignores_limits: bool = False
+    """Whether the station accepts new limits during a charge, but keeps the one that it has."""
+    starts_offline: bool = False
+    """Whether any card starts a transaction while the station is offline."""
     authorises_remote: bool = False
     """Whether the station asks for authorisation of a remote start's id tag."""
     signs: bool = False

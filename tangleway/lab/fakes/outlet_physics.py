@@ -8,12 +8,19 @@ how often it is called.
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Protocol
 
 from ledger_core.units import US_PER_S, ceil_div
 
 W_US_PER_WH = 3600 * US_PER_S
 """Watt-microseconds in a watt-hour."""
+
+VOLTAGE_V, LEAST_A = 230, 6
+"""The voltage of a phase, and the lowest offer with which a car charges (IEC 61851). [V, A]"""
+
+TAPER_STEPS = 8
+"""A car that is almost full lowers its power in steps of one part in this number."""
 
 Change = Callable[[], None]
 """A function that is called at a certain time or energy."""
@@ -56,9 +63,13 @@ class OutletPhysics:
         clock: Gives the story time (simulated time).
         rated_w: Rating of cable and contactor. [W]
         energy_wh: Start value of the energy register. [Wh]
+        phases: The phases among which a limit is divided; a car takes nothing while they offer less
+            than 6 A. With 0, as for direct current, it follows any limit.
     """
 
-    def __init__(self, clock: StoryTime, *, rated_w: int, energy_wh: int = 0) -> None:
+    def __init__(
+        self, clock: StoryTime, *, rated_w: int, energy_wh: int = 0, phases: int = 0
+    ) -> None:
         assert rated_w > 0
         assert energy_wh >= 0
         self.rated_w = rated_w
@@ -72,31 +83,52 @@ class OutletPhysics:
         self._is_closed = False
         self._fault = ""
         self._timers: list[Timer] = []
-        self._car_full: Timer | None = None
+        self._car_timers: list[Timer] = []
+        self._phases = self._car_phases = phases
+        self.car_starts_s = math.inf
+        """When the car's timer lets it start; infinite if it waits for none. [story s]"""
         self._is_passing = False
 
-    def plug_in(self, demand_w: int, *, needs_wh: int | None = None) -> None:
+    def plug_in(
+        self,
+        demand_w: int,
+        *,
+        needs_wh: int | None = None,
+        taper_wh: int = 0,
+        timer_s: float = 0,
+        phases: int = 3,
+    ) -> None:
         """Plug in a car. If there is one already, change its power.
 
         Args:
             demand_w: The power that the car draws if it is allowed. [W]
             needs_wh: The energy after which the car is full and draws nothing. None means never.
                 [Wh]
+            taper_wh: The last part of `needs_wh`, during which the car's power falls. [Wh]
+            timer_s: How long the car waits before it draws anything. [story s]
+            phases: The phases that the car can use.
         """
         assert demand_w >= 0
         self.pass_time()
         if self._demand_w is None:
             self._plugged_at_w_us = self._energy_w_us
         self._demand_w = demand_w
-        self._cancel_car_full()
+        self._car_phases = min(phases, self._phases)
+        self._cancel_car_timers()
+        if timer_s:
+            self.car_starts_s = self._at_us / US_PER_S + timer_s
+            self._car_timers.append(self.after(timer_s, self._start_car))
         if needs_wh is not None:
-            self._car_full = self.when_counted(needs_wh, self._end_demand)
+            for step in reversed(range(TAPER_STEPS if taper_wh else 1)):
+                lower = partial(self._set_demand, demand_w * step // TAPER_STEPS)
+                after_wh = needs_wh - taper_wh * step / (TAPER_STEPS - 1)
+                self._car_timers.append(self.when_counted(after_wh, lower))
 
     def unplug(self) -> None:
         """Unplug the car: power stops at once."""
         self.pass_time()
         self._demand_w = None
-        self._cancel_car_full()
+        self._cancel_car_timers()
 
     def break_down(self, reason: str = "ground failure") -> None:
         """Cause a fault, which opens the contactor."""
@@ -170,6 +202,18 @@ class OutletPhysics:
         return self._power_w()
 
     @property
+    def currents_a(self) -> tuple[float, ...]:
+        """The current on each of the outlet's phases. [A]"""
+        used, power_w = self._car_phases, self.power_w
+        return tuple(power_w / VOLTAGE_V / used * (each < used) for each in range(self._phases))
+
+    @property
+    def offers_power(self) -> bool:
+        """Whether a car could charge, as of the latest call."""
+        least_w = min(self._phases * LEAST_A * VOLTAGE_V, self.rated_w)
+        return self._is_closed and self._limit_w >= max(1, least_w)
+
+    @property
     def energy_wh(self) -> float:
         """The exact energy register. [Wh]"""
         self.pass_time()
@@ -222,17 +266,23 @@ class OutletPhysics:
             self._at_us = until_us
 
     def _power_w(self) -> int:
-        if not self._is_closed or self._demand_w is None:
+        if self._demand_w is None or self.car_starts_s < math.inf or not self.offers_power:
             return 0
-        return min(self._demand_w, self._limit_w, self.rated_w)
+        offered_w = min(self._limit_w, self.rated_w)
+        if self._phases:
+            offered_w = offered_w * self._car_phases // self._phases
+        return min(self._demand_w, offered_w)
 
-    def _end_demand(self) -> None:
-        self._demand_w = 0
+    def _set_demand(self, demand_w: int) -> None:
+        self._demand_w = demand_w
 
-    def _cancel_car_full(self) -> None:
-        if self._car_full is not None:
-            self._car_full.cancel()
-            self._car_full = None
+    def _start_car(self) -> None:
+        self.car_starts_s = math.inf
+
+    def _cancel_car_timers(self) -> None:
+        self._start_car()
+        while self._car_timers:
+            self._car_timers.pop().cancel()
 
 
 def _microseconds(time_s: float) -> int:

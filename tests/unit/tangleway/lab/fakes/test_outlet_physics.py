@@ -145,3 +145,21 @@ def test_a_register_may_be_set() -> None:
     clock.advance(3_600)
     outlet.reset_register(5)
     assert (outlet.energy_wh, outlet.session_wh) == (5, 0)
+
+
+def test_a_car_waits_for_its_timer_needs_six_amperes_and_tapers() -> None:
+    clock = BenchClock()
+    outlet = OutletPhysics(clock, rated_w=22_080, phases=3)
+    outlet.switch(on=True)
+    outlet.plug_in(3_680, needs_wh=2_000, taper_wh=1_000, timer_s=600, phases=1)
+    assert outlet.power_w == 0
+
+    clock.advance(600)
+    for limit_a, current_a in ((5, 0), (6, 6), (32, 16)):
+        outlet.limit(limit_a * 690)
+        assert outlet.currents_a == (current_a, 0, 0)
+
+    clock.advance(1_800)
+    assert outlet.currents_a[0] == 8
+    clock.advance(3_600)
+    assert (outlet.power_w, round(outlet.energy_wh)) == (0, 2_000)
