@@ -238,7 +238,8 @@ class Site:
             settings, pricing=changed(settings.pricing, kiosks=own), listen=in_memory
         )
         runtime = replace(await enter(self.town.runtime(settings, role)), currency=EURO)
-        self.beside(agent(settings, runtime).run())
+        self.agent = agent(settings, runtime)
+        self.beside(self.agent.run())
         await self.town.grant("kiosk", 2000 * TOKEN)
         self.town.receipts["kiosk"] = ReceiptFolder(self.folder / "receipts")
 

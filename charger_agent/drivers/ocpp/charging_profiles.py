@@ -11,6 +11,7 @@ behind would otherwise wait for its start, and give no power.
 import math
 from typing import Any, NamedTuple
 
+from charger_agent.drivers.amperes import meant_w
 from charger_agent.drivers.ocpp.payloads import Payload, format_time
 from ledger_core.units import US_PER_S
 
@@ -154,19 +155,17 @@ def limit_profile(
     )
 
 
-def power_in_unit(power_w: int, *, unit: str, voltage_v: int, whole_amperes: bool = False) -> float:
+def power_in_unit(power_w: int, *, unit: str, voltage_v: int) -> float:
     """Return a power in the unit of a schedule, rounded down.
+
+    Amperes are whole: some firmware refuses 10.6 A, which in floating point is no multiple of 0.1.
 
     Args:
         power_w: The power. [W]
         unit: `A` or `W`.
         voltage_v: The watts per ampere: the voltage of all phases together, or a battery's. [V]
-        whole_amperes: Whether the station accepts only whole amperes.
     """
-    if unit == "W":
-        return float(power_w)
-    tenths = power_w * 10 // voltage_v
-    return float(tenths // 10) if whole_amperes else tenths / 10
+    return float(power_w if unit == "W" else meant_w(power_w) // voltage_v)
 
 
 def first_limit(schedule: Payload) -> tuple[float, str] | None:

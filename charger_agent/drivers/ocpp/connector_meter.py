@@ -34,6 +34,9 @@ EXCESS_W = 500
 """The power above a limit that a device may always take before it counts as ignoring the limit,
 since charger and car draw some even when idle. [W]"""
 
+STANDBY_W = 100
+"""A car that takes less than this only supplies its electronics. [W]"""
+
 IMPLAUSIBLE_FACTOR = 3
 """Factor for detecting wrong values: a reported power of more than this many times the rated power
 is ignored."""
@@ -171,7 +174,9 @@ class ConnectorMeter:
             self.value_at_us = self._clock.now_us()
             if not is_old:  # A repeated or late value is not the meter's present one.
                 self._bill_current_sample(sample, at_s, flowed_wh=flowed_wh)
-                is_resting = draws_no_power and not (power_w or flowed_wh)
+                # The first value of a rest still has the energy from before it.
+                is_still = not flowed_wh if power_w is None else power_w < STANDBY_W
+                is_resting = draws_no_power and is_still
                 self.times.add(sample, delay_s=delay_s, is_resting=is_resting)
         self._update_power(power_w, at_s)
         if not delay_s:  # An older value had another limit.

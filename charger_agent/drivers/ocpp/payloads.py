@@ -35,6 +35,7 @@ from jsonschema.exceptions import ValidationError
 from jsonschema.protocols import Validator
 from structlog.typing import FilteringBoundLogger
 
+from charger_agent.drivers.amperes import VOLTAGE_V
 from charger_agent.drivers.ocpp.id_tokens import masked
 from charger_agent.errors import CallRefusedError
 from ledger_core.units import S_PER_HOUR, US_PER_S
@@ -584,9 +585,6 @@ def is_exact(number: Decimal) -> bool:
 
 
 # --- meter values
-
-VOLTAGE_V = 230
-"""The voltage between a phase and neutral."""
 
 REGISTER = "Energy.Active.Import.Register"
 EXPORT = "Energy.Active.Export.Register"

@@ -10,8 +10,6 @@ from dataclasses import dataclass
 class Quirks:
     """The deviations of a model."""
 
-    whole_amperes: bool = False
-    """The station accepts limits only in whole amperes."""
     rate_unit: str = ""
     """The station accepts limits only in this unit, whatever it reports: `A` or `W`."""
     no_reservation: bool = False
@@ -25,10 +23,9 @@ PLAIN = Quirks()
 
 MODELS: tuple[tuple[str, str, Quirks], ...] = (
     # Its documentation lists reservations as not supported.
-    ("go-e", "", Quirks(no_reservation=True, whole_amperes=True)),
+    ("go-e", "", Quirks(no_reservation=True)),
     # Manufacturer and firmware add their own fields to messages.
     ("alfen", "", Quirks(extra_fields=True)),
-    ("wallbox", "", Quirks(whole_amperes=True)),
 )
 """The known models and their deviations. A model is recognised by the beginning of manufacturer and
 model in its boot message, ignoring case. The first match applies."""

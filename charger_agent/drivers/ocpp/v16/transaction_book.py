@@ -71,6 +71,13 @@ class StartedTransaction(msgspec.Struct, kw_only=True):
         """The fields that stay equal if the same start message is repeated with a new time."""
         return self.connector, masked(self.token).casefold(), self.meter_start
 
+    def was_ended_by(self, stop: dict[str, Any]) -> bool:
+        """Return whether a stop message repeats the one that has ended this transaction."""
+        own = self.stop
+        return own is not None and all(
+            own.get(k) == stop.get(k) for k in ("meterStop", "timestamp")
+        )
+
 
 class TransactionBook:
     """The transactions of one station.
@@ -130,9 +137,7 @@ class TransactionBook:
             stop: A StopTransaction as in the schema.
         """
         found = (await self.load()).get(stop.get("transactionId", 0))
-        if found is None or found.stop is None:
-            return found is not None
-        return all(found.stop.get(key) == stop.get(key) for key in ("meterStop", "timestamp"))
+        return found is not None and (found.stop is None or found.was_ended_by(stop))
 
     async def end(self, stop: dict[str, Any]) -> tuple[StartedTransaction | None, bool]:
         """Return the transaction that a stop message ends, and whether the message is a new one.

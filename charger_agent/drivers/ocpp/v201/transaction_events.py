@@ -153,6 +153,14 @@ class RecentTransactions:
             del self._progress[next(iter(self._progress))]
         return state
 
+    def running(self, evse: int, token: str) -> set[str]:
+        """Return the running transactions at an EVSE; without one, those with a token, or all."""
+        return {
+            key
+            for key, state in self._progress.items()
+            if not state.is_over and (state.evse == evse if evse else token in {"", state.token})
+        }
+
     def evse_of(self, transaction: str) -> int:
         """Return the number of a transaction's EVSE; 0 if it is unknown."""
         state = self._progress.get(transaction)

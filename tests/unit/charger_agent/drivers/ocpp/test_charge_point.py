@@ -391,21 +391,18 @@ def test_steps_of_registers(number: str, unit: str, step_wh: float) -> None:
 
 
 @pytest.mark.parametrize(
-    ("power_w", "unit", "phases", "whole", "told"),
+    ("power_w", "unit", "phases", "told"),
     [
-        (22_000, "A", 3, False, 31.8),
-        (22_000, "A", 3, True, 31.0),
-        (7_360, "A", 1, False, 32.0),
-        (22_000, "W", 3, False, 22_000.0),
-        (0, "A", 3, False, 0.0),
-        (68, "A", 3, False, 0.0),
+        (22_000, "A", 3, 32.0),
+        (11_000, "A", 3, 16.0),
+        (7_333, "A", 3, 10.0),
+        (7_400, "A", 1, 32.0),
+        (22_000, "W", 3, 22_000.0),
+        (68, "A", 3, 0.0),
     ],
 )
-def test_no_rate_is_more_than_the_power(
-    power_w: int, unit: str, phases: int, whole: bool, told: float
-) -> None:
-    """Amperes are rounded down."""
-    assert power_in_unit(power_w, unit=unit, voltage_v=230 * phases, whole_amperes=whole) == told
+def test_amperes_are_whole(power_w: int, unit: str, phases: int, told: float) -> None:
+    assert power_in_unit(power_w, unit=unit, voltage_v=230 * phases) == told
 
 
 def test_a_limit_for_ever_has_one_period() -> None:

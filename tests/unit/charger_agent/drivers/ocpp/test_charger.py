@@ -80,7 +80,7 @@ async def test_a_session_begins_with_a_limit_that_dies() -> None:
         (limit,) = await profiles(point)
         assert (limit["transactionId"], limit["chargingProfileKind"]) == (transaction, "Absolute")
         (_, now_a), (dies_s, left_a) = periods(limit)
-        assert (now_a, left_a) == (15.9, 0.0)
+        assert (now_a, left_a) == (16.0, 0.0)
         assert 115 <= dies_s <= 120  # It has begun a minute ago.
         assert (await charger.status()).enabled
 
@@ -94,7 +94,7 @@ async def test_a_pause_is_a_limit_of_nothing() -> None:
         (paused,) = await profiles(point)
         assert periods(paused) == [(0, 0.0)]
         await charger.enable(True)
-        assert periods((await profiles(point))[0])[0] == (0, 15.9)
+        assert periods((await profiles(point))[0])[0] == (0, 16.0)
 
 
 async def test_the_end_has_the_last_register() -> None:
@@ -156,7 +156,7 @@ async def test_a_link_that_is_cut_for_a_moment_ends_nothing() -> None:
         async with point_at(charger, boots=False) as back:
             await back.until_asked("SetChargingProfile")  # the default
             told = (await back.until_asked("SetChargingProfile"))["csChargingProfiles"]
-            assert (told["transactionId"], periods(told)[0]) == (transaction, (0, 7.2))
+            assert (told["transactionId"], periods(told)[0]) == (transaction, (0, 7.0))
             await until(lambda: charger.unconfirmed_w == 5_000, "the lower limit counts")
             # The answer to its start was lost: it says so again, and gets the same.
             assert (await back.start())["transactionId"] == transaction

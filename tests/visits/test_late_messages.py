@@ -1,0 +1,52 @@
+"""Messages that a station sends late, or stops sending, harm no sale."""
+
+import pytest
+from msgspec.structs import replace
+
+from tests.visits.stage import visit
+from tests.visits.virtual_time import MINUTE, wait
+
+VERSIONS = ("ocpp16", "ocpp201")
+
+
+@pytest.mark.parametrize("has_tag", [True, False])
+@visit(usual=4, drivers=VERSIONS)
+async def test_a_stop_without_an_id_does_not_end_the_neighbours_sale(site, has_tag):
+    await site.charger(outlets=2, site_kw=22)
+    station = site.station
+    station.options = replace(station.options, starts_offline=True, stray_number=-1)
+    first, second = await site.driver(1, kw=22), await site.driver(2, kw=22)
+    await first.start()
+    await wait(5)
+
+    station.link.cut()
+    await wait(2)
+    station.plug_in(2, 22_000)
+    station.tap(2, "55CC66DD")
+    await wait(10)
+    transaction = station.connectors[2].transaction
+    transaction.key, transaction.id_tag = "", transaction.id_tag * has_tag
+    station.unplug(2)
+    station.link.restore()
+    await wait(MINUTE)
+
+    await second.start()
+    await wait(30)
+    assert (first.outlet.power_w, second.outlet.power_w) == (11_040, 11_040)
+    await first.leave()
+
+
+@visit(usual=4, drivers=VERSIONS)
+async def test_a_resting_car_whose_values_end_with_0_w_charges_again(site):
+    await site.charger(answers=False)
+    driver = await site.driver()
+    await driver.start()
+    await wait(25)
+    await driver.draw(0, 8)
+    site.station.set_sample_interval(0)
+    for _ in range(7):
+        await wait(MINUTE)
+        assert not site.agent.trade.overview.faults
+    site.station.set_sample_interval(10)
+    await driver.draw(11, MINUTE)
+    await driver.leave()
