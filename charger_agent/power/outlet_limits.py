@@ -72,7 +72,6 @@ from ledger_core import RefusedError
 from ledger_core.units import S_PER_HOUR, ceil_div
 from tangleway.runtime import (
     DEVICE_ERRORS,
-    ROOM_S,
     Clock,
     DeviceCallQueue,
     DriverSilentError,
@@ -616,14 +615,15 @@ class PowerSharing:
         self._update_reservations()
         return room_w
 
-    def is_settled(self, name: str) -> bool:
-        """Return whether an outlet needs no call of `renew` until its share changes."""
+    def steady_s(self, name: str) -> float:
+        """Return how long an outlet's limit lasts; 0 if that is not its share yet. [story s]"""
         share = self._shares[name]
         if share.confirmed_w is None or name in self.faults or share.wanted_w != share.planned_w:
-            return False
+            return 0.0
         has_share = 0 <= (share.planned_w - share.confirmed_w) * RISE_SHARE <= share.planned_w
-        lasts = not share.planned_w or share.expires_at_s - self._clock.story_s() > ROOM_S
-        return has_share and lasts and share.reserved_w <= max(share.planned_w, share.fallback_w)
+        if not has_share or share.reserved_w > max(share.planned_w, share.fallback_w):
+            return 0.0
+        return max(0.0, share.expires_at_s - self._clock.story_s()) if share.planned_w else math.inf
 
     def is_silent(self, name: str) -> bool:
         """Return whether an outlet has not answered its latest limit."""

@@ -1,0 +1,83 @@
+"""Prepares a *study*, a story without faults or cheats, for a quick and exact simulation.
+
+Small slices and short power limits only bound what is lost if somebody fails or cheats, and they
+cause most of the work. Whatever the story sets for them stays.
+"""
+
+from collections.abc import Iterator
+from typing import Any
+
+from msgspec import structs
+
+from charger_agent.drivers.simulated import SimulatedChargerOptions
+from scenarios.story.behaviours import HONEST
+from scenarios.story.document import NETWORK_SLACK_S, S_PER_DAY, Story, TroubleTable
+from scenarios.story.member_tables import Member
+from tangleway.negotiation import START_PERCENT
+from tangleway.runtime import UnknownDriverError, driver_options
+
+STUDY_SPEED = 60.0
+"""The speed of all studies of cars and sellers. The network's delays are real, so a higher speed
+would turn them into minutes of the story, and a lower one only adds signs of life."""
+
+SLICES_IN_LOSS_LIMIT = 4
+"""A slice is this part of what the most careful car risks at sellers that it does not know."""
+
+SIMULATED = "simulated"
+
+
+def is_study(story: Story) -> bool:
+    """Return whether nothing fails in a story, and nobody cheats."""
+    return (
+        not story.fault
+        and story.trouble == TroubleTable()
+        and not any(validator.lies for validator in story.validator)
+        and all(member.behaviour == HONEST for member in _members(story))
+        and all(map(_has_flawless_outlets, story.charger))
+    )
+
+
+def as_study(story: Story) -> Story:
+    """Return a study with the slices, limits and speed at which it is simulated."""
+    story = structs.replace(story, charger=tuple(_tuned(site, story) for site in story.charger))
+    if story.sensor or story.feeder:  # They publish and book at intervals of real time.
+        return story
+    limit_s = story.time_limit_s * story.speed / STUDY_SPEED
+    limit_s = max(limit_s, min(story.time_limit_s, limit_s + NETWORK_SLACK_S))
+    return structs.replace(story, speed=STUDY_SPEED, time_limit_s=limit_s)
+
+
+def _members(story: Story) -> Iterator[Member]:
+    for tables in structs.astuple(story):
+        if isinstance(tables, tuple):
+            yield from (table for table in tables if isinstance(table, Member))
+
+
+def _has_flawless_outlets(site: Any) -> bool:  # noqa: ANN401 (its class is made at run time)
+    shared = site.drivers.get(SIMULATED, {})
+    try:
+        return all(
+            outlet.driver == SIMULATED
+            and driver_options(
+                shared | outlet.options, SimulatedChargerOptions, driver=SIMULATED
+            ).is_flawless
+            for outlet in site.outlets
+        )
+    except UnknownDriverError:  # The site reports this when it starts.
+        return False
+
+
+def _tuned(site: Any, story: Story) -> Any:  # noqa: ANN401 (its class is made at run time)
+    """Return a charging site with steady power, long limits and large slices."""
+    options = {"ripple": 0.0} | site.drivers.get(SIMULATED, {})
+    site = structs.replace(site, drivers=site.drivers | {SIMULATED: options})
+    if site.limit_valid_s is None and site.operator is None and site.booking is None:
+        site = structs.replace(site, limit_valid_s=float(S_PER_DAY))
+
+    vehicles: tuple[Any, ...] = story.vehicle
+    purses = [vehicle.purse for vehicle in vehicles]
+    is_refused = any(purse.start_percent < START_PERCENT for purse in purses)
+    if site.slice_wh or site.slice_amount or is_refused:
+        return site
+    loss_max = min((purse.daily_loss_max for purse in purses), default=0)
+    return structs.replace(site, slice_amount=loss_max // SLICES_IN_LOSS_LIMIT)
