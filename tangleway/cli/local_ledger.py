@@ -18,7 +18,7 @@ from typing import Any
 import msgspec
 import structlog
 
-from ledger_core import TOKEN, Currency, KeyPair, Policy, TanglewayError, log_key
+from ledger_core import TOKEN, Currency, KeyPair, Policy, TanglewayError, UnavailableError, log_key
 from parking_agent import ParkingSettings, TollSettings
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
 from tangleway.basics.connections import allow_many_files
@@ -46,6 +46,7 @@ from tangleway.cli.site_folder import (
 from tangleway.negotiation import SELLERS
 from tangleway.node import FollowedNode, LedgerClient, NodeSettings, write_genesis, write_policy
 from tangleway.node.client import successions
+from tangleway.node.process import clock_doubt
 from tangleway.node.store import has_ledger
 from tangleway.pricing import CustomerPricing
 from tangleway.runtime import (
@@ -97,6 +98,9 @@ their genesis records differ."""
 
 EVENTS = "tcp://127.0.0.1:*"
 """Address on which the node publishes events, if the settings have none."""
+
+RETRY_PAUSE_S = 0.5
+"""Pause between two requests to a node that waits for its clock. [s]"""
 
 RECORDS_BEFORE_SALES = 2
 """Largest size of a ledger whose seller has never opened its journal: see `begin`. [records]"""
@@ -353,6 +357,8 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], key_file: Path) ->
     _write_node_files(settings, folder, node_key)
     own = _prepare_site_settings(settings, key_file, node_key)
     async with running_node(folder):
+        if doubt := clock_doubt(folder / LEDGER):
+            structlog.get_logger().warning(doubt)
         await check_against_ledger(own)
         if warning := broker_limit():
             structlog.get_logger().info("broker", message=warning)
@@ -373,12 +379,16 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], key_file: Path) ->
 async def check_against_ledger(site: AgentSettings) -> None:
     """Check that a site's key, journal and receipts belong to the present state of its ledger.
 
+    While the node doubts its clock, this waits.
+
     Raises:
         MissingFileError: The latest key, the journal or the latest ledger is missing.
     """
     journal, node_key = Path(site.journal), bytes.fromhex(site.ledger.node_key)
     ledger = journal.parent / LEDGER
     async with LedgerClient(site.ledger.endpoint, node_key=node_key) as client:
+        if clock_doubt(ledger):
+            await _until_node_answers(client, read_key(site.key_file).public_key)
         size = (await client.info()).size
         is_replaced = await successions(client, read_key(site.key_file).public_key)
     if is_replaced:
@@ -396,6 +406,14 @@ async def check_against_ledger(site: AgentSettings) -> None:
             f"{ledger} is an old copy that lacks payments in {site.receipts}: bring back the latest"
             " ledger, or restore your whole backup into a new folder (tangleway restore)"
         )
+
+
+async def _until_node_answers(client: LedgerClient, account: bytes) -> None:
+    while True:
+        with contextlib.suppress(UnavailableError):
+            await client.account(account)
+            return
+        await asyncio.sleep(RETRY_PAUSE_S)
 
 
 def _last_sales_receipt(journal: Path) -> str:

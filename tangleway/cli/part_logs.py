@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from tangleway.settings.log_lines import for_people
+from tangleway.settings.log_lines import FAILED, for_people
 
 READ_SIZE_MAX = 1 << 20
 """The most that is read of a log at once. [bytes]"""
@@ -45,6 +45,6 @@ class PartLog:
 
 
 def _is_news(event: dict[str, object]) -> bool:
-    if any(each in str(event.get("reason")) for each in STARTING):
+    if event.get("event") == FAILED or any(each in str(event.get("reason")) for each in STARTING):
         return False
     return event.get("level") in {"warning", "error", "critical"} or event.get("event") == CONNECTED

@@ -1,9 +1,14 @@
 from .clock import (
+    DOUBT_FILE as DOUBT_FILE,
+    NOTE_FILE as NOTE_FILE,
     ClockNote as ClockNote,
     LedgerClock as LedgerClock,
     LongGap as LongGap,
     check_time as check_time,
+    clock_doubt as clock_doubt,
+    confirm_clock as confirm_clock,
     is_synchronised as is_synchronised,
+    local_time_text as local_time_text,
     now_us as now_us,
     uptime_us as uptime_us,
 )

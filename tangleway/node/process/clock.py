@@ -14,8 +14,11 @@ or the operator. After a long time without records, the ledger waits for that (`
 
 import asyncio
 import ctypes
+import os
+import shlex
 import time
 from collections.abc import Callable, Coroutine
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -38,6 +41,9 @@ PATIENCE_US = 60 * US_PER_S
 
 LOOK_EVERY_S = 1.0
 """Interval for checking whether a wrong clock was corrected. [s]"""
+
+NOTE_FILE, DOUBT_FILE = "clock", "clock.unsure"
+"""Files in a data directory: that of the `ClockNote`, and one that exists while `LongGap` waits."""
 
 _Result = TypeVar("_Result")
 
@@ -147,6 +153,11 @@ class LedgerClock:
             self._anchor = (wall_us, steady_us)
         return wall_us
 
+    def has_jumped(self) -> bool:
+        """Return whether the time of day was set, so that it is not the ledger's time."""
+        self.now_us()
+        return self._wrong_since_us is not None
+
     def is_sure(self) -> bool:
         """Return `is_confirmed`, for callers that need a function."""
         return self.is_confirmed
@@ -249,7 +260,7 @@ class ClockNote:
                 return False
             raise WrongClockError(
                 f"{_describe_jump(wall_us - expected_us)} Set the clock; if it is correct already,"
-                f" delete {self._file} and start again."
+                f" run {_confirm_command(self._file.parent)}, and start again."
             )
         return True
 
@@ -269,7 +280,7 @@ class LongGap:
     Args:
         ledger_us: The ledger's time for its last record. [µs]
         has_validators: Whether validators can confirm the clock.
-        file: The file that the operator deletes to confirm the clock.
+        file: Exists during the wait; `confirm_clock` deletes it.
         synchronised: Returns whether the system synchronises its clock.
 
     Raises:
@@ -287,21 +298,17 @@ class LongGap:
     ) -> None:
         self._clock = clock
         self._file = file
-        gap_us = clock.now_us() - ledger_us
-        self._is_doubted = not clock.is_confirmed and gap_us > LONG_GAP_US
-        if self._is_doubted and not has_validators and synchronised():
+        self._is_synchronised = lambda: not has_validators and synchronised()
+        self._is_doubted = not clock.is_confirmed and clock.now_us() - ledger_us > LONG_GAP_US
+        if self._is_doubted and self._is_synchronised():
             self.confirm()
         if self._is_doubted:
             self._create_doubt_file()
-            structlog.get_logger().critical(
-                "clock",
-                message=f"The ledger's last record is {gap_us / LONG_GAP_US:,.0f} days old by this"
-                " machine's clock, which is not confirmed yet: set the clock and start"
-                f" again, or delete {file} if it is right.",
-            )
+            structlog.get_logger().critical("clock", message=clock_doubt(file.parent))
+        else:
+            file.unlink(missing_ok=True)  # An earlier run may have ended while it waited.
 
     def _create_doubt_file(self) -> None:
-        """Create the file that the operator deletes to confirm the clock."""
         try:
             self._file.touch()
         except OSError as error:
@@ -318,9 +325,51 @@ class LongGap:
 
     def is_over(self) -> bool:
         """Return whether the ledger may continue."""
-        if self._is_doubted and (self._clock.is_confirmed or not self._file.exists()):
+        if not self._is_doubted:
+            return True
+        is_right = self._clock.is_confirmed or not self._file.exists() or self._is_synchronised()
+        if is_right and not self._clock.has_jumped():
             self.confirm()
         return not self._is_doubted
+
+    def check(self) -> None:
+        """Ask again whether the clock is confirmed; call this each second.
+
+        Raises:
+            WrongClockError: The clock was set during the wait, for example by a time server. The
+                node has begun with the wrong time, so it must begin again.
+        """
+        if not self.is_over() and self._clock.has_jumped():
+            raise WrongClockError("This machine's clock has been set: start the node again.")
+
+
+def clock_doubt(directory: Path) -> str:
+    """Return what to tell the operator while the node of a data directory waits; otherwise ""."""
+    if not (directory / DOUBT_FILE).exists():
+        return ""
+    return (
+        "after more than a day without payments, the ledger waits until this machine's clock is"
+        f" confirmed: it shows {local_time_text()}; if that is right, run"
+        f" {_confirm_command(directory)}, otherwise set the clock"
+    )
+
+
+def confirm_clock(directory: Path) -> None:
+    """Tell a data directory's node that the time is right. This holds until the next reboot."""
+    note, owner = directory / NOTE_FILE, directory.stat()
+    ClockNote(note).save(LedgerClock())
+    with suppress(OSError):  # After sudo, the node must still be able to use its note.
+        os.chown(note, owner.st_uid, owner.st_gid)
+    (directory / DOUBT_FILE).unlink(missing_ok=True)
+
+
+def local_time_text() -> str:
+    """Return this machine's date and time, for a person to check."""
+    return time.strftime("%A, %Y-%m-%d %H:%M %Z", time.localtime(time.time()))
+
+
+def _confirm_command(directory: Path) -> str:
+    return f"`tangleway ledger confirm-clock {shlex.quote(str(directory.absolute()))}`"
 
 
 def check_time(ledger_us: int, *, now_us: int) -> None:

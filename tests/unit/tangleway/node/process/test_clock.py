@@ -2,6 +2,7 @@
 
 import asyncio
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,6 +12,8 @@ from tangleway.node.process import (
     LedgerClock,
     LongGap,
     check_time,
+    clock_doubt,
+    confirm_clock,
     is_synchronised,
     now_us,
 )
@@ -104,7 +107,7 @@ def test_a_clock_set_between_two_runs_is_noticed(tmp_path: Path, step_s: int) ->
     note.check(now_us())
     note.save(LedgerClock())
     note.check(now_us())
-    with pytest.raises(WrongClockError, match=r"it is correct already, delete .*clock and start"):
+    with pytest.raises(WrongClockError, match=r"it is correct already, run .*confirm-clock"):
         note.check(now_us() + step_s * SECOND_US)
 
 
@@ -163,3 +166,42 @@ def test_after_days_somebody_has_to_confirm_the_clock(
 def test_the_system_tells_whether_its_clock_is_kept_right() -> None:
     """Asking changes nothing, whatever the answer is."""
     assert is_synchronised() in (True, False)
+
+
+def gap_on(machine, folder):
+    clock = LedgerClock(lambda: machine.now_us, lambda: 0, is_confirmed=False)
+    file, synchronised = folder / "clock.unsure", lambda: machine.is_synchronised
+    return LongGap(clock, ledger_us=0, has_validators=False, file=file, synchronised=synchronised)
+
+
+def test_a_time_server_that_answers_late_ends_the_wait(tmp_path):
+    machine = SimpleNamespace(now_us=2 * LONG_GAP_US, is_synchronised=False)
+    gap = gap_on(machine, tmp_path)
+    gap.check()
+    assert f"confirm-clock {tmp_path}" in clock_doubt(tmp_path)
+
+    machine.is_synchronised = True
+    gap.check()
+
+    assert not clock_doubt(tmp_path)
+    assert gap.is_over()
+
+
+def test_a_time_server_does_not_confirm_the_time_that_it_has_corrected(tmp_path):
+    machine = SimpleNamespace(now_us=900 * LONG_GAP_US, is_synchronised=False)
+    gap = gap_on(machine, tmp_path)
+
+    machine.now_us, machine.is_synchronised = 1, True
+
+    assert not gap.is_over()
+    with pytest.raises(WrongClockError, match="has been set"):
+        gap.check()
+    assert gap_on(machine, tmp_path).is_over()
+    assert not clock_doubt(tmp_path)
+
+
+@pytest.mark.skipif(not Path("/proc/uptime").exists(), reason="only Linux numbers its starts")
+def test_the_clock_can_be_confirmed_before_the_start(tmp_path):
+    confirm_clock(tmp_path)
+
+    assert LedgerClock(note=ClockNote(tmp_path / "clock"), is_confirmed=False).is_confirmed
