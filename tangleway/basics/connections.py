@@ -302,3 +302,12 @@ def _borrowed(descriptor: int) -> Iterator[socket.socket]:
         yield connection
     finally:
         connection.detach()
+
+
+def listen_advice(host: str, error: OSError) -> str:
+    """Return what to do if a server cannot listen at the address in its setting `listen`."""
+    if error.errno == errno.EADDRINUSE:
+        return "stop the program that uses this port, or choose another port for listen"
+    if error.errno == errno.EACCES:
+        return "only root may use this port, so choose one above 1023 for listen"
+    return f"this machine has no address {host}, so choose 0.0.0.0 (all its addresses) for listen"

@@ -40,6 +40,7 @@ from tangleway.basics.connections import (
     StrangersLimit,
     allowed_files,
     lengthen_queue,
+    listen_advice,
 )
 from tangleway.basics.limits import STATION_HANDSHAKES
 from tangleway.basics.sparse_log import SparseLog
@@ -196,8 +197,7 @@ class StationListener:
             return self._strangers.listen(host, port)
         except OSError as error:
             raise EndpointInUseError(
-                f"cannot listen for stations at {host}:{port} ({error.strerror}): stop the"
-                " program that uses this port, or choose another port"
+                f"cannot listen for stations at {host}:{port}: {listen_advice(host or '', error)}"
             ) from error
 
     async def _start_server(self, listening: socket.socket) -> Server:

@@ -24,6 +24,7 @@ from tangleway.basics.connections import (
     allow_many_files,
     allowed_files,
     lengthen_queue,
+    listen_advice,
     network_of,
     surplus,
 )
@@ -132,7 +133,7 @@ async def accept_connections(
         first = await create_server(host.strip("[]"), int(port))
     except OSError as error:
         raise EndpointInUseError(
-            f"no page can be served at {listen} ({error.strerror}): set listen to another port"
+            f"no page can be served at {listen}: {listen_advice(host, error)}"
         ) from error
 
     with ExitStack() as servers:
