@@ -20,6 +20,8 @@ from tangleway.runtime import Clock, DriverRefusedError, DriverSilentError, SqlJ
 RETRY_INTERVAL_S = 5.0
 """Interval between two attempts to tell a station that was offline. [real s]"""
 
+NO_ANSWER = "no answer; the site will ask again"
+
 
 class ClosureRow(StaffRow, table=True):
     """An outlet that is closed, or was and its station does not know yet that it is open."""
@@ -85,12 +87,13 @@ class Closures:
         """Open an outlet; return what its station has answered, or else an empty text."""
         outlet = self._trade.site.outlets[name]
         async with self._locks[name]:
+            was_closed = outlet.is_closed
             await self._save(name, is_closed=False, note="")
             self._untold.add(name)
             answer = await self._tell_station(name, is_closed=False)
             outlet.set_closed(False)
-        if answer == "Accepted":  # Its fault was the station's report that it is out of service.
-            outlet.repair()
+        if was_closed and answer.startswith("Accepted"):
+            outlet.repair()  # Its fault was the station's report that it is out of service.
         return answer
 
     def _apply(self, name: str, *, is_closed: bool, note: str) -> None:
@@ -106,7 +109,7 @@ class Closures:
             try:
                 answer = await station.set_available(is_available=not is_closed)
             except DriverSilentError:
-                return "no answer; the site will ask again"
+                return NO_ANSWER
             except DriverRefusedError as error:
                 answer = str(error)
 

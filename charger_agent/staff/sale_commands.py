@@ -4,6 +4,7 @@ import contextlib
 from collections.abc import Callable
 
 from charger_agent.drivers import cable_of
+from charger_agent.staff.closures import NO_ANSWER
 from charger_agent.staff.messages import SiteCommand, SiteReply
 from charger_agent.staff.outlet_states import delivered_wh, outlet_views
 from charger_agent.staff.running_site import RunningSite
@@ -22,6 +23,9 @@ PAYMENT_TIMEOUT_S = 5.0
 
 KIOSK_TIMEOUT_S = 15.0
 """How long the kiosk may take to start a purchase: it first asks for the price. [real s]"""
+
+STATUS_TIMEOUT_S = 5.0
+"""How long `resume` waits for a station to report that its connector works again. [real s]"""
 
 POLL_INTERVAL_S = 0.1
 """Interval at which a command looks for its outcome. [real s]"""
@@ -109,18 +113,27 @@ async def close(site: RunningSite, command: SiteCommand) -> SiteReply:
 
 
 async def resume(site: RunningSite, command: SiteCommand) -> SiteReply:
-    """Put a closed outlet back into service."""
+    """Put an outlet back into service. Its station is asked even if the outlet is not closed."""
     outlet = site.outlet(command.target)
-    if not outlet.is_closed:
-        fault = f", but out of service: {outlet.fault}" if outlet.fault else ": nothing has changed"
-        return SiteReply(text=f"outlet {outlet.name} was not closed{fault}")
+    state = "is no longer closed" if outlet.is_closed else "is not closed"
     answer = await site.closures.resume(outlet.name)
-    return _availability_reply(outlet.name, "is no longer closed", answer)
+    if answer.startswith("Accepted"):
+        await _wait_until(site, lambda: not outlet.fault, timeout_s=STATUS_TIMEOUT_S)
+    if outlet.fault and not _is_refusal(answer):
+        state += f", but out of service: {outlet.fault}"
+    return _availability_reply(outlet.name, state, answer)
+
+
+def _is_refusal(answer: str) -> bool:
+    return bool(answer) and not answer.startswith(("Accepted", "Scheduled", NO_ANSWER))
 
 
 def _availability_reply(name: str, state: str, answer: str) -> SiteReply:
-    text = f"outlet {name} {state}" + (f" (station: {answer})" if answer else "")
-    return SiteReply(text=text, facts={"outlet": name, "answer": answer})
+    text, facts = f"outlet {name} {state}", {"outlet": name, "answer": answer}
+    if _is_refusal(answer):
+        text += f" at the site, but its station refuses that ({answer}): try again, or reset it"
+        return SiteReply(text=text, exit_code=RefusedError.exit_code, facts=facts)
+    return SiteReply(text=text + (f" (station: {answer})" if answer else ""), facts=facts)
 
 
 async def _wait_until(

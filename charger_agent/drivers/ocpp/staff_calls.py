@@ -1,5 +1,6 @@
 """The requests that staff send to a station by hand. Each returns the station's own answer."""
 
+from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.frame_trace import TracedFrame, masked_frames
 from charger_agent.drivers.ocpp.payloads import OCPP16, Dialect, Payload
 from charger_agent.drivers.ocpp.wire import StationConnection
@@ -12,11 +13,12 @@ class StaffCalls:
     `DriverRefusedError` if it answers with an error.
     """
 
-    def __init__(self, connection: StationConnection, connector: int) -> None:
+    def __init__(self, connection: StationConnection, connector: Connector) -> None:
+        self._plugs = connector.plugs
         self._connection = connection
         self._is_v16 = connection.dialect is OCPP16
         self.identity = connection.identity
-        self.connector = connector
+        self.connector = connector.number
         """The connector's number, which is that of its EVSE in OCPP 2.0.1."""
 
     @property
@@ -32,7 +34,8 @@ class StaffCalls:
         """Ask the station to release the connector's cable."""
         if self._is_v16:
             return await self._ask("UnlockConnector", {"connectorId": self.connector})
-        return await self._ask("UnlockConnector", {"evseId": self.connector, "connectorId": 1})
+        place = {"evseId": self.connector, "connectorId": self._plugs.with_cable}
+        return await self._ask("UnlockConnector", place)
 
     async def reset(self, *, is_hard: bool) -> str:
         """Ask the station to restart; OCPP 2.0.1 has only one kind of immediate restart."""
