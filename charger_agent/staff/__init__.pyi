@@ -11,8 +11,11 @@ from .messages import (
     SiteReply as SiteReply,
     SiteView as SiteView,
     ask_site as ask_site,
+    runner_alerts as runner_alerts,
+    runner_socket as runner_socket,
     site_socket as site_socket,
 )
+from .notifier import ENDED as ENDED, UNSENT as UNSENT, Notifier as Notifier
 from .releasing import release_without_site as release_without_site
 from .report import (
     OutletReport as OutletReport,

@@ -17,7 +17,6 @@ from charger_agent.staff.messages import (
     site_socket,
 )
 from charger_agent.staff.monitor import SiteMonitor
-from charger_agent.staff.notifier import Notifier
 from charger_agent.staff.refunding import refund
 from charger_agent.staff.releasing import release
 from charger_agent.staff.running_site import RunningSite
@@ -72,10 +71,9 @@ class StaffDesk:
         await site.closures.load()
         await monitor.open()
 
-        chores = [monitor.run, site.kiosk.run, site.closures.run]
+        chores = [monitor.run, site.kiosk.run, site.machine.run, site.closures.run]
         if settings.notify:
-            notifier = Notifier(settings, ports, events=site.events, faults=lambda: monitor.faults)
-            chores.append(notifier.run)
+            chores.append(monitor.post_alerts)
         tasks = [asyncio.create_task(self._keep_running(each)) for each in chores]
 
         path = site_socket(Path(settings.journal), settings.name)

@@ -35,6 +35,8 @@ class KioskWatch:
         self._silent_since_us = 0
         self._reported_us = clock.now_us() - US_PER_DAY
         self._by_dialogue: dict[str, KioskPurchase] = {}
+        self.is_awaited = self._socket is not None
+        """Whether the site has a kiosk that has not reported yet."""
         self.report = KioskReport()
         """The latest report. While the kiosk is down, it still says who has paid."""
 
@@ -71,6 +73,7 @@ class KioskWatch:
         except RefusedError:  # A kiosk of an earlier release has no reports, but it runs.
             self.report = KioskReport()
         self._silent_since_us, self._reported_us = 0, asked_us
+        self.is_awaited = False
         self._by_dialogue = {
             dialogue: each for each in self.report.purchases for dialogue in each.dialogues
         }

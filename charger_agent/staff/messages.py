@@ -5,15 +5,19 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
+from msgspec.structs import replace
 
 from tangleway.basics.staff_link import SeenBadge
-from tangleway.runtime import ask_agent
+from tangleway.runtime import PeerUnreachableError, ask_agent
 
 TEXT_LENGTH_MAX = 500
 """Maximum length of each text in a command, because commands are stored. [characters]"""
 
 REPLY_TIMEOUT_S = 60.0
 """How long a client waits for the site: longer than a station may take to answer. [s]"""
+
+RUNNER_TIMEOUT_S = 3.0
+"""How long `site run` may take to name its alerts, which it has in memory. [s]"""
 
 
 class SiteCommand(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -111,7 +115,7 @@ class SiteEventKind(StrEnum):
     COMMAND = "command"
     """Staff have given a command, with its verb."""
     ALERT = "alert"
-    """An alert was posted to `notify`: `open` or `ended`."""
+    """An alert was posted to `notify`: `open` or `ended`; `unsent` if its post has failed."""
     RUN = "run"
     """The site's process has run, from `at_us` to `until_us`."""
 
@@ -162,6 +166,15 @@ class SiteAlert(msgspec.Struct, frozen=True, kw_only=True):
         return f"{', '.join(self.about)}: {self.text}"
 
 
+def grouped(alerts: list[SiteAlert]) -> list[SiteAlert]:
+    """Return one alert for each text, about all that have it."""
+    by_text: dict[str, SiteAlert] = {}
+    for each in alerts:
+        first = by_text.get(each.text)
+        by_text[each.text] = replace(first, about=first.about + each.about) if first else each
+    return list(by_text.values())
+
+
 class SiteView(msgspec.Struct, frozen=True, kw_only=True):
     """The facts in the reply to `show`."""
 
@@ -192,6 +205,20 @@ def site_socket(journal: Path, name: str) -> Path:
     return journal.with_name(f"{name}.sock")
 
 
+def runner_socket(socket: Path) -> Path:
+    """Return the socket of `site run`, which is beside that of its site."""
+    return socket.with_suffix(".run.sock")
+
+
+def runner_alerts(socket: Path) -> dict[str, str]:
+    """Return the alerts of `site run` by subject, given the site's socket; none without it."""
+    try:
+        answer = ask_agent(runner_socket(socket), b"alerts", within_s=RUNNER_TIMEOUT_S)
+    except PeerUnreachableError:
+        return {}
+    return msgspec.json.decode(answer, type=dict[str, str])
+
+
 def ask_site(socket: Path, command: SiteCommand) -> SiteReply:
     """Send a command to a running site, and return its reply.
 
@@ -199,5 +226,10 @@ def ask_site(socket: Path, command: SiteCommand) -> SiteReply:
         PeerUnreachableError: The site does not run, or this user may not control it.
     """
     question = msgspec.json.encode(command)
-    answer = ask_agent(socket, question, within_s=REPLY_TIMEOUT_S, otherwise="check its log")
+    try:
+        answer = ask_agent(socket, question, within_s=REPLY_TIMEOUT_S, otherwise="check its log")
+    except PeerUnreachableError as error:
+        if causes := [f"{name}: {text}" for name, text in runner_alerts(socket).items()]:
+            raise PeerUnreachableError(f"the site is not open; {'; '.join(causes)}") from error
+        raise
     return msgspec.json.decode(answer, type=SiteReply)

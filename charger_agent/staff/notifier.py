@@ -6,133 +6,148 @@ as they are. The address is a secret: whoever knows it can read the alerts. So i
 
 import asyncio
 import base64
-from collections import deque
-from collections.abc import Callable, Mapping
-from functools import partial
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from http.client import HTTPException
-from typing import NamedTuple
 from urllib.parse import unquote, urlsplit
 
+from structlog.typing import FilteringBoundLogger
+
 from charger_agent.settings import ChargerSettings
-from charger_agent.staff.events import EventLog, last_of_each
-from charger_agent.staff.messages import SiteAlert, SiteEvent, SiteEventKind
-from charger_agent.staff.monitor import grouped
+from charger_agent.staff.messages import SiteAlert, SiteEvent, SiteEventKind, grouped
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.basics.visible_text import visible
 from tangleway.devices import HttpClient
-from tangleway.runtime import EarlyPorts
+from tangleway.runtime import Clock
 
 STEPS = 8
 """Alerts are checked this many times within `notify_after_s`. So those that begin at about the same
 time share one post, and an alert that is gone for less than one step has not ended."""
 
-POSTS_WAITING_MAX = 20
-"""Maximum number of posts that wait for a receiver that fails; the oldest are dropped."""
-
 BODY_SIZE_MAX = 4_000
 """Maximum size of a post: ntfy turns one of more than 4,096 bytes into an attachment. [bytes]"""
 
-OPEN, ENDED = "open", "ended"
+UNSENT, OPEN, ENDED = "unsent", "open", "ended"
+"""The codes of an alert's events: its post has failed, it was posted, and its end was posted."""
 
-
-class _Post(NamedTuple):
-    headers: dict[str, str]
-    body: bytes
+NOTIFY = "notify"
+"""The subject of the alert about posts that fail, which is not posted itself."""
 
 
 class Notifier:
     """Posts the alerts of one site.
 
     Args:
-        faults: Returns the present problem of each outlet or other part.
+        record: Saves an event, for `restore` after a restart.
     """
 
     def __init__(
         self,
         settings: ChargerSettings,
-        ports: EarlyPorts,
         *,
-        events: EventLog,
-        faults: Callable[[], Mapping[str, SiteAlert]],
+        clock: Clock,
+        log: FilteringBoundLogger,
+        record: Callable[[SiteEvent], None],
     ) -> None:
-        self._settings = settings
-        self._clock, self._log = ports.clock, ports.log
-        self._events = events
-        self._faults = faults
-        self._posted: dict[str, SiteAlert] = {}
-        self._missing: set[str] = set()  # Posted alerts that were gone at the last check.
-        self._posts: deque[_Post] = deque(maxlen=POSTS_WAITING_MAX)
-        self._is_failing = False
+        self._settings, self._clock, self._log, self._record = settings, clock, log, record
+        self.interval_s = settings.notify_after_s / STEPS
+        """How often to call `update`. [real s]"""
+        self.faults: dict[str, str] = {}
+        """An alert while posts fail."""
+        self._latest: dict[str, SiteEvent] = {}  # Of each alert whose end was not posted yet.
+        self._restored: set[str] = set()  # Alerts of an earlier run that this one has not seen.
+        self._missing: set[str] = set()  # Alerts that were gone at the last update.
 
-    async def run(self) -> None:
-        """Post until cancelled. After a restart, an open alert is not posted again."""
-        for each in await self._events.read(partial(last_of_each, kind=SiteEventKind.ALERT)):
-            if each.code == OPEN:
-                alert = SiteAlert(about=(each.target,), text=each.text, since_us=each.at_us)
-                self._posted[each.target] = alert
-        while True:
-            await self._clock.sleep(self._settings.notify_after_s / STEPS)
-            self.check()
-            await self.send()
+    def restore(self, events: Iterable[SiteEvent]) -> None:
+        """Continue with the latest recorded event of each alert."""
+        self._latest = {each.target: each for each in events if each.code != ENDED}
+        self._restored = set(self._latest)
 
-    def check(self) -> None:
-        """Queue a post for the alerts that have lasted long enough, and one for ended ones."""
-        faults = self._faults()
+    async def update(self, faults: Mapping[str, SiteAlert], *, is_starting: bool = False) -> None:
+        """Post the alerts that have lasted long enough, and the end of those that are gone.
+
+        Args:
+            faults: The present problem of each outlet or other part.
+            is_starting: Whether some parts have not reported yet, so that the alerts of an earlier
+                run may still hold.
+        """
+        self._restored = self._restored - faults.keys() if is_starting else set()
         before_us = self._clock.now_us() - self._settings.notify_after_s * US_PER_S
-        lasting = {name: each for name, each in faults.items() if each.since_us <= before_us}
-        new = [each for name, each in lasting.items() if name not in self._posted]
-        self._posted |= lasting
-
-        gone = self._posted.keys() - faults.keys()
-        ended = [self._posted.pop(name) for name in sorted(gone & self._missing)]
-        self._missing = gone
-
-        self._queue(OPEN, new, title="needs attention", Priority="high", Tags="warning")
-        self._queue(ENDED, ended, title="alert has ended", Tags="white_check_mark")
-
-    async def send(self) -> None:
-        """Send the waiting posts in order; after a failure, the rest waits for the next call."""
-        while self._posts:
-            try:
-                await asyncio.to_thread(self._post, self._posts[0])
-            except (TanglewayError, OSError, HTTPException, ValueError) as error:
-                if not self._is_failing:
-                    reason = str(error).rpartition(" answers ")[2]  # Before that is the address.
-                    self._log.warning("cannot post an alert: check the setting notify", why=reason)
-                self._is_failing = True
-                return
-            self._posts.popleft()
-            self._is_failing = False
-
-    def _queue(self, code: str, alerts: list[SiteAlert], *, title: str, **headers: str) -> None:
-        if not alerts:
+        due = {name: each.text for name, each in self._latest.items() if each.code == UNSENT}
+        for name, each in faults.items():
+            is_new = name not in self._latest and name != NOTIFY and each.since_us <= before_us
+            if is_new or name in due:
+                due[name] = each.text
+        if not await self._send(OPEN, due):
+            self._save(UNSENT, {name: due[name] for name in due.keys() - self._latest.keys()})
             return
-        now_us = self._clock.now_us()
-        for each in alerts:
-            self._events.add(
-                SiteEvent(
-                    at_us=now_us,
-                    kind=SiteEventKind.ALERT,
-                    code=code,
-                    target=each.about[0],
-                    text=each.text,
-                )
-            )
+
+        gone = self._latest.keys() - faults.keys() - self._restored
+        ended = {name: self._latest[name].text for name in sorted(gone & self._missing)}
+        self._missing = gone - ended.keys()
+        if await self._send(ENDED, ended):
+            self.faults = {}
+        else:
+            self._missing = gone
+
+    async def _send(self, code: str, texts: Mapping[str, str]) -> bool:
+        """Post that some alerts are open, or have ended; return whether that is done."""
+        if not texts:
+            return True
+        site = self._settings.name
+        if code == OPEN:
+            headers = {"Title": f"{site}: needs attention", "Priority": "high", "Tags": "warning"}
+        else:
+            headers = {"Title": f"{site}: alert has ended", "Tags": "white_check_mark"}
+        alerts = [SiteAlert(about=(name,), text=text, since_us=0) for name, text in texts.items()]
         start = "Ended: " if code == ENDED else ""
         text = "\n".join(visible(start + self._named(each)) for each in grouped(alerts))
-        body = text.encode()[:BODY_SIZE_MAX].decode(errors="ignore").encode()
-        self._posts.append(_Post({"Title": f"{self._settings.name}: {title}", **headers}, body))
+
+        try:
+            await asyncio.to_thread(self._post, headers, text)
+        except (TanglewayError, OSError, HTTPException, ValueError) as error:
+            self._report_failure(_reason_of(error))
+            return False
+        self._save(code, texts)
+        return True
+
+    def _report_failure(self, reason: str) -> None:
+        if not self.faults:
+            with suppress(OSError):  # The log may be on the disk that is full.
+                self._log.warning("cannot post an alert: check the setting notify", why=reason)
+        advice = "check the setting notify, and the internet connection"
+        self.faults = {NOTIFY: f"alerts cannot be posted ({reason}): {advice}"}
+
+    def _save(self, code: str, texts: Mapping[str, str]) -> None:
+        now_us, kind = self._clock.now_us(), SiteEventKind.ALERT
+        for name, text in texts.items():
+            event = SiteEvent(at_us=now_us, kind=kind, code=code, target=name, text=text)
+            self._record(event)
+            if code == ENDED:
+                del self._latest[name]
+            else:
+                self._latest[name] = event
 
     def _named(self, alert: SiteAlert) -> str:
         is_outlet = any(each.name == alert.about[0] for each in self._settings.outlets)
         return f"outlet {alert.sentence}" if is_outlet else alert.sentence
 
-    def _post(self, post: _Post) -> None:
+    def _post(self, headers: dict[str, str], text: str) -> None:
         address = urlsplit(self._settings.notify)
-        headers = post.headers | {"Content-Type": "text/plain; charset=utf-8"}
+        headers = headers | {"Content-Type": "text/plain; charset=utf-8"}
         login, at, place = address.netloc.rpartition("@")
         if at:
             headers["Authorization"] = f"Basic {base64.b64encode(unquote(login).encode()).decode()}"
         url = address._replace(netloc=place).geturl()
-        HttpClient(self._clock).read(url, headers=headers, body=post.body)
+        body = text.encode()[:BODY_SIZE_MAX].decode(errors="ignore").encode()
+        HttpClient(self._clock).read(url, headers=headers, body=body)
+
+
+def _reason_of(error: Exception) -> str:
+    """Return why a post has failed, without the address that some errors quote."""
+    if isinstance(error, TanglewayError):
+        return f"HTTP status {str(error).rpartition(' answers ')[2]}"
+    if isinstance(error, OSError):
+        return str(getattr(error, "reason", error))
+    return type(error).__name__

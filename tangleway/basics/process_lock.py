@@ -49,7 +49,8 @@ class ProcessLock:
                 raise LockHeldError(holder or "unknown") from error
 
             os.ftruncate(file, 0)
-            os.write(file, f"{os.getpid()}\n".encode())
+            with suppress(OSError):  # The lock also works on a full disk.
+                os.write(file, f"{os.getpid()}\n".encode())
             self._held = stack.pop_all()
 
     def close(self) -> None:

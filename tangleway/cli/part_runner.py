@@ -13,7 +13,7 @@ from tangleway.runtime import run_until_first_done
 from tangleway.supervision.child import Part
 from tangleway.supervision.errors import ProcessFailedError
 from tangleway.supervision.events import ProcessDied, ProcessEvent, ProcessReady
-from tangleway.supervision.keeper import Keeper
+from tangleway.supervision.keeper import Keeper, is_hopeless
 
 LOG_INTERVAL_S = 1.0
 """Interval between two looks at the parts' logs. [s]"""
@@ -31,9 +31,13 @@ class PartRunner:
     Args:
         folder: Their working folder.
         logs: The folder for their logs.
+        observe: Also receives their events.
     """
 
-    def __init__(self, folder: Path, *, logs: Path) -> None:
+    def __init__(
+        self, folder: Path, *, logs: Path, observe: Callable[[ProcessEvent], None] = lambda _: None
+    ) -> None:
+        self._observe = observe
         self._folder, self._log_folder = folder, logs
         self._logs: list[PartLog] = []
         self._started: set[str] = set()
@@ -97,12 +101,13 @@ class PartRunner:
                     tell(line)
 
     def _report(self, event: ProcessEvent) -> None:
+        self._observe(event)
         match event:
             case ProcessReady(name, process_id):
                 again = " again" if name in self._started else ""
                 self._started.add(name)
                 tell(f"{name} runs{again} (process {process_id})")
-            case ProcessDied(name, how, last_line) if how in {"exit code 2", "exit code 5"}:
+            case ProcessDied(name, _, last_line) if is_hopeless(event):
                 warn(f"{name} has stopped, and a restart would not help: {last_line}")
             case ProcessDied(name, how, last_line):
                 reason = "" if how.startswith("signal") else f": {last_line}"

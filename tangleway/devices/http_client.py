@@ -43,6 +43,7 @@ class HttpClient:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._opener = urllib.request.build_opener(_NoRedirects)
+        self._opener.addheaders = [("User-Agent", "Tangleway")]  # Bot filters refuse Python's own.
 
     def read(
         self, url: str, *, headers: Mapping[str, str] | None = None, body: bytes | None = None

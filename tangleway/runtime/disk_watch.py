@@ -10,12 +10,13 @@ import shutil
 import statistics
 from collections.abc import Sequence
 from itertools import pairwise
+from pathlib import Path
 from typing import NamedTuple
 
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.runtime.discovery import Telemetry
 from tangleway.runtime.errors import JournalUnavailableError
-from tangleway.runtime.journal.notes import JournalNotes
+from tangleway.runtime.journal.notes import JournalNotes, NoteStore
 from tangleway.runtime.runtime import Runtime
 
 SAMPLES_NOTE = "disk/free"
@@ -60,6 +61,22 @@ def days_left(samples: Sequence[DiskSample], free_bytes: int) -> int | None:
     return int(free_bytes / daily_loss) if daily_loss > 0 else None
 
 
+def _is_low(free_bytes: int, days: int | None) -> bool:
+    return free_bytes < FREE_MIN_BYTES or (days is not None and days < ALERT_DAYS)
+
+
+async def disk_problem(folder: Path, journal: NoteStore) -> str:
+    """Return an alert's text if the disk with an agent's journal is filling up; otherwise ""."""
+    free_bytes = shutil.disk_usage(folder).free
+    samples = await JournalNotes(journal, SAMPLES_NOTE, list[DiskSample]).get() or []
+    if not _is_low(free_bytes, days := days_left(samples, free_bytes)):
+        return ""
+    left = f"only {free_bytes // BYTES_PER_MB:,} MB are left"
+    if days is not None:
+        left += f", enough for about {days:,} day{'' if days == 1 else 's'}"
+    return f"{left}: delete files, or use a larger disk"
+
+
 async def watch_disk(runtime: Runtime, telemetry: Telemetry) -> None:
     """Report a disk that fills up, until cancelled: as telemetry, and once a day in the log."""
     if runtime.folder is None or runtime.settings.clock.epoch_us:
@@ -79,7 +96,7 @@ async def watch_disk(runtime: Runtime, telemetry: Telemetry) -> None:
                 await notes.set("", samples)
 
         days = days_left(samples, now.free_bytes)
-        is_low = now.free_bytes < FREE_MIN_BYTES or (days is not None and days < ALERT_DAYS)
+        is_low = _is_low(now.free_bytes, days)
         if is_low:
             facts = {"free_mb": now.free_bytes // BYTES_PER_MB, "days_left": days}
             telemetry.publish("disk", **facts)

@@ -248,7 +248,8 @@ class Child:
         try:
             with self.log_path.open("ab", buffering=0) as log:
                 while line := await self._read_line(self._process.stdout):
-                    log.write(line)
+                    with suppress(OSError):  # A full disk must not end the supervision.
+                        log.write(line)
                     self._handle_line(line)
         finally:
             self._ready.set()

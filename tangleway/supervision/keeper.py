@@ -249,6 +249,11 @@ class Keeper:
         self._report(ProcessDied(self.part.name, describe_exit(code), line))
 
 
+def is_hopeless(death: ProcessDied) -> bool:
+    """Return whether a process has ended in a way after which it is not restarted."""
+    return death.how in map(describe_exit, HOPELESS_EXIT_CODES)
+
+
 async def _wait_for_start(child: Child) -> str:
     """Wait until a process is ready or has ended; return the reason if it is hanging."""
     worked_s, began_s = 0.0, time.monotonic()

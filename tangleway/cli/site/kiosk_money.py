@@ -44,6 +44,8 @@ class KioskMoney:
         self._card, self._up_to = read_card(kiosk.card), kiosk.up_to
         self._treasury, self._warn = treasury, warn
         self._next_warning_s = 0.0
+        self.problem = ""
+        """The latest warning, as long as the account is low."""
 
     async def keep(self) -> None:
         """Check the account regularly, until this is cancelled."""
@@ -65,15 +67,16 @@ class KioskMoney:
 
         now_s = asyncio.get_running_loop().time()
         if balance >= PURCHASES_WARNED * self._up_to:
-            self._next_warning_s = 0.0
+            self._next_warning_s, self.problem = 0.0, ""
         elif now_s >= self._next_warning_s:
             self._next_warning_s = now_s + WARNING_INTERVAL_S
             address = encode_address(card.key_pair.public_key, network=card.network)
-            self._warn(
+            self.problem = (
                 f"the kiosk's account holds only {format_money(balance)}, and without money it"
                 f" sells nothing: have {format_money(PURCHASES_WARNED * self._up_to)} or more"
                 f" paid to {address} (tangleway ledger credit)"
             )
+            self._warn(self.problem)
 
     async def _filled(self, client: LedgerClient) -> int:
         """Fill the account as far as the treasury can, and return its balance. [base units]"""

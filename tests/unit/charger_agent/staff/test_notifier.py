@@ -19,12 +19,17 @@ class Bench:
 
     def __init__(self):
         self.now_s, self.faults, self.posts, self.is_failing = 0, {}, [], False
+        self.events = []
+        self.restart()
+
+    def restart(self):
         outlets = [SimpleNamespace(name=each) for each in "12"]
         settings = SimpleNamespace(name="mill", notify=ADDRESS, notify_after_s=120, outlets=outlets)
         clock = SimpleNamespace(now_us=lambda: self.now_s * 10**6)
-        ports = SimpleNamespace(clock=clock, log=structlog.get_logger())
-        events = SimpleNamespace(add=lambda _: None)
-        self._notifier = Notifier(settings, ports, events=events, faults=lambda: self.faults)
+        log = structlog.get_logger()
+        self.notifier = Notifier(settings, clock=clock, log=log, record=self.events.append)
+        self.notifier.restore({each.target: each for each in self.events}.values())
+        self.faults.clear()
 
     def receive(self, url, *, headers, body):
         if self.is_failing:
@@ -35,11 +40,10 @@ class Bench:
     def fail(self, name, text):
         self.faults[name] = SiteAlert(about=(name,), text=text, since_us=self.now_s * 10**6)
 
-    async def wait(self, seconds):
+    async def wait(self, seconds, **state):
         for _ in range(seconds // 15):
             self.now_s += 15
-            self._notifier.check()
-            await self._notifier.send()
+            await self.notifier.update(self.faults, **state)
 
 
 @pytest.fixture
@@ -87,6 +91,7 @@ async def test_a_receiver_that_fails_gets_its_posts_later(bench):
     bench.fail("kiosk", "it is down")
     with capture_logs() as lines:
         await bench.wait(300)
+    assert "(HTTP status 503)" in bench.notifier.faults["notify"]
     bench.faults.clear()
     bench.is_failing = False
     await bench.wait(60)
@@ -94,3 +99,27 @@ async def test_a_receiver_that_fails_gets_its_posts_later(bench):
     assert bench.posts == ["kiosk: it is down", "Ended: kiosk: it is down"]
     assert len(lines) == 1
     assert "topic" not in str(lines)
+    assert not bench.notifier.faults
+
+
+async def test_an_unsent_alert_and_an_unsent_end_survive_restarts(bench):
+    bench.fail("kiosk", "it is down")
+    for posts in (["kiosk: it is down"], ["kiosk: it is down", "Ended: kiosk: it is down"]):
+        bench.is_failing = True
+        await bench.wait(300)
+        bench.restart()
+        bench.is_failing = False
+        await bench.wait(15 * len(posts))
+
+        assert bench.posts == posts
+
+
+async def test_a_restart_neither_ends_nor_repeats_an_alert(bench):
+    bench.fail("members", "row 3 has no badge")
+    await bench.wait(300)
+    bench.restart()
+    await bench.wait(300, is_starting=True)
+    bench.fail("members", "row 3 has no badge")
+    await bench.wait(300)
+
+    assert bench.posts == ["members: row 3 has no badge"]

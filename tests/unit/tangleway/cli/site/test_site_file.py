@@ -165,7 +165,7 @@ def test_emulated_stations_never_call_another_site(folder):
         other.setblocking(False)
         with pytest.raises(BlockingIOError):
             other.accept()
-    assert "change listen in" in done.stderr
+    assert "another port for listen in" in done.stderr
 
 
 def test_no_new_journal_begins_beside_an_old_one(folder):
