@@ -72,6 +72,14 @@ class SeenBadge(msgspec.Struct, frozen=True, kw_only=True):
     outlet: str
     at_us: int
     """[µs since 1970]"""
+    likely_member: str = ""
+    """The member whose row has this badge with reversed bytes, or in another base."""
+
+    @property
+    def hint(self) -> str:
+        """What staff can do, as the end of a line about the badge."""
+        name = self.likely_member
+        return f": probably {name}'s in another notation, so add it as shown" if name else ""
 
 
 class KioskReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

@@ -15,9 +15,8 @@ from msgspec.structs import replace
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.kiosk.kiosk import Kiosk
-from tangleway.kiosk.members.on_account import MEMBER_PAYER
 from tangleway.kiosk.receipt_book import ON_ACCOUNT, ReceiptBook, SaleDocument
-from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, SaleStage, VisitorSale
+from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SALES_KEPT_US, SaleStage, VisitorSale
 from tangleway.negotiation import SessionReceipt, SessionReceiptError
 from tangleway.records import (
     FinishedSession,

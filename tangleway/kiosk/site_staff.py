@@ -4,7 +4,6 @@ import secrets
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from contextlib import asynccontextmanager
-from functools import partial
 from hashlib import sha256
 from itertools import islice
 from pathlib import Path
@@ -30,10 +29,10 @@ from tangleway.kiosk.cards.book import number_of
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.members.member_file import MemberFile
-from tangleway.kiosk.members.on_account import FREE_PAYER, MEMBER_PAYER, OnAccountPayments
+from tangleway.kiosk.members.on_account import FREE_PAYER, OnAccountPayments
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.kiosk.rfid.linked_ids import LinkedIds
-from tangleway.kiosk.sales.saved_sales import VisitorSale
+from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, VisitorSale
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.negotiation import Service
 from tangleway.records import RecordSettings
@@ -100,16 +99,16 @@ class SiteStaffDesk:
         self._otherwise = otherwise
         self._refused: deque[tuple[str, KioskPurchase, str]] = deque(maxlen=REFUSALS_KEPT)
         """The site, the attempt, and the badge if it is unknown."""
-        ids.members = partial(payments.allowance, ids.hash_of)
+        self._listed: dict[str, str] = {}
+        """The members' badges as stations have written them, by hash."""
+        ids.members = lambda id_hash: payments.allowance(self._listed.get(id_hash, ""))
 
     async def answer(self, question: bytes, user: int) -> bytes:
         """Answer a request, which is one line of JSON."""
         try:
             request: StaffRequest = msgspec.json.decode(question, type=StaffRequest)
         except msgspec.DecodeError:
-            answer = await self._otherwise(question, user)
-            await self._remember_refused_badge(question, answer)
-            return answer
+            return await self._pass_on(question, user)
 
         try:
             report = await self._carry_out(request)
@@ -171,7 +170,12 @@ class SiteStaffDesk:
         refused = [(each, badge) for site, each, badge in self._refused if site == request.seller]
         since_us = self._kiosk.now_us() - BADGE_SHOWN_US
         unknown = {
-            badge: SeenBadge(badge=badge, outlet=each.outlet, at_us=each.began_us)
+            badge: SeenBadge(
+                badge=badge,
+                outlet=each.outlet,
+                at_us=each.began_us,
+                likely_member=self._payments.members.content().likely_owner(badge),
+            )
             for each, badge in refused
             if badge and each.began_us >= since_us
         }
@@ -183,6 +187,7 @@ class SiteStaffDesk:
             purchases=tuple(sorted(purchases, key=lambda each: each.began_us)),
             unknown_badges=tuple([each for each in unknown.values() if await self._is_new(each)]),
             member_problems=tuple(self._member_problems()[:PROBLEMS_REPORTED_MAX]),
+            alerts=self._payments.alerts,
         )
 
     def _purchases(self, request: AskForReport) -> Iterator[KioskPurchase]:
@@ -226,21 +231,30 @@ class SiteStaffDesk:
 
     # Badges.
 
-    async def _remember_refused_badge(self, question: bytes, answer: bytes) -> None:
+    async def _pass_on(self, question: bytes, user: int) -> bytes:
         try:
             read = msgspec.json.decode(question, type=_ReadId)
         except msgspec.DecodeError:
-            return
-        if not (error := msgspec.json.decode(answer, type=KioskReport).error):
-            return
+            return await self._otherwise(question, user)
 
+        self._note_if_listed(read.token)
+        answer = await self._otherwise(question, user)
+        if error := msgspec.json.decode(answer, type=KioskReport).error:
+            await self._remember_refusal(read, error)
+        return answer
+
+    def _note_if_listed(self, badge: str) -> None:
+        if self._payments.members.content().with_badge(badge):
+            self._listed[self._ids.hash_of(badge)] = badge
+
+    async def _remember_refusal(self, read: _ReadId, error: str) -> None:
         payers = await self._ids.allowances(self._ids.hash_of(read.token))
         member = next((each for each in payers if each.startswith(MEMBER_PAYER)), "")
         code = "badge_refused" if payers else "unknown_badge"
         if not payers:
             error = "the badge is neither a member's nor linked to a prepaid card"
         elif member and not any(payers.values()):
-            code, error = "monthly_limit", await self._payments.why_nothing_is_left(member)
+            code, error = "monthly_limit", "the member's monthly limit is reached"
         attempt = KioskPurchase(
             id=secrets.token_hex(NUMBER_SIZE),
             outlet=next(iter((*read.outlets, *read.station)), ""),
@@ -253,6 +267,7 @@ class SiteStaffDesk:
 
     async def _is_new(self, seen: SeenBadge) -> bool:
         """Return whether a badge is still unknown: staff may have listed it since."""
+        self._note_if_listed(seen.badge)
         return not await self._ids.allowances(self._ids.hash_of(seen.badge))
 
 

@@ -97,7 +97,7 @@ def _notices(view: SiteView) -> Iterator[str]:
     yield from (f"ALERT members: {each}" for each in view.member_problems)
     for each in view.unknown_badges:
         moment = moment_text(each.at_us, now_us=view.as_of_us, has_seconds=True)
-        yield f"unknown badge {each.badge} at outlet {each.outlet}, {moment}"
+        yield f"unknown badge {each.badge} at outlet {each.outlet}, {moment}{each.hint}"
 
 
 def _event_lines(view: SiteView, events: Sequence[SiteEvent]) -> list[str]:

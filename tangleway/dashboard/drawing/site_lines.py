@@ -65,7 +65,9 @@ def notices(view: SiteView) -> Iterator[Span]:
             yield Span(f"! {alert.sentence}", Tone.ERROR)
     for each in reversed(view.unknown_badges):
         moment = moment_text(each.at_us, now_us=view.as_of_us)
-        yield Span(f"unknown badge {each.badge} at outlet {each.outlet}, {moment}", Tone.WARN)
+        yield Span(
+            f"unknown badge {each.badge} at outlet {each.outlet}, {moment}{each.hint}", Tone.WARN
+        )
 
 
 def wrapped(span: Span, *, columns: int) -> list[Line]:

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from sqlalchemy import Connection, Executable, case, func, inspect, select
+from sqlalchemy import ColumnElement, Connection, Executable, func, inspect, select
 from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel
 
@@ -14,18 +14,18 @@ class _Row(SQLModel, registry=registry()):
 
 
 class MemberCharge(_Row, table=True):
-    """One purchase of a member."""
+    """One purchase of a member, or a refund of one, which counts for its own month."""
 
     __tablename__ = "member_charge"
 
     sale: str = Field(primary_key=True)
-    """The sale's number."""
+    """The sale's number. For a refund, `/` and the sum of its refunds so far follow."""
     member: str = Field(index=True)
     """The member's name."""
     month: str
-    """The month whose limit it uses, such as `2026-03`."""
+    """The month of its receipt or credit note, such as `2026-03`."""
     reserved: int
-    """[base units]"""
+    """The most that it can cost. [base units]"""
     cost: int | None = None
     """None while it runs. [base units]"""
     refunded: int = 0
@@ -50,20 +50,33 @@ class MemberCharges:
         row = await (await self._file()).transact(lambda file: file.execute(chosen).first())
         return None if row is None else MemberCharge(**row._asdict())
 
-    async def used(self, member: str, month: str) -> int:
-        """Return what a member has spent in a month, or reserved for that. [base units]"""
+    async def billed(self, member: str, month: str) -> int:
+        """Return the cost of a member's ended charges of a month, less refunds. [base units]"""
         row = CHARGES.c
-        amount = case((row.cost.is_(None), row.reserved), else_=row.cost - row.refunded)
-        chosen = select(func.sum(amount)).where(row.member == member, row.month == month)
-        return await (await self._file()).transact(lambda file: file.execute(chosen).scalar()) or 0
+        return await self._sum(row.cost - row.refunded, row.member == member, row.month == month)
 
-    async def is_charging(self, member: str, month: str) -> bool:
-        """Return whether a charge that counts for a month is still running."""
+    async def running(self, member: str) -> dict[str, int]:
+        """Return the most that each running charge of a member can cost, by sale. [base units]"""
         row = CHARGES.c
-        chosen = select(row.sale).where(
-            row.member == member, row.month == month, row.cost.is_(None)
+        chosen = select(row.sale, row.reserved).where(row.member == member, row.cost.is_(None))
+        journal = await self._file()
+        return await journal.transact(lambda file: dict(map(tuple, file.execute(chosen))))
+
+    async def refunded(self, charge: MemberCharge) -> int:
+        """Return the sum of a purchase's refunds. [base units]"""
+        row = CHARGES.c
+        is_refund = row.sale.startswith(f"{charge.sale}/", autoescape=True)
+        later = await self._sum(row.refunded, row.member == charge.member, is_refund)
+        return charge.refunded + later  # An earlier release kept them in the purchase's row.
+
+    async def close(self, charge: MemberCharge, *, left: int) -> None:
+        """Save an ended charge, and lower what the member's others can cost to what is `left`."""
+        row = CHARGES.c
+        ended = CHARGES.update().where(row.sale == charge.sale).values(charge.model_dump())
+        others = CHARGES.update().where(
+            row.member == charge.member, row.cost.is_(None), row.reserved > left
         )
-        return bool(await (await self._file()).transact(lambda file: file.execute(chosen).first()))
+        await self._execute(ended, others.values(reserved=left))
 
     async def add(self, charge: MemberCharge) -> None:
         await self._execute(CHARGES.insert().values(charge.model_dump()))
@@ -77,8 +90,16 @@ class MemberCharges:
             CHARGES.delete().where(CHARGES.c.sale == sale, CHARGES.c.dialogues == "")
         )
 
-    async def _execute(self, statement: Executable) -> None:
-        await (await self._file()).transact(lambda file: file.execute(statement).close())
+    async def _sum(self, amount: ColumnElement[int], *conditions: ColumnElement[bool]) -> int:
+        chosen = select(func.sum(amount)).where(*conditions)
+        return await (await self._file()).transact(lambda file: file.execute(chosen).scalar()) or 0
+
+    async def _execute(self, *statements: Executable) -> None:
+        def write(file: Connection) -> None:
+            for each in statements:
+                file.execute(each).close()
+
+        await (await self._file()).transact(write)
 
     async def _file(self) -> SqlJournal:
         assert isinstance(self._journal, SqlJournal), "members need a journal in a file"

@@ -9,21 +9,16 @@ import csv
 import io
 import re
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core import Currency, InputError
+from tangleway.kiosk.members.badges import other_notations, plain_badge
+from tangleway.kiosk.members.headings import UNRELATED, USUAL_ORDER, column_places, is_heading
 from tangleway.records.past import table_text
-
-COLUMNS = {
-    "name": "name|member",
-    "badge": "badge|rfid|card|tag|uid",
-    "group": "group",
-    "limit": "limit",
-}
-"""The columns in their usual order, each with the words by which a heading names it."""
 
 SEPARATORS = ";\t,"
 """The comma is last, because it may be the decimal mark."""
@@ -34,8 +29,8 @@ FILE_SIZE_MAX = 5_000_000
 NAME_LENGTH_MAX = 100
 """[characters]"""
 
-BADGE_LENGTHS = (8, 10, 14, 20)
-"""The usual lengths of ids. A spreadsheet drops the zeros at the start of one without letters."""
+GROUP_LIKE = re.compile(r"[^\W\d][\w -]*")
+"""Matches a cell that could name a price group."""
 
 ROUNDED_NUMBER = re.compile(r"\d([.,]\d+)?E\+\d+", re.IGNORECASE)
 """Matches what a spreadsheet makes of a long id without letters."""
@@ -58,11 +53,19 @@ class MemberList(NamedTuple):
     """The content of a members' file."""
 
     by_badge: dict[str, ListedMember]
-    """By each way in which a station may write the badge's id, in capitals, without separators."""
+    """By `plain_badge`."""
     rows: dict[ListedMember, int]
     """The first row of each member."""
     problems: tuple[str, ...] = ()
-    """A sentence for each row that cannot be used."""
+    """A sentence for each row or column that cannot be used."""
+
+    def with_badge(self, badge: str) -> ListedMember | None:
+        return self.by_badge.get(plain_badge(badge))
+
+    def likely_owner(self, badge: str) -> str:
+        """Return the member whose row has an unknown badge in another notation; else nothing."""
+        found = filter(None, map(self.with_badge, other_notations(badge)))
+        return next((each.name for each in found), "")
 
 
 class MemberFile:
@@ -105,14 +108,19 @@ def read_members(text: str, currency: Currency) -> MemberList:
     Raises:
         csv.Error: The text is not a table.
     """
-    by_badge, rows, problems = dict[str, ListedMember](), dict[ListedMember, int](), list[str]()
+    heading, table = _heading_and_rows(text)
+    places = column_places(heading)
+    problems = list(_unread_columns(heading, list(table.values()), currency))
+
+    by_badge, rows = dict[str, ListedMember](), dict[ListedMember, int]()
     by_name: dict[str, ListedMember] = {}
-    for number, cells in _rows(text):
+    for number, row in table.items():
+        cells = {field: _joined(row, places.get(field, [])) for field in USUAL_ORDER}
         try:
-            member, badges = _member(cells, currency), _spellings(cells["badge"])
+            member, badge = _member(cells, currency), _badge(cells["badge"])
             if (first := by_name.get(member.name)) is not None:
                 member = _same_member(first, member, row=rows[first])
-            if (other := by_badge.get(badges[0], member)) != member:
+            if (other := by_badge.get(badge, member)) != member:
                 raise InputError(f"{other.name} has the same badge: give each their own")  # noqa: TRY301
         except InputError as error:
             name = f" ({cells['name'][:NAME_LENGTH_MAX]})" if cells["name"] else ""
@@ -120,12 +128,12 @@ def read_members(text: str, currency: Currency) -> MemberList:
             continue
         by_name[member.name] = member
         rows.setdefault(member, number)
-        by_badge |= {each: member for each in badges if each not in by_badge}
+        by_badge[badge] = member
     return MemberList(by_badge, rows, tuple(problems))
 
 
-def _rows(text: str) -> Iterator[tuple[int, dict[str, str]]]:
-    """Yield the number and the cells of each row that is neither empty nor the heading."""
+def _heading_and_rows(text: str) -> tuple[list[str], dict[int, list[str]]]:
+    """Return the heading, if there is one, and the other rows that are not empty, by number."""
     text = re.sub(r"\A\"?sep=.\"?\n", "", text)
     tables = [
         list(csv.reader(io.StringIO(text), delimiter=each, skipinitialspace=True))
@@ -138,34 +146,44 @@ def _rows(text: str) -> Iterator[tuple[int, dict[str, str]]]:
         if "".join(row).strip() and not row[0].startswith("#")
     ]
 
-    places = {name: place for place, name in enumerate(COLUMNS)}
     # A title above the heading has only one cell.
     top = next((at for at, (_, row) in enumerate(filled) if sum(map(bool, row)) > 1), 0)
-    if filled and _is_heading(heading := filled[top][1]):
-        places, filled = _named_places(heading) or places, filled[top + 1 :]
-    for number, row in filled:
-        cells = {name: row[place] for name, place in places.items() if place < len(row)}
-        yield number, dict.fromkeys(COLUMNS, "") | cells
+    if filled and is_heading(heading := filled[top][1]):
+        return heading, dict(filled[top + 1 :])
+    return [], dict(filled)
 
 
-def _is_heading(row: Sequence[str]) -> bool:
-    """Return whether a first row is a heading in any language: it has no cell like a badge."""
-    return not any(re.search(r"[0-9]{2}|^[0-9a-f]{8,}$|[0-9].*[0-9]", each.lower()) for each in row)
+def _joined(row: Sequence[str], places: Sequence[int]) -> str:
+    return " ".join(row[each] for each in places if each < len(row)).strip()
 
 
-def _named_places(heading: Sequence[str]) -> dict[str, int]:
-    """Return the place of each column that a heading names; nothing without name and badge."""
-    places: dict[str, int] = {}
-    for name in reversed(COLUMNS):  # "Group name" and "Member card" are no names.
-        found = [
-            place
-            for place, cell in enumerate(heading)
-            if place not in places.values() and re.search(COLUMNS[name], cell.lower())
-        ]
-        exact = [place for place in found if heading[place].lower() == name]
-        if found:
-            places[name] = (exact or found)[0]
-    return places if {"name", "badge"} <= places.keys() else {}
+def _unread_columns(
+    heading: Sequence[str], rows: Sequence[Sequence[str]], currency: Currency
+) -> Iterator[str]:
+    """Yield a sentence for each unknown column that could hold the missing limits or groups."""
+    places = column_places(heading)
+    used = {place for each in places.values() for place in each}
+    for place in range(max(map(len, rows), default=0)):
+        title = _joined(heading, [place])[:NAME_LENGTH_MAX]
+        if place in used or UNRELATED.search(title.lower()):
+            continue
+        fields = {_field_like(cell, currency) for cell in {_joined(row, [place]) for row in rows}}
+        if field := max(fields - places.keys(), default=""):
+            yield (
+                f"column {title or place + 1!r} is not understood, so nobody has a {field}: name it"
+                f' "{field}", or add an empty column "{field}"'
+            )
+
+
+def _field_like(cell: str, currency: Currency) -> str:
+    """Return whether a cell looks like a "limit" or a "group"; empty for neither."""
+    with suppress(InputError):
+        return "" if _limit(cell, currency) is None else "limit"
+    return "group" if GROUP_LIKE.fullmatch(cell) else ""
+
+
+def _limit(cell: str, currency: Currency) -> int | None:
+    return currency.parse(THOUSANDS.sub("", cell) if currency else cell) if cell else None
 
 
 def _member(cells: dict[str, str], currency: Currency) -> ListedMember:
@@ -173,7 +191,7 @@ def _member(cells: dict[str, str], currency: Currency) -> ListedMember:
     if not 0 < len(name) <= NAME_LENGTH_MAX:
         raise InputError(f"write a name of at most {NAME_LENGTH_MAX} characters")
     try:
-        amount = currency.parse(THOUSANDS.sub("", limit) if currency else limit) if limit else None
+        amount = _limit(limit, currency)
     except InputError as error:
         raise InputError(f"the monthly limit {limit!r} is no amount: write it like 50") from error
     return ListedMember(name, cells["group"], amount)
@@ -190,15 +208,12 @@ def _same_member(first: ListedMember, later: ListedMember, *, row: int) -> Liste
     return first
 
 
-def _spellings(cell: str) -> list[str]:
-    """Return a badge's id, and what it may have been before a spreadsheet took it for a number."""
-    badge = cell.upper()
-    if ROUNDED_NUMBER.fullmatch(badge):
+def _badge(cell: str) -> str:
+    if ROUNDED_NUMBER.fullmatch(cell):
         raise InputError(
             "the spreadsheet has turned the badge into a number: format the column as text, and"
             " enter the badge again"
         )
-    if not (badge := "".join(filter(str.isalnum, badge))):
+    if not (badge := plain_badge(cell)):
         raise InputError("the badge is missing: copy it from tangleway site show")
-    lengths = BADGE_LENGTHS if badge.isdecimal() else ()
-    return [badge, *(badge.zfill(length) for length in lengths if length > len(badge))]
+    return badge

@@ -1,11 +1,13 @@
 """Payments without money: members charge on account, and staff start free charges.
 
 The kiosk pays the site as for any visitor. A member's cost is recorded, to be billed later.
+
+Several charges of a member share the rest of the monthly limit: each may use all of it, and they
+stop when they have used it up together. What flows until then beyond the limit is not billed.
 """
 
 import asyncio
 import datetime as dt
-from collections.abc import Callable
 
 from ledger_core import SUPPLY_MAX
 from ledger_core.units import US_PER_S
@@ -14,15 +16,18 @@ from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import NoBalanceError, ReservationDeclinedError
 from tangleway.kiosk.members.charge_table import MemberCharge, MemberCharges
-from tangleway.kiosk.members.member_file import ListedMember, MemberFile, MemberList
-from tangleway.kiosk.payments import ReportingPayments
+from tangleway.kiosk.members.member_file import ListedMember, MemberFile
+from tangleway.kiosk.payments import ReportingPayments, TakenPayment
 from tangleway.kiosk.reasons import Reason
-from tangleway.kiosk.sales.saved_sales import load_sale
+from tangleway.kiosk.sales.queries import SaleQueries
+from tangleway.kiosk.sales.running import LiveSale
+from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, VisitorSale, load_sale
+from tangleway.negotiation import Memory
 from tangleway.runtime import Runtime
 from tangleway.runtime.accounts import zone_named
 
-MEMBER_PAYER = "member/"
-"""The prefix of a payer who is a member; the member's name follows."""
+LIMIT_CHECK_S = 2.0
+"""The interval at which running charges are compared with their shared limit. [real s]"""
 
 FREE_PAYER = "free/"
 """The prefix of the payer of a free charge; the sale's number follows."""
@@ -50,28 +55,42 @@ class OnAccountPayments:
         """The kiosk's own account, which pays the site."""
         self.site_groups: dict[str, tuple[str, ...]] = {}
         """The price groups that each charging site has reported."""
-        if isinstance(others, ReportingPayments):  # Refunds check whether this method exists.
-            self.taken_for = others.taken_for
         self._others = others
         self._journal, self._clock = runtime.journal, runtime.clock
         self._charges = MemberCharges(runtime.journal)
         self._reserving = asyncio.Lock()
-        self._hashed: tuple[MemberList | None, dict[str, ListedMember]] = (None, {})
 
-    async def allowance(self, hash_of: Callable[[str], str], id_hash: str) -> dict[str, int]:
+    @property
+    def alerts(self) -> dict[str, str]:
+        """The problems with payments that staff must see, by what each is about."""
+        return self._others.refunds.alerts if isinstance(self._others, BankPayments) else {}
+
+    async def allowance(self, badge: str) -> dict[str, int]:
         """Return the member with a badge as a payer, with the rest of the limit; else nothing."""
-        content = self.members.content()
-        if self._hashed[0] is not content:
-            by_hash = {hash_of(badge): each for badge, each in content.by_badge.items()}
-            self._hashed = content, by_hash
-        member = self._hashed[1].get(id_hash)
+        member = self.members.content().with_badge(badge)
         return {} if member is None else {MEMBER_PAYER + member.name: await self._left(member)}
 
-    async def why_nothing_is_left(self, payer: str) -> str:
-        """Return, for staff, why a member's allowance is zero."""
-        if await self._charges.is_charging(payer.removeprefix(MEMBER_PAYER), self._month()):
-            return "the member's other charge has reserved the rest of the monthly limit"
-        return "the member's monthly limit is reached"
+    async def keep_limits(self, sales: SaleQueries) -> None:
+        """Stop charges that have used up their member's limit together, until cancelled."""
+        while True:
+            for payer, charges in sales.running_by_member().items():
+                if await self._is_used_up(payer, charges):
+                    for each in charges:
+                        each.stop(Reason.AMOUNT_REACHED)
+            await self._clock.sleep(LIMIT_CHECK_S)
+
+    async def _is_used_up(self, payer: str, charges: list[LiveSale]) -> bool:
+        member = self._member(payer)
+        if member is None or member.monthly_limit is None:
+            return False
+        async with self._reserving:  # A charge that ends meanwhile must not count twice.
+            most, left = await self._charges.running(member.name), await self._left(member)
+        running = [each for each in charges if each.sale.number in most]
+        costs = {each.sale.number: each.progress.cost for each in running if each.progress}
+        if len(running) == 1:  # It ends by itself, unless another one has used some of its money.
+            sale = running[0].sale
+            return (sale.reserved or 0) > most[sale.number] <= costs.get(sale.number, 0)
+        return sum(costs.values()) >= left
 
     async def balance(self, payer: str, /) -> int | None:
         """See `PrepaidPayments`. A member has the rest of this month's limit."""
@@ -132,12 +151,27 @@ class OnAccountPayments:
         if not await self._close(sale, cost=0):
             await self._others.release(sale)
 
+    async def taken_for(self, sale: str) -> TakenPayment | None:
+        """See `ReportingPayments`. A member pays less than the cost if that exceeds the limit."""
+        if (charge := await self._charge(sale)) is not None:
+            return TakenPayment(amount=charge.cost or 0, payment_id="", card="")
+        others = self._others
+        return await others.taken_for(sale) if isinstance(others, ReportingPayments) else None
+
     async def refund(self, sale: str, amount: int) -> None:
         """See `RefundingPayments`. A member's refund lowers the bill, and what the limit counts."""
         if (charge := await self._charge(sale)) is None:
             await self._others.refund(sale, amount)
-        elif amount > charge.refunded:
-            await self._charges.change(sale, refunded=amount)
+        elif (more := amount - await self._charges.refunded(charge)) > 0:
+            refund = MemberCharge(
+                sale=f"{sale}/{amount}",
+                member=charge.member,
+                month=self._month(),
+                reserved=0,
+                cost=0,
+                refunded=more,
+            )
+            await self._charges.add(refund)
 
     async def forget(self, sale: str) -> None:
         """See `ForgettingPayments`. A member's charges stay, because bills are made from them."""
@@ -155,9 +189,21 @@ class OnAccountPayments:
         sold = await load_sale(self._journal, sale)
         if sold is None or not sold.payer.startswith((MEMBER_PAYER, FREE_PAYER)):
             return False
-        if (charge := await self._charge(sale)) is not None and charge.cost is None:
-            await self._charges.change(sale, cost=cost, dialogues=" ".join(sold.dialogues))
+        async with self._reserving:
+            if (charge := await self._charge(sale)) is not None and charge.cost is None:
+                charge.cost, charge.dialogues = min(cost, charge.reserved), " ".join(sold.dialogues)
+                charge.month = self._month(await self._receipts_time_us(sold))
+                member = self._member(sold.payer)
+                left = await self._left(member) if member else SUPPLY_MAX
+                counted = charge.cost if charge.month == self._month() else 0
+                await self._charges.close(charge, left=max(0, left - counted))
         return True
+
+    async def _receipts_time_us(self, sale: VisitorSale) -> int:
+        """Return the time of a sale's last paid reading, which dates its receipt; 0 if unknown."""
+        entry = await self._journal.session(sale.billed[-1]) if sale.billed else None
+        chunks = Memory.decode(entry.snapshot).agreed_bill.chunks if entry else ()
+        return chunks[-1].end.at_us if chunks else 0
 
     async def _charge(self, sale: str) -> MemberCharge | None:
         sold = await load_sale(self._journal, sale)
@@ -171,8 +217,10 @@ class OnAccountPayments:
     async def _left(self, member: ListedMember) -> int:
         if member.monthly_limit is None:
             return SUPPLY_MAX
-        return max(0, member.monthly_limit - await self._charges.used(member.name, self._month()))
+        billed = await self._charges.billed(member.name, self._month())
+        return max(0, member.monthly_limit - max(0, billed))
 
-    def _month(self) -> str:
-        now = dt.datetime.fromtimestamp(self._clock.now_us() / US_PER_S, zone_named(self.time_zone))
-        return f"{now:%Y-%m}"
+    def _month(self, at_us: int = 0) -> str:
+        """Return the month of a time, by default the current one. [µs since 1970]"""
+        at_s = (at_us or self._clock.now_us()) / US_PER_S
+        return f"{dt.datetime.fromtimestamp(at_s, zone_named(self.time_zone)):%Y-%m}"

@@ -16,7 +16,13 @@ from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.basics.limits import KIOSK_SHARED_FOR_EXITS, KIOSK_UNPAID_OUTLET_S
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.sales.running import LiveSale
-from tangleway.kiosk.sales.saved_sales import CABLE_US, PLUG_SLACK_US, SaleStage, VisitorSale
+from tangleway.kiosk.sales.saved_sales import (
+    CABLE_US,
+    MEMBER_PAYER,
+    PLUG_SLACK_US,
+    SaleStage,
+    VisitorSale,
+)
 from tangleway.runtime import Clock
 
 UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
@@ -99,6 +105,14 @@ class SaleQueries:
         """Return the money that a payer's running sales have reserved. [base units]"""
         sales = (live.sale for live in self._live.values() if live.sale.payer == payer)
         return sum(sale.reserved or 0 for sale in sales if sale.stage is not SaleStage.ENDED)
+
+    def running_by_member(self) -> dict[str, list[LiveSale]]:
+        """Return the sales on account that have not ended, by payer."""
+        found: dict[str, list[LiveSale]] = {}
+        for live in self._live.values():
+            if live.sale.payer.startswith(MEMBER_PAYER):
+                found.setdefault(live.sale.payer, []).append(live)
+        return found
 
     # Outlets and bays.
 

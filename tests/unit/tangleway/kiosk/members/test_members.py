@@ -9,7 +9,7 @@ import pytest
 import structlog
 
 from ledger_core import TOKEN, Currency, KeyPair
-from tangleway.kiosk import LinkedIds, PrepaidCards, ReservationDeclinedError
+from tangleway.kiosk import PrepaidCards, ReservationDeclinedError
 from tangleway.kiosk.members.charge_table import members_by_dialogue
 from tangleway.kiosk.members.member_file import ListedMember, MemberFile, read_members
 from tangleway.kiosk.members.on_account import OnAccountPayments
@@ -36,6 +36,10 @@ def file_of(path):
         ("Badge\tDesk\tLimit (€)\tName\tGroup\n04A1B2C3\t7\t1250,5\tJörg Müller\tstaff", "utf-16"),
         ("sep=;\n\nname;badge;group;limit\n Jörg  Müller ;'04A1B2C3;staff;1 250,50\r", "utf-8"),
         ("Member card,Group name,Name,Limit\n04A1B2C3,staff,Jörg Müller,1250.50", "utf-8"),
+        ("First name,Last name,Badge,Group,Limit\nJörg,Müller,04A1B2C3,staff,1250.5", "utf-8"),
+        ("Name;Vorname;RFID;Gruppe;Monatsbudget\nMüller;Jörg;04A1B2C3;staff;1250,5", "utf-8"),
+        ("Nombre;Apellidos;Llave;Tipo;Tope\nJörg;Müller;04A1B2C3;staff;1250,5", "utf-8"),
+        ("Member no,Full name,Tag,Group,Limit 2027\n7,Jörg Müller,04A1B2C3,staff,1250.5", "utf-8"),
         ("Members 2026;;\n;;\nBadge;Name;Limit;Group\n04A1B2C3;Jörg Müller;1250,5;staff", "utf-8"),
     ],
 )
@@ -44,7 +48,7 @@ def test_a_sheet_is_read_however_it_was_saved(tmp_path, text, encoding):
 
     found = file_of(tmp_path / "members.csv").content()
 
-    assert (found.by_badge, found.problems) == ({"04A1B2C3": JORG}, ())
+    assert (found.by_badge, found.problems) == ({"4A1B2C3": JORG}, ())
 
 
 @pytest.mark.parametrize(
@@ -66,8 +70,39 @@ def test_a_bad_row_is_named_and_the_others_work(row, problem):
     assert [each[: len(problem)] for each in found.problems] == [problem]
 
 
-def test_a_badge_is_found_without_the_zero_that_a_spreadsheet_has_dropped():
-    assert read_members("Anna,4123456", EURO).by_badge["04123456"].name == "Anna"
+@pytest.mark.parametrize(
+    ("heading", "cells", "problem"),
+    [
+        ("Deckel", "50,00", "column 'Deckel' is not understood, so nobody has a limit"),
+        ("Sparte;Limit", "staff;", "column 'Sparte' is not understood, so nobody has a group"),
+        ("", "50", "column 3 is not understood, so nobody has a limit"),
+        ("Desk;Limit", "7;", ""),
+        ("Contact;Phone;City;Empty", "anna@club.example;012345;Ulm;", ""),
+    ],
+)
+def test_an_unknown_column_is_named_if_it_could_hold_what_is_missing(heading, cells, problem):
+    found = read_members(f"Name;Badge;{heading}\nAnna;04AABB01;{cells}", EURO)
+
+    assert "".join(each.partition(":")[0] for each in found.problems) == problem
+    assert found.with_badge("04AABB01").name == "Anna"
+
+
+@pytest.mark.parametrize(
+    ("one", "other", "is_same"),
+    [
+        ("41122334455", "041122334455", True),
+        ("0a:1b:2c:3d:4e:5f", "VID:0A1B2C3D4E5F", True),
+        ("04D1E2F3", "F3E2D104", False),
+        ("04D1E2F3", f"{0x04D1E2F3:010}", False),
+        ("04D1E2F3", str(0xF3E2D104), False),
+    ],
+)
+def test_another_spelling_of_a_badge_matches_or_names_the_likely_member(one, other, is_same):
+    for listed, read in ((one, other), (other, one)):
+        found = read_members(f"Anna,{listed}", EURO)
+
+        assert bool(found.with_badge(read)) == is_same
+        assert (found.likely_owner(read), found.likely_owner("9F00C1D2")) == ("Anna", "")
 
 
 def test_any_names_come_back_as_they_were_written():
@@ -96,7 +131,7 @@ def test_changes_apply_and_a_file_that_cannot_be_read_keeps_the_members(tmp_path
 
 
 @pytest.mark.heavy
-async def test_a_limit_counts_costs_less_refunds_until_the_month_ends(tmp_path):
+async def test_charges_share_a_limit_that_counts_the_months_of_the_bill(tmp_path):
     (tmp_path / "members.csv").write_text("Anna,04AABB01,,10")
     journal = await SqlJournal.open(tmp_path / "journal.db")
     clock = SimpleNamespace(now_us=lambda: LAST_HOUR_OF_MARCH_IN_BERLIN_US)
@@ -107,27 +142,30 @@ async def test_a_limit_counts_costs_less_refunds_until_the_month_ends(tmp_path):
         members=file_of(tmp_path / "members.csv"),
         time_zone="Europe/Berlin",
     )
-    ids = LinkedIds(journal, clock=clock, secret=b"s" * 32)
     tariff = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=1),))
     price = ShownPrice(seller="mill", place="1", tariff=tariff, at_most=80 * TOKEN)
     try:
-        (payer,) = await payments.allowance(ids.hash_of, ids.hash_of("04:aa:bb:01"))
-        sale = VisitorSale(number="a", payer=payer, quote=price, began_us=0, dialogue="d1")
-        await store_sale(journal, sale)
+        (payer,) = await payments.allowance("04:aa:bb:01")
+        for each in "abcd":
+            sale = VisitorSale(number=each, payer=payer, quote=price, began_us=0, dialogue=each)
+            await store_sale(journal, sale)
 
-        assert [await payments.reserve("a", payer, 80 * TOKEN) for _ in "12"] == [10 * TOKEN] * 2
+        assert {await payments.reserve(each, payer, 80 * TOKEN) for each in "aab"} == {10 * TOKEN}
+        for each in "aab":
+            await payments.capture(each, 7 * TOKEN)
+        assert (await payments.taken_for("b")).amount == 3 * TOKEN
         with pytest.raises(ReservationDeclinedError):
-            await payments.reserve("b", payer, TOKEN)
-        assert "other charge has reserved" in await payments.why_nothing_is_left(payer)
+            await payments.reserve("c", payer, TOKEN)
         for _ in range(2):
-            await payments.capture("a", 7 * TOKEN)
             await payments.refund("a", 2 * TOKEN)
-        assert await payments.balance(payer) == 5 * TOKEN
-        assert "is reached" in await payments.why_nothing_is_left(payer)
+        assert await payments.reserve("d", payer, 80 * TOKEN) == 2 * TOKEN
 
         clock.now_us = lambda: LAST_HOUR_OF_MARCH_IN_BERLIN_US + 3_600 * 10**6
-        assert await payments.balance(payer) == 10 * TOKEN
+        await payments.capture("d", 2 * TOKEN)
+        assert await payments.balance(payer) == 8 * TOKEN
+        await payments.refund("b", TOKEN)
+        assert await payments.balance(payer) == 9 * TOKEN
         await payments.forget("a")
     finally:
         await journal.close()
-    assert members_by_dialogue(tmp_path / "journal.db") == {"d1": "Anna"}
+    assert members_by_dialogue(tmp_path / "journal.db") == dict.fromkeys("abd", "Anna")
