@@ -116,3 +116,22 @@ def test_the_built_in_broker_says_what_it_carries(monkeypatch: pytest.MonkeyPatc
     assert broker_limit(cars=200) == (
         "the built-in broker carries about 50 cars: install mosquitto for more"
     )
+
+
+@pytest.mark.parametrize("is_built_in", [True, False])
+async def test_a_broker_with_a_password_admits_nobody_else(
+    is_built_in, server_program, monkeypatch
+):
+    program = None if is_built_in else str(server_program("mosquitto"))
+    monkeypatch.setattr("tangleway.runtime.links.broker_choice._mosquitto_path", lambda: program)
+    port = free_port()
+
+    async def connect(**login):
+        async with aiomqtt.Client("127.0.0.1", port, timeout=2, **login):
+            pass
+
+    async with local_broker(port, login=("street", "secret")):
+        await connect(username="street", password="secret")
+        for login in ({}, {"username": "street", "password": "other"}):
+            with pytest.raises(aiomqtt.MqttError):
+                await connect(**login)

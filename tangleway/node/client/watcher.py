@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 import msgspec
 import zmq
 
-from ledger_core import RECORD_SIZE, KeyPair, UnavailableError
+from ledger_core import RECORD_SIZE, KeyPair, Policy, UnavailableError
 from tangleway.node.client.connection import NodeConnection
 from tangleway.node.client.host_names import end_context
 from tangleway.node.client.pending import RETRY_AFTER_S
@@ -24,6 +24,7 @@ from tangleway.node.errors import (
     ForgedRecordError,
     NodeClosedError,
     NodeOverloadedError,
+    NodeSilentError,
 )
 from tangleway.node.log import LogEntry
 from tangleway.node.protocol import (
@@ -32,9 +33,12 @@ from tangleway.node.protocol import (
     AskCheckpoint,
     AskInfo,
     AskLog,
+    AskOperators,
     CheckpointState,
     Info,
     LogPart,
+    OperatorAddress,
+    Operators,
     Reply,
     Request,
     Socket,
@@ -89,6 +93,7 @@ class Watcher:
         self._context: zmq.Context[Socket] | None = None
         self._connection: NodeConnection | None = None
         self._subscriptions: set[Subscription] = set()
+        self._has_timed_out = False
         self.busy_is_refusal = True
         """Whether the error for a busy node can also be caught as a `RequestRefusedError`, as in
         earlier versions. Agents must not confuse the two: to them, a refusal says what is on the
@@ -101,6 +106,16 @@ class Watcher:
         This sends no request: ZeroMQ reports when a connection breaks and when it returns.
         """
         return "the client is closed" if self._connection is None else self._connection.trouble
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether the node is disconnected, or has not answered the latest request in time."""
+        return bool(self.trouble) or self._has_timed_out
+
+    @property
+    def node_key(self) -> bytes:
+        """The current node's public key."""
+        return self._node_key
 
     @property
     def connections(self) -> int:
@@ -140,6 +155,31 @@ class Watcher:
         if self._context is not None and self._shared_context is None:
             end_context(self._context, self._endpoint)
         self._connection = self._context = None
+
+    def follow(self, policy: Policy, endpoint: str | None) -> None:
+        """Adopt a later policy. Open requests and subscriptions move to the node that it names.
+
+        Args:
+            endpoint: That node's address; None if it is the same.
+        """
+        if policy.log.public_key == self._node_key:
+            return
+        self._node_key = policy.log.public_key
+        self._endpoint, self._publish = endpoint or self._endpoint, None
+        for subscription in self._subscriptions:
+            subscription.close()
+        if self._connection is not None:
+            self._connection.move(self._endpoint, node_key=self._node_key)
+
+    async def operators(self) -> tuple[tuple[OperatorAddress, ...], bytes]:
+        """Return the network's operators, the node's own first, and its packed changes of policy.
+
+        Raises:
+            NodeSilentError: The node did not answer in time.
+            RequestRefusedError: The node is of a release without this question.
+        """
+        reply, frames = await self._ask(Operators, lambda number: AskOperators(request=number))
+        return reply.operators, b"".join(frames)
 
     async def info(self) -> NodeInfo:
         """Return the node's ledger and its size.
@@ -201,7 +241,7 @@ class Watcher:
         return entries
 
     async def hear(self, read: ReadBody[_T]) -> AsyncGenerator[_T | LostEvents, None]:
-        """Yield the node's new events, until the client is closed.
+        """Yield the node's new events, until the client is closed or follows another node.
 
         Args:
             read: Converts an event's header and buffer to a value.
@@ -263,6 +303,10 @@ class Watcher:
             reply, further = await self._connection.ask(make, frames, timeout_s=self._timeout_s)
         except NodeOverloadedError as error:
             raise self._busy_error() from error
+        except NodeSilentError:
+            self._has_timed_out = True
+            raise
+        self._has_timed_out = False
 
         if not isinstance(reply, kind):
             raise ForgedRecordError(

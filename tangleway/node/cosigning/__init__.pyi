@@ -1,8 +1,14 @@
 from .changes import (
     FILE_ENDING as FILE_ENDING,
+    PACKED_SIZE_MAX as PACKED_SIZE_MAX,
+    follow_changes as follow_changes,
     former_logs as former_logs,
+    is_same_policy as is_same_policy,
+    pack_changes as pack_changes,
     read_change as read_change,
     read_changes as read_changes,
+    save_change as save_change,
+    unpack_changes as unpack_changes,
 )
 from .checkpoint_store import (
     CheckpointRole as CheckpointRole,
@@ -22,6 +28,8 @@ from .notary import (
 )
 from .policies import (
     PolicySettings as PolicySettings,
+    policy_from as policy_from,
+    policy_settings as policy_settings,
     read_policy as read_policy,
     write_policy as write_policy,
 )

@@ -41,4 +41,7 @@ LOG_PART_RECORDS = 512
 Reading them takes half a millisecond, and all other requests wait for that. A validator that
 catches up needs at least twice as long to check them."""
 
+OPERATORS_MAX = 64
+"""Maximum number of a network's operators: as many as a checkpoint has signatures."""
+
 assert RECORDS_MAX * RECORD_SIZE <= MESSAGE_SIZE_MAX

@@ -8,6 +8,7 @@ request             further frames                        reply, further frames
 `SubmitRecords`     records (n * 256 bytes), payloads     `Verdicts`, n verdict bytes with n int64
                     one after another                     positions after them (-1 for none)
 `AskInfo`                                                 `Info`
+`AskOperators`                                            `Operators`, changes of policy
 `AskTips`                                                 `Tips`, two records
 `AskAccount`                                              `AccountState`
 `AskTransaction`                                          `TransactionState`, record, payload
@@ -36,7 +37,7 @@ from typing import Annotated
 import msgspec
 
 from ledger_core import ID_SIZE
-from tangleway.node.protocol.limits import HISTORY_MAX, PROTOCOL_VERSION
+from tangleway.node.protocol.limits import HISTORY_MAX, OPERATORS_MAX, PROTOCOL_VERSION
 
 Id = Annotated[bytes, msgspec.Meta(min_length=ID_SIZE, max_length=ID_SIZE)]
 """An id or a public key, 32 bytes."""
@@ -242,6 +243,10 @@ class AskInfo(RequestHeader, frozen=True, kw_only=True, tag="ask_info"):
     """Ask which ledger this is and how large it is."""
 
 
+class AskOperators(RequestHeader, frozen=True, kw_only=True, tag="ask_operators"):
+    """Ask for the network's operators, and for its changes of policy."""
+
+
 class AskTips(RequestHeader, frozen=True, kw_only=True, tag="ask_tips"):
     """Ask for two transactions to name as parents."""
 
@@ -321,6 +326,25 @@ class Info(Header, frozen=True, kw_only=True, tag="info"):
     """The code of the network's currency, such as `EUR`; empty if it has none."""
 
 
+class OperatorAddress(msgspec.Struct, frozen=True, kw_only=True):
+    """Where an operator's programs listen while it orders the network's records."""
+
+    name: Annotated[str, msgspec.Meta(pattern=r"^[^\s\x00-\x1f\x7f-\x9f]{1,64}\Z")]
+    node: Annotated[str, msgspec.Meta(pattern=r"^tcp://[ -~]{1,294}\Z")]
+    """Its node's address for requests."""
+    broker: Annotated[str, msgspec.Meta(pattern=r"^mqtts?://[!-~]{1,292}\Z")]
+    """Its broker's address."""
+    changes: Annotated[str, msgspec.Meta(pattern=r"^tcp://[!-~]{1,294}\Z")] | None = None
+    """The address at which its node serves changes of policy, if it does."""
+
+
+class Operators(Header, frozen=True, kw_only=True, tag="operators"):
+    """The answer to `AskOperators`."""
+
+    operators: Annotated[tuple[OperatorAddress, ...], msgspec.Meta(max_length=OPERATORS_MAX)]
+    """The first one runs this node. Empty if the node has no invitation."""
+
+
 class Tips(Header, frozen=True, kw_only=True, tag="tips"):
     """The answer to `AskTips`; while there is only one record, it is sent twice."""
 
@@ -397,6 +421,7 @@ class Refused(Header, frozen=True, kw_only=True, tag="refused"):
 Request = (
     SubmitRecords
     | AskInfo
+    | AskOperators
     | AskTips
     | AskAccount
     | AskTransaction
@@ -410,6 +435,7 @@ Request = (
 Reply = (
     Verdicts
     | Info
+    | Operators
     | Tips
     | AccountState
     | TransactionState

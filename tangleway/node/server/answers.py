@@ -5,6 +5,7 @@ from random import Random
 from typing import assert_never
 
 from ledger_core import Kind, Ledger, TipPool
+from tangleway.node.cosigning import pack_changes
 from tangleway.node.errors import PrunedError
 from tangleway.node.index import Lookups
 from tangleway.node.log import ISSUER, KIND
@@ -14,17 +15,21 @@ from tangleway.node.protocol import (
     AskHistory,
     AskHold,
     AskInfo,
+    AskOperators,
     AskTips,
     AskTransaction,
     History,
     HoldState,
     Info,
+    OperatorAddress,
+    Operators,
     Tips,
     TransactionState,
     encode,
 )
+from tangleway.node.server.final_tips import FinalTips
 
-LedgerQuery = AskInfo | AskTips | AskAccount | AskTransaction | AskHold | AskHistory
+LedgerQuery = AskInfo | AskOperators | AskTips | AskAccount | AskTransaction | AskHold | AskHistory
 """All questions about the ledger."""
 
 
@@ -43,7 +48,7 @@ class Answers:
         self,
         ledger: Ledger,
         lookups: Lookups,
-        tips: TipPool,
+        tips: TipPool | FinalTips,
         *,
         random: Random,
         clock: Callable[[], int],
@@ -61,6 +66,10 @@ class Answers:
         """The code of the network's currency; None for plain tokens."""
         self.publish = ""
         """The node's address for events."""
+        self.operators: tuple[OperatorAddress, ...] = ()
+        """The network's operators, without passwords; the first one runs this node."""
+        self.changes: Callable[[], bytes] = lambda: pack_changes(())
+        """Returns the signed changes of policy, as `pack_changes` does."""
         self.is_sure: Callable[[], bool] = lambda: True
         """Returns False while the node runs on a copy that its validators have not confirmed."""
 
@@ -74,6 +83,9 @@ class Answers:
         match question:
             case AskInfo():
                 return [encode(self._info(question.request))]
+            case AskOperators():
+                header = Operators(request=question.request, operators=self.operators)
+                return [encode(header), self.changes()]
             case AskTips():
                 return self._tips_reply(question.request)
             case AskAccount():

@@ -54,6 +54,7 @@ from tangleway.node.server.admission import (
 )
 from tangleway.node.server.announcer import Announcer
 from tangleway.node.server.answers import Answers
+from tangleway.node.server.final_tips import FinalTips
 from tangleway.node.server.payees import Payees
 from tangleway.node.server.queries import QueryQueue
 from tangleway.node.server.service_gate import ServiceGate, UnsureClock
@@ -183,7 +184,8 @@ class Node:
         self._evidence = LogEvidence(
             state, notary, self._announcer, clock=clock, events=self._events
         )
-        self.answers = Answers(state.ledger, state.lookups, state.tips, random=random, clock=clock)
+        tips = FinalTips(state, notary) if notary.policy.validators else state.tips
+        self.answers = Answers(state.ledger, state.lookups, tips, random=random, clock=clock)
         self.answers.is_sure = self.gate.may_serve
         self.queries = self._create_query_queue(state)
 

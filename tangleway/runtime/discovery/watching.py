@@ -9,6 +9,7 @@ from collections.abc import AsyncGenerator
 
 import msgspec
 
+from tangleway.node.operators import NetworkFollower
 from tangleway.runtime.clock import Clock, SystemClock
 from tangleway.runtime.discovery.adverts import Advert, is_live, unseal
 from tangleway.runtime.discovery.telemetry import News, read_news
@@ -36,7 +37,12 @@ class BrokerNews(msgspec.Struct, frozen=True, kw_only=True):
 
 
 async def watch_network(
-    url: str, *, network: str, clock: Clock | None = None, hears_telemetry: bool = True
+    url: str,
+    *,
+    network: str,
+    clock: Clock | None = None,
+    hears_telemetry: bool = True,
+    follower: NetworkFollower | None = None,
 ) -> AsyncGenerator[News | Advert | BrokerNews, None]:
     """Yield the telemetry and adverts of all agents of a network, and the broker's state, forever.
 
@@ -48,6 +54,7 @@ async def watch_network(
         network: The ledger's network.
         clock: The clock for pauses; by default the machine's clock.
         hears_telemetry: Whether to include telemetry, which is most of the traffic.
+        follower: Names the next broker after a takeover.
     """
     queue: asyncio.Queue[News | Advert | BrokerNews] = asyncio.Queue(NEWS_MAX)
     used_clock = clock or SystemClock()
@@ -63,6 +70,7 @@ async def watch_network(
         clock=used_clock,
         chance=random.Random(url),  # noqa: S311 (it spreads waits)
         log=None,  # the caller is told; a log line would interrupt its output
+        follower=follower,
     )
     link.on_change = lambda is_up, reason: put(BrokerNews(is_up=is_up, reason=reason))
     kinds = (TopicKind.STATE, TopicKind.TELEMETRY) if hears_telemetry else (TopicKind.STATE,)

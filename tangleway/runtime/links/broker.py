@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from amqtt.session import Session
 
 HOST = "127.0.0.1"
-"""Address of the embedded broker. It has no passwords, so only this machine can reach it."""
+"""Address of the embedded broker. It serves trials, so only this machine can reach it."""
 
 CONNECTIONS_MAX = 1_000
 """Maximum number of connections: enough for the agents, dashboards and tools of the largest story
@@ -48,16 +48,17 @@ raised anyway."""
 
 
 @contextlib.asynccontextmanager
-async def embedded_broker(port: int = 0) -> AsyncIterator[str]:
+async def embedded_broker(port: int = 0, *, password: str | None = None) -> AsyncIterator[str]:
     """Run an MQTT broker during an `async with` block; yield its address, `mqtt://host:port`.
 
     Args:
         port: The port, 0 for any free one.
+        password: The password that all clients need; None admits everybody.
 
     Raises:
         BrokerUnavailableError: The port is in use.
     """
-    thread = _BrokerThread(port)
+    thread = _BrokerThread(port, password)
     with _silenced():
         try:
             thread.start()
@@ -93,10 +94,10 @@ def pass_over_slow_clients(loop: asyncio.AbstractEventLoop, context: dict[str, A
 class _BrokerThread(threading.Thread):
     """A thread that runs a broker until it is stopped."""
 
-    def __init__(self, wanted_port: int) -> None:
+    def __init__(self, wanted_port: int, password: str | None) -> None:
         super().__init__(name="broker", daemon=True)
         self.port: Future[int] = Future()
-        self._wanted_port = wanted_port
+        self._wanted_port, self._password = wanted_port, password
         self._loop: asyncio.AbstractEventLoop | None = None
         self._stopping = asyncio.Event()
         self._is_stopped = False
@@ -114,7 +115,7 @@ class _BrokerThread(threading.Thread):
         """Serve until stopped."""
         self._loop = asyncio.get_running_loop()
         self._loop.set_exception_handler(pass_over_slow_clients)
-        doorkeeper = _Doorkeeper(_new_broker())
+        doorkeeper = _Doorkeeper(_new_broker(self._password))
         await doorkeeper.broker.start()
         try:
             server = await asyncio.start_server(doorkeeper.take, HOST, self._wanted_port)
@@ -163,13 +164,13 @@ class _Doorkeeper:
             writer.transport.abort()
 
 
-def _new_broker() -> "Broker":
+def _new_broker(password: str | None) -> "Broker":
     """Return a broker that gets its connections from the caller."""
     from amqtt.broker import Broker  # a large part of this package's import time, but needed by few
     from amqtt.contexts import BrokerConfig, ListenerConfig, ListenerType
 
     listeners = {LISTENER: ListenerConfig(type=ListenerType.EXTERNAL, bind=HOST)}
-    plugins = {"amqtt.plugins.authentication.AnonymousAuthPlugin": {"allow_anonymous": True}}
+    plugins = {"tangleway.runtime.links.broker_login.PasswordCheck": {"password": password or ""}}
     broker = Broker(BrokerConfig(listeners=listeners, plugins=plugins))
     # No setting or plugin of amqtt reaches these two faults, so pyproject.toml bounds its version.
     broker._subscriptions = _SteadyDict()  # noqa: SLF001

@@ -1,0 +1,8 @@
+from .change_service import ChangeService as ChangeService
+from .following import (
+    SAVED_NETWORK as SAVED_NETWORK,
+    NetworkFollower as NetworkFollower,
+    SavedNetwork as SavedNetwork,
+    joined_operators as joined_operators,
+)
+from .invitation import INVITATION as INVITATION, Invitation as Invitation, with_login as with_login

@@ -1,0 +1,233 @@
+"""Follows a network to its next operator, once a quorum has signed the change.
+
+A device learns the operators' addresses from its invitation and from the node. It asks them for
+changes of policy, which prove themselves, so anybody may deliver them. It moves when the node that
+a change names has answered with its key. Only that node says where it and its broker are.
+
+All of this is saved beside the device's policy file, which itself stays unchanged.
+"""
+
+import asyncio
+import os
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from contextlib import asynccontextmanager, closing, suppress
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import msgspec
+
+from ledger_core import Note, TanglewayError, UnavailableError
+from tangleway.basics.whole_files import write_whole
+from tangleway.node.client import Watcher
+from tangleway.node.cosigning import (
+    PACKED_SIZE_MAX,
+    follow_changes,
+    pack_changes,
+    read_policy,
+    save_change,
+    unpack_changes,
+)
+from tangleway.node.operators.invitation import Invitation, broker_place, with_login
+from tangleway.node.protocol import OPERATORS_MAX, OperatorAddress
+
+SAVED_NETWORK = "network.json"
+
+CONNECT_S = 0.5
+"""How long a starting device leaves its own node before it asks the other operators. [s]"""
+
+TROUBLE_INTERVAL_S = 2.0
+"""Interval for asking the operators while the node or the broker does not answer. [s]"""
+
+CALM_INTERVAL_S = 60.0
+"""The same interval otherwise: a replaced node may still run. [s]"""
+
+ANSWER_TIMEOUT_S = 3.0
+"""How long an operator may take to deliver its changes. [s]"""
+
+
+class SavedNetwork(msgspec.Struct, frozen=True, kw_only=True):
+    """What a device or validator has learned about its network."""
+
+    node_key: str = ""
+    """The key of the node that has reported this, hexadecimal."""
+    ordering: OperatorAddress | None = None
+    """That node's operator."""
+    operators: tuple[OperatorAddress, ...] = ()
+    changes: bytes = b""
+    """Changes of policy, from `pack_changes`."""
+    currency: str = ""
+
+    @classmethod
+    def read(cls, folder: Path) -> "SavedNetwork":
+        """Return what is saved in a folder; nothing if that is missing or damaged."""
+        try:
+            return msgspec.json.decode((folder / SAVED_NETWORK).read_bytes(), type=cls)
+        except (OSError, ValueError, msgspec.DecodeError):
+            return cls()
+
+    def save(self, folder: Path) -> None:
+        if self != self.read(folder):
+            write_whole(folder / SAVED_NETWORK, msgspec.json.encode(self))
+
+
+def joined_operators(*lists: Iterable[OperatorAddress]) -> tuple[OperatorAddress, ...]:
+    """Return each address once. Earlier ones stay, so a node cannot hide its successors."""
+    return tuple(dict.fromkeys(each for found in lists for each in found))[:OPERATORS_MAX]
+
+
+class NetworkFollower:
+    """Knows a network's current policy, node and broker.
+
+    Args:
+        policy_file: The policy that the device's owner trusts.
+        spare_folder: Where to save if the policy's folder is read-only.
+
+    Raises:
+        InputError: The policy is invalid.
+    """
+
+    def __init__(self, policy_file: Path, *, spare_folder: Path | None = None) -> None:
+        folder = policy_file.parent
+        self._folder = folder if os.access(folder, os.W_OK) else spare_folder or folder
+        self._trusted = self.policy = read_policy(policy_file)
+        self._followed: list[Note] = []
+        self._operators: tuple[OperatorAddress, ...] = ()
+        self._clients: list[Watcher] = []
+        self.ordering: OperatorAddress | None = None
+        """The operator of the current node, if it is known."""
+        self.on_change: list[Callable[[], None]] = []
+        """Called after each change of policy."""
+        self.is_broker_up: Callable[[], bool] = lambda: True
+        self.warn: Callable[[str], object] = lambda _: None
+
+        with suppress(TanglewayError):  # The node knows the addresses, too.
+            if invitation := Invitation.in_folder(folder):
+                self._operators = invitation.public_operators
+        saved = SavedNetwork.read(self._folder)
+        self._operators = joined_operators(self._operators, saved.operators)
+        policy, followed = follow_changes(self.policy, unpack_changes(saved.changes))
+        if policy.log.public_key.hex() == saved.node_key:  # Otherwise the owner's policy is newer.
+            self.policy, self._followed, self.ordering = policy, followed, saved.ordering
+
+    @property
+    def successor(self) -> OperatorAddress | None:
+        """The current operator, if its node has replaced the one in the policy file."""
+        return None if self.policy.log == self._trusted.log else self.ordering
+
+    def broker(self, url: str) -> str:
+        """Return the broker that replaces the one in a device's settings, or else that one."""
+        places = {broker_place(each.broker) for each in self._operators}
+        if self.successor is None or broker_place(url) not in places:  # A private broker stays.
+            return url
+        return with_login(self.successor, of=url).broker
+
+    @asynccontextmanager
+    async def leading(self, *clients: Watcher) -> AsyncIterator[None]:
+        """Keep open clients at the current node during a block. The first one asks the node."""
+        self._clients = list(clients)
+        if self._followed:
+            self._move_clients()
+        tasks = [asyncio.create_task(run()) for run in (self._ask_node, self._ask_operators)]
+        try:
+            yield
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.wait(tasks)
+
+    async def _ask_node(self) -> None:
+        """Learn from the node after each new connection, and at intervals."""
+        client, connections = self._clients[0], 0
+
+        def has_reconnected() -> bool:
+            return client.connections != connections
+
+        while True:
+            try:
+                await self._learn_from(client)
+            except UnavailableError:
+                await asyncio.sleep(TROUBLE_INTERVAL_S)
+                continue
+            except TanglewayError:
+                pass  # Nodes of earlier releases do not know the question.
+            connections = client.connections
+            await _pause(unless=has_reconnected)
+
+    async def _ask_operators(self) -> None:
+        client = self._clients[0]
+        await asyncio.sleep(CONNECT_S)
+        while True:
+            await asyncio.gather(
+                *map(self._ask_operator, self._operators),
+                _pause(unless=lambda: client.is_silent or not self.is_broker_up()),
+            )
+
+    async def _ask_operator(self, operator: OperatorAddress) -> None:
+        offered = await fetch_changes(operator.changes) if operator.changes else []
+        policy, _ = follow_changes(self.policy, offered, followed=self._followed)
+        if policy.log != self.policy.log:
+            with suppress(TanglewayError):
+                key = policy.log.public_key
+                async with Watcher(operator.node, node_key=key, timeout_s=ANSWER_TIMEOUT_S) as node:
+                    await self._learn_from(node, found_at=operator)
+
+    async def _learn_from(self, node: Watcher, *, found_at: OperatorAddress | None = None) -> None:
+        """Adopt a node's operators and changes, if the latest policy names that node."""
+        asked_key = node.node_key
+        operators, packed = await node.operators()
+        offered = unpack_changes(packed)
+        policy, followed = follow_changes(self.policy, offered, followed=self._followed)
+        if policy.log.public_key != asked_key:
+            return
+
+        added = followed[len(self._followed) :]
+        self.policy, self._followed = policy, followed
+        self.ordering = operators[0] if operators else found_at or self.ordering
+        self._operators = joined_operators(self._operators, operators)
+        if operators or added:
+            self._save(added)
+        if added:
+            self._move_clients()
+            for notify in self.on_change:
+                notify()
+
+    def _move_clients(self) -> None:
+        for client in self._clients:
+            client.follow(self.policy, self.successor.node if self.successor else None)
+
+    def _save(self, added: Sequence[Note]) -> None:
+        saved = SavedNetwork(
+            node_key=self.policy.log.public_key.hex(),
+            ordering=self.ordering,
+            operators=self._operators,
+            changes=pack_changes(self._followed),
+        )
+        try:
+            saved.save(self._folder)
+            for note in added:  # `receipt verify` looks for these files.
+                save_change(self._folder, note)
+        except (OSError, TanglewayError) as error:
+            self.warn(f"cannot save the network's operators ({error}): check {self._folder}")
+
+
+async def _pause(*, unless: Callable[[], bool]) -> None:
+    """Wait for the long interval, or only for the short one while a condition holds."""
+    for _ in range(round(CALM_INTERVAL_S / TROUBLE_INTERVAL_S)):
+        await asyncio.sleep(TROUBLE_INTERVAL_S)
+        if unless():
+            return
+
+
+async def fetch_changes(address: str) -> list[Note]:
+    """Return the changes of policy that an address serves; none if anything fails."""
+    message = b""
+    try:
+        place = urlsplit(address)
+        async with asyncio.timeout(ANSWER_TIMEOUT_S):
+            reader, writer = await asyncio.open_connection(place.hostname, place.port)
+            with closing(writer):
+                while part := await reader.read(PACKED_SIZE_MAX + 1 - len(message)):
+                    message += part
+    except (OSError, ValueError):
+        return []
+    return unpack_changes(message)
