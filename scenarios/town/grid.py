@@ -10,7 +10,7 @@ from typing import Annotated
 import msgspec
 
 from ledger_core.units import S_PER_DAY
-from tangleway.grid import QUARTERS_A_DAY
+from tangleway.capacity import QUARTERS_A_DAY
 from tangleway.runtime import Address, AgentSettings, Link, Name, Runtime, TopicKind
 
 STATION_ROLE, CONTROL_ROOM_ROLE = "station", "control_room"

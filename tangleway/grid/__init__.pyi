@@ -18,11 +18,6 @@ from .policy import (
     CapacityPricing as CapacityPricing,
     booking_tariff as booking_tariff,
 )
-from .quarters import (
-    QUARTER_S as QUARTER_S,
-    QUARTERS_A_DAY as QUARTERS_A_DAY,
-    QuarterClock as QuarterClock,
-)
 from .settings import (
     FeederSettings as FeederSettings,
     FeederSite as FeederSite,

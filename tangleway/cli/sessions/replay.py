@@ -17,10 +17,10 @@ from scenarios.replay import (
     write_replay,
 )
 from scenarios.reporting import check_report_file
+from tangleway.capacity import QUARTERS_A_DAY
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import provisional_amount
 from tangleway.cli.options import Json
-from tangleway.grid import QUARTERS_A_DAY
 from tangleway.records.past import (
     COLUMN_NAMES,
     DateOrder,

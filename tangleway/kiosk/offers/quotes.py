@@ -2,11 +2,15 @@
 
 import msgspec
 
-from ledger_core.units import S_PER_MINUTE, US_PER_S
+from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.negotiation import Service, Tariff
 
 FORM_US = 30 * S_PER_MINUTE * US_PER_S
 """How long a price on a page is valid. After that, visitors must load the page again. [µs]"""
+
+
+ROUNDING = 2
+"""How far the same price can differ in two schedules with different highest prices. [base units]"""
 
 
 class ShownPrice(msgspec.Struct, frozen=True, kw_only=True):
@@ -48,6 +52,11 @@ class ShownPrice(msgspec.Struct, frozen=True, kw_only=True):
     """Whether the car of `stay` has left, and this is the price that it still owes."""
     has_no_ticket: bool = False
     """Whether this is a lost ticket for the car that waits at the exit. `stay` is then a new id."""
+    ready_by_us: int = 0
+    """The visitor's choice of when the charge must be complete; 0 to charge at once. [µs since the
+    Unix epoch]"""
+    time_zone: str = ""
+    """The site's time zone, if its prices follow the clock."""
     is_estimate: bool = False
     """Always false, except in sales of earlier releases, which could show another place's price."""
     is_place_unknown: bool = False
@@ -74,12 +83,25 @@ def is_dearer(tariff: Tariff, shown: Tariff, *, may_shift: bool = False) -> bool
             ends. A price that begins at 18:00 applies after two hours to a car that came at 16:00,
             but after one hour to a car that came at 17:00.
     """
+    if schedules := [each.schedule for each in (shown, tariff) if each.schedule]:
+        # Compare each period of the day that was shown, a moment after it has begun.
+        from_us = max(each.starts_us[0] for each in schedules)
+        until_us = schedules[0].starts_us[0] + US_PER_DAY
+        starts_us = {at for each in schedules for at in each.starts_us if from_us <= at < until_us}
+        pairs = (
+            (tariff.at(at + US_PER_S), shown.at(at + US_PER_S)) for at in starts_us | {from_us}
+        )
+        return any(_exceeds(now, before, by=ROUNDING, may_shift=may_shift) for now, before in pairs)
+    return _exceeds(tariff, shown, by=0, may_shift=may_shift)
+
+
+def _exceeds(tariff: Tariff, shown: Tariff, *, by: int, may_shift: bool) -> bool:
     if len(tariff.elements) != len(shown.elements) or tariff.minimum > shown.minimum:
         return True
     for now, before in zip(tariff.elements, shown.elements, strict=True):
         may_differ: dict[str, object] = {"price": before.price}
         if may_shift:
             may_differ |= {"from_s": before.from_s, "until_s": before.until_s}
-        if now.price > before.price or msgspec.structs.replace(now, **may_differ) != before:
+        if now.price > before.price + by or msgspec.structs.replace(now, **may_differ) != before:
             return True
     return False

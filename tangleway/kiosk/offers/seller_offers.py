@@ -257,6 +257,7 @@ class SellerOffers:
             is_paid_later=offer.terms.is_paid_later,
             has_no_ticket=has_no_ticket,
             group=group,
+            time_zone=str(details.get("time_zone", "")),
         )
 
     async def service_of(self, seller: str) -> Service:
@@ -347,7 +348,11 @@ class SellerOffers:
             if quote.service is Service.CHARGE:
                 energy_wh = _energy_to_order_wh(quote, reserved)
                 order = msgspec.structs.replace(
-                    order, energy_wh=energy_wh, priced_at_us=quote.shown_us, may_rest=True
+                    order,
+                    energy_wh=energy_wh,
+                    priced_at_us=quote.shown_us,
+                    ready_by_us=quote.ready_by_us,
+                    may_rest=True,
                 )
             elif quote.is_open_ended:
                 order = _open_ended(order)

@@ -10,7 +10,7 @@ import openpyxl
 import structlog
 
 from charger_agent.power.energy_prices import DayAheadPrices
-from tangleway.grid import QuarterClock
+from tangleway.capacity import QuarterClock
 from tangleway.runtime import ClockSettings, ManualClock
 
 STORY = ClockSettings(speed=60)
