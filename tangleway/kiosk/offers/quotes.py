@@ -1,9 +1,12 @@
 """The offer that a visitor has seen before a purchase: price and place, and the car there."""
 
+import datetime as dt
+
 import msgspec
 
 from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
 from tangleway.negotiation import Service, Tariff
+from tangleway.runtime.accounts import zone_named
 
 FORM_US = 30 * S_PER_MINUTE * US_PER_S
 """How long a price on a page is valid. After that, visitors must load the page again. [µs]"""
@@ -66,6 +69,14 @@ class ShownPrice(msgspec.Struct, frozen=True, kw_only=True):
     def is_open_ended(self) -> bool:
         """Whether this is a new stay of any length, whose rest is paid at the exit."""
         return self.service is Service.PARK and not (self.time_s or self.stay)
+
+    @property
+    def zone(self) -> dt.tzinfo | None:
+        """The site's time zone; None for the kiosk's own, if it is unknown."""
+        try:
+            return zone_named(self.time_zone)
+        except ValueError:
+            return None
 
     @property
     def outlet(self) -> str:

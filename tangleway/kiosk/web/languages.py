@@ -208,9 +208,9 @@ class Wording:
     def date(self, moment: dt.datetime) -> str:
         return format_date(moment, "long", locale=self._locale)
 
-    def time_of_day(self, at_us: int) -> str:
-        """Return hour and minute in the kiosk's time zone. [µs since the Unix epoch]"""
-        moment = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone()
+    def time_of_day(self, at_us: int, zone: dt.tzinfo | None = None) -> str:
+        """Return hour and minute, by default in the kiosk's time zone. [µs since the Unix epoch]"""
+        moment = dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone(zone)
         return format_time(moment, "short", locale=self._locale)
 
     def day_and_time(self, at_us: int) -> str:

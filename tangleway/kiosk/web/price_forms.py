@@ -11,6 +11,7 @@ from ledger_core.units import US_PER_S, ceil_div
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.web.bank_pages import BankForm, BankPages
+from tangleway.kiosk.web.coming_day import coming_day
 from tangleway.kiosk.web.forms import Seal
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.price_texts import price_texts
@@ -87,10 +88,13 @@ class PriceForms:
             at_most = at_most // CENT * CENT or at_most  # Less than a hundredth stays as it is.
 
         quote = replace(quote, at_most=at_most, by_cable=is_charge)
-        tariff = replace(quote.tariff, minimum=ceil_div(quote.tariff.minimum, CENT) * CENT)
+        now_us, minimum = self._kiosk.now_us(), ceil_div(quote.tariff.minimum, CENT) * CENT
+        tariff = replace(quote.tariff, minimum=minimum)
+        day = coming_day(quote, words, now_us=now_us) if tariff.schedule else None
         return {
             "quote": quote,
-            "prices": price_texts(tariff, quote.service, words),
+            "prices": price_texts(tariff.at(now_us), quote.service, words, changes=bool(day)),
+            "day": day,
             "due": due_of(quote) if quote.stay else 0,
             "balance": balance,
             "seal": self._seal_new_sale(quote, phone),

@@ -15,10 +15,20 @@ STEP_SHOWN_S = 60
 
 
 @lru_cache  # All outlets of a site usually have the same tariff.
-def price_texts(tariff: Tariff, service: Service, words: Wording) -> tuple[str, ...]:
-    """Return a line for each price of a tariff, the main one first."""
+def price_texts(
+    tariff: Tariff, service: Service, words: Wording, *, changes: bool = False
+) -> tuple[str, ...]:
+    """Return a line for each price of a tariff, the main one first.
+
+    Args:
+        changes: Whether the price of energy changes later, so that even 0 is shown.
+    """
     elements = sorted(
-        (each for each in tariff.elements if each.price),
+        (
+            each
+            for each in tariff.elements
+            if each.price or (changes and each.kind is ElementKind.ENERGY)
+        ),
         key=lambda each: ORDER.index(each.kind) if each.kind in ORDER else len(ORDER),
     )
     lines = [_with_conditions(each, service, words) for each in elements]
@@ -40,6 +50,12 @@ def rate_text(kind: ElementKind, price: int, words: Wording) -> str:
     if kind is ElementKind.ENERGY:
         return f"{text}/kWh" if words.currency else words.gettext("%(price)s a kWh", price=text)
     return f"{text}/h" if words.currency else words.gettext("%(price)s an hour", price=text)
+
+
+def present_rate(tariff: Tariff, at_us: int, words: Wording) -> str:
+    """Return what a kWh costs at a time, if that price changes; otherwise an empty text."""
+    price = tariff.at(at_us).price(ElementKind.ENERGY)
+    return rate_text(ElementKind.ENERGY, price, words) if tariff.schedule else ""
 
 
 def _with_conditions(element: Element, service: Service, words: Wording) -> str:

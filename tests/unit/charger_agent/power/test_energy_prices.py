@@ -37,6 +37,7 @@ async def test_a_file_of_western_windows_is_read_and_each_damage_told(tmp_path: 
     """Spreadsheets save it so; a file that was renewed and is damaged again is told again."""
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     good = "Time;Price €/kWh\n2024-01-01 00:00;0,3\n2024-01-01 01:00;0,2\n".encode("cp1252")
+    path.write_bytes(good)
     with structlog.testing.capture_logs() as told:
         prices = DayAheadPrices(path, QuarterClock(clock, STORY), structlog.get_logger())
         for changed_s, content in enumerate((good, b"nothing", good, b"nothing")):
@@ -79,10 +80,10 @@ async def test_what_is_assumed_of_a_file_is_told_once(tmp_path: Path) -> None:
     """Whoever renews it each day sees that only one area counts."""
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     areas = [f"2024-01-01 0{hour}:00;{area};{price}" for hour in (0, 1) for area, price in AREAS]
+    path.write_text("\n".join(["Time;Area;EUR/MWh", *areas]))
     with structlog.testing.capture_logs() as told:
         prices = DayAheadPrices(path, QuarterClock(clock, STORY), structlog.get_logger())
         for changed_s in (1, 2):
-            path.write_text("\n".join(["Time;Area;EUR/MWh", *areas]))
             os.utime(path, (changed_s, changed_s))
             assert prices.ahead()[0] == 0.05
     [warning] = told
