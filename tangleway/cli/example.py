@@ -118,6 +118,11 @@ EXAMPLES = {
         "When it asks for the cable, type `plug 11000` into the first terminal: this plugs the"
         " car in.",
     ),
+    "javascript_car": Example(
+        "car in JavaScript, which pays and verifies receipts",
+        (SITE, f"npm install && {CARD} && node buy.mjs card.toml site --wh 50"),
+        "It needs Node.js 20. Its README.md says how to pay a toll, and to verify a receipt.",
+    ),
     "scenarios": Example(
         "set of Python scripts that simulate a town, buy and sell",
         (),
@@ -191,7 +196,9 @@ def _copy(source: Path, folder: Path) -> None:
         InputError: The folder exists, or cannot be written.
     """
     try:
-        shutil.copytree(source, folder, ignore=shutil.ignore_patterns("__pycache__"))
+        shutil.copytree(
+            source, folder, ignore=shutil.ignore_patterns("__pycache__", "node_modules")
+        )
     except FileExistsError as error:
         raise InputError(f"{folder} exists: name another folder with --to") from error
     except OSError as error:

@@ -45,10 +45,10 @@ LEDGER_LINES: dict[str, list[Move]] = {
 """What the example's lines with the ledger mean to the two sides."""
 
 
-def rows(heading: str) -> dict[str, list[str]]:
+def rows(heading: str, text: str = TEXT) -> dict[str, list[str]]:
     """Return the rows of the table that begins with a heading, by the name in their first cell."""
     head = f"| {heading} "
-    table = TEXT[TEXT.index(head) :].split("\n\n")[0].splitlines()[2:]
+    table = text[text.index(head) :].split("\n\n")[0].splitlines()[2:]
     told = [cells(row) for row in table if row.startswith("|")]
     return {cell[0].strip("`"): cell[1:] for cell in told}
 
@@ -89,7 +89,8 @@ def test_the_envelope_is_documented() -> None:
 
 def test_elements_are_documented() -> None:
     """The table has each kind of element."""
-    assert list(rows("element")) == [str(kind) for kind in ElementKind]
+    page = (ROOT / "docs/formats/tariff-format.md").read_text("utf-8")
+    assert list(rows("element", page)) == [str(kind) for kind in ElementKind]
 
 
 def test_limits_are_documented() -> None:

@@ -54,6 +54,9 @@ FRIDAY_18_US = 1_800_036_000 * 10**6
 EURO = Currency("EUR")
 PROTOCOLS = {"ocpp16": "ocpp1.6", "ocpp201": "ocpp2.0.1", "ocpp21": "ocpp2.1"}
 
+ALWAYS_OVER_OCPP21 = ("test_back_end", "test_cards", "test_paying")
+"""Other visits take too long with each frame checked, so over OCPP 2.1 they are marked `slow`."""
+
 
 def visit(*, usual, drivers=tuple(PROTOCOLS)):
     """Turn `async def test_…(site, …)` into a heavy test that is played with each OCPP version.
@@ -64,8 +67,14 @@ def visit(*, usual, drivers=tuple(PROTOCOLS)):
     """
 
     def as_test(story):
+        is_long = story.__module__.rpartition(".")[2] not in ALWAYS_OVER_OCPP21
+        versions = [
+            pytest.param(each, marks=pytest.mark.slow) if each == "ocpp21" and is_long else each
+            for each in drivers
+        ]
+
         @pytest.mark.heavy
-        @pytest.mark.parametrize("ocpp", drivers)
+        @pytest.mark.parametrize("ocpp", versions)
         def test(ocpp, **cases):
             with asyncio.Runner(loop_factory=SkippingLoop) as runner:
                 site = runner.run(_play(partial(story, **cases), ocpp))

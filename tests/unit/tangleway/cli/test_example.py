@@ -25,7 +25,7 @@ def test_an_example_is_copied_with_its_commands(
         assert command in said
         for part in command.split(" && "):
             program, *words = shlex.split(part)
-            assert program == "python" or words[0] in VERBS
+            assert program in {"python", "node", "npm"} or words[0] in VERBS
             if words[0] in AGENT_PROGRAMS:
                 monkeypatch.syspath_prepend(tmp_path / name)
                 site = load(tmp_path / name / words[1], settings_class(words[0]))
