@@ -13,12 +13,7 @@ from typing import Self
 
 import msgspec
 
-LOOKALIKES = str.maketrans("OQIBSZÄÖÜ", "001852A0U")
-"""Replaces each character that cameras confuse with another one."""
-
-LENGTHS = range(3, 17)
-"""The numbers of letters and digits that a plate can have. Shorter texts are mostly parts of a
-plate, and would resemble too many others."""
+from tangleway.basics.plate_text import plate_letters
 
 HASH_SIZE = 8
 """Enough that no two plates in a car park have the same hash by chance. [bytes]"""
@@ -35,8 +30,7 @@ class Plate(msgspec.Struct, frozen=True, kw_only=True):
     @classmethod
     def of_text(cls, text: str, *, key: bytes) -> Self | None:
         """Return the plate that a camera has read; None if the text cannot be a plate."""
-        letters = "".join(filter(str.isalnum, text)).upper().translate(LOOKALIKES)
-        if len(letters) not in LENGTHS:
+        if not (letters := plate_letters(text)):
             return None
 
         def hashed(part: str) -> bytes:

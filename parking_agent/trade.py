@@ -22,10 +22,11 @@ three kinds of dialogues:
 
 from contextlib import suppress
 
+from parking_agent.barrier_requests import BarrierRequests
 from parking_agent.barriers import simulate_arrival, simulate_departure
 from parking_agent.bays import ParkingVisit, Stay
 from parking_agent.errors import PassbackError, SiteClosedError
-from parking_agent.parking_offers import WAY_OUT_S, ParkingOffers
+from parking_agent.parking_offers import WAY_OUT_S
 from parking_agent.plates import Plate
 from parking_agent.policy import priced_s
 from parking_agent.stays import LEAVES_FREELY, NO_BAY, Debt, ParkedCar, may_leave
@@ -52,7 +53,7 @@ from tangleway.runtime import (
 )
 
 
-class ParkingTrade(ParkingOffers):
+class ParkingTrade(BarrierRequests):
     """The seller backend of a car park: makes its offers, and controls its bays and barriers.
 
     Args:
@@ -374,16 +375,30 @@ class ParkingTrade(ParkingOffers):
 
         Raises:
             DriverSilentError: The car never entered.
-            DeliveryOverError: Staff have let the car out.
+            DeliveryOverError: Staff have let the car out, or the exit's camera sees it.
         """
         visit = self._visit_of(terms)
         if visit.is_late_payment:
             return self._reading(visit, at_s=self._clock.story_s())
         if visit.is_opened and not visit.parked.is_out:
+            self._end_at_exit(visit)
             await self._access.note_served(visit.parked.bay, terms.buyer)
         if visit.parked.ticket is not None and terms.limits.time_s_max > WAY_OUT_S:
             await self._turn_ticket_into_stay(visit)
         return self._reading(visit, at_s=self._clock.story_s())
+
+    def _end_at_exit(self, visit: ParkingVisit) -> None:
+        """End the agreement of a car that pays by itself, once the exit's camera sees it.
+
+        Underground, the car has no position from which its agent could tell.
+        """
+        memory = visit.memory
+        if memory is None or memory.call is None or (car := memory.call.car) is None:
+            return
+        relies_on_camera = car.is_at_barrier or car.plate_checksum is not None
+        if relies_on_camera and memory.vouched and self._is_seen_at_exit(visit.parked):
+            memory.leaves = True
+            raise DeliveryOverError("the car is at the exit", why=StopReason.CABLE)
 
     async def _turn_ticket_into_stay(self, visit: ParkingVisit) -> None:
         """Record an unknown car that stays on as a car inside, once it has signed for its debt."""

@@ -127,21 +127,35 @@ class WayIn:
         has_had_one = parked.has_second_entry or parked.stay in self._opening_again
         return is_inside and is_recent and not has_had_one
 
-    async def open_again(self, parked: ParkedCar) -> bool:
+    async def open_again(self, parked: ParkedCar, *, is_checked: bool = False) -> bool:
         """Open the entry once more for a stay; return whether a second car may have entered.
 
         If not, its driver can ask again.
+
+        Args:
+            is_checked: Whether the first car has the checksum that the request names.
         """
         if not self.may_open_again(parked):
             return False
         self._opening_again.add(parked.stay)
         try:
+            if is_checked and await self._open_for_same_car(parked):
+                return False
             return await self._open_for_waiting_car(parked)
         except DriverError as error:
             self._ports.log.warning("the entry does not open again", reason=str(error))
             return False
         finally:
             self._opening_again.discard(parked.stay)
+
+    async def _open_for_same_car(self, parked: ParkedCar) -> bool:
+        """Open the entry if a stay's own car has not left it, as in a jam; return whether so."""
+        for sighting in self._cameras.sightings():
+            if sighting.served is not None and sighting.served == parked.plate:
+                await self._open_entry(sighting.lane)
+                self._cameras.note_opening(sighting.lane, sighting.served)
+                return True
+        return False
 
     async def _open_for_waiting_car(self, parked: ParkedCar) -> bool:
         if await detects_no_vehicle(self._entry, self._ports.clock):

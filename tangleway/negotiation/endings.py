@@ -47,7 +47,7 @@ class Ending(StrEnum):
     PAYS_LATER = "pays_later"
     """The car park opens its exit for a promise to pay, because the ledger is offline."""
     ENTRY_OPENS = "entry_opens"
-    """The car park opens its entry again for a car that has a stay, but is still outside."""
+    """An entry or a toll gate opens again for a car that has paid, but is still before it."""
     OTHER_PLACE = "other_place"
     """The offer was not for the place that the buyer has named."""
     PLACE_TAKEN = "place_taken"
@@ -73,6 +73,16 @@ BY_CODE = {
     StopReason.MESSAGES: Ending.USED_UP,
 }
 """The meaning of each code with which a seller ends a delivery."""
+
+
+class Opening(StrEnum):
+    """A barrier's answer to a request that needs no offer. Its value is the sentence sent."""
+
+    ENTRY = ENTRY_OPENS
+    """An entry or a toll gate opens a second time."""
+    EXIT = WAY_IS_FREE
+    EXIT_ON_PROMISE = PAY_LATER
+
 
 BY_ANSWER = {
     WAY_IS_FREE: Ending.EXIT_IS_FREE,

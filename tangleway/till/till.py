@@ -278,7 +278,7 @@ class TillAgent:
             details["change"] = self._change
             details["change_key"] = self._public_key_hex(issue, is_change=True)
         await self._runtime.discovery.advertise(
-            endpoint=endpoint,
+            endpoint=self._settings.public_endpoint or endpoint,
             services=(),
             position_m=self._settings.position_m,
             details=details,

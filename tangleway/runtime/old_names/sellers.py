@@ -9,6 +9,9 @@ from tangleway.runtime.sessions.trade import BaseSeller, DeliveryState, SeenCar
 
 _USUAL = ("open", "close", "reserve", "restore", "arrived", "pause", "end", "free")
 
+_AT_BARRIERS = ("why_not_at_barrier", "serve_at_barrier")
+"""A program's wrapper around a car park of ours passes these on, too."""
+
 _FLAGS = {
     "has_places": "claim",
     "starts_after_payment": "opening",
@@ -58,7 +61,7 @@ class _ReleasedSeller(BaseSeller):
 
     def __init__(self, trade: SellerBackend) -> None:
         self._trade = trade
-        self._members = {name for name in _USUAL if _has(trade, name)}
+        self._members = {name for name in (*_USUAL, *_AT_BARRIERS) if _has(trade, name)}
         for names in OPTIONAL.values():
             if all(_has(trade, name) for name in names):
                 self._members.update(names)

@@ -19,6 +19,11 @@ DAY_S = 86_400 / SPEED
 """A day of the story. [real s]"""
 
 
+def answer_of(trade: ParkingTrade, memory: Memory) -> Terms | str:
+    """Return what a request gets: an opening, an offer or a refusal."""
+    return trade.serve_at_barrier(memory, memory.call) or trade.quote(memory, memory.call, None)
+
+
 class Park:
     """A trade, its clock, and dialogues with it."""
 
@@ -117,7 +122,7 @@ class SensedPark(Park):
         """Return the answer to a request from the account of earlier terms."""
         memory = memory_of(Service.PARK, needs, number)
         memory.partner, memory.call = terms.buyer, Cfp(service=Service.PARK, needs=needs, stay=stay)
-        answer = self.trade.quote(memory, memory.call, None)
+        answer = answer_of(self.trade, memory)
         await settle()
         if isinstance(answer, str):
             return answer

@@ -21,7 +21,7 @@ from tangleway.runtime import DriverSilentError, MemoryJournal
 from tests.support.parking.camera_park import ANNA, BARRIER, BEN, CAMERA, CARL, UNREAD, CameraPark
 from tests.support.parking.loop_gate import LOOP_GATE
 from tests.support.parking.park_bench import DAY_S
-from tests.support.town.shops import HOUR_PRICE, car_park, gate
+from tests.support.town.shops import HOUR_PRICE, car_park
 
 
 @pytest.fixture
@@ -510,5 +510,3 @@ def test_cameras_that_cannot_work_are_refused() -> None:
         car_park(entry=BARRIER, exit=BarrierSettings(driver=LOOP_GATE))
     with pytest.raises(InputError, match="'entry' has a camera but no vehicle sensor"):
         CameraPark(entry=BarrierSettings(camera=CAMERA))
-    with pytest.raises(ValueError, match="a toll gate reads no number plates"):
-        gate(gate=BARRIER)

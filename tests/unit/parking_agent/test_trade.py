@@ -320,7 +320,7 @@ async def test_a_driver_who_was_too_slow_gets_out(park: Park) -> None:
         assert await park.trade._exit.position() is Position.CLOSED
         memory = memory_of(Service.PARK, Needs(), number)
         memory.partner = terms.buyer
-        park.trade.quote(memory, Cfp(service=Service.PARK, needs=Needs(), stay=b""), None)
+        park.trade.serve_at_barrier(memory, Cfp(service=Service.PARK, needs=Needs(), stay=b""))
         await settle()
         positions.append(await park.exit_position())
         await park.story(60)

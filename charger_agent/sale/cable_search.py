@@ -1,0 +1,46 @@
+"""Finds the outlet of a car that knows only when it was plugged in."""
+
+from collections.abc import Iterable
+
+from charger_agent.site import Outlet
+from tangleway.negotiation import CarDetails, Cause, CodedReason
+from tangleway.runtime import PlaceAccess, PlaceState
+
+GUESSED_W_MAX = 23_000
+"""The strongest outlet at which a car may try one of several cables: 22 kW, however it is rounded.
+At a fast charger, two minutes for a stranger would cost too much. [W]"""
+
+NO_CABLE = CodedReason(
+    "no free cable was plugged in at that time: plug in again, or name the outlet", Cause.NO_CABLE
+)
+
+SEVERAL_CABLES = CodedReason(
+    "several cables were plugged in at that time: plug in again, or name the outlet",
+    Cause.OTHER_CAR_CAME,
+)
+
+
+def find_cable(
+    car: CarDetails, buyer: bytes, *, outlets: Iterable[Outlet], places: PlaceAccess
+) -> Outlet | str:
+    """Return the outlet with the newest unsold cable of a car's time span, or a refusal."""
+    assert car.plugged_s is not None, "the car searches"
+    shortest_s, longest_s = car.plugged_s
+    unsold = [
+        each
+        for each in outlets
+        if (age_s := places.present_s(each.name)) is not None
+        and shortest_s <= age_s <= longest_s
+        and each.name not in car.tried
+        and (each.state is PlaceState.FREE or places.yields(each))
+        and places.is_open_to(each, buyer)
+    ]
+    candidates = [each for each in unsold if not places.has_other_payer(each.name, buyer)]
+    if car.proves_cable:  # Another car's agent may have tried this car's cable.
+        candidates = candidates or unsold
+    if not candidates:
+        return NO_CABLE
+
+    newest = min(candidates, key=lambda each: places.present_s(each.name) or 0)
+    may_guess = car.proves_cable and newest.power_w_max <= GUESSED_W_MAX
+    return newest if may_guess or len(candidates) == 1 else SEVERAL_CABLES

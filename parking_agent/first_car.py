@@ -1,0 +1,78 @@
+"""Whether a car that asks by its position is really the first one at a barrier.
+
+A position is too rough to tell the cars of a queue apart. So the barrier's sensor says whether a
+car is there at all, and its camera which one. Without working devices, the car is believed.
+"""
+
+from collections.abc import Callable
+from contextlib import suppress
+
+from ledger_core.units import US_PER_S
+from parking_agent.barriers import vehicle_seen
+from parking_agent.cameras import Cameras, Sighting
+from parking_agent.drivers import GateDriver
+from tangleway.negotiation import CarDetails, Cause, CodedReason
+from tangleway.runtime import Clock
+
+LANE_IS_EMPTY = CodedReason("the barrier sees no car: drive up to it", Cause.NO_CAR_AT_BARRIER)
+
+NOT_FIRST = CodedReason("your car is not the first at the barrier: wait", Cause.IN_USE)
+
+SENSOR_TIMEOUT_S = 0.25
+"""How long a request waits for the sensor; all other buyers wait, too. [real s]"""
+
+SENSOR_REST_S = 0.2
+"""Shortest pause between two such readings, so that requests cannot flood a device. [real s]"""
+
+SERVED_WAITS_S = 30
+"""How long after an opening nothing is sold for the car that it was for. In a jam, that car asks
+for the next opening sooner. [real s]"""
+
+
+class FirstCarCheck:
+    """Compares what cars say with the devices of one entry, exit or toll gate.
+
+    Args:
+        now_us: Returns the cameras' time. [µs since 1970]
+    """
+
+    def __init__(
+        self, gate: GateDriver, cameras: Cameras, *, clock: Clock, now_us: Callable[[], int]
+    ) -> None:
+        self._gate = gate
+        self._cameras = cameras
+        self._clock = clock
+        self._now_us = now_us
+        self._is_empty = False
+        self._read_us = 0
+
+    async def refusal(self, car: CarDetails, *, has_paid: bool) -> str:
+        """Return why a car is not served now; empty if it may be the first one."""
+        await self._read_sensor()
+        if not car.is_at_barrier:
+            return ""
+        if self._is_empty and not self._cameras.ignores_sensors:
+            return LANE_IS_EMPTY
+        if not self._cameras.are_working:
+            return ""
+
+        sightings = self._cameras.sightings() or [Sighting()]
+        if car.plate_checksum is not None:
+            may_be_first = any(each.checksum == car.plate_checksum for each in sightings)
+        else:
+            may_be_first = has_paid or not all(map(self._was_just_served, sightings))
+        return "" if may_be_first else NOT_FIRST
+
+    def _was_just_served(self, sighting: Sighting) -> bool:
+        is_recent = self._now_us() < sighting.since_us + SERVED_WAITS_S * US_PER_S
+        return sighting.served is not None and is_recent
+
+    async def _read_sensor(self) -> None:
+        if abs(self._now_us() - self._read_us) < SENSOR_REST_S * US_PER_S:
+            return
+        self._is_empty = False
+        with suppress(TimeoutError):
+            async with self._clock.timeout(SENSOR_TIMEOUT_S):
+                self._is_empty = await vehicle_seen(self._gate) is False
+                await self._cameras.look()
+        self._read_us = self._now_us()

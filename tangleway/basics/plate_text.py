@@ -1,0 +1,21 @@
+"""The text of a number plate, as cars and cameras compare it."""
+
+from zlib import crc32
+
+LOOKALIKES = str.maketrans("OQIBSZÄÖÜ", "001852A0U")
+"""Replaces each character that cameras confuse with another one."""
+
+LENGTHS = range(3, 17)
+"""The numbers of letters and digits that a plate can have. Shorter texts are mostly parts of a
+plate, and would resemble too many others."""
+
+
+def plate_letters(text: str) -> str:
+    """Return a plate's letters and digits; empty if the text cannot be a plate."""
+    letters = "".join(filter(str.isalnum, text)).upper().translate(LOOKALIKES)
+    return letters if len(letters) in LENGTHS else ""
+
+
+def plate_checksum(text: str) -> int:
+    """Return one byte that tells the cars of a queue apart, but identifies none of them."""
+    return crc32(plate_letters(text).encode()) % 256
