@@ -3,7 +3,8 @@
 import datetime as dt
 import re
 
-US_PER_S = 1_000_000
+from ledger_core import InputError
+from ledger_core.units import US_PER_S
 
 
 def next_time_us(
@@ -15,7 +16,7 @@ def next_time_us(
         zone: The time zone of a time that names none; by default the machine's.
 
     Raises:
-        ValueError: It is no time, or its date has passed.
+        InputError: It is no time, or its date has passed.
 
     >>> next_time_us("7:00", after_us=8 * 3600 * US_PER_S, zone=dt.UTC) / US_PER_S / 3600
     31.0
@@ -28,11 +29,11 @@ def next_time_us(
         today = dt.datetime.fromtimestamp(after_us / US_PER_S, zone).date()
         moments = [dt.datetime.combine(today + dt.timedelta(days), given, zone) for days in (0, 1)]
     else:
-        raise ValueError(f"{when!r} is no time: write it like 07:00")  # noqa: TRY004
+        raise InputError(f"{when!r} is no time: write it like 07:00")
     for moment in moments:
         if (at_us := round(moment.timestamp() * US_PER_S)) > after_us:
             return at_us
-    raise ValueError(f"{when} has passed: give a later time")
+    raise InputError(f"{when} has passed: give a later time")
 
 
 def _parsed(text: str) -> dt.time | dt.datetime | None:

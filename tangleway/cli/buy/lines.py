@@ -1,11 +1,12 @@
 """The output of `tangleway buy`: sellers, offers, progress and results."""
 
+import datetime as dt
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
 from ledger_core import currency_in_use, format_cost, format_price
-from ledger_core.units import S_PER_MINUTE, ceil_div
+from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S, ceil_div
 from tangleway.basics.text_table import table_lines
 from tangleway.buying import (
     KEY_DIGITS,
@@ -19,6 +20,9 @@ from tangleway.negotiation import SERVICES, Service
 from tangleway.runtime import Advert
 
 WH_PER_KWH = 1_000
+
+PRICES_IN_LINE = 4
+"""How many of the coming prices share a line: an hour, if they change each quarter."""
 
 PLACE_WORDS = {Service.CHARGE: "outlet", Service.PARK: "bay", Service.TOLL: "gate"}
 """The word for a place, by service."""
@@ -76,7 +80,7 @@ def offer_line(offer: PricedOffer) -> str:
     if not terms.service.on_hold:
         return f"{place}: {format_cost(terms.limits.amount_max)}."
     about = "up to" if offer.is_limited_by_money else "about"
-    prices = ", ".join(price_lines(terms.tariff))
+    prices = ", ".join(price_lines(terms.tariff.at(offer.asked_at_us)))
     advice = {Service.CHARGE: " Plug in now.", Service.PARK: " Drive in; Ctrl+C lets you out."}
     if offer.plugged_in_s is not None:
         advice = {}
@@ -84,6 +88,22 @@ def offer_line(offer: PricedOffer) -> str:
         advice = {Service.PARK: " Ctrl+C lets you out."}
     total = f"{about} {format_cost(offer.expected)}."
     return f"{place}: {prices}, {total}{advice.get(terms.service, '')}"
+
+
+def offer_lines(offer: PricedOffer) -> list[str]:
+    """Return an offer, and the prices of the coming day if they change."""
+    prices = offer.terms.tariff.kwh_prices(offer.asked_at_us, offer.asked_at_us + US_PER_DAY)
+    if len(prices) == 1:
+        return [offer_line(offer)]
+    currency = currency_in_use()
+    cells = [f"  {_time(at_us)} {currency.price_digits(price):8}" for at_us, price in prices]
+    rows = (cells[at : at + PRICES_IN_LINE] for at in range(0, len(cells), PRICES_IN_LINE))
+    heading = f"Each kWh costs the price of its time, in {currency.unit}:"
+    return [heading, *("".join(row).rstrip() for row in rows), offer_line(offer)]
+
+
+def _time(at_us: int) -> str:
+    return f"{dt.datetime.fromtimestamp(at_us // US_PER_S, dt.UTC).astimezone():%H:%M}"
 
 
 def progress_line(progress: PurchaseProgress, service: Service) -> str:
@@ -94,6 +114,8 @@ def progress_line(progress: PurchaseProgress, service: Service) -> str:
     energy = f"{progress.energy_wh / WH_PER_KWH:.1f} kWh"
     if progress.obstacle:
         return f"  {energy}   {cost}   waiting: {progress.obstacle}"
+    if progress.waits_until_us:
+        return f"  {energy}   {cost}   starts at about {_time(progress.waits_until_us)}"
     left = "" if progress.left_s is None else f"   {duration(progress.left_s)} left"
     return f"  {energy}   {cost}   {progress.power_w / WH_PER_KWH:.1f} kW{left}"
 

@@ -7,7 +7,10 @@ import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 
+from msgspec.structs import replace
+
 from ledger_core import InputError, RefusedError, UnavailableError
+from ledger_core.units import US_PER_DAY
 from tangleway.basics.platforms import HANGUP_SIGNALS
 from tangleway.buying import (
     CardBuyer,
@@ -20,11 +23,11 @@ from tangleway.buying import (
     Visit,
 )
 from tangleway.cli.buy.left import left_question, report_left
-from tangleway.cli.buy.lines import duration, offer_line, progress_line
+from tangleway.cli.buy.lines import duration, offer_lines, progress_line
 from tangleway.cli.elapsed_notice import elapsed_notice
 from tangleway.cli.lines import remark
 from tangleway.cli.typed_lines import TypedLines
-from tangleway.negotiation import Service
+from tangleway.negotiation import CarDetails, Service
 from tangleway.scripting.checkout import PurchaseLoop
 
 PROOF_S = 60.0
@@ -52,6 +55,8 @@ class Checkout(PurchaseLoop):
     """
 
     def __init__(self, buyer: CardBuyer, order: PurchaseOrder, *, is_sure: bool) -> None:
+        if order.ready_by_us and sys.stdin.isatty() and not is_sure:
+            order = replace(order, car=CarDetails(proves_cable=True))
         super().__init__(buyer, order)
         self._is_sure = is_sure
         self._needs_proof = False
@@ -74,7 +79,7 @@ class Checkout(PurchaseLoop):
         if offer.has_unknown_car and not self._is_sure:
             offer = await self._confirm_car(offer, visit)
         else:
-            remark(offer_line(offer))
+            remark(*offer_lines(offer))
         return await self._buyer.buy(offer, visit=visit)
 
     async def _buy_rest(self, visit: Visit) -> RunningPurchase | None:
@@ -117,6 +122,8 @@ class Checkout(PurchaseLoop):
         async with stopped_by_signals(purchase, signals):
             if self._needs_proof and service is Service.CHARGE:
                 await self._confirm_or_stop_charging(purchase)
+            if self._order.ready_by_us:
+                purchase.prove_cable()
             await show(purchase, service)
             result = await purchase.result()
         self._needs_proof = self._needs_proof and not visit.energy_wh
@@ -137,7 +144,7 @@ class Checkout(PurchaseLoop):
                 car = f"A car has been on {place} for {since}"
             if not sys.stdin.isatty():
                 raise InputError(f"{car}: add --yes if that car is yours")
-            remark(offer_line(offer))
+            remark(*offer_lines(offer))
             if not await ask_yes_or_no(f"{car}. Is it yours? [y/N] ", usual=False):
                 raise OfferRefusedError("nothing was bought: name the outlet where your car is")
 
@@ -145,7 +152,7 @@ class Checkout(PurchaseLoop):
             is_same_car = offer.terms.place == seen.terms.place and (
                 (offer.plugged_in_s or 0) >= (seen.plugged_in_s or 0)
             )
-            if is_same_car and offer.terms.tariff == seen.terms.tariff:
+            if is_same_car and _has_same_prices(offer, seen):
                 return offer
             remark("The price has changed." if is_same_car else "Another car has arrived.")
 
@@ -168,6 +175,16 @@ class Checkout(PurchaseLoop):
             await purchase.stop("nobody confirmed that the right car is charging")
 
 
+def _has_same_prices(offer: PricedOffer, seen: PricedOffer) -> bool:
+    """Return whether an offer has the prices that the buyer has seen for the coming day."""
+    now_us, until_us = offer.asked_at_us, seen.asked_at_us + US_PER_DAY
+    new, old = (
+        (tariff.at(now_us), [price for _, price in tariff.kwh_prices(now_us, until_us)])
+        for tariff in (offer.terms.tariff, seen.terms.tariff)
+    )
+    return new == old
+
+
 async def show(purchase: RunningPurchase, service: Service) -> None:
     """Print the progress of a purchase until its delivery has ended."""
     is_terminal, next_s = sys.stderr.isatty(), 0.0
@@ -177,7 +194,8 @@ async def show(purchase: RunningPurchase, service: Service) -> None:
         if not progress.has_begun or not service.on_hold:
             continue
 
-        line, is_waiting = progress_line(progress, service), bool(progress.obstacle)
+        line = progress_line(progress, service)
+        is_waiting = bool(progress.obstacle or progress.waits_until_us)
         if is_terminal:
             line = line[: shutil.get_terminal_size().columns - 1]  # A wrapped line would scroll.
             remark(f"{line:{width}}", end="\r")

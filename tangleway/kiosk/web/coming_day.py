@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ledger_core import InputError
 from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
 from tangleway.basics.time_of_day import next_time_us
 from tangleway.kiosk.offers.quotes import ShownPrice
@@ -89,6 +90,6 @@ def with_ready_by(quote: ShownPrice, choice: str) -> ShownPrice:
         return quote
     try:
         ready_by_us = next_time_us(choice, after_us=quote.shown_us, zone=quote.zone)
-    except ValueError as error:
+    except InputError as error:
         raise OldFormError(Reason.OLD_PAGE) from error
     return replace(quote, ready_by_us=ready_by_us)
