@@ -79,6 +79,11 @@ class ParkingTrade(BarrierRequests):
         with suppress(DriverError):  # The exit is tried again.
             await self.free(memory.terms, memory.state)
 
+    def is_parked(self, dialogue: bytes) -> bool:
+        """Return whether a dialogue's car is inside, or has yet to pay for its way out."""
+        parked = self._stays.find(dialogue)
+        return parked is not None and bool(not parked.is_out or parked.promised or parked.billed_in)
+
     def restore(self, memory: Memory) -> None:
         """Keep the bay of a dialogue that a restart has interrupted.
 

@@ -38,8 +38,10 @@ from tangleway.cli.site_folder import (
     SiteStart,
     default_folder,
     is_site_folder,
+    last_folder,
     last_start,
     noted_folder,
+    require_folder,
     save_start,
     seller_key,
 )
@@ -126,11 +128,14 @@ def run_site(verb: str, configurations: Sequence[Path], *, data: Path | None) ->
 
     set_up_logging()
     try:
+        if last_folder(file) == folder.resolve():
+            require_folder(folder)
         _require_files(folder, key_file)
         _warn_of_other_sales(file, folder)
         settings = _trusting_kiosks_beside(settings, file)
         named_key = _check_named_key(settings, file, key_file)
         _create_files(folder, key_file)
+        remove_marker(folder)
         save_start(folder, SiteStart(verb=verb, settings_file=str(file), named_key=named_key))
         return asyncio.run(_run(settings, kind, key_file))
     except Exception as error:  # noqa: BLE001  (as in every agent's process; nothing is hidden)
@@ -188,7 +193,7 @@ def _usual_folder(verb: str, file: Path) -> Path:
     """
     name = os.environ.get("TANGLEWAY_NAME") or str(read_table(file).get("name"))
     default = default_folder(verb, name)
-    return default if default.exists() else noted_folder(file) or default
+    return default if default.exists() else last_folder(file) or default
 
 
 def _with_ledgers_currency(settings: AgentSettings, folder: Path) -> AgentSettings:

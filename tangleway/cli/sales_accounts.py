@@ -8,7 +8,7 @@ what the seller's account has received. Money of two networks is never added up.
 Add new columns at the end, so that those of earlier releases keep their positions: up to "session"
 in the table of sales, and up to "given back" in totals.
 
-A sale with an issued receipt has that receipt's tax rates, so a new rate changes no past month.
+Money that is on no document has lines of its own in the totals, and is on no member's bill.
 
 A `Currency` is false for plain tokens, which are neither rounded to cents nor have that line.
 """
@@ -16,68 +16,19 @@ A `Currency` is false for plain tokens, which are neither rounded to cents nor h
 import datetime as dt
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
-from typing import NamedTuple
 
 from ledger_core import TOKEN, TOKENS, Currency, currency_in_use
-from ledger_core.units import S_PER_HOUR, US_PER_DAY
+from ledger_core.units import S_PER_HOUR
 from tangleway.basics.workbooks import Cell, SalesTable
-from tangleway.cli.sold_sessions import SoldSessions
-from tangleway.kiosk.receipt_book import ReceiptBook, SaleDocument
+from tangleway.cli.movements import Movement
 from tangleway.negotiation import SERVICES, ElementKind
 from tangleway.records import RECEIPT_NUMBER_DIGITS, RecordSettings, TaxSettings, included_taxes
-from tangleway.runtime.accounts import BookedSale, SaleOrigin
 
 WH_PER_KWH = 1_000
 
 ROUNDING = "rounding"
 
-LATE_PAYMENT_US = 31 * US_PER_DAY
-"""How far the date of a receipt may be from its sale's, as after an outage. [µs]"""
-
 ORIGIN_HEAD = ("network", "seller", "currency")
-
-
-class Movement(NamedTuple):
-    """A sale or its refund, on the day on which it counts."""
-
-    sale: BookedSale
-    origin: SaleOrigin
-    began: dt.datetime
-    """In the site's time zone, like `ended`. A refund begins when it ends."""
-    ended: dt.datetime
-    is_refund: bool = False
-    site: str = ""
-    """The folder or the name of its seller, if the export has several."""
-    document: SaleDocument | None = None
-    """Its issued receipt or credit note; for a refund without one, the sale's receipt."""
-
-    @property
-    def running_number(self) -> int | str:
-        """The number of its receipt or credit note; empty if none was issued."""
-        is_own = self.document is not None and bool(self.document.refunded) == self.is_refund
-        return self.document.running_number if self.document and is_own else ""
-
-    @property
-    def kept(self) -> tuple[int, int]:
-        """What the seller keeps of the sale before and after this. [base units]"""
-        paid, refund = self.sale.paid, self.sale.refund
-        return (paid, paid - refund.amount) if self.is_refund and refund else (0, paid)
-
-    @property
-    def outlet(self) -> str:
-        """The outlet, bay or gate, after the site."""
-        bay = self.sale.terms.bay if self.sale.terms else ""
-        return ": ".join(dict.fromkeys(filter(None, (self.site, bay))))
-
-    @property
-    def time_s(self) -> int:
-        """How long the sale has used its place. [s]"""
-        return 0 if self.is_refund else self.quantity("s") or self.sale.stay_s
-
-    def quantity(self, unit: str) -> int:
-        """Return what was delivered in a unit."""
-        is_counted = not self.is_refund and SERVICES[self.sale.service].unit == unit
-        return self.sale.quantity if is_counted else 0
 
 
 PERIODS: dict[str, Callable[[Movement], str | dt.date]] = {
@@ -87,50 +38,6 @@ PERIODS: dict[str, Callable[[Movement], str | dt.date]] = {
     "outlet": lambda each: each.outlet,
 }
 """Ways to group movements for totals: each function returns the group of one."""
-
-
-def movements_of(
-    sessions: SoldSessions,
-    *,
-    has_folders: bool,
-    has_names: bool = False,
-    books: Sequence[ReceiptBook] = (),
-) -> list[Movement]:
-    """Return the sales and refunds of the exported days, oldest first.
-
-    Args:
-        has_folders: Whether to tell sellers apart by the folders of their journals.
-        has_names: Whether to tell them apart by their names instead.
-        books: Where the receipts of the sales may be.
-    """
-    days, times_us, found = sessions.days, sessions.days.times_us, list[Movement]()
-    issued = _documents_by_session(books, times_us)
-    for sale, origin, files, _ in sessions:
-        documents = issued.get(sale.dialogue) or [None]
-        folder = files.journal.absolute().parent.name if has_folders else ""
-        site = origin.seller if has_names else folder
-        if (sale.paid or sale.is_free) and sale.ended_us in times_us:
-            began, ended = days.local(sale.began_us), days.local(sale.ended_us)
-            found.append(Movement(sale, origin, began, ended, site=site, document=documents[0]))
-        if sale.refund and sale.refund.at_us in times_us:
-            paid = days.local(sale.refund.at_us)
-            refund = Movement(sale, origin, paid, paid, is_refund=True, site=site)
-            found.append(refund._replace(document=documents[-1]))
-    return sorted(found, key=lambda each: (each.ended.timestamp(), each.sale.dialogue))
-
-
-def _documents_by_session(
-    books: Sequence[ReceiptBook], times_us: range
-) -> dict[str, list[SaleDocument | None]]:
-    """Return the receipt and the credit notes of each session of a period."""
-    # A receipt is dated by the end of the delivery, and its sale by the payment, which is later.
-    around_us = range(times_us.start - LATE_PAYMENT_US, times_us.stop + LATE_PAYMENT_US)
-    found: dict[str, list[SaleDocument | None]] = {}
-    for book in books:
-        for document in book.with_dates(around_us):
-            for session in document.sessions:
-                found.setdefault(session, []).append(document)
-    return found
 
 
 class AccountTables:
@@ -175,7 +82,18 @@ class AccountTables:
 
     @property
     def sale_count(self) -> int:
-        return sum(not each.is_refund for each in self._movements)
+        return sum(each.is_sale for each in self._movements)
+
+    @property
+    def unbilled_count(self) -> int:
+        """The number of members' sales and refunds that wait for their documents."""
+        return sum(not each.document and _is_worth_a_cent(each) for each in self._on_account())
+
+    def _on_account(self) -> list[Movement]:
+        members = self.members
+        return [
+            each for each in self._movements if each.sale.dialogue in members and not each.other
+        ]
 
     def sales_table(self) -> SalesTable:
         """Return a row for each movement. Its "price" is that of a kWh, an hour or a passage."""
@@ -192,7 +110,8 @@ class AccountTables:
             return self._members_table()
         rows = []
         for name, group in _grouped(self._movements, PERIODS[by]):
-            rows.append(self._totals_row(name, group))
+            for other, part in _grouped(group, lambda each: each.other):
+                rows.append(self._totals_row(f"{other} {name}" if other else name, part))
             if by == "month" and group[0].origin.currency:
                 rows.append(self._rounding_row(f"{ROUNDING} {name}", group))
         if by != "month":
@@ -204,7 +123,9 @@ class AccountTables:
 
     def _members_table(self) -> SalesTable:
         """Return each member's totals of each month; the last column is the sum of the bill."""
-        on_account = [each for each in self._movements if each.sale.dialogue in self.members]
+        on_account = [
+            each for each in self._on_account() if each.document or not _is_worth_a_cent(each)
+        ]
         rows = []
         for month, of_month in _grouped(on_account, PERIODS["month"]):
             for name, group in _grouped(of_month, lambda each: self.members[each.sale.dialogue]):
@@ -223,26 +144,28 @@ class AccountTables:
 
     def _movement_row(self, each: Movement) -> tuple[Cell, ...]:
         sale, times = each.sale, (each.began, each.ended)
+        sessions = " ".join(each.document.sessions) if each.document else sale.dialogue
         offsets = dict.fromkeys(dt.timezone(time.utcoffset() or dt.timedelta()) for time in times)
         return (
             *(time.replace(microsecond=0, tzinfo=None) for time in times),
             *(each.site or each.origin.seller, sale.terms.place if sale.terms else ""),
             *(sale.service, *_quantities([each]), *_prices(each), *_payments([each])),
-            *(sale.buyer, sale.dialogue, sale.dialogue[:RECEIPT_NUMBER_DIGITS]),
-            "refund" if each.is_refund else "sale",
+            *(sale.buyer, sessions, sale.dialogue[:RECEIPT_NUMBER_DIGITS]),
+            each.kind,
             *(*self._tax_cells([each]), *_origin_cells([each]), " to ".join(map(str, offsets))),
-            each.running_number,
+            each.document.number if each.document else "",
         )
 
     def _totals_row(self, name: Cell, group: list[Movement]) -> tuple[Cell, ...]:
-        count = sum(not each.is_refund for each in group)
+        count = sum(each.is_sale for each in group)
         sums = (*_quantities(group), *_payments(group), *self._tax_cells(group))
         return name, count, *sums, *_origin_cells(group)
 
     def _rounding_row(self, name: Cell, group: list[Movement]) -> tuple[Cell, ...]:
         """Return how much more the ledger has moved than the receipts say."""
         currency = group[0].origin.currency
-        paid, refunded = _paid_and_refunded(group, TOKENS)
+        paid = sum(each.on_ledger for each in group if not each.is_refund)
+        refunded = sum(each.on_ledger for each in group if each.is_refund)
         cents_paid, cents_refunded = _paid_and_refunded(group, currency)
         more_paid = currency.round(paid) - cents_paid
         more_kept = currency.round(paid - refunded) - (cents_paid - cents_refunded)
@@ -258,7 +181,7 @@ class AccountTables:
 
         gross, taxes = 0, dict.fromkeys(self._taxes, 0)
         for each in group:
-            rates = self._taxes_of(each) if taxes else ()
+            rates = self._taxes_of(each) if taxes and not each.other else ()
             for sign, kept in zip((-1, 1), each.kept, strict=True):
                 value = currency.round(int(kept * price))
                 gross += sign * value
@@ -270,9 +193,11 @@ class AccountTables:
         return [_money_cell(each, currency) for each in sums]
 
     def _taxes_of(self, movement: Movement) -> tuple[TaxSettings, ...]:
-        """Return the rates on its receipt; today's if that was issued without the seller's data."""
-        document = movement.document
-        return document.tax_rates if document and document.has_sellers_data else self._usual_taxes
+        return self._usual_taxes if movement.taxes is None else movement.taxes
+
+
+def _is_worth_a_cent(movement: Movement) -> bool:
+    return any(_paid_and_refunded([movement], movement.origin.currency))
 
 
 def _tax_name(tax: TaxSettings) -> str:
@@ -308,7 +233,7 @@ def _payments(group: list[Movement]) -> list[Cell]:
 def _prices(each: Movement) -> tuple[Cell, Cell, Cell]:
     """Return the start fee, the unit price and the minimum price; a refund has none."""
     terms, about, currency = each.sale.terms, SERVICES[each.sale.service], each.origin.currency
-    if terms is None or each.is_refund:
+    if terms is None or not each.is_sale:
         return Decimal(0), Decimal(0), Decimal(0)
     fee = 0 if about.paid_at_once else terms.tariff.price(ElementKind.FLAT)
     price = terms.tariff.price(about.priced_by)

@@ -115,12 +115,43 @@ def _has_started(seller: _SellerFiles, folder: Path) -> bool:
 
 def noted_folder(settings_file: Path) -> Path | None:
     """Return the site folder of the last start with these settings; None if it no longer exists."""
+    folder = last_folder(settings_file)
+    return folder if folder and folder.is_dir() else None
+
+
+def last_folder(settings_file: Path) -> Path | None:
+    """Return the site folder of the last start with these settings, even if it is lost."""
     try:
         noted = folder_note(settings_file).read_text("utf-8").removesuffix("\n")
     except (OSError, UnicodeDecodeError):
         return None
-    folder = (settings_file.parent / noted).resolve()
-    return folder if noted and folder.is_dir() else None
+    return (settings_file.parent / noted).resolve() if noted else None
+
+
+def is_empty(folder: Path) -> bool:
+    """Return whether a folder is missing or has no data, like one whose disk is not mounted."""
+    try:
+        names = {each.name for each in folder.iterdir() if not each.name.startswith(".")}
+    except OSError as error:
+        return isinstance(error, FileNotFoundError)
+    return names <= {"logs", "lost+found"}
+
+
+def require_folder(folder: Path) -> None:
+    """Refuse to begin again in a folder that an earlier start has used.
+
+    Raises:
+        MissingFileError: The folder `is_empty`, and has no marker.
+    """
+    from tangleway.runtime import refuse_unless_gone
+
+    if is_empty(folder):
+        state = "empty" if folder.exists() else "missing"
+        refuse_unless_gone(
+            folder,
+            f"{folder} is {state}, although this site has run before",
+            otherwise="to begin anew without its keys, money and sales",
+        )
 
 
 def folder_note(settings_file: Path) -> Path:
@@ -143,7 +174,13 @@ def save_start(folder: Path, start: SiteStart) -> None:
     relative = msgspec.structs.replace(start, settings_file=os.path.relpath(settings_file, folder))
     with suppress(OSError):
         write_whole(folder / START_NOTE, dump(relative).encode())
-        place = os.path.relpath(folder, settings_file.parent)
+        note_folder(settings_file, folder)
+
+
+def note_folder(settings_file: Path, folder: Path) -> None:
+    """Save the note beside a seller's settings, if their folder can be written."""
+    place = os.path.relpath(folder.resolve(), settings_file.parent.resolve())
+    with suppress(OSError):
         write_whole(folder_note(settings_file), f"{place}\n".encode())
 
 

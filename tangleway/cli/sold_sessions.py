@@ -16,7 +16,7 @@ import msgspec
 
 from ledger_core import InputError, ReceiptError, currency_in_use
 from tangleway.cli.own_sales import SalesFiles
-from tangleway.negotiation import Memory, Service, SessionReceipt, SessionReceiptError, Terms
+from tangleway.negotiation import Memory, Role, Service, SessionReceipt, SessionReceiptError, Terms
 from tangleway.records import FinishedSession
 from tangleway.runtime import JournalReader
 from tangleway.runtime.accounts import (
@@ -131,7 +131,7 @@ class SoldSessions:
     ) -> None:
         self._services = services
         with ExitStack() as stack:
-            opened = [_open(files, stack) for files in sellers]
+            self._sellers = opened = [_open(files, stack) for files in sellers]
             self.days = days if days.zone else days._replace(zone=_zone_of(opened))
             self._times_us = self.days.times_us
 
@@ -168,6 +168,19 @@ class SoldSessions:
                 sale = sale._replace(refund=None)
             if self._is_of_these_days(sale):
                 yield StoredSale(sale, _origin(seller, sale), seller.files, memory)
+
+    def named(self, dialogue: str) -> StoredSale | None:
+        """Return a sale of any day, with all that has happened to it; None if it is unknown."""
+        for seller in self._sellers:
+            entry = seller.journal.session(dialogue) if seller.journal else None
+            if entry is None:
+                keys = {each.key for each in seller.accounts.periods} or seller.files.keys
+                for sale in proved_sales(seller.files.receipts, [dialogue], sellers=keys):
+                    return StoredSale(sale, _origin(seller, sale), seller.files, None)
+            elif entry.ended and entry.role == Role.SELLER:
+                sale = seller.accounts.booked(entry, memory := Memory.decode(entry.snapshot))
+                return StoredSale(sale, _origin(seller, sale), seller.files, memory)
+        return None
 
     def _is_of_these_days(self, sale: BookedSale) -> bool:
         is_refunded = sale.refund is not None and sale.refund.at_us in self._times_us

@@ -3,6 +3,7 @@
 The *proof* is the file with the signed offer, bill and payment, which `tangleway receipt verify`
 checks. It arrives some seconds after the payment, and all numbers of the receipt come from it.
 A charge that was bought in several parts has one proof for each part that has cost something.
+All sales of a stay get one receipt, when the car has left. It is stored under the last of them.
 """
 
 import asyncio
@@ -15,20 +16,17 @@ from msgspec.structs import replace
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
 from tangleway.kiosk.kiosk import Kiosk
-from tangleway.kiosk.receipt_book import ON_ACCOUNT, ReceiptBook, SaleDocument
-from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SALES_KEPT_US, SaleStage, VisitorSale
-from tangleway.negotiation import SessionReceipt, SessionReceiptError
+from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SaleStage, VisitorSale
+from tangleway.negotiation import Service, SessionReceipt, SessionReceiptError
 from tangleway.records import (
     FinishedSession,
-    ReceiptLine,
     RecordSettings,
-    SalesReceipt,
-    included_taxes,
     sales_receipt,
 )
+from tangleway.runtime.accounts import ON_ACCOUNT, ReceiptBook, SaleDocument, joined_receipt
 from tangleway.settings import doubts
 
-ISSUE_INTERVAL_S = 5.0
+ISSUE_INTERVAL_S = 2.0
 """The interval at which sales get their documents, unless a visitor asks first. [real s]"""
 
 
@@ -60,15 +58,15 @@ class ReceiptIssuer:
 
         credited: dict[str, int] = {}
         try:
-            since_us = self._kiosk.now_us() - SALES_KEPT_US
-            credited = await asyncio.to_thread(self._book.refunded_by_sale, since_us=since_us)
+            credited = await asyncio.to_thread(self._credited, [*self._kiosk.sales.latest_first()])
         except TanglewayError as error:
             self._warn_once(error)
 
         while True:
-            sales = self._kiosk.sales.latest_first()
             due = [
-                each for each in sales if each.paid and credited.get(each.number) != each.refunded
+                each
+                for each in self._kiosk.sales.latest_first()
+                if each.paid and not each.is_inside and credited.get(each.number) != each.refunded
             ]
             for sale in sorted(due, key=lambda each: each.ended_us or each.began_us):
                 if await self.documents_of(sale):
@@ -77,88 +75,91 @@ class ReceiptIssuer:
 
     async def documents_of(self, sale: VisitorSale) -> list[SaleDocument]:
         """Return a sale's receipt and credit notes; nothing if they cannot be issued yet."""
-        if sale.stage is not SaleStage.ENDED or not self.proof_files(sale):
+        if sale.stage is not SaleStage.ENDED:
             return []
         now = dt.datetime.fromtimestamp(self._kiosk.now_us() / US_PER_S, dt.UTC)
         now = now.astimezone(self._records.zone if self._records else None)
-        paid_before = self._kiosk.sales.paid_before(sale)
+        visit = self._kiosk.sales.of_visit(sale)
         try:
-            return await asyncio.to_thread(self._read_or_issue, sale, now, paid_before)
+            return await asyncio.to_thread(self._read_or_issue, sale, visit, now)
         except (TanglewayError, OSError) as error:  # Sales go on, and it is tried again.
             self._warn_once(error)
             return []
 
-    def proof_files(self, sale: VisitorSale) -> list[Path]:
-        """Return the proofs of a sale; nothing until all of them have arrived."""
-        files = [self._folder / f"{each}.json" for each in sale.billed or sale.dialogues[-1:]]
+    async def proof_files(self, sale: VisitorSale) -> list[Path]:
+        """Return the proofs of a sale's receipt; nothing until all of them have arrived."""
+        documents = await self.documents_of(sale)
+        return self._proofs(documents[0].sessions if documents else _sessions_of(sale))
+
+    def _proofs(self, sessions: tuple[str, ...]) -> list[Path]:
+        files = [self._folder / f"{each}.json" for each in sessions]
         return files if all(file.exists() for file in files) else []
 
-    def _read_or_issue(
-        self, sale: VisitorSale, now: dt.datetime, paid_before: list[VisitorSale]
-    ) -> list[SaleDocument]:
-        stored = self._book.of_sale(sale.number)
-        if stored and stored[-1].refunded >= sale.refunded:
-            return stored
-        receipt = stored[0] if stored else self._new_receipt(sale, paid_before)
-        return self._book.issue(receipt, refunded=sale.refunded, at=now)
+    def _credited(self, sales: list[VisitorSale]) -> dict[str, int]:
+        """Return 0 for each sale with a receipt: those with a refund are checked at each start."""
+        issued = self._book.sales_by_session().keys()
+        return {each.number: 0 for each in sales if not issued.isdisjoint(_sessions_of(each))}
 
-    def _new_receipt(self, sale: VisitorSale, paid_before: list[VisitorSale]) -> SaleDocument:
-        files = self.proof_files(sale)
-        content = self._sum_of(sale, [self._part_of(sale, each.read_bytes()) for each in files])
-        if paid_before and (previous := self._book.of_sale(paid_before[-1].number)):
-            # The payment at the exit takes a moment, but is for all time since the one before.
-            content = replace(content, started=previous[0].content.ended)
+    def _read_or_issue(
+        self, sale: VisitorSale, visit: list[VisitorSale], now: dt.datetime
+    ) -> list[SaleDocument]:
+        unissued = [each for each in visit if each.paid]
+        for stored in filter(None, [self._book.of_sale(each.number) for each in unissued]):
+            sessions = set(stored[0].sessions)
+            covered = [each for each in unissued if sessions.intersection(_sessions_of(each))]
+            if sale in covered:
+                refunded = sum(each.refunded for each in covered)
+                if stored[-1].refunded >= refunded:
+                    return stored
+                return self._book.issue(stored[0], refunded=refunded, at=now)
+            unissued = [each for each in unissued if each not in covered]
+
+        is_over = all(each.stage is SaleStage.ENDED and not each.is_inside for each in visit)
+        if not (sale.paid and is_over and all(self._proofs(_sessions_of(s)) for s in unissued)):
+            return []
+        refunded = sum(each.refunded for each in unissued)
+        return self._book.issue(self._new_receipt(unissued), refunded=refunded, at=now)
+
+    def _new_receipt(self, sales: list[VisitorSale]) -> SaleDocument:
+        first, last = sales[0], sales[-1]
+        sessions = [self._session(sale, each) for sale in sales for each in _sessions_of(sale)]
+        seller = self._book.seller_at(self._records, sessions[-1][0].ended_at_us)
+        currency = self._kiosk.currency
+        parts = [sales_receipt(each, seller, currency, old_debt=debt) for each, debt in sessions]
+        total = sum(each.paid for each in sales)
+        content = joined_receipt(parts, seller.taxes if seller else (), total=total)
+        if content.service is Service.PARK:
+            content = replace(content, place=first.place)
+
+        cards = ", ".join(dict.fromkeys(each.bank_card for each in sales if each.bank_card))
         return SaleDocument(
-            sale=sale.number,
-            sessions=tuple(each.stem for each in files),
-            content=replace(
-                content,
-                seller=content.seller or self._name or sale.quote.seller,
-                place=content.place if content.service == "charge" else sale.place,
-            ),
+            sale=last.number,
+            sessions=tuple(each.dialogue.hex() for each, _ in sessions),
+            content=replace(content, seller=content.seller or self._name or last.quote.seller),
             dated=content.ended,
-            site=sale.quote.seller,
-            payment_id=sale.payment_id,
-            card=ON_ACCOUNT if sale.payer.startswith(MEMBER_PAYER) else sale.bank_card,
+            site=last.quote.seller,
+            payment_id=" ".join(each.payment_id for each in sales if each.payment_id),
+            card=ON_ACCOUNT if last.payer.startswith(MEMBER_PAYER) else cards,
         )
 
-    def _part_of(self, sale: VisitorSale, proof: bytes) -> SalesReceipt:
-        """Return the receipt of one part, whose total is what the site has kept at its end."""
+    def _session(self, sale: VisitorSale, dialogue: str) -> tuple[FinishedSession, int]:
+        """Return one part with what the site has kept at its end, and the kiosk's debt in that."""
+        proof = (self._folder / f"{dialogue}.json").read_bytes()
         session = FinishedSession.of_receipt(SessionReceipt.parse(proof))
         if session is None:
             raise SessionReceiptError("the proof of a paid sale has no bill")
 
         # The proof lacks an advance that came back at once. A stay, or a charge of an earlier
         # version, has only one part.
-        part = sale.part(session.dialogue.hex())
+        part = sale.part(dialogue)
         kept = part.own_debt + sale.cost if part.paid is None else part.paid
-        session = replace(session, paid=min(session.paid, kept))
-        return sales_receipt(session, self._records, self._kiosk.currency, old_debt=part.own_debt)
-
-    def _sum_of(self, sale: VisitorSale, parts: list[SalesReceipt]) -> SalesReceipt:
-        """Return one receipt for all parts of a sale, whose total is rounded only once."""
-        first, last = parts[0], parts[-1]
-        lines = [line for part in parts for line in part.lines]
-        if len(parts) == 1 and first.total <= sale.paid:
-            return first
-
-        # The lines must add up to what the visitor has paid: less becomes a line of its own, and
-        # more is added to the last line.
-        if (rest := sale.paid - sum(part.total for part in parts)) < 0:
-            lines.append(ReceiptLine(kind="reduction", amount=rest))
-        else:
-            lines[-1] = replace(lines[-1], amount=lines[-1].amount + rest)
-        taxes = self._records.taxes if self._records else ()
-        return replace(
-            last,
-            started=first.started,
-            usage=replace(last.usage, energy_wh=sale.energy_wh),
-            lines=tuple(lines),
-            total=sale.paid,
-            taxes=included_taxes(sale.paid, taxes, last.currency),
-        )
+        return replace(session, paid=min(session.paid, kept)), part.own_debt
 
     def _warn_once(self, error: Exception) -> None:
         if str(error) not in self._problems:
             self._problems.add(str(error))
             self._log.warning("cannot issue a receipt now", reason=str(error))
+
+
+def _sessions_of(sale: VisitorSale) -> tuple[str, ...]:
+    return sale.billed or sale.dialogues[-1:]

@@ -1,21 +1,18 @@
 """An owner refunds a prepaid card, a bank card and an account. Site and kiosk are processes."""
 
-import asyncio
 import csv
 import re
 import signal
 import sqlite3
-import threading
-import time
 from collections.abc import Iterator
-from contextlib import AsyncExitStack, closing
+from contextlib import closing
 from decimal import Decimal
 from pathlib import Path
 
 import pytest
 
 from ledger_core import TOKEN
-from tests.support.kiosk.stripe_checkout import GOOD_CARD, Checkout, checkout
+from tests.support.kiosk.stripe_checkout import GOOD_CARD, Checkout, checkout_in_thread
 from tests.support.patience import until
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop, new_shop
 
@@ -28,16 +25,8 @@ REFUND = "tangleway site refund {} --reason test"
 
 @pytest.fixture
 def stripe(localstripe: str) -> Iterator[Checkout]:
-    """Serve Stripe in a thread, because commands need the main one."""
-    loop, stack = asyncio.new_event_loop(), AsyncExitStack()
-    found = loop.run_until_complete(stack.enter_async_context(checkout(localstripe, time.time)))
-    (thread := threading.Thread(target=loop.run_forever)).start()
-    found.wait_for = lambda work: asyncio.run_coroutine_threadsafe(work, loop).result()
-    yield found
-    found.wait_for(stack.aclose())
-    loop.call_soon_threadsafe(loop.stop)
-    thread.join()
-    loop.close()
+    with checkout_in_thread(localstripe) as found:
+        yield found
 
 
 def kill(shop: Shop, verb: str) -> None:
@@ -150,16 +139,17 @@ def test_each_kind_of_payer_gets_its_refund_once(tmp_path: Path, stripe: Checkou
         assert [run(document(shop, f"{each}/receipt")) for each in sales] == receipts
         corrected = shop.do(show)
         assert corrected.startswith(shown)
-        assert re.search(r"Credit note .* no\. 2\n.*Total +-0\.40 €", corrected, re.DOTALL)
+        assert re.search(r"Credit note .* no\. 6\n.*Total +-0\.40 €", corrected, re.DOTALL)
         check_the_books(shop, run(stripe.money())[0][1], [*receipts, *notes, corrected])
 
 
 def check_the_books(shop: Shop, cents_at_stripe: int, documents: list[str]) -> None:
     rows = table(shop, "sessions export --data site.toml --settings records.toml")
     paid = [Decimal(each["EUR"]) for each in rows if each["kind"] == "sale"]
+    rows[3:] = sorted(rows[3:], key=lambda each: each["number"])
     back = [Decimal(each["given back"]) for each in rows if each["kind"] == "refund"]
     assert back == [paid[0], Decimal("0.60"), Decimal("0.40")]
-    assert [each["number"] for each in rows] == ["1", "2", "1", "3", "4", "2"]
+    assert [each["number"] for each in rows] == ["1", "2", "3", "4", "5", "6"]
     assert all(Decimal(each["hours"]) > 0 for each in rows[:3])
 
     on_documents = re.findall(r"19 % VAT +(\S+) €", " ".join(documents))
@@ -185,4 +175,4 @@ def check_the_books(shop: Shop, cents_at_stripe: int, documents: list[str]) -> N
     assert (shown["running_number"], shown["credit_notes"][0]["total"]) == (2, -600_000)
     assert shown["receipt"]["total"] == paid[1] * TOKEN == shown["total"] + 600_000
     shop.do("tangleway backup . -o ../backup")
-    assert len(list(shop.folder.parent.glob("backup/**/issued.db"))) == 2
+    assert len(list(shop.folder.parent.glob("backup/**/issued.db"))) == 1

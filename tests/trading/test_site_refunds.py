@@ -14,13 +14,12 @@ from charger_agent import Pricing
 from charger_agent.staff import SiteCommand
 from charger_agent.staff.refunding import refund
 from ledger_core import InputError, RefusedError, format_amount
-from tangleway.kiosk.receipt_book import ReceiptBook
 from tangleway.kiosk.sale_receipts import ReceiptIssuer
 from tangleway.kiosk.sales.refunds import CHECK_S
 from tangleway.negotiation import Memory, unearned
 from tangleway.records import RecordSettings, TaxSettings
 from tangleway.runtime import DebtKind, Refunds
-from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
+from tangleway.runtime.accounts import ACCOUNT_NOTES, ReceiptBook, SellerAccounts
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.patience import beside, until
 from tests.support.town.shops import charger, open_shop, tariff

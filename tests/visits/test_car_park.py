@@ -67,21 +67,19 @@ async def test_pays_two_hours_by_bank_card(site):
 
 @pytest.mark.parametrize("bank", [False, True])
 @visit(usual=8)
-async def test_sees_the_total_of_two_payments_and_both_receipts(site, bank):
+async def test_sees_the_total_of_two_payments_on_one_receipt(site, bank):
     await site.car_park(bank=bank)
     driver = await site.parker()
     await driver.enter()
     await wait(70 * MINUTE)
     await driver.leave()
 
-    total, *parts = re.findall(r"([\d.]+)\s€ Total|Receipt · ([\d.]+)", await driver.phone.open())
-    assert float(total[0]) == pytest.approx(7, abs=0.1)
-    assert float(total[0]) == pytest.approx(sum(float(each) for _, each in parts))
+    total = re.search(r"([\d.]+)\s€ Total", await driver.phone.open())[1]
+    assert float(total) == pytest.approx(7, abs=0.1)
 
-    links = re.findall('href="([^"]+/receipt)"', driver.phone.page)
-    first, second = [await driver.phone.open(each) for each in links]
-    assert re.search("End (.+?) Parking", first)[1] == re.search("Start (.+?) End", second)[1]
-    assert f"Parking {parts[1][1]}" in second
+    (link,) = re.findall('href="([^"]+/receipt)"', driver.phone.page)
+    receipt = await driver.phone.open(link)
+    assert re.search(rf"Number 1 .* Parking .* Parking .* Total {total}", receipt), receipt
 
 
 @pytest.mark.parametrize(

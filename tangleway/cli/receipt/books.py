@@ -1,4 +1,8 @@
-"""Finds an owner's books of receipts. A kiosk issues the receipts of the site's sales to it."""
+"""Finds an owner's books of receipts.
+
+A site has one book. Earlier releases had one for each program, and these stay where they are, so
+the same document can be found twice.
+"""
 
 import os
 from collections.abc import Iterable, Iterator
@@ -11,9 +15,18 @@ from ledger_core import InputError
 from tangleway.cli.site.finding import find_site
 from tangleway.cli.site.layout import RECORDS, site_file_at, whole_site
 from tangleway.cli.site_folder import JOURNAL, RECEIPTS
-from tangleway.kiosk.receipt_book import BOOK_FILE, ReceiptBook
 from tangleway.records import RecordSettings
+from tangleway.runtime.accounts import (
+    BOOK_FILE,
+    ReceiptBook,
+    SaleDocument,
+    noted_books,
+    split_number,
+)
 from tangleway.settings import FilePath, load, read_table
+
+ID_FROM = 100_000
+"""From here on, digits that no book has as a number may be the start of an id."""
 
 
 class _KioskFiles(msgspec.Struct, frozen=True, kw_only=True):
@@ -41,6 +54,42 @@ def books_near(paths: Iterable[Path | None]) -> list[ReceiptBook]:
                 if (folder / BOOK_FILE).is_file():
                     folders[folder.resolve()] = None
     return [ReceiptBook(each) for each in folders]
+
+
+def numbered_receipt(typed: str, books: Iterable[ReceiptBook]) -> SaleDocument | None:
+    """Return the receipt with a number, or that of a credit note; None if the text is no number.
+
+    Raises:
+        InputError: No document has this number, or an earlier release has given it twice.
+    """
+    if (parts := split_number(typed)) is None:
+        return None
+    series, number = parts
+    found = {each.sale: book for book in books for each in book.with_number(number, series=series)}
+    receipts = [book.of_sale(sale)[0] for sale, book in found.items()]
+    if len(receipts) == 1:
+        return receipts[0]
+    if receipts:
+        ids = " or ".join(each.content.number for each in receipts)
+        raise InputError(f"name receipt {typed} by its id: {ids}")
+    if series or number < ID_FROM:
+        raise InputError(f"no receipt has the number {typed}: copy it, or the id, from the receipt")
+    return None
+
+
+def book_to_issue_in(own: Path, paths: Iterable[Path | None]) -> ReceiptBook:
+    """Return the book of a seller's only kiosk, joined with that in its `own` folder; or that one.
+
+    Raises:
+        UnavailableError: A book cannot be used.
+    """
+    near = (each for path in filter(None, paths) for each in _kiosk_receipts(path.absolute()))
+    kiosks = {each.resolve() for each in near if os.access(each, os.W_OK)} - {own.resolve()}
+    if len(kiosks) != 1:
+        return ReceiptBook(own)
+    book = ReceiptBook(kiosks.pop())
+    book.adopt(ReceiptBook(own))
+    return book
 
 
 def members_near(paths: Iterable[Path | None]) -> dict[str, str]:
@@ -105,6 +154,9 @@ def _receipt_folders(path: Path) -> Iterator[Path]:
         if (layout := whole_site(path)) is not None:
             yield from (layout.data / RECEIPTS, layout.car_park_data / RECEIPTS)
     yield from (path, path / RECEIPTS)
+    with suppress(OSError):
+        journal = path if path.suffix == ".db" else path / JOURNAL
+        yield from (book.file.parent for book in noted_books([journal]))
     with suppress(OSError):
         yield from sorted(path.glob(f"*/{RECEIPTS}"))
     yield from _kiosk_receipts(path)

@@ -21,18 +21,18 @@ from tangleway.cli.network_currency import (
     settings_currency,
 )
 from tangleway.cli.options import Json
-from tangleway.cli.receipt.books import books_near, is_kiosks_sale, kiosk_folder
+from tangleway.cli.receipt.books import (
+    book_to_issue_in,
+    books_near,
+    is_kiosks_sale,
+    kiosk_folder,
+    numbered_receipt,
+)
+from tangleway.cli.receipt.buyers_copy import buyers_copy
 from tangleway.cli.site.layout import whole_site
 from tangleway.cli.watched_site import journal_or_folder
-from tangleway.kiosk.receipt_book import (
-    ReceiptBook,
-    SaleDocument,
-    after_refunds,
-    completed_copies,
-    credit_note,
-    receipt_id,
-)
 from tangleway.negotiation import SERVICES, STARTS_SMALL, ElementKind, Memory, Role, SessionReceipt
+from tangleway.negotiation.messages import IssuedReceipt
 from tangleway.records import (
     FinishedSession,
     ReceiptLine,
@@ -41,7 +41,16 @@ from tangleway.records import (
     sales_receipt,
 )
 from tangleway.runtime import JournalReader
-from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
+from tangleway.runtime.accounts import (
+    ACCOUNT_NOTES,
+    SaleDocument,
+    SellerAccounts,
+    after_refunds,
+    completed_copies,
+    credit_note,
+    noted_books,
+    receipt_id,
+)
 from tangleway.runtime.discovery import public_id
 from tangleway.settings import doubts, load, text_of
 
@@ -52,8 +61,6 @@ THOUSAND = 1_000
 
 ID = re.compile(r"[0-9a-f]{6,32}")
 """Matches a receipt's id, or more or less of its session's id."""
-
-RUNNING_NUMBER = re.compile(r"[0-9]{1,5}")
 
 LINE_NAMES = {
     ElementKind.FLAT: "Fee",
@@ -90,8 +97,8 @@ def show(
 ) -> None:
     """Print the receipt of a sale with seller and VAT, and its credit notes.
 
-    An issued receipt never changes. A kiosk issues those of its visitors. For the seller's other
-    sales, this command does so when it first gets --settings.
+    An issued receipt never changes. A site issues it at the end of the sale. For a separate seller
+    without the setting receipt_book, this command does so when it first gets --settings.
     """
     layout = whole_site(data) if data else None
     of_site = layout.records() if layout and not settings else None
@@ -101,7 +108,7 @@ def show(
 
     home = data and (kiosk_folder(data) or journal_or_folder(data))
     file = Path(receipt) if home is None else _find_proof(receipt, home, near=[data, settings])
-    folder, session = file.absolute().parent.parent, _read_session(file)
+    folder, (session, issued) = file.absolute().parent.parent, _read_session(file)
     known = (data and settings_currency(data)) or folder_currency(folder)
     named = named_currency(currency)
     if known and named and known != named:
@@ -110,10 +117,12 @@ def show(
     sale = _Sale.read(session, folder, seller, money=known or named or _sellers_currency(seller))
     if is_kiosks_sale(file, near := [folder, data, settings]):
         sale = sale._replace(is_issued_here=False)
-    documents = sale.documents(ReceiptBook(file.parent), books_near(near))
+    documents = sale.documents(file.parent, near)
+    if issued is not None and not documents[0].running_number:
+        documents[0] = buyers_copy(sale.session, issued, documents[0].content.currency)
     if seller and (seller.taxes or seller.address_lines) and not documents[0].has_sellers_data:
         remark(
-            f"tangleway: receipt no. {documents[0].running_number} was issued without address and"
+            f"tangleway: receipt no. {documents[0].number} was issued without address and"
             " VAT, which this copy adds: a kiosk takes them from its setting records"
         )
         documents = completed_copies(documents, seller)
@@ -139,11 +148,13 @@ class _Sale(NamedTuple):
     """A sale as its proof and the journal beside it show it."""
 
     receipt: SaleDocument
+    session: FinishedSession
+    """Without an advance that has come back."""
     refunded: int
     """[base units]"""
     refunded_at: dt.datetime
     is_issued_here: bool
-    """Whether the journal is the seller's, and no kiosk issues the receipt."""
+    """Whether the journal is the seller's, and neither it nor a kiosk issues the receipt."""
     has_sellers_data: bool
 
     @classmethod
@@ -166,28 +177,37 @@ class _Sale(NamedTuple):
                 if not is_sold_here and memory.service in STARTS_SMALL:
                     advance, refund = memory.credited, None  # A buyer records nothing else.
                 session = msgspec.structs.replace(session, paid=session.paid - advance)
+                is_sold_here = is_sold_here and not noted_books([file])
                 break
 
         content = sales_receipt(session, seller, money)
         at = dt.datetime.fromtimestamp(refund.at_us / US_PER_S if refund else 0, dt.UTC)
         return cls(
             SaleDocument(sale=dialogue, sessions=(dialogue,), content=content, dated=content.ended),
+            session=session,
             refunded=content.total - money.round(session.paid - (refund.amount if refund else 0)),
             refunded_at=at.astimezone(seller.zone if seller else None),
             is_issued_here=is_sold_here,
             has_sellers_data=seller is not None,
         )
 
-    def documents(self, own: ReceiptBook, others: list[ReceiptBook]) -> list[SaleDocument]:
-        """Return the receipt and the credit notes; the seller's own book gets what it lacks."""
+    def documents(self, own: Path, near: list[Path | None]) -> list[SaleDocument]:
+        """Return the receipt and the credit notes; the seller's book gets what it lacks.
+
+        Args:
+            own: The folder of the proof.
+            near: Files beside which a kiosk's settings may lie.
+        """
         receipt = self.receipt
-        stored = next(filter(None, (each.of_session(receipt.sale) for each in (own, *others))), [])
+        found = [each.of_session(receipt.sale) for each in books_near([own, *near])]
+        stored = max(found, key=len, default=[])
         if stored and (stored[0].sale != receipt.sale or stored[-1].refunded >= self.refunded):
             return stored  # They are complete, or a kiosk adds the credit notes.
 
         if self.is_issued_here and (stored or self.has_sellers_data):
             try:
-                return own.issue(receipt, refunded=self.refunded, at=self.refunded_at)
+                book = book_to_issue_in(own, near)
+                return book.issue(receipt, refunded=self.refunded, at=self.refunded_at)
             except UnavailableError as error:
                 remark(f"tangleway: nothing was issued: {error}")
         documents = stored or [receipt]
@@ -202,7 +222,7 @@ def _facts(document: SaleDocument) -> dict[str, object]:
         **msgspec.to_builtins(shown),
         "currency": shown.currency.code,
         "net": shown.net,
-        "running_number": document.running_number or None,
+        "running_number": document.number or None,
         "date": document.dated.date().isoformat(),
     }
 
@@ -225,13 +245,8 @@ def _find_proof(name: str, data: Path, *, near: list[Path | None]) -> Path:
         InputError: No receipt has this name, or several have.
     """
     folder, beginning = data.parent if data.is_file() else data, receipt_id(name)
-    if RUNNING_NUMBER.fullmatch(beginning):
-        books = books_near([folder, *near])
-        issued = [each for book in books for each in book.of_running_number(int(beginning))[:1]]
-        if len(issued) != 1:
-            ids = " or ".join(each.content.number for each in issued)
-            raise InputError(f"name receipt {name} by its id: {ids or 'no book has this number'}")
-        beginning = issued[0].sessions[-1]
+    if (issued := numbered_receipt(name, books_near([folder, *near]))) is not None:
+        beginning = issued.sessions[-1]
     elif not ID.fullmatch(beginning):
         raise InputError(f"{name!r} is not a receipt's id: copy its 12 letters and digits")
 
@@ -246,8 +261,8 @@ def _find_proof(name: str, data: Path, *, near: list[Path | None]) -> Path:
     return next(iter(found.values()))
 
 
-def _read_session(file: Path) -> FinishedSession:
-    """Return the sale that a receipt's file proves.
+def _read_session(file: Path) -> tuple[FinishedSession, IssuedReceipt | None]:
+    """Return the sale that a receipt's file proves, and what it says about the seller's receipt.
 
     Raises:
         InputError: The file cannot be read, or nothing was paid.
@@ -264,10 +279,11 @@ def _read_session(file: Path) -> FinishedSession:
             f"{file} is not a receipt: name a file from the folder receipts"
         ) from error
 
-    session = FinishedSession.of_receipt(SessionReceipt.parse(content), with_tolls=True)
+    proof = SessionReceipt.parse(content)
+    session = FinishedSession.of_receipt(proof, with_tolls=True)
     if session is None:
         raise InputError(f"nothing was paid in the session of {file}: name another receipt")
-    return session
+    return session, proof.issued
 
 
 def receipt_lines(document: SaleDocument, *, corrected: SaleDocument | None = None) -> list[str]:
@@ -297,7 +313,7 @@ def receipt_lines(document: SaleDocument, *, corrected: SaleDocument | None = No
 
 
 def _name_of(document: SaleDocument) -> str:
-    number = f", no. {document.running_number}" if document.running_number else ""
+    number = f", no. {document.number}" if document.running_number else ""
     return f"{document.content.number}, {document.dated:%Y-%m-%d}{number}"
 
 

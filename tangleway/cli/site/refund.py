@@ -14,8 +14,8 @@ from tangleway.cli.options import Json
 from tangleway.cli.receipt.books import books_near
 from tangleway.cli.site.finding import FoundSite, SitePath, find_site
 from tangleway.cli.site.sending import Reason, act
-from tangleway.kiosk.receipt_book import KIOSK_REFUNDS_US, ON_ACCOUNT, SaleDocument, receipt_id
 from tangleway.records import RECEIPT_NUMBER_DIGITS
+from tangleway.runtime.accounts import KIOSK_REFUNDS_US, ON_ACCOUNT, SaleDocument, receipt_id
 
 ID_DIGITS_MIN = 6
 """The shortest start of an id that is looked up in a book of receipts."""

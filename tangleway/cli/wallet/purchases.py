@@ -4,6 +4,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Annotated, Any
 
+import msgspec
 import typer
 from typer import Option
 
@@ -66,6 +67,7 @@ def _purchase_facts(entry: Entry) -> dict[str, Any]:
         "position_m": memory.partner_position_m,
         "dialogue": entry.dialogue,
         "transactions": list(entry.transactions),
+        "receipt": msgspec.to_builtins(memory.issued),
     }
 
 

@@ -7,7 +7,6 @@ An *id* names an RFID card or a car that is linked to a prepaid card.
 """
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from itertools import islice
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -23,6 +22,7 @@ from tangleway.kiosk.sales.saved_sales import (
     SaleStage,
     VisitorSale,
 )
+from tangleway.negotiation import Service
 from tangleway.runtime import Clock
 
 UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
@@ -80,7 +80,10 @@ class SaleQueries:
     def last_purchases(
         self, payers: Collection[str], *, numbers: Collection[str] = ()
     ) -> list[VisitorSale]:
-        """Return the latest running or paid sales of some payers, or with some numbers."""
+        """Return the latest running or paid sales of some payers, or with some numbers.
+
+        A stay has one receipt, so only its latest sale is listed, with the sum of all.
+        """
         if not (payers or numbers):
             return []
         own = (
@@ -89,7 +92,19 @@ class SaleQueries:
             if (sale.payer in payers or sale.number in numbers)
             and (sale.paid or sale.stage is not SaleStage.ENDED)
         )
-        return list(islice(own, PURCHASES_SHOWN))
+        visits: dict[str, VisitorSale] = {}
+        for sale in own:
+            if len(visits) == PURCHASES_SHOWN:
+                break
+            paid = sale.paid + sum(each.paid for each in self.paid_before(sale))
+            visits.setdefault(sale.visit, replace(sale, paid=paid))
+        return list(visits.values())
+
+    def of_visit(self, sale: VisitorSale) -> list[VisitorSale]:
+        """Return a sale together with the others of its stay, the oldest first."""
+        others = self.latest_first() if sale.quote.service is Service.PARK else ()
+        same = [each for each in others if each.visit == sale.visit and each.number != sale.number]
+        return sorted([*same, sale], key=lambda each: each.began_us)
 
     def paid_before(self, sale: VisitorSale) -> list[VisitorSale]:
         """Return the sales that have paid for the same stay before a sale, the oldest first."""

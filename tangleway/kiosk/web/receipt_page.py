@@ -7,7 +7,6 @@ from aiohttp import web
 
 from ledger_core.units import US_PER_DAY
 from tangleway.kiosk.kiosk import Kiosk
-from tangleway.kiosk.receipt_book import ON_ACCOUNT
 from tangleway.kiosk.sale_receipts import ReceiptIssuer
 from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, VisitorSale
 from tangleway.kiosk.web.languages import Wording
@@ -15,6 +14,7 @@ from tangleway.kiosk.web.layout import REFRESH_S, PageLayout
 from tangleway.kiosk.web.price_texts import rate_text
 from tangleway.negotiation import ElementKind, Service
 from tangleway.records import RECEIPT_NUMBER_DIGITS, ReceiptLine
+from tangleway.runtime.accounts import ON_ACCOUNT
 
 
 class ReceiptPage:
@@ -72,7 +72,8 @@ class ReceiptPage:
         )
 
     async def _send_proof(self, request: web.Request) -> web.Response:
-        for part, file in enumerate(self.issuer.proof_files(await self._sale(request)), 1):
+        files = await self.issuer.proof_files(await self._sale(request))
+        for part, file in enumerate(files, 1):
             if request.query.get("part", "1") == str(part):
                 return web.Response(body=file.read_bytes(), content_type="application/json")
         raise web.HTTPNotFound

@@ -2,6 +2,9 @@
 
 `rules` says how a sale counts, `proved` reads one from its receipt, and `zones` finds the site's
 time zone. The seller's `SalesBook` and the exports both build on these.
+
+`documents` has receipts and credit notes, `receipt_book` numbers and stores them, and
+`book_opening` makes sure that a program goes on with the book that it had.
 """
 
 from tangleway.basics.lazy_package import attach_stub

@@ -1,9 +1,35 @@
+from .book_opening import (
+    FIRST_START_NOTE as FIRST_START_NOTE,
+    join_books as join_books,
+    noted_books as noted_books,
+    open_book as open_book,
+    require_book as require_book,
+)
+from .documents import (
+    KIOSK_REFUNDS_US as KIOSK_REFUNDS_US,
+    ON_ACCOUNT as ON_ACCOUNT,
+    SaleDocument as SaleDocument,
+    after_refunds as after_refunds,
+    completed_copies as completed_copies,
+    credit_note as credit_note,
+    joined_receipt as joined_receipt,
+    receipt_id as receipt_id,
+    split_number as split_number,
+)
 from .proved import (
+    GIVEN_BACK_FILE as GIVEN_BACK_FILE,
     proved_sales as proved_sales,
+)
+from .receipt_book import (
+    BOOK_FILE as BOOK_FILE,
+    ReceiptBook as ReceiptBook,
+    new_series as new_series,
+    taxes_at as taxes_at,
 )
 from .rules import (
     ACCOUNT_NOTES as ACCOUNT_NOTES,
     KEY_DIGITS as KEY_DIGITS,
+    PERIOD_NOTE as PERIOD_NOTE,
     BookedSale as BookedSale,
     PaidRefund as PaidRefund,
     SaleOrigin as SaleOrigin,

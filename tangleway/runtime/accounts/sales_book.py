@@ -6,7 +6,7 @@ They are counted by the `rules`, so the dashboard shows the same sums as the exp
 import asyncio
 import datetime as dt
 import os
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -74,6 +74,8 @@ class SalesBook:
         self._receipts = receipts
         self._sales: dict[str, _Sum] = {}
         self._refunds: dict[str, _Sum] = {}
+        self.on_refund: Callable[[Memory], None] = lambda _: None
+        """Called with each sale whose refund the journal has saved."""
 
     async def load(self) -> None:
         """Load the sales and refunds since Monday, as far as they are in today's network."""

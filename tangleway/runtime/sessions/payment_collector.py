@@ -17,12 +17,14 @@ from tangleway.negotiation import (
     Command,
     ImplausibleError,
     Instant,
+    Memory,
     Phase,
     SellerDialogue,
     Shortfall,
     StopReason,
     check_hold,
 )
+from tangleway.negotiation.messages import IssuedReceipt
 from tangleway.runtime.debts import DebtEntry, DebtKind
 from tangleway.runtime.errors import (
     ReceiptUnwritableError,
@@ -40,6 +42,8 @@ CLOSED_BY_BUYER = "the buyer has closed the hold itself"
 EARLIER_VOUCHER_NOTE = "earlier voucher/"
 """Prefix of the journal key that marks a voucher which the seller has submitted instead of the
 latest one, so that it proves no cheating. The voucher's id follows it, in hexadecimal."""
+
+IssueReceipt = Callable[[Memory], Awaitable[IssuedReceipt | None]]
 
 
 class PaymentCollector:
@@ -69,6 +73,8 @@ class PaymentCollector:
         collect: Callable[[bytes], Awaitable[SubmissionOutcome]] | None = None,
         log: FilteringBoundLogger,
     ) -> None:
+        self.issue: IssueReceipt | None = None
+        """Issues the receipt, if the seller keeps a book."""
         self._session = session
         self._dialogue = dialogue
         self._memory = dialogue.memory
@@ -162,6 +168,8 @@ class PaymentCollector:
             if await self._may_have_been_paid():
                 outcome = replace(outcome, position=UNSEEN)
 
+        if self.issue and outcome.position is not None and self._memory.service.on_hold:
+            self._memory.issued = await self.issue(self._memory)
         submitted = partial(self._dialogue.submitted, outcome.transaction, outcome.position)
         self._session.post(lambda now: submitted(now, refusal=outcome.refusal))
 

@@ -6,12 +6,15 @@ The list of events follows Stripe's library `stripe` 10.12.0. Only an open sessi
 as Stripe's API reference says.
 """
 
+import asyncio
 import html
 import json
 import re
 import secrets
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+import threading
+import time
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import AsyncExitStack, asynccontextmanager, contextmanager
 from dataclasses import dataclass
 from email.utils import formatdate
 from http import HTTPStatus
@@ -267,3 +270,19 @@ async def checkout(localstripe: str, now_s: Callable[[], float]) -> AsyncIterato
             yield stripe
         finally:
             await runner.cleanup()
+
+
+@contextmanager
+def checkout_in_thread(localstripe: str) -> Iterator[Checkout]:
+    """Serve Stripe in a thread, because commands need the main one."""
+    loop, stack = asyncio.new_event_loop(), AsyncExitStack()
+    found = loop.run_until_complete(stack.enter_async_context(checkout(localstripe, time.time)))
+    (thread := threading.Thread(target=loop.run_forever)).start()
+    found.wait_for = lambda work: asyncio.run_coroutine_threadsafe(work, loop).result()
+    try:
+        yield found
+    finally:
+        found.wait_for(stack.aclose())
+        loop.call_soon_threadsafe(loop.stop)
+        thread.join()
+        loop.close()

@@ -8,14 +8,14 @@ import pytest
 from msgspec.structs import replace
 
 from ledger_core import Currency, UnavailableError
-from tangleway.kiosk.receipt_book import (
+from tangleway.records import RecordSettings, TaxSettings, sales_receipt
+from tangleway.runtime.accounts import (
     ReceiptBook,
     SaleDocument,
     after_refunds,
     completed_copies,
     receipt_id,
 )
-from tangleway.records import RecordSettings, TaxSettings, sales_receipt
 from tests.support.records.sold import sold
 
 EURO = Currency("EUR")
@@ -50,7 +50,7 @@ def test_credit_notes_for_all_leave_no_cent_of_tax(tmp_path: Path) -> None:
     assert [each.running_number for each in documents] == [1, 2, 3, 4]
     assert sum(each.content.total for each in documents) == 0
     assert sum(each.content.taxes[0].amount for each in documents) == 0
-    assert book.of_running_number(3) == book.of_session("0a0a") == documents
+    assert (book.with_number(3), book.of_session("0a0a")) == (documents[2:3], documents)
     assert book.of_session("a0a") == book.of_session("%") == []
 
 

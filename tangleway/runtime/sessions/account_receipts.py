@@ -1,0 +1,250 @@
+"""Issues a seller's receipts and credit notes for sales to accounts, such as cars.
+
+A receipt is issued as soon as the ledger has the payment, so that the closing message can name it.
+Whatever that misses, because of a crash or an earlier release, is issued in the background. The
+payments of a stay wait until the car has left, and get one receipt. The site's kiosk issues the
+documents of its own purchases into the same book.
+"""
+
+import asyncio
+import datetime as dt
+from contextlib import suppress
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from ledger_core import TanglewayError
+from ledger_core.units import US_PER_S
+from tangleway.negotiation import Memory, Service, unearned
+from tangleway.negotiation.messages import IssuedReceipt
+from tangleway.records import FinishedSession, RecordSettings, sales_receipt
+from tangleway.runtime.accounts import (
+    ACCOUNT_NOTES,
+    ReceiptBook,
+    SaleDocument,
+    SellerAccounts,
+    joined_receipt,
+    open_book,
+)
+from tangleway.runtime.journal.reader import JournalReader
+from tangleway.runtime.runtime import Runtime
+from tangleway.runtime.sessions.trade import BaseSeller
+from tangleway.runtime.settings import BookSettings
+from tangleway.settings import load
+
+BUYER_WAITS_S = 3.0
+"""How long a closing message waits for a busy book; it is then sent without a number. [real s]"""
+
+RETRY_S = 5.0
+"""The interval at which parked cars are checked, and failed documents are tried again. [real s]"""
+
+NEVER_US = 1 << 62
+"""A time after all sales. [µs since 1970]"""
+
+
+class AccountReceipts:
+    """The documents of a seller that keeps a book of receipts.
+
+    Raises:
+        SettingsError: The file with the seller's data is invalid.
+    """
+
+    def __init__(self, runtime: Runtime, trade: BaseSeller, settings: BookSettings) -> None:
+        self._runtime = runtime
+        self._trade = trade
+        self._kiosk = Path(settings.kiosk) if settings.kiosk else None
+        self._book = ReceiptBook(settings.folder_or(runtime.settings.receipts))
+        self._seller = load(settings.records, RecordSettings) if settings.records else None
+        self._due: dict[str, None] = {}
+        """The dialogues that may lack a document, oldest first."""
+        self._unissued: dict[tuple[bytes, bytes], dict[bytes, FinishedSession]] = {}
+        """The payments without a receipt, by their buyer and stay, and by their dialogue."""
+        self._is_due, self._knows_stays = asyncio.Event(), asyncio.Event()
+        self._one_at_a_time = asyncio.Lock()
+        self._logged = ""
+
+    async def open(self) -> None:
+        """Open the book; see `open_book`."""
+        runtime, settings = self._runtime, self._runtime.settings
+        await open_book(
+            self._book,
+            self._seller,
+            journal=runtime.journal,
+            file=Path(settings.journal),
+            receipts=Path(settings.receipts),
+            clock=runtime.clock,
+        )
+        runtime.sales.on_refund = self.add
+
+    def add(self, sale: Memory) -> None:
+        """Add a sale that has ended or was refunded."""
+        if sale.paid and not self._trade.is_own_kiosk(sale.partner):
+            self._due[sale.dialogue.hex()] = None
+            self._is_due.set()
+
+    async def for_buyer(self, sale: Memory) -> IssuedReceipt | None:
+        """Issue the receipt for a voucher that the ledger has just accepted, if it is due now."""
+        if self._trade.is_own_kiosk(sale.partner):
+            return None
+        sale, clock = replace(sale, paid=sale.vouched_amount), self._runtime.clock
+        with suppress(TanglewayError, TimeoutError):  # `run` tries again, and logs the reason.
+            async with clock.timeout(BUYER_WAITS_S):
+                if sale.service is Service.PARK:
+                    await self._knows_stays.wait()
+                async with self._one_at_a_time:
+                    receipt = await self._receipt_of(sale, ended_us=clock.now_us())
+            return None if receipt is None else self._message_for(receipt)
+        return None
+
+    async def run(self) -> None:
+        """Issue the documents that are missing, now and later, until cancelled."""
+        self._due = dict.fromkeys(await asyncio.to_thread(self._maybe_incomplete)) | self._due
+        while True:
+            self._is_due.clear()
+            await self._issue_due()
+            if not (self._due or self._unissued):
+                await self._is_due.wait()
+            with suppress(TimeoutError):
+                async with self._runtime.clock.timeout(RETRY_S):
+                    await self._is_due.wait()
+
+    async def _issue_due(self) -> None:
+        for dialogue in list(self._due):
+            del self._due[dialogue]
+            try:
+                async with self._one_at_a_time:
+                    await self._complete(dialogue)
+            except TanglewayError as error:
+                self._due[dialogue] = None
+                self._warn_once(error)
+        self._knows_stays.set()
+
+        async with self._one_at_a_time:
+            for key, parts in list(self._unissued.items()):
+                if not any(map(self._trade.is_parked, parts)):
+                    try:
+                        await self._issue(key)
+                    except TanglewayError as error:
+                        self._warn_once(error)
+
+    def _maybe_incomplete(self) -> list[str]:
+        """Return the sales of earlier starts without a receipt or with a refund, oldest first."""
+        issued = self._book.sales_by_session()
+        with JournalReader(Path(self._runtime.settings.journal)) as journal:
+            refunded = SellerAccounts.of(journal.named_notes(*ACCOUNT_NOTES)).paid_refunds
+            sales = [
+                (sale.ended_at_us, sale.dialogue)
+                for service in Service
+                for sale in journal.sales(service, since_us=0, until_us=NEVER_US)
+                if sale.dialogue in refunded or sale.dialogue not in issued
+            ]
+        return [dialogue for _, dialogue in sorted(sales) if not self._has_kiosks_proof(dialogue)]
+
+    async def _complete(self, dialogue: str) -> None:
+        """Issue what an ended sale lacks, unless its car is still parked."""
+        if (entry := await self._runtime.journal.session(dialogue)) is None:
+            return
+        sale = Memory.decode(entry.snapshot)
+        if not self._trade.is_own_kiosk(sale.partner):
+            receipt = await self._receipt_of(sale, ended_us=entry.changed_at_us)
+            if receipt is not None and sale.credited > unearned(sale):
+                await self._store(receipt)
+
+    async def _receipt_of(self, sale: Memory, *, ended_us: int) -> SaleDocument | None:
+        """Return a sale's receipt, which is issued if it is due; None if it is not."""
+        dialogue = sale.dialogue.hex()
+        if sale.terms is None or await asyncio.to_thread(self._is_kiosks, dialogue):
+            return None
+        # Only a stay's payment can be on a receipt that is stored under another dialogue.
+        find = self._book.of_session if sale.service is Service.PARK else self._book.of_sale
+        if stored := await asyncio.to_thread(find, dialogue):
+            return stored[0]
+
+        key = self._stay_of(sale)
+        if paid := sale.paid - unearned(sale):
+            self._unissued.setdefault(key, {})[sale.dialogue] = FinishedSession(
+                dialogue=sale.dialogue,
+                buyer=sale.partner,
+                terms=sale.terms,
+                bill=sale.agreed_bill,
+                paid=paid,
+                closed_at_us=ended_us,
+            )
+        may_be_parked = sale.service is Service.PARK and not sale.has_left
+        return None if may_be_parked or key not in self._unissued else await self._issue(key)
+
+    def _stay_of(self, sale: Memory) -> tuple[bytes, bytes]:
+        """Return a key that all payments of a stay share; any other sale has its own."""
+        named = sale.call.stay if sale.call and sale.service is Service.PARK else None
+        for key, parts in reversed(self._unissued.items()):
+            if key[0] == sale.partner and (named == b"" or (named or sale.dialogue) in parts):
+                return key
+        return sale.partner, named or sale.dialogue
+
+    async def _issue(self, key: tuple[bytes, bytes]) -> SaleDocument:
+        sessions = list(self._unissued[key].values())
+        last, accounts = sessions[-1], await self._accounts()
+        currency, name = self._runtime.currency, self._runtime.settings.name
+        if accounts.periods:  # The seller may have moved to another network since.
+            currency = accounts.origin(last.closed_at_us, last.terms).currency
+        seller = await asyncio.to_thread(self._book.seller_at, self._seller, last.ended_at_us)
+
+        parts = [sales_receipt(each, seller, currency) for each in sessions]
+        total = currency.round(sum(each.paid for each in sessions))
+        content = joined_receipt(parts, seller.taxes if seller else (), total=total)
+        receipt = await self._store(
+            SaleDocument(
+                sale=last.dialogue.hex(),
+                sessions=tuple(each.dialogue.hex() for each in sessions),
+                content=replace(content, seller=content.seller or name),
+                dated=content.ended,
+            )
+        )
+        del self._unissued[key]
+        return receipt
+
+    async def _store(self, receipt: SaleDocument) -> SaleDocument:
+        """Store a receipt if it is new, and a credit note for its refunds; return the receipt."""
+        accounts, journal = await self._accounts(), self._runtime.journal
+        entries = filter(None, [await journal.session(each) for each in receipt.sessions])
+        sales = [accounts.booked(each, Memory.decode(each.snapshot)) for each in entries]
+        refunds = [each.refund for each in sales if each.refund]
+        paid, rounded = sum(each.paid for each in sales), receipt.content.currency.round
+        refunded = rounded(paid) - rounded(paid - sum(each.amount for each in refunds))
+
+        at_us = max([receipt.dated_us, *(each.at_us for each in refunds)])
+        at = dt.datetime.fromtimestamp(at_us / US_PER_S, dt.UTC)
+        at = at.astimezone(self._seller.zone if self._seller else None)
+        return (await asyncio.to_thread(self._book.issue, receipt, refunded=refunded, at=at))[0]
+
+    async def _accounts(self) -> SellerAccounts:
+        return SellerAccounts.of(await self._runtime.journal.notes(*ACCOUNT_NOTES))
+
+    def _is_kiosks(self, dialogue: str) -> bool:
+        """Return whether the kiosk has bought this: it pays each stay from another account."""
+        if self._kiosk is None or not (self._kiosk / "journal.db").exists():
+            return False
+        with JournalReader(self._kiosk / "journal.db") as journal:
+            return self._has_kiosks_proof(dialogue) or journal.session(dialogue) is not None
+
+    def _has_kiosks_proof(self, dialogue: str) -> bool:
+        return self._kiosk is not None and (self._kiosk / "receipts" / f"{dialogue}.json").exists()
+
+    def _message_for(self, receipt: SaleDocument) -> IssuedReceipt:
+        content = receipt.content
+        return IssuedReceipt(
+            number=str(receipt.number),
+            seller=content.seller,
+            address=content.address,
+            tax_numbers=content.tax_numbers,
+            note=content.note,
+            taxes=tuple((each.name, each.percentage) for each in receipt.tax_rates),
+            total=content.total,
+            currency=content.currency.code or "",
+            time_zone=self._seller.time_zone if self._seller else "",
+        )
+
+    def _warn_once(self, error: TanglewayError) -> None:
+        if str(error) != self._logged:
+            self._logged = str(error)
+            self._runtime.log.warning("cannot issue a receipt now", reason=str(error))
