@@ -48,6 +48,9 @@ from tests.support.dialogues.finished_sessions import (
     toll_record,
 )
 from tests.support.ledger.operators import LOG, NETWORK, POLICY
+from tests.support.project import ROOT
+
+PACKED = (ROOT / "tests/golden/packed_receipt.json").read_bytes()
 
 GOOD = {
     "settled": (SETTLED, TERMS, BILL),
@@ -119,18 +122,25 @@ def test_no_bit_can_be_flipped() -> None:
         (b"{", "this is not a session receipt"),
         (b"\xff", "this is not a session receipt"),
         (b'{"format":"tangleway.session-receipt/2"}', "this is not a session receipt"),
-        (
-            SETTLED.encode().replace(b",", b", ", 1),
-            "the session receipt was changed after it was written",
-        ),
-        (SETTLED.encode()[:-1], "the session receipt was changed after it was written"),
+        (b"[]", "this is not a session receipt"),
+        (SETTLED.encode().replace(b"c2sp", rb"\ud800"), "this is not a session receipt"),
+        (SETTLED.encode().replace(b"{", b'{"readings":"",'), "was changed after it was written"),
+        (SETTLED.encode().replace(b"{", b'{"ledger":"",'), "has a key twice"),
+        (PACKED.replace(b"{", rb'{"\u006cedger":"",'), "has a key twice"),
         (b" " * (SESSION_RECEIPT_SIZE_MAX + 1), "it has more than"),
     ],
 )
 def test_what_is_no_receipt(data: bytes, words: str) -> None:
-    """Only the one form that is written is read."""
     with pytest.raises(SessionReceiptError, match=words):
         verify_session_receipt(data, POLICY)
+
+
+@pytest.mark.parametrize("issued", [SETTLED.encode(), PACKED], ids=["plain", "packed"])
+def test_an_editor_may_format_a_receipt(issued):
+    formatted = json.dumps(json.loads(issued), indent=2, sort_keys=True).replace("/", r"\/")
+    saved = f"\n{formatted}".replace("\n", "\r\n").encode("utf-8-sig")
+    assert is_session_receipt(saved)
+    assert SessionReceipt.parse(saved) == SessionReceipt.parse(issued)
 
 
 def test_the_policy_decides() -> None:
