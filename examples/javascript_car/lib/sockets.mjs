@@ -20,7 +20,7 @@ export function connect(card, endpoint, serverKey) {
     receiveTimeout: REPEAT_MS,
     linger: LINGER_MS,
   });
-  socket.connect(endpoint);
+  socket.connect(endpoint.split(",")[0]); // Further addresses are those of standby nodes.
   return socket;
 }
 
