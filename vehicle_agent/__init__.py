@@ -13,8 +13,8 @@ The three agent packages have the same structure:
 - *its agent*: `vehicle_agent.agent`, the only part that waits, sends and saves; everything else is
   computed from arguments, story time included.
 
-Battery and movement are simulated in story time. A real car has a `HomeWish` in place of an
-itinerary: `vehicle_agent.drivers` reads its data, and `WishAgent` charges it at home.
+Battery and movement are simulated in story time. A real car has no itinerary:
+`vehicle_agent.drivers` reads its signals, and `vehicle_agent.real` buys by them.
 """
 
 from tangleway.basics.lazy_package import attach_stub

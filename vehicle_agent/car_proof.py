@@ -16,7 +16,7 @@ from enum import Enum, auto
 
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.runtime import Clock
-from vehicle_agent.drivers import CarValue, MqttCar
+from vehicle_agent.drivers import CarSignals, CarValue
 
 PROOF_S = 120.0
 """How long the car may take to report each step. After that, the energy probably flows into another
@@ -68,7 +68,7 @@ class CarProof:
             longer, and the pause lasts until it has come.
     """
 
-    def __init__(self, car: MqttCar, clock: Clock, *, is_slow: bool = False) -> None:
+    def __init__(self, car: CarSignals, clock: Clock, *, is_slow: bool = False) -> None:
         self._is_slow = is_slow
         self._car = car
         self._clock = clock
@@ -90,6 +90,10 @@ class CarProof:
     def forget_cables(self) -> None:
         """Forget the cables without a proof, because the car has reported a drive."""
         self._unproved_us = 0
+
+    def forget_proof(self) -> None:
+        """Let the next purchase need its own proof, because it is for another outlet."""
+        self._plugged_us = 0
 
     def begin(self, plugged_us: int, *, is_given: bool = False) -> None:
         """Start to check a new purchase.

@@ -6,7 +6,7 @@ import msgspec
 
 from tangleway.settings import MONEY
 from vehicle_agent.battery import Percent
-from vehicle_agent.drivers import CarDataOptions
+from vehicle_agent.drivers import CarDataOptions, CarValue
 
 
 class HomeWish(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -26,3 +26,7 @@ class HomeWish(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """The highest cost of charging in a day. [base units]"""
     data: CarDataOptions
     """The source of the car's data."""
+
+    def __post_init__(self) -> None:
+        if CarValue.PLUGGED not in self.data.topics():
+            raise ValueError("a wish needs the cable's state: set plugged and charging in data")

@@ -1,7 +1,9 @@
 """One purchase with a card from start to end: the loop of `tangleway.buy` and of its command."""
 
+import asyncio
 import os
 from abc import ABC, abstractmethod
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -13,6 +15,7 @@ from tangleway.buying import (
     CardBuyer,
     PrepaidCard,
     PurchaseOrder,
+    PurchaseProgress,
     PurchaseResult,
     RunningPurchase,
     Visit,
@@ -21,10 +24,17 @@ from tangleway.buying import (
 from tangleway.dashboard import state_folder
 from tangleway.negotiation import Service
 from tangleway.settings import UNITS, quantity
+from vehicle_agent.real import is_recent_toll
 
 DRIVE_US = 15 * S_PER_MINUTE * US_PER_S
 """A cable that came this long after an interrupted charge follows a drive, so the car needs the
 whole order again. An earlier one was only plugged in again. [µs]"""
+
+STOP_S = 10.0
+"""How long an interrupted program waits for the payment of what was delivered. After that, its next
+purchase completes the payment. [real s]"""
+
+Watch = Callable[[PurchaseProgress], object]
 
 
 def folder_of(card: PrepaidCard, kind: str = "cards") -> Path:
@@ -82,6 +92,13 @@ class PurchaseLoop(ABC):
             RefusedError: There is no such offer, or the buyer declined it.
             UnavailableError: The seller or the node is offline.
         """
+        _, result = await self.buy_and_keep()
+        if not result.is_inside:
+            await self._buyer.forget()
+        return result
+
+    async def buy_and_keep(self) -> tuple[Visit, PurchaseResult]:
+        """Like `buy`, but the visit stays saved until the caller has passed the result on."""
         visit = await self._open_visit()
         if (result := await self._paid_before_crash(visit)) is None:
             purchase = self._buyer.follow(visit) or await self._begin(visit)
@@ -93,9 +110,7 @@ class PurchaseLoop(ABC):
 
         if result.is_inside and visit.stay is None:  # The driver has said that the car has left.
             result = msgspec.structs.replace(result, is_inside=False)
-        if not result.is_inside:
-            await self._buyer.forget()
-        return result
+        return visit, result
 
     @abstractmethod
     def _tell(self, news: str) -> None:
@@ -122,8 +137,14 @@ class PurchaseLoop(ABC):
             self._tell("Your charge was never interrupted: it goes on.")
             return visit
 
-        goes_on = visit.is_continued_by(self._order, now_us=self._buyer.runtime.clock.now_us())
-        goes_on = goes_on and not await self._has_driven_since(visit)
+        now_us, latest = self._buyer.runtime.clock.now_us(), visit.latest
+        if latest is not None and latest.service is Service.TOLL:
+            gate = f"{latest.partner_name}@{latest.partner.hex()}"
+            name, _, digits = self._order.seller.partition("@")
+            goes_on = gate.startswith(f"{name}@{digits}") and is_recent_toll(latest, now_us=now_us)
+        else:
+            goes_on = visit.is_continued_by(self._order, now_us=now_us)
+            goes_on = goes_on and not await self._has_driven_since(visit)
         self._tell(
             f"Your purchase at {visit.record.order.seller} was interrupted after"
             f" {format_cost(visit.cost)}" + (", and continues." if goes_on else ".")
@@ -139,9 +160,72 @@ class PurchaseLoop(ABC):
         return (offer.plugged_us or offer.asked_at_us) > visit.delivered_us + DRIVE_US
 
     async def _paid_before_crash(self, visit: Visit) -> PurchaseResult | None:
-        """Return the result of an item that an interrupted visit has already paid."""
+        """Return the result of a toll or item that an interrupted visit has already paid."""
         latest = visit.latest
-        if latest is None or latest.service is not Service.ITEM:
+        if latest is None or latest.service.on_hold:
             return None
         result = await self._buyer.result_of(latest.dialogue.hex())
         return result if result is not None and result.paid else None
+
+
+class ProgramPurchase(PurchaseLoop):
+    """A purchase for a program: its arguments answer what the command would ask."""
+
+    def __init__(
+        self,
+        buyer: CardBuyer,
+        order: PurchaseOrder,
+        *,
+        is_my_car: bool,
+        watch: Watch | None,
+        until: Watch | None,
+    ) -> None:
+        super().__init__(buyer, order)
+        self._is_my_car = is_my_car
+        self._watch = watch
+        self._until = until
+
+    def _tell(self, news: str) -> None:
+        self._buyer.runtime.log.info(news)
+
+    async def _begin(self, visit: Visit) -> RunningPurchase:
+        offer = await self._buyer.ask_for(visit)
+        if (offer.has_unknown_car or offer.may_have_left_us is not None) and not self._is_my_car:
+            await self._buyer.decline(offer, "the buyer does not know the car")
+            raise InputError(
+                f"a car is at {offer.terms.place!r} already: add is_my_car=True if it is yours"
+            )
+        return await self._buyer.buy(offer, visit=visit)
+
+    async def _follow_to_end(self, purchase: RunningPurchase, visit: Visit) -> PurchaseResult:
+        assert visit.latest is not None, "a purchase is an agreement of its visit"
+        service = visit.latest.service
+        try:
+            if service.on_hold:
+                await self._watch_delivery(purchase, visit)
+        except BaseException:
+            # A parked car stays parked, because stopping would open the exit for whoever is there.
+            if service is Service.CHARGE:
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(STOP_S):
+                        await purchase.stop("stopped by the buyer")
+                        await purchase.result()
+                        await self._buyer.forget()
+            raise
+        return await purchase.result()
+
+    async def _watch_delivery(self, purchase: RunningPurchase, visit: Visit) -> None:
+        is_stopped = False
+        async for progress in purchase.progress():
+            if progress.has_begun and self._watch is not None:
+                self._watch(progress)
+            if not is_stopped and progress.has_begun and self._is_over(progress, visit):
+                is_stopped = True
+                await purchase.stop("stopped by the buyer")
+
+    def _is_over(self, progress: PurchaseProgress, visit: Visit) -> bool:
+        if self._until is not None:
+            return bool(self._until(progress))
+        parked_s = sum(each.bill.usage.stay_s for each in visit.agreements)
+        is_parked = visit.latest is not None and visit.latest.service is Service.PARK
+        return is_parked and parked_s >= (self._order.time_s or 0)

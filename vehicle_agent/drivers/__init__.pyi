@@ -1,3 +1,4 @@
+from .gpsd import GpsdReceiver as GpsdReceiver
 from .mqtt_car import (
     CarDataOptions as CarDataOptions,
     MqttCar as MqttCar,
@@ -6,3 +7,4 @@ from .readings import (
     CarReading as CarReading,
     CarValue as CarValue,
 )
+from .signals import CarSignals as CarSignals

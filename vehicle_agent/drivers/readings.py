@@ -95,7 +95,8 @@ PERCENT_MAX = 100.0
 """The charge of a full battery. [%]"""
 
 
-def _number_in(text: str) -> float | None:
+def number_in(text: str) -> float | None:
+    """Return the number that a text consists of, or None."""
     match = NUMBER.fullmatch(text.strip())
     return float(match[1].replace(",", ".")) if match else None
 
@@ -114,11 +115,11 @@ def value_of(
     Raises:
         ValueError: The text is neither a number nor a known word.
     """
-    word, number = _normalised(text), _number_in(text)
+    word, number = _normalised(text), number_in(text)
     if kind is not CarValue.CHARGE:
         for own_word, own_state in (own_words or {}).items():
             # Numbers are compared by value. If neither text is a number, the words are compared.
-            if _number_in(own_word) == number and (
+            if number_in(own_word) == number and (
                 number is not None or _normalised(own_word) == word
             ):
                 return VALUES[own_state].get(kind)

@@ -1,9 +1,8 @@
 """A real car at home: its data, its cable, and its own agent."""
 
-import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Any, Self
+from typing import Any
 
 import msgspec
 import pytest
@@ -13,7 +12,7 @@ from tests.support.patience import beside
 from tests.support.town.town import GRANT, LEDGER, Town
 from vehicle_agent import VehicleSettings, wish_agent
 from vehicle_agent.battery import BatteryModel
-from vehicle_agent.drivers import CarDataOptions, CarValue
+from vehicle_agent.drivers import CarDataOptions, CarSignals, CarValue
 from vehicle_agent.wish import HomeWish
 
 SECOND_US = 1_000_000
@@ -26,42 +25,17 @@ def _demand_w(charge: Entry) -> int:
     return msgspec.msgpack.decode(charge.snapshot)["demand_w"]
 
 
-class CarData:
-    """A car's data as `MqttCar` has it; the test says what the car reports."""
+class CarData(CarSignals):
+    """A car's data; the test says what the car reports."""
 
     def __init__(self, clock: Clock, **values: float) -> None:
-        self._clock = clock
-        self._values: dict[str, float] = {}
-        self._said_us: dict[str, int] = {}
-        self._news = asyncio.Event()
+        super().__init__(clock)
         self.say(**values)
 
     def say(self, **values: float) -> None:
         """Report values now."""
-        self._values |= values
-        self._said_us |= dict.fromkeys(values, self._clock.now_us())
-        self._news.set()
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *reason: object) -> None:
-        pass
-
-    def read(self, kind: CarValue, *, within_s: float) -> float | None:
-        """Return a value that is not older than that."""
-        said_us = self._said_us.get(kind, 0)
-        is_new = said_us >= self._clock.now_us() - within_s * SECOND_US
-        return self._values.get(kind) if is_new else None
-
-    def last(self, kind: CarValue) -> float | None:
-        """Return a value of any age."""
-        return self._values.get(kind)
-
-    async def changed(self) -> None:
-        """Wait for the next report."""
-        self._news.clear()
-        await self._news.wait()
+        for kind, value in values.items():
+            self.report_value(CarValue(kind), value)
 
 
 class HomeCar:

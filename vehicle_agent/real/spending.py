@@ -1,8 +1,8 @@
-"""The money that a car with a wish may spend in a day, within its owner's limits.
+"""The money that a real car may spend, within its owner's limits.
 
-A *wish* (`HomeWish`) lets a car charge at home by itself. Two limits apply, and the lower one wins:
-the wish's `at_most`, for a day that begins at its time `by`; and the limits of the car's purse,
-which `Budget` checks. After a restart, both are computed again from the charges in the journal.
+The limits of the car's purse apply, which `Budget` checks. A car with a `HomeWish` also has that
+wish's `at_most`, for a day that begins at its time `by`. After a restart, both are computed again
+from the purchases in the journal.
 """
 
 from collections.abc import Collection
@@ -11,50 +11,54 @@ from datetime import datetime, time, timedelta
 import msgspec
 
 from ledger_core.units import US_PER_DAY, US_PER_S, ceil_div
-from tangleway.buying import PricedOffer, TripAccounts, cost_of
-from tangleway.negotiation import Memory, Role, at_stake, needed_usage
+from tangleway.buying import OverLimitError, PricedOffer, TripAccounts, cost_of
+from tangleway.negotiation import Memory, Role, Service, at_stake, needed_usage
 from tangleway.runtime import Deal, Entry, Runtime
-from vehicle_agent.budget import MONTH_S, Budget, Expenses
-from vehicle_agent.settings import VehicleSettings
+from vehicle_agent.budget import MONTH_S, SPEND_MAX, Budget, Expenses, SpendingLimits
+from vehicle_agent.wish import HomeWish
 
 BUDGET_NOTE = "wish"
 """Name of the journal's entry about the money spent."""
 
 
 class SpentMoney(msgspec.Struct, frozen=True, kw_only=True):
-    """The charges on which the car has spent money; the journal contains their costs."""
+    """The purchases on which the car has spent money; the journal contains their costs."""
 
     dialogues: tuple[str, ...] | None = None
     """Ids of the dialogues of the last month, hexadecimal, oldest first. None if an earlier version
     has saved this."""
 
 
-class WishBudget:
-    """The money for the charges of one car.
+class CarBudget:
+    """The money for the purchases of one car.
 
-    A charge that runs when a day begins counts for both days, by the energy of each.
-
-    Args:
-        settings: The car's settings, with a wish.
+    A charge that runs when the day of a wish begins counts for both days, by the energy of each.
     """
 
-    def __init__(self, settings: VehicleSettings, runtime: Runtime) -> None:
-        assert settings.wish is not None, "the settings have a wish"
-        self._wish = settings.wish
+    def __init__(
+        self,
+        purse: SpendingLimits,
+        runtime: Runtime,
+        *,
+        wish: HomeWish | None = None,
+        kwh_price_max: int | None = None,
+    ) -> None:
+        self.purse, self.kwh_price_max = purse, kwh_price_max
+        self._wish = wish
         self._clock = runtime.clock
         self._journal = runtime.journal
         self._dialogues: tuple[str, ...] = ()
         self._charges: list[tuple[int, Memory]] = []  # Each with its start. [µs since 1970]
-        self._expenses = Expenses(runtime.clock, daily_loss_max=settings.purse.daily_loss_max)
+        self._expenses = Expenses(runtime.clock, daily_loss_max=purse.daily_loss_max)
         self._limits = Budget(
-            settings.purse,
+            purse,
             runtime.wallet,
             accounts=TripAccounts(runtime),
             expenses=self._expenses,
         )
 
     async def load(self, resumed: Collection[Deal] = ()) -> None:
-        """Count the charges of earlier runs.
+        """Count the purchases of earlier runs.
 
         Args:
             resumed: The dialogues that the end of the last run has interrupted. Their payments may
@@ -85,11 +89,13 @@ class WishBudget:
         ]
 
     def latest_charge(self) -> tuple[str, ...]:
-        """Return the id of the latest charge, hexadecimal; none if there is no charge."""
-        return self._dialogues[-1:]
+        """Return the id of a wish's latest charge, hexadecimal; none if there is none."""
+        return self._dialogues[-1:] if self._wish else ()
 
     def left(self) -> int:
         """Return how much the car may spend now. [base units]"""
+        if self._wish is None:
+            return self._limits.allowed(SPEND_MAX)
         now_us = self._clock.now_us()
         day_us = latest_time_us(self._wish.by, now_us)
         spent_today = sum(
@@ -99,23 +105,28 @@ class WishBudget:
         )
         return self._limits.allowed(max(0, self._wish.at_most - spent_today))
 
-    async def add(self, offer: PricedOffer) -> None:
-        """Count a charge from now on; call this before its offer is accepted.
+    async def add(self, offer: PricedOffer, *, may_exceed: bool = False) -> None:
+        """Count a purchase from now on; call this before its offer is accepted.
 
         Raises:
+            OverLimitError: Another purchase has taken the money since the offer.
             LossLimitError: Sellers have taken too much without a delivery today.
         """
-        assert offer.deal.memory.call is not None, "an offer follows a call"
-        needed = needed_usage(offer.terms, offer.deal.memory.call.needs)
-        self._expenses.check_risk(offer.terms.seller, at_stake(offer.terms, needed))
-        self._dialogues += (offer.terms.dialogue.hex(),)
-        note = SpentMoney(dialogues=self._dialogues)
-        await self._journal.note(BUDGET_NOTE, msgspec.json.encode(note))
-        self._expenses.add(offer.deal)
+        terms, purchase = offer.terms, offer.deal.memory
+        assert purchase.call is not None, "an offer follows a call"
+        if terms.limits.amount_max > self.left() and not may_exceed:
+            raise OverLimitError("the purse's limits leave too little money")
+        if terms.service is Service.CHARGE:
+            needed = needed_usage(terms, purchase.call.needs)
+            self._expenses.check_risk(terms.seller, at_stake(terms, needed))
 
         now_us = self._clock.now_us()
         recent = [each for each in self._charges if each[0] > now_us - MONTH_S * US_PER_S]
-        self._charges = [*recent, (now_us, offer.deal.memory)]
+        self._charges = [*recent, (now_us, purchase)]
+        self._dialogues = tuple(each.dialogue.hex() for _, each in self._charges)
+        note = SpentMoney(dialogues=self._dialogues)
+        await self._journal.note(BUDGET_NOTE, msgspec.json.encode(note))
+        self._expenses.add(offer.deal)
 
 
 def cost_since(charge: Memory, since_us: int, *, began_us: int) -> int:

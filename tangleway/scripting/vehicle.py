@@ -1,0 +1,329 @@
+"""`Vehicle`: a real car for programs, such as an autonomy stack or a fleet's server."""
+
+import asyncio
+import math
+import os
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import asynccontextmanager, contextmanager, suppress
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Self
+
+import msgspec
+
+from ledger_core import TOKEN, InputError, RefusedError, UnavailableError
+from tangleway.basics.connections import allow_many_files
+from tangleway.buying import SOLD_BY, OfferRefusedError, PurchaseOrder, read_card
+from tangleway.negotiation import SERVICES, CarDetails, ElementKind, Service
+from tangleway.runtime import Advert
+from tangleway.scripting.bought import Bought, bought_in
+from tangleway.scripting.calling import log_quietly
+from tangleway.scripting.checkout import (
+    ProgramPurchase,
+    Watch,
+    folder_of,
+    positive_quantity,
+    with_current_seller,
+)
+from tangleway.settings import from_table, read_table
+from vehicle_agent.drivers import CarValue
+from vehicle_agent.real import CarBuyer, CarSettings, RealCar, list_entry
+
+SITES_ASKED_MAX = 16
+
+OFFER_TIMEOUT_S = 5.0
+
+PAYMENT_TIMEOUT_S = 2.0
+"""How long a car at an open gate waits for the ledger, which may be offline. [real s]"""
+
+File = str | os.PathLike[str]
+
+
+@dataclass(frozen=True, kw_only=True)
+class SiteOffer:
+    """What a charge would cost at one site."""
+
+    seller: str
+    """The site's name."""
+    entry: str
+    """The site as `name@key`, for `charge` and for the list of sellers."""
+    cost: float
+    kwh_price: float
+    power_w: int
+    distance_m: float | None
+    """In a straight line; None if the position of car or site is unknown."""
+    is_listed: bool
+
+
+class Vehicle:
+    """A real car that pays for tolls, parking, energy and items; see `open`.
+
+    Its calls raise an `InputError` for a wrong argument, a `RefusedError` if nothing was bought,
+    and an `UnavailableError` if the seller or the node is offline. After a crash, the same call
+    continues its purchase.
+    """
+
+    def __init__(self, car: RealCar) -> None:
+        self._car, self._buyer, self._runtime = car, car.buyer, car.buyer.runtime
+        self._buying = asyncio.Lock()
+
+    @classmethod
+    @asynccontextmanager
+    async def open(
+        cls,
+        file: File | None = None,
+        *,
+        tell: Callable[[str], object] | None = None,
+        **settings: object,
+    ) -> AsyncIterator[Self]:
+        """Return a car for an `async with` block.
+
+        Args:
+            file: The car's `car.toml`.
+            tell: Is called with a line for people about each purchase, made or not.
+            settings: Keys of that file, such as `card`, `plate` and `sellers`. They override it.
+        """
+        log_quietly()
+        allow_many_files()
+        own = _read_settings(file, settings)
+        card = read_card(own.card)
+        async with CarBuyer.open(card, folder=folder_of(card)) as buyer:
+            car = RealCar(own, buyer, tell=tell or buyer.runtime.log.info)
+            async with car.running():
+                yield cls(car)
+
+    def report(
+        self,
+        *,
+        latitude: float | None = None,
+        longitude: float | None = None,
+        speed_kmh: float | None = None,
+        heading: float | None = None,
+        plugged: bool | None = None,
+        charging: bool | None = None,
+        charge_percent: float | None = None,
+    ) -> None:
+        """Tell the car its signals; it then buys by itself from its listed sellers.
+
+        Call this in the car's event loop. Leave out what is unknown; NaN counts as unknown.
+
+        Args:
+            heading: The direction of travel: 0 is north, and 90 is east. [degrees]
+            charging: Whether the battery charges. With this, the car notices a stranger's cable.
+        """
+        north, east = _number("latitude", latitude, 90), _number("longitude", longitude, 180)
+        speed_kmh, heading = _number("speed_kmh", speed_kmh), _number("heading", heading)
+        values = {
+            CarValue.CHARGE: _number("charge_percent", charge_percent, 100),
+            CarValue.CHARGING: _number("charging", charging),
+            CarValue.PLUGGED: _number("plugged", plugged),
+        }
+        if (latitude is None) != (longitude is None):
+            raise InputError("a position needs both latitude and longitude")
+
+        for kind, value in values.items():
+            if value is not None:
+                self._car.signals.report_value(kind, value)
+        location = None if north is None or east is None else (north, east)
+        if (location, speed_kmh, heading) != (None, None, None):
+            self._car.signals.report_motion(location, speed_kmh=speed_kmh, heading=heading)
+
+    async def toll(self, seller: str, *, at_most: str | float | None = None) -> Bought:
+        """Pay a toll, and return when the gate has opened.
+
+        A toll of the last five minutes whose result no call has returned counts as paid.
+        """
+        places, limit = self._car.places, self._amount(at_most)
+        with self._telling_failure(seller):
+            gate = places.gate(await self._find(seller, Service.TOLL))
+            has_paid = await self._car.new_turn().take(
+                lambda car: places.complete(gate.pay(car, at_most=limit))
+            )
+        assert gate.latest is not None, "the gate has opened"
+        await self._buyer.await_payment(gate.latest, within_s=PAYMENT_TIMEOUT_S)
+        bought = await bought_in(gate.latest, self._runtime)
+        await gate.close_visit()
+        return bought if has_paid else replace(bought, paid=0.0, reason="the gate opens again")
+
+    async def park(self, seller: str) -> Bought:
+        """Begin a stay without an end, and return when the entry opens."""
+        places = self._car.places
+        with self._telling_failure(seller):
+            park = places.car_park(await self._find(seller, Service.PARK))
+            if park.visit.entry:  # The car may be inside already, or may have missed its opening.
+                with suppress(RefusedError):
+                    await places.complete(park.enter(self._car.new_turn().details()))
+            else:
+                await self._car.new_turn().take(lambda car: places.complete(park.enter(car)))
+        return await bought_in(park.visit, self._runtime)
+
+    async def leave(self, seller: str) -> Bought | None:
+        """Pay for a stay, whatever the limits are. The exit opens when the car is there.
+
+        Returns:
+            The whole stay; None if only the exit was opened again, for a stay that is forgotten.
+        """
+        places = self._car.places
+        with self._telling_failure(seller):
+            park = places.car_park(await self._find(seller, Service.PARK))
+            await self._car.new_turn().take(lambda _: places.complete(park.leave(CarDetails())))
+        return await bought_in(park.visit, self._runtime) if park.visit.agreements else None
+
+    async def charge(
+        self,
+        seller: str,
+        *,
+        energy: str | None = None,
+        outlet: str = "",
+        at_most: str | float | None = None,
+    ) -> Bought:
+        """Charge, and return when that has ended. Cancelling ends the charge, and pays for it.
+
+        Args:
+            energy: Such as "10 kWh"; None until the car is full.
+            outlet: Where the car is plugged in; empty to find its cable by the time.
+        """
+        energy_wh, limit = positive_quantity(energy, "wh", option="energy"), self._amount(at_most)
+        with self._telling_failure(seller):
+            site = await self._find(seller, Service.CHARGE)
+            visit = await self._car.charging.order(
+                PurchaseOrder(seller=site, place=str(outlet), energy_wh=energy_wh, at_most=limit)
+            )
+        bought = await bought_in(visit, self._runtime)
+        await self._car.charging.close_order()
+        return _unless_empty(bought)
+
+    async def offers(self, *, energy: str, within_m: float = 50_000) -> list[SiteOffer]:
+        """Return what a charge costs at the nearest sites that have room, the cheapest first."""
+        energy_wh, signals = positive_quantity(energy, "wh", option="energy"), self._car.signals
+        sites = self._car.sites()
+        near = [
+            each for each in sites if not within_m < signals.distance_m(each.location) < math.inf
+        ]
+        asking = (self._offer_of(each, energy_wh) for each in near[:SITES_ASKED_MAX])
+        return sorted(filter(None, await asyncio.gather(*asking)), key=lambda each: each.cost)
+
+    async def _offer_of(self, site: Advert, energy_wh: int | None) -> SiteOffer | None:
+        order = PurchaseOrder(seller=list_entry(site), energy_wh=energy_wh)
+        try:
+            async with self._runtime.clock.timeout(OFFER_TIMEOUT_S):
+                offer = await self._buyer.price(order)
+        except (TimeoutError, InputError, RefusedError, UnavailableError):
+            return None
+        await self._buyer.decline(offer, "the car only compares prices")
+
+        distance_m = self._car.signals.distance_m(site.location)
+        return SiteOffer(
+            seller=site.agent,
+            entry=order.seller,
+            cost=offer.expected / TOKEN,
+            kwh_price=offer.planned_terms.tariff.price(ElementKind.ENERGY) / TOKEN,
+            power_w=offer.terms.limits.power_w_max,
+            distance_m=distance_m if math.isfinite(distance_m) else None,
+            is_listed=await self._car.sellers.has(site),
+        )
+
+    async def buy(
+        self,
+        seller: str,
+        *,
+        at_most: str | float | None = None,
+        energy: str | None = None,
+        time: str | None = None,
+        outlet: str = "",
+        bay: str = "",
+        item: str = "",
+        is_my_car: bool = False,
+        watch: Watch | None = None,
+        until: Watch | None = None,
+    ) -> Bought:
+        """Buy an item, for up to 20 by default; or anything else, as `tangleway.buy` does."""
+        order = PurchaseOrder(
+            seller=self._listed_as(seller),
+            place=str(outlet or bay or item),
+            energy_wh=positive_quantity(energy, "wh", option="energy"),
+            time_s=positive_quantity(time, "s", option="time"),
+            at_most=self._amount(at_most),
+            vehicle_class=self._car.settings.vehicle_class,
+        )
+        async with self._buying:
+            with self._telling_failure(seller):
+                order = await with_current_seller(self._buyer, order)
+                purchase = ProgramPurchase(
+                    self._buyer, order, is_my_car=is_my_car, watch=watch, until=until
+                )
+                visit, result = await purchase.buy_and_keep()
+                bought = await bought_in(visit, self._runtime)
+                if not result.is_inside:
+                    await self._buyer.forget()
+                _unless_empty(bought)
+        self._car.lines.paid(visit)
+        return bought
+
+    def _listed_as(self, seller: str) -> str:
+        entries = self._car.sellers.named(seller)
+        return entries[0] if len(entries) == 1 else seller
+
+    async def _find(self, seller: str, service: Service) -> str:
+        """Return a seller as `name@key`, after checking what it sells."""
+        for entry, park in self._car.places.car_parks.items():  # Leaving needs no advert.
+            is_meant = service is Service.PARK and seller in {entry, entry.partition("@")[0]}
+            if is_meant and park.is_inside:
+                return entry
+
+        advert = await self._buyer.find(await self._car.sellers.current(self._listed_as(seller)))
+        if (sold := SOLD_BY[advert.role]) is not service:
+            raise InputError(
+                f"{advert.agent} sells {SERVICES[sold].goods}: name a"
+                f" {SERVICES[service].seller_name}"
+            )
+        return list_entry(advert)
+
+    def _amount(self, text: str | float | None) -> int | None:
+        return None if text is None else self._runtime.currency.parse(str(text)) or 1
+
+    @contextmanager
+    def _telling_failure(self, seller: str) -> Iterator[None]:
+        self._car.lines.allow_repeats()
+        try:
+            yield
+        except (RefusedError, UnavailableError) as error:
+            self._car.lines.not_bought(seller, error)
+            raise
+
+
+def _unless_empty(bought: Bought) -> Bought:
+    has_parked = bought.service == Service.PARK and bought.time_s
+    if not (bought.paid or bought.energy_wh or has_parked):
+        raise OfferRefusedError(
+            f"nothing was bought at {bought.seller}, and nothing is paid:"
+            f" {bought.reason or 'nothing was delivered'}"
+        )
+    return bought
+
+
+def _read_settings(file: File | None, given: dict[str, object]) -> CarSettings:
+    for key in given.keys() & {"card", "sellers"}:  # They are not relative to the file.
+        if isinstance(path := given[key], str | os.PathLike):
+            given[key] = str(Path(path).absolute())
+    table = {} if file is None else read_table(Path(file))
+    if "key" in table:
+        raise InputError(f"{file} is a card: write Vehicle.open(card=...)")
+    try:
+        table |= msgspec.json.decode(msgspec.json.encode(given))
+    except TypeError as error:
+        raise InputError(f"settings must be texts, numbers, lists or dicts: {error}") from error
+    # A variable such as TANGLEWAY_CARD would apply to all cars of the process.
+    return from_table(table, CarSettings, path=Path(file or "Vehicle.open"), environment={})
+
+
+def _number(name: str, value: float | None, most: float = math.inf) -> float | None:
+    """Return a signal, or None if it is unknown. An error never shows the value."""
+    try:
+        if value is None or not math.isfinite(value):
+            return None
+    except TypeError as error:
+        raise InputError(f"{name} cannot be a {type(value).__name__}") from error
+    if abs(value) > most:
+        raise InputError(f"{name} cannot be beyond {most}")
+    return float(value)

@@ -1,0 +1,182 @@
+"""What a real car has reported: where it is, how it moves, and the state of cable and battery.
+
+A program reports these signals itself. `MqttCar` and `GpsdReceiver` report them from their sources.
+Only what arrives *live* is reported: a value of unknown age says nothing about where the car is.
+"""
+
+import asyncio
+import math
+from contextlib import suppress
+from typing import Self
+
+from ledger_core.units import US_PER_S
+from tangleway.basics.locations import Location, distance_m, heading_to
+from tangleway.runtime import Clock
+from vehicle_agent.drivers.readings import CarReading, CarValue
+
+STANDING_KMH_MAX = 3.0
+"""The highest speed that a receiver reports for a standing car. [km/h]"""
+
+KMH_PER_M_S = 3.6
+
+NOISE_M = 25.0
+"""How far the position of a standing car may wander. [m]"""
+
+HEADING_KEPT_US = 3 * US_PER_S
+"""A car that stops so soon after it has reported a heading still has that heading. What a standing
+receiver reports instead is noise. [µs]"""
+
+DRIVE_US = 30 * US_PER_S
+"""How long a car must move for a *drive*: longer than a receiver's error lasts. [µs]"""
+
+DRIVE_M = 200.0
+"""How far it must get in that time. [m]"""
+
+
+class CarSignals:
+    """The latest signals of one car. Its times are in µs since the Unix epoch, and 0 for never."""
+
+    fresh_s = 30.0
+    """How long a position counts at barriers: twice the interval of a fleet's reports. [s]"""
+    repeats_position = True
+    """Whether a standing car reports its position, too."""
+    has_positions = True
+    """Whether the source can report a position at all."""
+    is_slow = False
+    """Whether a report may be ten minutes late."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._readings: dict[CarValue, CarReading] = {}
+        self._received = asyncio.Event()
+
+        self.location: Location | None = None
+        self.located_us = 0
+        self.heading: float | None = None
+        self.is_standing = False
+        self.moved_us = 0
+        self._resting_place: Location | None = None
+        self._is_heading_kept = False
+        self._drive_start: tuple[int, Location] | None = None
+
+        self.plugged_us = 0
+        """When the car has first reported its latest cable."""
+        self.without_cable_us = 0
+        """When the car was last seen without a cable before that."""
+        self.unplugged_us = self._unplugged_since_us = 0
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *reason: object) -> None:
+        """Disconnect from the source, if there is one."""
+
+    # Reports.
+
+    def report_motion(
+        self, location: Location | None, *, speed_kmh: float | None, heading: float | None
+    ) -> None:
+        """Record where the car is. A missing speed or heading follows from its last position."""
+        now_us, before = self._clock.now_us(), self.location
+        step_m = distance_m(before, location) if before and location else None
+        if speed_kmh is None and step_m is not None and now_us > self.located_us:
+            speed_kmh = step_m / (now_us - self.located_us) * US_PER_S * KMH_PER_M_S
+
+        was_moving = not self.is_standing
+        if speed_kmh is not None:
+            self.is_standing = abs(speed_kmh) <= STANDING_KMH_MAX
+        if location is not None:
+            self.location, self.located_us = location, now_us
+        has_moved = not self.is_standing or self.distance_m(self._resting_place) > NOISE_M
+
+        if was_moving or has_moved:
+            has_just_stopped = not has_moved and now_us <= self.moved_us + HEADING_KEPT_US
+            self._is_heading_kept = has_just_stopped and self.heading is not None
+        if heading is None and has_moved and before and location and step_m:
+            heading = heading_to(before, location)
+        if heading is not None and not self._is_heading_kept:
+            self.heading = heading
+
+        if has_moved:
+            self.moved_us, self._resting_place = now_us, self.location
+        if self.is_standing:
+            self._drive_start = None
+        elif self._drive_start is None and location is not None:
+            self._drive_start = (now_us, location)
+        self._received.set()
+
+    def report_value(self, kind: CarValue, value: float) -> None:
+        """Record the state of cable or battery."""
+        now_us, before = self._clock.now_us(), self._readings.get(kind)
+        if kind is CarValue.PLUGGED and not value:
+            self.unplugged_us = now_us
+            self._unplugged_since_us = self._unplugged_since_us or now_us
+        elif kind is CarValue.PLUGGED:
+            if self._unplugged_since_us or (before is not None and not before.value):
+                # A retained "unplugged" has no time, but is still a time without a cable.
+                self.plugged_us, self.without_cable_us = now_us, self.unplugged_us or 1
+            self.plugged_us, self._unplugged_since_us = self.plugged_us or now_us, 0
+        self._readings[kind] = CarReading(value, now_us)
+        self._received.set()
+
+    async def changed(self, *, within_s: float | None = None) -> None:
+        """Wait for the next report, but no longer than `within_s`."""
+        self._received.clear()
+        if within_s is None:
+            await self._received.wait()
+            return
+        with suppress(TimeoutError):
+            async with self._clock.timeout(within_s):
+                await self._received.wait()
+
+    # Cable and battery.
+
+    def read(self, kind: CarValue, *, within_s: float) -> float | None:
+        """Return the latest value of one kind; None if it is missing, or older than `within_s`."""
+        reading = self._reading_of_own_car(kind)
+        if reading is None or reading.reported_us < self._clock.now_us() - within_s * US_PER_S:
+            return None
+        return reading.value
+
+    def last(self, kind: CarValue) -> float | None:
+        """Return a value of any age."""
+        reading = self._reading_of_own_car(kind)
+        return None if reading is None else reading.value
+
+    def _reading_of_own_car(self, kind: CarValue) -> CarReading | None:
+        return self._readings.get(kind)
+
+    @property
+    def reports_charging(self) -> bool:
+        """Whether the car says when it charges, and so can prove that a cable is its own."""
+        return CarValue.CHARGING in self._readings
+
+    # Position.
+
+    def distance_m(self, place: Location | None) -> float:
+        """Return how far the latest position is from a place; infinite if either is unknown."""
+        return distance_m(self.location, place) if self.location and place else math.inf
+
+    @property
+    def age_s(self) -> float:
+        """How old the latest position is."""
+        return (self._clock.now_us() - self.located_us) / US_PER_S
+
+    @property
+    def is_fresh(self) -> bool:
+        """Whether the latest position is good enough for a barrier."""
+        return self.age_s <= self.fresh_s and not self.is_slow
+
+    @property
+    def is_driving(self) -> bool:
+        """Whether the car has moved for so long and so far that no wrong signal explains it."""
+        if self._drive_start is None or not self.is_fresh:
+            return False
+        since_us, start = self._drive_start
+        return self.located_us >= since_us + DRIVE_US and self.distance_m(start) >= DRIVE_M
+
+    @property
+    def has_left_cable(self) -> bool:
+        """Whether two signals agree that the car is no longer plugged in."""
+        has_moved_unplugged = 0 < self._unplugged_since_us <= self.moved_us
+        return has_moved_unplugged or (self.is_driving and not self.last(CarValue.CHARGING))

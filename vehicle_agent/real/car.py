@@ -1,0 +1,179 @@
+"""The agent of a real car: it puts the parts together, and runs them."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import asynccontextmanager
+from hashlib import sha256
+from typing import Any
+
+import msgspec
+
+from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.basics.locations import distance_m
+from tangleway.buying import SOLD_BY, PurchaseOrder
+from tangleway.negotiation import Service
+from tangleway.runtime import Advert, end_tasks
+from tangleway.runtime.sessions.session import unwrapped_task_group
+from vehicle_agent.drivers import CarSignals, GpsdReceiver, MqttCar
+from vehicle_agent.real.barrier_watch import BarrierWatch
+from vehicle_agent.real.car_buyer import CarBuyer
+from vehicle_agent.real.charge_visit import ChargeVisit
+from vehicle_agent.real.charging import Charging
+from vehicle_agent.real.listed_sellers import ListedSellers, list_entry
+from vehicle_agent.real.owner_lines import OwnerLines
+from vehicle_agent.real.places import BarrierPlaces
+from vehicle_agent.real.queueing import BarrierTurn
+from vehicle_agent.real.settings import CarSettings
+from vehicle_agent.real.spending import CarBudget
+from vehicle_agent.wish import HomeWish
+from vehicle_agent.wish_energy import WishedEnergy
+
+SITE_M = 200.0
+"""How near a site a plugged-in car looks for its cable. [m]"""
+
+RAMP_US = 30 * S_PER_MINUTE * US_PER_S
+"""How long the last position of a moving car counts for a cable, as in a garage. [µs]"""
+
+
+class RealCar:
+    """A car that pays by itself while it is `running`.
+
+    Args:
+        tell: Shows the owner a line about a purchase.
+        wish: Makes it a car that only charges, at one fixed outlet.
+        signals: Replaces the source in the settings.
+
+    Raises:
+        InputError: The file of sellers is invalid.
+    """
+
+    charging: Charging
+
+    def __init__(
+        self,
+        settings: CarSettings,
+        buyer: CarBuyer,
+        *,
+        tell: Callable[[str], object],
+        wish: HomeWish | None = None,
+        signals: CarSignals | None = None,
+    ) -> None:
+        self.settings, self.buyer, self._wish = settings, buyer, wish
+        self._runtime = runtime = buyer.runtime
+        self._tasks: set[asyncio.Task[None]] = set()
+
+        data = wish.data if wish else settings.data
+        if signals is None and data is not None and (data.topics() or data.position_topics()):
+            signals = MqttCar(data, runtime)
+        self.signals = signals or CarSignals(runtime.clock)
+        self.signals.is_slow = data is not None and data.reports_slowly
+        self.lines = OwnerLines(tell)
+        self.sellers = ListedSellers(settings.sellers, runtime, self.lines.tell_once)
+        self._budget = CarBudget(
+            settings.purse, runtime, wish=wish, kwh_price_max=settings.kwh_price_max
+        )
+        self.places = BarrierPlaces(
+            settings, buyer, budget=self._budget, lines=self.lines, start=self._start
+        )
+
+    @asynccontextmanager
+    async def running(self) -> AsyncIterator[None]:
+        """Continue all earlier purchases, and make new ones during a block.
+
+        At its end, a parked car stays parked, and a charge waits for the next run.
+        """
+        async with self.signals, unwrapped_task_group() as self._group:
+            try:
+                await self._resume()
+                yield
+            finally:
+                await self.places.close()
+                await end_tasks(*self._tasks)
+        await asyncio.gather(*(each.pause() for each in self.places.car_parks.values()))
+
+    async def _resume(self) -> None:
+        if self._wish is None:
+            await self.buyer.watch_sellers()
+        resumed = await self.buyer.resume(self._budget)
+        charge, of_card = self._new_charge_visit(), await self.buyer.saved_visit()
+        running = (await charge.load(resumed), of_card and of_card.running)
+        await self.places.load()
+        ending = [each for each in resumed if each not in running]
+        for deal in ending:
+            await deal.give_up()
+        self._start(self.buyer.settle(ending))
+
+        home = self._wish and PurchaseOrder(seller=self._wish.seller, place=self._wish.outlet)
+        self.charging = Charging(
+            charge, self.signals, lines=self.lines, home=home, nearby_sites=self._nearby_sites
+        )
+        self._start(self.charging.run())
+        if self._wish is None:
+            self._watch_position()
+
+    def _new_charge_visit(self) -> ChargeVisit:
+        settings, wish = self.settings, self._wish
+        energy = WishedEnergy(
+            self.signals,
+            self._runtime.clock,
+            to_percent=settings.to_percent,
+            capacity_wh=settings.capacity_wh,
+        )
+        limits: tuple[object, ...] = (settings.kwh_price_max, settings.purse)
+        if wish is not None:
+            limits = (wish.seller, wish.outlet, wish.to_percent, wish.at_most, settings.purse)
+        return ChargeVisit(
+            self.buyer.for_visit("charge"),
+            self.signals,
+            energy=energy,
+            budget=self._budget,
+            lines=self.lines,
+            limits=sha256(msgspec.json.encode(limits)).digest(),
+        )
+
+    def _watch_position(self) -> None:
+        if (data := self.settings.data) is not None and data.source == "gpsd":
+            self._start(GpsdReceiver(data.gpsd, self.signals, self._runtime).run())
+        watch = BarrierWatch(
+            self._runtime,
+            self.signals,
+            places=self.places,
+            sellers=self.sellers,
+            lines=self.lines,
+            start=self._start,
+        )
+        self._start(watch.run())
+
+    def _start(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        task = self._group.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    def new_turn(self) -> BarrierTurn:
+        """Return the wait at a barrier for which a program asks."""
+        return BarrierTurn(self.places.checksum, self.signals, self._runtime.clock)
+
+    def sites(self) -> list[Advert]:
+        """Return the charging sites that are online, the nearest first."""
+        adverts = self._runtime.discovery.last_heard()
+        sites = [each for each in adverts if SOLD_BY.get(each.role) is Service.CHARGE]
+        return sorted(sites, key=lambda each: self.signals.distance_m(each.location))
+
+    async def _nearby_sites(self) -> list[str]:
+        signals = self.signals
+        if not signals.has_positions:  # Only a cable's time and its proof can tell.
+            sites = [each for each in self.sites() if each.details.get("sees_cables")]
+            return [list_entry(each) for each in sites if await self.sellers.has(each)]
+
+        places = self.places.parked_at()
+        is_recent = signals.is_standing or signals.plugged_us < signals.located_us + RAMP_US
+        if signals.location and is_recent and not signals.is_driving:
+            places.append(signals.location)
+        return [
+            list_entry(site)
+            for site in self.sites()
+            if site.location
+            and any(distance_m(site.location, each) <= SITE_M for each in places)
+            and await self.sellers.admits(site)
+        ]

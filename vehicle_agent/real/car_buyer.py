@@ -1,0 +1,184 @@
+"""The buyer of a real car: a `CardBuyer` with several saved visits, and the owner's limits."""
+
+import asyncio
+import copy
+import dataclasses
+from collections.abc import Mapping
+from contextlib import suppress
+from types import MappingProxyType
+from typing import Self
+
+import msgspec
+
+from ledger_core import TOKEN, RefusedError, format_cost
+from tangleway.buying import (
+    SOLD_BY,
+    CardBuyer,
+    Ending,
+    OfferRefusedError,
+    OverLimitError,
+    PricedOffer,
+    PurchaseOrder,
+    RunningPurchase,
+    Visit,
+    VisitRecord,
+)
+from tangleway.negotiation import ElementKind, Opening, Service
+from tangleway.runtime import Deal, JournalNotes, Wallet, physics_s, run_until_first_done
+from vehicle_agent.real.spending import CarBudget
+
+VISITS_NOTE = "car_visit/"
+"""Prefix of the journal keys for a car's visits besides the card's own; see `for_visit`."""
+
+ADVERTS_TIMEOUT_S = 2.0
+
+ITEM_MAX = 20 * TOKEN
+"""The highest price of an item whose order has no limit: enough for a car wash. [base units]"""
+
+OPENINGS = {
+    Ending.ENTRY_OPENS: Opening.ENTRY,
+    Ending.EXIT_IS_FREE: Opening.EXIT,
+    Ending.PAYS_LATER: Opening.EXIT_ON_PROMISE,
+}
+
+
+class CarBuyer(CardBuyer):
+    """Buys for one car. Until `resume` is called, it has one visit and no limits, like a card."""
+
+    _budget: CarBudget | None = None
+    _has_own_visit = False
+
+    async def resume(self, budget: CarBudget) -> list[Deal]:
+        """Apply the owner's limits from now on, and return the interrupted dialogues, reopened."""
+        self.go_on_after_restarts()
+        self._sessions.start_percent = budget.purse.start_percent
+        resumed = await self.reopen()
+        await budget.load(resumed)
+        self._budget, self._accepting = budget, asyncio.Lock()
+        return resumed
+
+    async def watch_sellers(self) -> None:
+        """Receive the adverts of all sellers from now on, and wait briefly for the first ones."""
+
+        async def watch(role: str) -> None:
+            if await self.runtime.discovery.find(role, within_s=ADVERTS_TIMEOUT_S):
+                self._watched_since_s = physics_s(self.runtime.clock)
+
+        await run_until_first_done(*map(watch, SOLD_BY))
+
+    # Several visits at once.
+
+    def for_visit(self, key: str) -> Self:
+        """Return a buyer that saves its visit under a key, and shares all else with this one."""
+        buyer = copy.copy(self)
+        buyer._use_visit(key)  # noqa: SLF001 (it is of this class)
+        return buyer
+
+    def _use_visit(self, key: str) -> None:
+        self._saved_visit = JournalNotes(self.runtime.journal, VISITS_NOTE + key, VisitRecord)
+        self._has_own_visit = True
+
+    async def visit_keys(self) -> list[str]:
+        """Return the keys under which visits are saved."""
+        return list(await JournalNotes(self.runtime.journal, VISITS_NOTE, VisitRecord).all())
+
+    async def saved_visit(self) -> Visit | None:
+        """Return this buyer's saved visit, if there is one."""
+        if (record := await self._load_visit()) is None:
+            return None
+        journal = self.runtime.journal
+        return await Visit.load(record, journal, save=self._save_visit, resumed=self._deals)
+
+    def open_deal(self, visit: Visit) -> Deal | None:
+        """Return a visit's latest agreement, unless it has ended."""
+        deals = (each for each in self._deals if each.memory is visit.latest)
+        return next((each for each in deals if not each.memory.ended), None)
+
+    async def await_payment(self, visit: Visit, *, within_s: float) -> None:
+        """Wait until the ledger shows a visit's last payment, or the time is over."""
+        if (deal := self.open_deal(visit)) is not None:
+            with suppress(TimeoutError):
+                async with self.runtime.clock.timeout(within_s):
+                    await deal.result()
+
+    async def reopen(self, wallets: Mapping[bytes, Wallet] = MappingProxyType({})) -> list[Deal]:
+        """After `resume`, return only the open dialogue of this buyer's visit: others go on."""
+        if self._budget is None:
+            return await super().reopen(wallets)
+        visit = await self.saved_visit()
+        return [deal] if visit and (deal := self.open_deal(visit)) else []
+
+    async def _load_visit(self) -> VisitRecord | None:
+        return await (self._saved_visit.get() if self._has_own_visit else super()._load_visit())
+
+    async def _save_visit(self, record: VisitRecord | None) -> None:
+        if self._has_own_visit:
+            await self._saved_visit.set("", record)
+        else:
+            await super()._save_visit(record)
+
+    # Barriers.
+
+    async def ask_at_barrier(
+        self, order: PurchaseOrder, *, stay: bytes = b""
+    ) -> Opening | PricedOffer:
+        """Ask a barrier to open. It does, or it wants a payment first; for errors, see `ask`."""
+        try:
+            return await self.ask(order, stay=stay)
+        except OfferRefusedError as error:
+            if error.why not in OPENINGS:
+                raise
+            return OPENINGS[error.why]
+
+    # The owner's limits.
+
+    async def _within_limit(self, offer: PricedOffer) -> PricedOffer:
+        if (budget := self._budget) is None or _is_way_out(offer):
+            return await super()._within_limit(offer)
+        try:
+            at_most = _allowed_for(offer, budget)
+        except OverLimitError:
+            await self.decline(offer, "it is above the owner's limits")
+            raise
+        order = msgspec.structs.replace(offer.order, at_most=at_most)
+        return await super()._within_limit(dataclasses.replace(offer, order=order))
+
+    async def buy(self, offer: PricedOffer, *, visit: Visit | None = None) -> RunningPurchase:
+        """Count a purchase, and make it. Two at the same moment cannot use the same money."""
+        if (budget := self._budget) is None:
+            return await super().buy(offer, visit=visit)
+        async with self._accepting:
+            try:
+                await budget.add(offer, may_exceed=_is_way_out(offer))
+            except RefusedError as error:
+                await self.decline(offer, str(error))
+                raise
+            return await super().buy(offer, visit=visit)
+
+
+def _is_way_out(offer: PricedOffer) -> bool:
+    """Return whether an offer is only for what a car in a car park owes already."""
+    return offer.is_from_inside and (offer.order.time_s is None or offer.terms.is_paid_later)
+
+
+def _allowed_for(offer: PricedOffer, budget: CarBudget) -> int:
+    """Return the most that an offer may cost; raise an `OverLimitError` if it is too dear."""
+    terms, left = offer.terms, budget.left()
+    kwh_price = offer.planned_terms.tariff.price(ElementKind.ENERGY)
+    if budget.kwh_price_max is not None and kwh_price > budget.kwh_price_max:
+        raise OverLimitError(
+            f"a kWh costs {format_cost(kwh_price)}, but kwh_price_max is"
+            f" {format_cost(budget.kwh_price_max)}"
+        )
+
+    price = 1 if terms.service.on_hold else terms.limits.amount_max
+    if terms.service is Service.TOLL and price > budget.purse.toll_max:
+        raise OverLimitError(
+            f"the toll is {format_cost(price)}, but toll_max is"
+            f" {format_cost(budget.purse.toll_max)}"
+        )
+    if price > left:
+        raise OverLimitError(f"the purse's limits leave only {format_cost(left)} for now")
+    if terms.service is Service.ITEM and offer.order.at_most is None:
+        return min(left, ITEM_MAX)
+    return min(left, offer.order.at_most or left)

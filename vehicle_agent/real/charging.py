@@ -1,0 +1,339 @@
+"""Decides when and where a real car charges: by itself, or for a program's order.
+
+The car's signals are a hint, since they may be old; the site's cable state and meter are the truth.
+So the signals start a purchase, but nothing is bought unless the site sees a cable.
+
+`run` waits for a cable, `_charge` repeats attempts while it is in, and `_attempt` is one of them.
+`order` is a program's call. `ChargeVisit` makes each agreement.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+import msgspec
+
+from ledger_core import RefusedError, TanglewayError, UnavailableError
+from ledger_core.units import S_PER_HOUR, US_PER_S
+from tangleway.buying import Ending, OfferRefusedError, PricedOffer, PurchaseOrder, Visit
+from tangleway.negotiation import Cause, cause_of
+from vehicle_agent.drivers import CarSignals, CarValue
+from vehicle_agent.real.cable_search import CABLES_MAX, SITE_DELAY_S, CableSearch
+from vehicle_agent.real.charge_visit import PLUG_TIME_SLACK_US, ChargeVisit
+from vehicle_agent.real.owner_lines import OwnerLines
+
+RETRY_S = 10.0
+"""The pause before the first new attempt, if nothing can be bought now or a charge was interrupted.
+Each further pause is twice as long. [real s]"""
+
+RETRY_MAX_S = 600.0
+"""The longest pause between two attempts. After a charge that lasted longer, the next pause is
+short again. [real s]"""
+
+CABLE_TIMEOUT_S = 60.0
+"""How long a program's order waits for a cable. [real s]"""
+
+STOP_TIMEOUT_S = 10.0
+"""How long a cancelled order waits for its payment. [real s]"""
+
+SAME_VISIT_US = 12 * S_PER_HOUR * US_PER_S
+"""How long after its start a restarted program or car continues an order or a search. [µs]"""
+
+NOT_ITS_CABLE = frozenset({Ending.WRONG_CAR, Ending.CAR_GONE})
+"""If the car has ended a charge in one of these ways, that outlet has another car's cable."""
+
+CABLE_MAY_COME = frozenset({Cause.NO_CABLE, Cause.IN_USE, Cause.RESERVED, Cause.ASK_AGAIN})
+
+SEARCH_IS_OVER = "the car has not found its cable: unplug it, and plug it in again"
+
+
+class Charging:
+    """Charges one car.
+
+    Args:
+        home: The car's only outlet; None if it charges wherever it is.
+        nearby_sites: Returns the listed sites at which the car may be, the nearest first.
+    """
+
+    def __init__(
+        self,
+        charge: ChargeVisit,
+        signals: CarSignals,
+        *,
+        lines: OwnerLines,
+        home: PurchaseOrder | None,
+        nearby_sites: Callable[[], Awaitable[list[str]]],
+    ) -> None:
+        self._cable, self._buyer, self._signals = charge, charge.buyer, signals
+        self._lines, self._home, self._nearby_sites = lines, home, nearby_sites
+        self._clock, self._log = charge.buyer.runtime.clock, charge.buyer.runtime.log
+        self._lock = asyncio.Lock()
+        self._orders = 0
+        self._site = home.seller if home else ""  # The one that was asked last.
+
+    # By itself.
+
+    async def run(self) -> None:
+        """Follow the charge of an earlier run, then charge whenever the car is plugged in."""
+        async with self._lock:
+            await self._follow_earlier_charge()
+        while True:
+            while not self._signals.last(CarValue.PLUGGED):
+                await self._signals.changed()
+            await self._charge()
+            self._cable.note_unplugged()
+            self._lines.allow_repeats()
+
+    async def _follow_earlier_charge(self) -> None:
+        if (purchase := self._buyer.follow(self._cable.visit)) is not None:
+            await self._cable.follow(purchase)
+        else:
+            await self._buyer.await_payment(self._cable.visit, within_s=CABLE_TIMEOUT_S)
+            self._cable.record_latest_charge()
+
+    async def _charge(self) -> None:
+        """Buy whatever the owner wants, until the car leaves."""
+        clock, pause_s, logged_error = self._clock, RETRY_S, ""
+        while self._signals.last(CarValue.PLUGGED) != 0:  # None, for unknown, does not end it.
+            if self._home is None:
+                await clock.sleep(SITE_DELAY_S)
+            began_us, before = clock.now_us(), self._cable.visit.latest
+            try:
+                async with self._lock:
+                    await self._attempt()
+            except (RefusedError, UnavailableError) as error:
+                if cause_of(error) is Cause.NO_CABLE and not self._search.is_widest:
+                    continue
+                if str(error) != logged_error:
+                    self._log.info("could not buy energy yet, trying again", reason=str(error))
+                logged_error = str(error)
+                if not self._cable.visit.energy_wh:
+                    self._lines.not_bought(self._site, error)
+            except TanglewayError as error:
+                self._log.warning("nothing can be bought", reason=str(error))
+
+            has_tried_cable = self._home is None and self._cable.visit.latest is not before
+            if has_tried_cable or clock.now_us() > began_us + RETRY_MAX_S * US_PER_S:
+                pause_s = RETRY_S
+            is_news = await self._wait_for_news(pause_s)
+            pause_s = RETRY_S if is_news else min(2 * pause_s, RETRY_MAX_S)
+
+    async def _wait_for_news(self, pause_s: float) -> bool:
+        """Pause between two attempts; return whether a report has ended the pause."""
+        signals = self._signals
+
+        def state() -> object:
+            charges = signals.last(CarValue.CHARGING)
+            return None if self._home else (signals.plugged_us, signals.moved_us, charges)
+
+        before = state()
+        with suppress(TimeoutError):
+            async with self._clock.timeout(pause_s):
+                while signals.last(CarValue.PLUGGED) != 0 and state() == before:
+                    await signals.changed()
+                return True
+        return False
+
+    async def _attempt(self) -> None:
+        """Buy one charge until it ends.
+
+        Raises:
+            RefusedError: The car needs nothing now, its money is spent, or the site sells nothing.
+        """
+        if self._signals.last(CarValue.PLUGGED) == 0:
+            return
+        outlet = await (self._home_outlet() if self._home else self._known_outlet())
+        sites = [] if outlet else await self._nearby_sites()
+        if not outlet and (not sites or self._signals.last(CarValue.CHARGING)):
+            return
+
+        self._site = outlet.seller if outlet else sites[0]
+        if outlet and self._is_over():
+            raise RefusedError("the charge was ended: unplug the cable to begin another one")
+        if (missing_wh := self._cable.energy.missing_wh()) == 0:
+            raise RefusedError("the car has enough energy")
+
+        # The site knows whether this cable has an unfinished order.
+        wanted = outlet or PurchaseOrder(seller="")
+        order = msgspec.structs.replace(wanted, energy_wh=missing_wh, is_rest=True)
+        offer = await (self._buyer.ask(order) if outlet else self._find_cable(order, sites))
+        if self._orders:
+            await self._buyer.decline(offer, "the car's program orders something else")
+        else:
+            await self._cable.buy(offer, needs_proof=bool(self._home) or self._can_prove(offer))
+
+    def _is_over(self) -> bool:
+        # A charge that has ended in the future: the clock was set back, so a new cable would look
+        # old. Then the car does not refuse.
+        is_clock_wrong = self._cable.ended_us > self._clock.now_us() + PLUG_TIME_SLACK_US
+        is_over = self._cable.visit.is_over or self._cable.saved.ordered is not None
+        return is_over and not is_clock_wrong
+
+    async def _home_outlet(self) -> PurchaseOrder:
+        assert self._home is not None, "the car has a wish"
+        if self._cable.visit.agreements and await self._cable.has_same_cable(self._home) is False:
+            self._cable.begin_visit()
+        return self._home
+
+    # Which cable.
+
+    @property
+    def _search(self) -> CableSearch:
+        return self._cable.saved.search
+
+    def _can_prove(self, offer: PricedOffer) -> bool:
+        return self._signals.reports_charging and offer.plugged_us is not None
+
+    async def _known_outlet(self) -> PurchaseOrder | None:
+        """Return the outlet of the latest visit if the car is still there; else begin a new one."""
+        visit, is_new_cable = self._cable.visit, self._note_new_cable()
+        outlet = PurchaseOrder(seller=visit.record.order.seller, place=visit.record.order.place)
+        has_begun = any(each.is_confirmed for each in visit.agreements) and outlet.seller
+        if has_begun and not is_new_cable and visit.record.stopped not in NOT_ITS_CABLE:
+            try:
+                if await self._cable.has_same_cable(outlet):
+                    return outlet
+            except (OfferRefusedError, UnavailableError) as error:
+                is_taken = cause_of(error) is Cause.IN_USE
+                sites = await self._nearby_sites() or [outlet.seller]
+                if not is_taken and outlet.seller in sites:
+                    raise
+        self._cable.begin_visit()
+        return None
+
+    def _note_new_cable(self) -> bool:
+        """Begin a search if the car reports another cable; return whether it was surely unplugged.
+
+        An "unplugged" during a charge that went on was false.
+        """
+        signals, before = self._signals, self._search
+        if signals.plugged_us <= max(before.plugged_us, self._cable.ended_us - PLUG_TIME_SLACK_US):
+            return False
+        self._cable.saved.search = search = CableSearch.of(signals)
+        if not search.without_cable_us and search.plugged_us < before.plugged_us + SAME_VISIT_US:
+            search.wrong, search.found = before.wrong, len(before.wrong)  # It was only a restart.
+        return search.without_cable_us > 0
+
+    async def _find_cable(self, order: PurchaseOrder, sites: list[str]) -> PricedOffer:
+        """Return the offer of the first site that has a cable for the car's search.
+
+        Raises:
+            RefusedError: There is no such cable, or the car has tried too many.
+        """
+        search = self._search
+        if not search.plugged_us or search.is_used_up(self._signals):
+            raise RefusedError(SEARCH_IS_OVER)
+
+        errors: dict[str, TanglewayError] = {}
+        for site in sites:
+            try:
+                return await self._ask_for_cable(msgspec.structs.replace(order, seller=site))
+            except (RefusedError, UnavailableError) as error:
+                errors[site] = error
+        self._site = min(errors, key=lambda each: cause_of(errors[each]) is Cause.NO_CABLE)
+        search.failures += any(cause_of(each) is Cause.NO_CABLE for each in errors.values())
+        raise errors[self._site]
+
+    async def _ask_for_cable(self, order: PurchaseOrder) -> PricedOffer:
+        sees_cables = (await self._buyer.find(order.seller)).details.get("sees_cables")
+        if sees_cables is False:  # A simulated outlet gets its car from the sale.
+            offer = await self._buyer.ask(order)
+            self._search.found = CABLES_MAX
+            return offer
+
+        car = self._search.details(self._signals, now_us=self._clock.now_us())
+        offer = await self._buyer.ask(msgspec.structs.replace(order, car=car))
+        if offer.plugged_us is None:
+            await self._buyer.decline(offer, "the car is plugged in elsewhere")
+            raise OfferRefusedError("this site runs an earlier release: name the outlet")
+        return offer
+
+    # For a program.
+
+    async def order(self, order: PurchaseOrder) -> Visit:
+        """Charge until an order is met. After a crash, the same order continues.
+
+        Raises:
+            RefusedError: No cable was found, or the site sells nothing within the limits.
+            UnavailableError: The site or the node is offline.
+        """
+        self._orders += 1
+        try:
+            if self._cable.visit.running is not None and not self._continues(order):
+                await self._cable.visit.stop("the car's program orders something else")
+            async with self._lock:
+                await self._fulfil(order)
+                return self._cable.visit
+        except asyncio.CancelledError:
+            if self._cable.saved.ordered == order:
+                with suppress(TimeoutError):
+                    async with self._clock.timeout(STOP_TIMEOUT_S):
+                        await self._cable.visit.stop("stopped by the buyer")
+                        await self.close_order()
+                        await self._buyer.await_payment(self._cable.visit, within_s=STOP_TIMEOUT_S)
+            raise
+        finally:
+            self._orders -= 1
+
+    async def close_order(self) -> None:
+        """Record that the program has its result, so that the same order buys again."""
+        self._cable.saved.is_reported = True
+        await self._cable.save(self._cable.visit.record)
+
+    def _continues(self, order: PurchaseOrder) -> bool:
+        saved, visit = self._cable.saved, self._cable.visit
+        is_recent = self._clock.now_us() < self._cable.ended_us + SAME_VISIT_US
+        has_begun = visit.running is not None or (is_recent and visit.energy_wh > 0)
+        return saved.ordered == order and not saved.is_reported and has_begun
+
+    async def _fulfil(self, order: PurchaseOrder) -> None:
+        cable = self._cable
+        await self._follow_earlier_charge()
+        if not self._continues(order) or await self._has_next_cable():
+            await self._begin_order(order)
+
+        while True:
+            while await cable.buy_rest():
+                pass
+            if cable.visit.ending is not Ending.WRONG_CAR:
+                return
+            cable.begin_visit(order)
+            await self._buy_found_cable(order)
+
+    async def _has_next_cable(self) -> bool:
+        """Return whether the cable of an unreported order has long been out."""
+        cable = self._cable
+        if self._clock.now_us() < cable.ended_us + RETRY_MAX_S * US_PER_S:
+            return False
+        with suppress(OfferRefusedError):
+            return not await cable.has_same_cable(cable.visit.record.order)
+        return True
+
+    async def _begin_order(self, order: PurchaseOrder) -> None:
+        cable, place = self._cable, order.place
+        if not place and cable.visit.record.order.seller == order.seller and cable.saved.is_proved:
+            place = outlet.place if (outlet := await self._known_outlet()) else ""
+        self._note_new_cable()
+        cable.begin_visit(order)
+        if place:
+            cable.saved.search.found = CABLES_MAX
+            offer = await self._buyer.ask(msgspec.structs.replace(order, place=place))
+            await cable.buy(offer, needs_proof=False)
+        else:
+            cable.saved.search = CableSearch.of(self._signals)
+            await self._buy_found_cable(order)
+
+    async def _buy_found_cable(self, order: PurchaseOrder) -> None:
+        until_us = self._clock.now_us() + CABLE_TIMEOUT_S * US_PER_S
+        while True:
+            await self._clock.sleep(SITE_DELAY_S)
+            self._note_new_cable()
+            if not self._signals.last(CarValue.PLUGGED) and not self._search.found:
+                self._search.plugged_us = self._clock.now_us()  # The call is the only report.
+                self._search.without_cable_us = self._signals.unplugged_us
+            try:
+                offer = await self._find_cable(order, [order.seller])
+                return await self._cable.buy(offer, needs_proof=self._can_prove(offer))
+            except OfferRefusedError as error:
+                if cause_of(error) not in CABLE_MAY_COME or self._clock.now_us() > until_us:
+                    raise

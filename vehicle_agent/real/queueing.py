@@ -1,0 +1,80 @@
+"""A car's wait for its turn at one barrier."""
+
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
+
+from ledger_core import RefusedError, TanglewayError
+from ledger_core.units import US_PER_S
+from tangleway.negotiation import CarDetails, Cause, cause_of
+from tangleway.runtime import Clock
+from vehicle_agent.drivers import CarSignals
+
+MISREAD_S = 60.0
+"""If a camera sees another plate for so long while the car does not move, it has probably misread
+this car's. If a sensor sees no car for so long, the car stands somewhere else. [real s]"""
+
+PAUSES_S = (0.25, 0.25, 0.5, 1.0)
+"""The pauses between a waiting car's requests; the last one repeats. Devices may see a car a moment
+after it has stopped. [real s]"""
+
+QUEUE_TIMEOUT_S = 300.0
+"""How long a program's call waits in a queue. [real s]"""
+
+WAITING = frozenset({Cause.NO_CAR_AT_BARRIER, Cause.IN_USE, Cause.ASK_AGAIN})
+"""The refusals that only mean that it is not the car's turn."""
+
+ResultT = TypeVar("ResultT")
+
+
+class BarrierTurn:
+    """Decides what a car tells a barrier, from that barrier's refusals.
+
+    Args:
+        checksum: That of the car's plate; None if it is unknown.
+    """
+
+    def __init__(self, checksum: int | None, signals: CarSignals, clock: Clock) -> None:
+        self._checksum, self._signals, self._clock = checksum, signals, clock
+        self._cause: Cause | None = None
+        self._since_us = 0
+        self._refusals = 0
+
+    def details(self, *, may_be_misread: bool = True) -> CarDetails:
+        """Return what to add to the next request."""
+        is_misread = may_be_misread and self._has_lasted(Cause.IN_USE)
+        return CarDetails(is_at_barrier=True, plate_checksum=None if is_misread else self._checksum)
+
+    @property
+    def is_elsewhere(self) -> bool:
+        """Whether the lane has stayed empty, so that the car only parks beside it."""
+        return self._has_lasted(Cause.NO_CAR_AT_BARRIER)
+
+    @property
+    def is_long(self) -> bool:
+        """Whether the same refusal has lasted so long that the owner should know."""
+        return self._clock.now_us() >= self._since_us + MISREAD_S / 3 * US_PER_S
+
+    def pause_after(self, error: TanglewayError) -> float | None:
+        """Record a refusal; return how long to wait, or None if waiting does not help. [s]"""
+        if (cause := cause_of(error)) not in WAITING:
+            return None
+        if cause is not self._cause:
+            self._cause, self._since_us, self._refusals = cause, self._clock.now_us(), 0
+        self._refusals += 1
+        return PAUSES_S[min(self._refusals, len(PAUSES_S)) - 1]
+
+    async def take(self, ask: Callable[[CarDetails], Awaitable[ResultT]]) -> ResultT:
+        """Repeat a program's request until it is served. Without a plate, it is believed."""
+        until_us = self._clock.now_us() + QUEUE_TIMEOUT_S * US_PER_S
+        while True:
+            try:
+                return await ask(CarDetails() if self._checksum is None else self.details())
+            except RefusedError as error:
+                pause_s = self.pause_after(error)
+                if pause_s is None or self.is_elsewhere or self._clock.now_us() > until_us:
+                    raise
+            await self._clock.sleep(pause_s)
+
+    def _has_lasted(self, cause: Cause) -> bool:
+        since_us = max(self._since_us, self._signals.moved_us)
+        return cause is self._cause and self._clock.now_us() >= since_us + MISREAD_S * US_PER_S

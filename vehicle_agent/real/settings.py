@@ -1,0 +1,61 @@
+"""The settings of a real car: its `car.toml`."""
+
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Annotated
+
+import msgspec
+
+from ledger_core import TOKENS, Currency, InputError
+from tangleway.basics.plate_text import plate_letters
+from tangleway.settings import FilePath, read_table
+from vehicle_agent.battery import BatteryModel, Percent
+from vehicle_agent.budget import SpendingLimits
+from vehicle_agent.drivers import CarDataOptions
+from vehicle_agent.needs import Amount
+from vehicle_agent.real.listed_sellers import checked_entry
+from vehicle_agent.settings import ClassName
+
+
+class CarSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The settings of a real car that pays wherever it is driven.
+
+    Raises:
+        ValueError: The plate or a seller is invalid.
+    """
+
+    card: FilePath
+    """The prepaid card that pays. Each car needs its own."""
+    plate: str = ""
+    """The number plate, by which a barrier's camera finds the car in a queue. Sellers get only a
+    checksum of one byte."""
+    sellers: tuple[str, ...] | FilePath = ()
+    """The sellers from which the car buys by itself, each as `name@key`; or a file with one on each
+    line, which is read again when it changes."""
+    to_percent: Percent = 80
+    """The state of charge up to which the car charges by itself. [%]"""
+    capacity_wh: Annotated[int, msgspec.Meta(gt=0)] = BatteryModel().capacity_wh
+    """The battery's capacity, from which the missing energy follows. [Wh]"""
+    kwh_price_max: Amount | None = None
+    """The highest price for a kWh; None for any. [base units]"""
+    vehicle_class: ClassName = "car"
+    """The vehicle class that toll gates see: car, van, truck ..."""
+    purse: SpendingLimits = SpendingLimits()
+    """The spending limits. Only the way out of a car park may exceed them."""
+    data: CarDataOptions | None = None
+    """The source of the car's signals; None if a program reports them."""
+
+    def __post_init__(self) -> None:
+        if self.plate and not plate_letters(self.plate):
+            raise ValueError("plate must have 3 to 16 letters and digits")
+        if not isinstance(self.sellers, str):
+            for entry in self.sellers:
+                checked_entry(entry)
+
+    @staticmethod
+    def currency_beside(table: Mapping[str, object], folder: Path) -> Currency:
+        """Return the card's currency, so that the limits can name it."""
+        try:
+            return Currency.announced(read_table(folder / str(table.get("card"))).get("currency"))
+        except InputError:  # A bad card is reported when it is opened.
+            return TOKENS

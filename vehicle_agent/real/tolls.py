@@ -1,0 +1,102 @@
+"""A real car's tolls at one gate.
+
+A toll stays saved until the program has its result, or the car has driven on. If the same toll is
+wanted in that time, as after a crash, it counts as paid.
+"""
+
+import asyncio
+from contextlib import suppress
+
+import msgspec
+
+from ledger_core import RefusedError, UnavailableError
+from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.buying import OfferRefusedError, PurchaseOrder, Visit
+from tangleway.negotiation import CarDetails, Memory, Opening, Service
+from vehicle_agent.real.car_buyer import CarBuyer
+from vehicle_agent.real.owner_lines import OwnerLines
+
+COUNTS_AS_PAID_US = 5 * S_PER_MINUTE * US_PER_S
+"""How long an unreported toll counts: longer than a restart, and shorter than a round trip. [µs]"""
+
+
+def is_recent_toll(purchase: Memory, *, now_us: int) -> bool:
+    """Return whether a purchase is a toll for which the car may still be at the gate."""
+    started = purchase.started if purchase.service is Service.TOLL else None
+    return started is not None and now_us <= started.at_us + COUNTS_AS_PAID_US
+
+
+class TollRoad:
+    """Pays at one toll gate.
+
+    Args:
+        order: Names the gate and the vehicle's class.
+    """
+
+    def __init__(self, order: PurchaseOrder, buyer: CarBuyer, lines: OwnerLines) -> None:
+        self._order, self._buyer, self._lines = order, buyer, lines
+        self._clock = buyer.runtime.clock
+        self._lock = asyncio.Lock()
+        self.latest: Visit | None = None
+        """The latest toll that was paid here."""
+        self.opened_us = 0
+        """When the gate has last opened; 0 once the car has driven on. [µs since the Unix epoch]"""
+
+    async def pay(self, car: CarDetails, *, at_most: int | None = None) -> bool:
+        """Open the gate; return whether a toll is due to be reported.
+
+        Raises:
+            RefusedError: The gate stays shut.
+            UnavailableError: The gate or the node is offline.
+        """
+        async with self._lock:
+            if not await self._has_unreported_toll():
+                return await self._open(car, may_pay=True, at_most=at_most)
+            if not self.opened_us:  # The gate may have closed during a restart.
+                self.opened_us = self._clock.now_us()
+                with suppress(RefusedError, UnavailableError):
+                    await self._open(car, may_pay=False)
+            return True
+
+    async def open_again(self, car: CarDetails, *, may_pay: bool) -> bool:
+        """Open the gate for a car that still stands there; return whether that has cost a toll."""
+        async with self._lock:
+            return await self._open(car, may_pay=may_pay)
+
+    async def close_visit(self) -> None:
+        """Forget the saved toll, so that the next passage is paid again."""
+        async with self._lock:
+            await self._buyer.forget()
+
+    async def _has_unreported_toll(self) -> bool:
+        visit = await self._buyer.saved_visit()
+        if visit is None or (toll := visit.latest) is None:
+            return False
+        is_recent = is_recent_toll(toll, now_us=self._clock.now_us())
+        if is_recent and not toll.opened and (deal := self._buyer.open_deal(visit)):
+            await self._buyer.settle([deal])
+            if not toll.ended:
+                raise UnavailableError("the ledger has not confirmed the last toll yet: wait")
+        if visit.cost:
+            self.latest = visit
+        return is_recent and visit.cost > 0
+
+    async def _open(self, car: CarDetails, *, may_pay: bool, at_most: int | None = None) -> bool:
+        if self.latest is not None:
+            car = msgspec.structs.replace(car, paid_in=self.latest.agreements[-1].dialogue)
+        order = msgspec.structs.replace(self._order, at_most=at_most, car=car)
+        offer = await self._buyer.ask_at_barrier(order)
+        if isinstance(offer, Opening):
+            self.opened_us = self._clock.now_us()
+            return False
+        if not may_pay:
+            await self._buyer.decline(offer, "the car has paid")
+            raise OfferRefusedError("the car has paid, but is still at the gate: call the staff")
+
+        visit, toll = self._buyer.new_visit(self._order), offer.deal.memory
+        purchase = await self._buyer.buy(offer, visit=visit)
+        if not toll.opened and not (await purchase.result()).paid:
+            raise OfferRefusedError(toll.reason or "the gate has not taken the payment")
+        self.latest, self.opened_us = visit, self._clock.now_us()
+        self._lines.paid(visit)
+        return True
