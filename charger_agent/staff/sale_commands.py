@@ -3,6 +3,8 @@
 import contextlib
 from collections.abc import Callable
 
+from msgspec.structs import replace
+
 from charger_agent.drivers import cable_of
 from charger_agent.staff.closures import NO_ANSWER
 from charger_agent.staff.messages import SiteCommand, SiteReply
@@ -13,7 +15,7 @@ from ledger_core import RefusedError, TanglewayError, UnavailableError, format_s
 from tangleway.basics.staff_link import KioskPurchase, StartFreeCharge, StopPurchases
 from tangleway.negotiation import Memory, unearned
 from tangleway.records import RECEIPT_NUMBER_DIGITS
-from tangleway.runtime import PlaceState
+from tangleway.runtime import DriverRefusedError, PlaceState
 
 OUTCOME_TIMEOUT_S = 20.0
 """How long a command waits to report its real outcome: the limit of a call to a device. [real s]"""
@@ -42,6 +44,8 @@ async def stop(site: RunningSite, command: SiteCommand) -> SiteReply:
             stopped = (await site.kiosk.ask(request)).purchases
 
     if sale is None or site.sessions is None:
+        if not stopped and await _stop_unpaid(site, outlet.name):
+            return SiteReply(text=f"outlet {outlet.name}: the station ends its unpaid transaction")
         if not stopped:
             raise RefusedError(f"outlet {outlet.name} has no sale: there is nothing to stop")
         await site.kiosk.refresh()
@@ -53,7 +57,23 @@ async def stop(site: RunningSite, command: SiteCommand) -> SiteReply:
     await _wait_until(site, lambda: sale.final or sale.ended)
     await _wait_until(site, lambda: sale.ended, timeout_s=PAYMENT_TIMEOUT_S)
     await site.kiosk.refresh()
-    return _stopped_reply(site, outlet.name, sale)
+    reply = _stopped_reply(site, outlet.name, sale)
+    try:
+        await _stop_unpaid(site, outlet.name)
+    except TanglewayError as error:
+        return replace(reply, text=f"{reply.text}, but {error}", exit_code=error.exit_code)
+    return reply
+
+
+async def _stop_unpaid(site: RunningSite, name: str) -> bool:
+    """Ask a station again to end a transaction that has no sale; return whether it has agreed."""
+    station = site.stations.get(name)
+    try:
+        return station is not None and station.is_online and await station.stop_unpaid()
+    except DriverRefusedError as error:
+        raise RefusedError(
+            "the station refuses to end its transaction: unplug the car, or reset the station"
+        ) from error
 
 
 def _stopped_reply(site: RunningSite, name: str, sale: Memory) -> SiteReply:

@@ -22,6 +22,9 @@ class StationControls(Protocol):
     async def unlock(self) -> str:
         """Ask the station to release the cable, and return its answer."""
 
+    async def stop_unpaid(self) -> bool:
+        """Ask the station to end a transaction that has no sale; return whether there is one."""
+
     async def reset(self, *, is_hard: bool) -> str:
         """Ask the station to restart, and return its answer."""
 

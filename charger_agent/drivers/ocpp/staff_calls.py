@@ -1,5 +1,7 @@
 """The requests that staff send to a station by hand. Each returns the station's own answer."""
 
+from collections.abc import Awaitable, Callable
+
 from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.frame_trace import TracedFrame, masked_frames
 from charger_agent.drivers.ocpp.payloads import OCPP16, Dialect, Payload
@@ -13,8 +15,14 @@ class StaffCalls:
     `DriverRefusedError` if it answers with an error.
     """
 
-    def __init__(self, connection: StationConnection, connector: Connector) -> None:
-        self._plugs = connector.plugs
+    def __init__(
+        self,
+        connection: StationConnection,
+        connector: Connector,
+        *,
+        request_stop: Callable[[str], Awaitable[None]],
+    ) -> None:
+        self._state, self._request_stop = connector, request_stop
         self._connection = connection
         self._is_v16 = connection.dialect is OCPP16
         self.identity = connection.identity
@@ -34,8 +42,15 @@ class StaffCalls:
         """Ask the station to release the connector's cable."""
         if self._is_v16:
             return await self._ask("UnlockConnector", {"connectorId": self.connector})
-        place = {"evseId": self.connector, "connectorId": self._plugs.with_cable}
+        place = {"evseId": self.connector, "connectorId": self._state.plugs.with_cable}
         return await self._ask("UnlockConnector", place)
+
+    async def stop_unpaid(self) -> bool:
+        """Ask the station to end a transaction that has no sale; return whether there is one."""
+        if not self._state.unpaid_transaction or self._state.is_idle:
+            return False
+        await self._request_stop(self._state.unpaid_transaction)
+        return True
 
     async def reset(self, *, is_hard: bool) -> str:
         """Ask the station to restart; OCPP 2.0.1 has only one kind of immediate restart."""
