@@ -1,0 +1,253 @@
+"""Trips through toll gates and car parks, by a car that only reports its signals."""
+
+import asyncio
+
+import pytest
+from pytest import approx
+
+from tests.cars.road import AT_M, HOUR_PRICE, KWH_PRICE, TOLL, entry_of, place, trip
+from tests.visits.virtual_time import HOUR, MINUTE, now, wait
+
+STRANGER = "F-RE 1234"
+
+
+def price_since(entered_s):
+    return approx((now() - entered_s) / HOUR * HOUR_PRICE, abs=0.03)
+
+
+@trip
+async def test_a_car_pays_a_toll_parks_charges_and_leaves(road):
+    await road.toll_gate()
+    await road.car_park()
+    await road.site()
+    anna = await road.car()
+
+    await anna.pass_barrier("bridge")
+    await anna.pass_barrier("entry")
+    entered_s = now()
+    anna.plug(2)
+    await wait(5 * MINUTE)
+    anna.unplug()
+    await anna.pass_barrier("exit")
+
+    energy_wh = road.outlet(2).energy_wh
+    assert energy_wh > 700
+    assert road.earned("bridge") == TOLL
+    assert road.earned("square") == price_since(entered_s)
+    await wait(2 * MINUTE)
+    assert road.earned("mill") == approx(energy_wh / 1000 * KWH_PRICE, abs=0.001)
+    assert [each.split()[0] for each in anna.lines] == ["Paid", "Parking", "Charging"] + 2 * [
+        "Paid"
+    ]
+    told = [float(each.split()[1]) for each in anna.lines if each.startswith("Paid")]
+    assert sum(told) == approx(anna.spent)
+    assert [lane.openings for lane in road.lanes.values()] == [1, 1, 1]
+    assert len([*(road.folder / "anna").glob("*.json")]) == 3
+
+
+@trip
+async def test_three_cars_behind_a_driver_without_an_agent_each_pay_once(road):
+    await road.toll_gate()
+    await road.car_park()
+    cars = [await road.car(name) for name in ("anna", "ben", "carl")]
+
+    for name, lane in road.lanes.items():
+        lane.queue.append(STRANGER)
+        lane.show(STRANGER)
+        passing = asyncio.gather(*(each.pass_barrier(name) for each in cars))
+        await wait(35)
+        assert lane.openings == 0
+        lane.queue.remove(STRANGER)
+        lane.show(None)
+        await passing
+        assert lane.openings == 3
+
+    assert [each.spent for each in cars] == 3 * [approx(TOLL + 0.03, abs=0.02)]
+
+
+@trip
+@pytest.mark.parametrize("has_camera", [True, False])
+async def test_a_car_in_the_opposite_lane_pays_nothing(road, has_camera):
+    """While it stands, its receiver reports any heading."""
+    await road.toll_gate(has_camera=has_camera)
+    anna = await road.car()
+    road.lanes["bridge"].show(STRANGER)
+    anna.at_m = 400
+    await anna.drive_to(AT_M["bridge"])
+    await wait(5)
+    anna.heading = 90
+    await wait(2 * MINUTE)
+    assert (anna.spent, road.lanes["bridge"].openings) == (0, 0)
+
+
+@trip
+async def test_a_car_that_parks_beside_a_gate_pays_for_nobody(road):
+    await road.toll_gate(has_camera=False)
+    anna = await road.car()
+    await anna.drive_to(AT_M["bridge"] - 15)
+    await wait(70)
+    road.lanes["bridge"].show(STRANGER)
+    await wait(2 * MINUTE)
+    assert anna.spent == 0
+    assert anna.lines == ["Nothing bought at bridge: the barrier sees no car: drive up to it."]
+
+
+@trip
+async def test_a_position_that_is_no_longer_renewed_buys_nothing(road):
+    await road.toll_gate(has_camera=False)
+    anna = await road.car()
+    anna.report_nothing()
+    latitude, longitude = place(AT_M["bridge"])
+    anna.agent.report(latitude=latitude, longitude=longitude, speed_kmh=0, heading=90)
+    await wait(35)
+    road.lanes["bridge"].show(STRANGER)
+    await wait(MINUTE)
+    assert anna.spent == 0
+
+
+@trip
+@pytest.mark.parametrize("read_as", ["M-AM 4771", ""])
+async def test_a_dirty_plate_passes_within_70_s(road, read_as):
+    await road.toll_gate()
+    await road.car_park()
+    anna = await road.car()
+    anna.plate = read_as
+    for barrier in road.lanes:
+        await anna.pass_barrier(barrier, within_s=70)
+    assert road.earned("bridge") == TOLL
+    assert anna.spent < TOLL + 0.1
+
+
+@trip
+async def test_a_jam_of_two_minutes_costs_nothing_more(road):
+    """Nor for the car behind, nor for the first one when it stands again behind the barrier."""
+    await road.toll_gate()
+    anna, ben = await road.car(), await road.car("ben")
+    await asyncio.gather(
+        anna.pass_barrier("bridge", jam_s=2 * MINUTE, within_s=25, behind_m=8),
+        ben.pass_barrier("bridge"),
+    )
+    road.lanes["bridge"].show(STRANGER)
+    await wait(80)
+    assert (anna.spent, ben.spent) == (TOLL, TOLL)
+
+
+@trip
+@pytest.mark.parametrize("has_camera", [True, False])
+async def test_a_car_park_opens_again_for_a_car_that_was_held_up(road, has_camera):
+    await road.car_park(has_camera=has_camera)
+    anna = await road.car()
+    for barrier in ("entry", "exit"):
+        await anna.pass_barrier(barrier, jam_s=2 * MINUTE if has_camera else 15, within_s=45)
+    assert 0 < anna.spent < 0.2
+
+
+@trip
+async def test_a_gate_without_a_camera_is_paid_only_once_more(road):
+    await road.toll_gate(has_camera=False)
+    anna = await road.car()
+    await anna.drive_to(AT_M["bridge"] - 2)
+    road.lanes["bridge"].show(anna.plate)
+    await wait(7 * MINUTE)
+    assert anna.spent == 2 * TOLL
+    assert "call the staff" in anna.lines[-1]
+
+
+@trip
+async def test_each_round_trip_is_paid(road):
+    await road.toll_gate()
+    await road.car_park()
+    anna = await road.car()
+    for _ in range(2):
+        for barrier in road.lanes:
+            await anna.pass_barrier(barrier)
+        await anna.drive_to(0)
+    assert road.earned("bridge") == 2 * TOLL
+    assert [lane.openings for lane in road.lanes.values()] == [2, 2, 2]
+
+
+@trip
+@pytest.mark.parametrize("listed", ["", "bridge@0123456789ab"])
+async def test_a_seller_that_is_not_listed_gets_nothing(road, listed):
+    await road.toll_gate()
+    file = road.folder / "sellers.txt"
+    file.write_text(listed)
+    anna = await road.car(sellers=file)
+    passing = road.beside(anna.pass_barrier("bridge", within_s=200))
+    await wait(2 * MINUTE)
+    (line,) = anna.lines
+    assert line.endswith(f"add this line to {file}: {entry_of('bridge')}")
+    assert anna.spent == 0
+
+    file.write_text(line.split()[-1])
+    await passing
+    assert anna.spent == TOLL
+
+
+@trip
+@pytest.mark.parametrize("limit", ["toll_max", "daily_spend_max"])
+async def test_a_toll_above_a_limit_is_not_paid(road, limit):
+    await road.toll_gate()
+    anna = await road.car(purse={limit: "2"})
+    await anna.drive_to(AT_M["bridge"] - 2)
+    road.lanes["bridge"].show(anna.plate)
+    await wait(MINUTE)
+    (line,) = anna.lines
+    assert (anna.spent, line.startswith("Nothing bought at bridge: "), "2.00" in line) == (0, 1, 1)
+
+
+@trip
+async def test_a_car_whose_position_ends_at_the_ramp_gets_out_hours_later(road):
+    """Its limit lets it put one hour on hold at a time."""
+    await road.car_park()
+    anna = await road.car(purse={"daily_spend_max": "20"})
+    await anna.pass_barrier("entry", behind_m=10)
+    entered_s = now()
+    anna.report_nothing()
+    await wait(2.1 * HOUR)
+    await anna.pass_barrier("exit")
+    assert anna.spent == price_since(entered_s)
+
+
+@trip
+@pytest.mark.parametrize("is_underground", [False, True])
+async def test_a_limit_that_runs_out_keeps_no_car_inside(road, is_underground):
+    await road.car_park(has_camera=is_underground)
+    anna = await road.car(purse={"daily_spend_max": "0.10"})
+    await anna.pass_barrier("entry")
+    entered_s = now()
+    if is_underground:
+        anna.lose_position()
+    await wait(8 * MINUTE)
+    assert anna.spent <= 0.10
+    await anna.pass_barrier("exit", within_s=15)
+    assert anna.spent == price_since(entered_s)
+
+
+@trip
+@pytest.mark.parametrize("limit", ["40", "0.05"])
+async def test_a_car_leaves_while_the_ledger_is_offline_and_pays_later(road, limit):
+    await road.car_park()
+    anna = await road.car(purse={"daily_spend_max": limit})
+    await anna.pass_barrier("entry")
+    entered_s = now()
+    await wait(5 * MINUTE)
+    road.town.ledger.away = 10**9
+    await anna.pass_barrier("exit", within_s=60)
+    price, road.town.ledger.away = price_since(entered_s), 0
+    await wait(3 * MINUTE)
+    assert anna.spent == road.earned("square") == price
+
+
+@trip
+async def test_only_a_real_drive_ends_the_stay_of_a_car_that_has_slipped_out(road):
+    await road.car_park()
+    anna = await road.car()
+    await anna.pass_barrier("entry")
+    anna.agent.report(latitude=0, longitude=0, speed_kmh=200)
+    await wait(MINUTE)
+    assert road.earned("square") == 0
+
+    await anna.drive_to(3_000)
+    await wait(MINUTE)
+    assert 0.05 < anna.spent == approx(road.earned("square"))

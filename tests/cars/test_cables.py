@@ -1,0 +1,164 @@
+"""A car finds its own cable, and pays for no other."""
+
+import pytest
+from pytest import approx
+
+from tests.cars.road import AT_M, HOUR_PRICE, KWH_PRICE, trip
+from tests.visits.virtual_time import HOUR, MINUTE, now, wait
+
+TRIED_WH = 11_000 * 140 / HOUR
+"""What a stranger gets until the proof has failed."""
+
+
+async def at_site(road, name="anna", **settings):
+    car = await road.car(name, **settings)
+    car.at_m = AT_M["mill"]
+    await wait(2)
+    return car
+
+
+@trip
+@pytest.mark.parametrize("reports_charging", [True, False])
+async def test_strangers_who_plug_in_six_seconds_apart_get_nothing(road, reports_charging):
+    await road.site()
+    anna = await road.car()
+    anna.silent |= set() if reports_charging else {"charging"}
+    await anna.drive_to(AT_M["mill"])
+    road.station.plug_in(1, 11_000)
+    await wait(6)
+    anna.plug(2)
+    await wait(6)
+    road.station.plug_in(3, 11_000)
+    await wait(4 * MINUTE)
+    assert [road.outlet(each).energy_wh for each in (1, 3)] == [0, 0]
+    assert anna.is_charging()
+
+
+@trip
+async def test_a_strangers_cable_of_the_same_moment_is_tried_once(road):
+    await road.site()
+    anna = await at_site(road)
+    road.station.plug_in(1, 11_000)
+    anna.plug(2)
+    await wait(6 * MINUTE)
+    assert 0 < road.outlet(1).energy_wh < TRIED_WH
+    assert anna.is_charging()
+
+
+@trip
+async def test_a_false_cable_tries_two_outlets_at_most(road):
+    await road.site()
+    anna = await at_site(road)
+    anna.silent.add("plugged")
+    anna.agent.report(plugged=True)
+    for outlet in (1, 2, 3):
+        road.station.plug_in(outlet, 11_000)
+    await wait(6 * MINUTE)
+    await anna.restart()
+    anna.agent.report(plugged=True)
+    await wait(MINUTE)
+    assert sorted(0 < road.outlet(each).energy_wh < TRIED_WH for each in (1, 2, 3)) == [0, 1, 1]
+
+
+@trip
+async def test_no_cable_is_guessed_at_a_fast_charger(road):
+    await road.site(power_w=50_000)
+    anna = await at_site(road)
+    road.station.plug_in(1, 11_000)
+    anna.plug(2)
+    await wait(MINUTE)
+    assert anna.spent == 0
+    assert "plug in again" in anna.lines[-1]
+
+    anna.unplug()
+    await wait(5)
+    anna.plug(2)
+    await anna.until(anna.is_charging)
+
+
+@trip
+@pytest.mark.parametrize("outlets", [(1, 2), (2, 1)])
+async def test_of_two_cars_that_plug_in_together_one_leaves_and_one_charges_on(road, outlets):
+    await road.site()
+    anna, ben = await at_site(road), await at_site(road, "ben")
+    anna.plug(outlets[0])
+    ben.plug(outlets[1])
+    await wait(6 * MINUTE)
+    assert anna.is_charging()
+    assert ben.is_charging()
+
+    anna.unplug()
+    await anna.drive_to(1_200)
+    await wait(MINUTE)
+    spent, before_wh = anna.spent, road.outlet(ben.outlet).energy_wh
+    await wait(3 * MINUTE)
+    assert road.outlet(ben.outlet).energy_wh > before_wh + 500
+    assert anna.spent == spent < 0.5
+
+
+@trip
+async def test_the_agent_restarts_while_parked_and_charging(road):
+    await road.car_park()
+    await road.site()
+    anna = await road.car()
+    await anna.pass_barrier("entry", behind_m=10)
+    entered_s = now()
+    anna.lose_position()
+    anna.plug(1)
+    await wait(2 * MINUTE)
+    await anna.restart(after_s=MINUTE)
+    await wait(3 * MINUTE)
+    assert anna.is_charging()
+
+    anna.unplug()
+    await anna.pass_barrier("exit")
+    price = (now() - entered_s) / HOUR * HOUR_PRICE + road.outlet(1).energy_wh / 1000 * KWH_PRICE
+    assert anna.spent == approx(price, abs=0.02)
+    assert [each.service for each in await road.town.entries("anna") if each.paid].count(
+        "charge"
+    ) == 1
+
+
+@trip
+async def test_a_wrong_signal_ends_no_charge(road):
+    await road.site()
+    anna = await at_site(road)
+    anna.plug(1)
+    await wait(MINUTE)
+    anna.agent.report(latitude=0, longitude=0, speed_kmh=100)
+    await wait(5)
+    anna.silent.add("plugged")
+    anna.agent.report(plugged=False)
+    await wait(2 * MINUTE)
+    assert anna.is_charging()
+    assert road.earned("mill") == 0
+
+
+@trip
+async def test_a_charge_ends_at_the_wanted_percent_and_the_next_cable_begins_another(road):
+    await road.site()
+    anna = await at_site(road)
+    for outlet in (1, 1, 2):
+        anna.agent.report(charge_percent=50)
+        anna.plug(outlet)
+        await wait(MINUTE)
+        assert anna.is_charging()
+        anna.agent.report(charge_percent=80)
+        await wait(MINUTE)
+        assert not anna.is_charging()
+        anna.unplug()
+        await wait(10)
+
+
+@trip
+@pytest.mark.parametrize(
+    ("settings", "told"),
+    [({"kwh_price_max": "0.39"}, "a kWh costs 0.40"), ({"sellers": []}, 'sellers: "mill@')],
+)
+async def test_a_site_that_is_too_dear_or_not_listed_gets_nothing(road, settings, told):
+    await road.site()
+    anna = await at_site(road, **settings)
+    anna.plug(1)
+    await wait(2 * MINUTE)
+    (line,) = anna.lines
+    assert (told in line, anna.spent) == (True, 0)

@@ -1,0 +1,148 @@
+"""A program buys by calls, with or without reports, and across crashes."""
+
+import math
+
+import pytest
+from pytest import approx
+
+import tangleway as tw
+from ledger_core import InputError, RefusedError
+from tangleway.runtime import end_tasks
+from tests.cars.road import AT_M, TOLL, entry_of, trip
+from tests.visits.virtual_time import MINUTE, wait, wait_until
+
+
+async def silent_car(road, **settings):
+    car = await road.car(**settings)
+    car.report_nothing()
+    return car
+
+
+@trip
+@pytest.mark.parametrize("settings", [{}, {"plate": "", "sellers": []}])
+async def test_a_whole_trip_by_calls_alone(road, settings):
+    await road.toll_gate()
+    await road.car_park()
+    await road.site()
+    road.station.plug_in(1, 11_000)
+    anna = await silent_car(road, **settings)
+
+    async def through(barrier, call):
+        await anna.drive_to(AT_M[barrier] - 2)
+        passing = road.beside(anna.pass_barrier(barrier))
+        bought = await call
+        await passing
+        return bought
+
+    toll = await through("bridge", anna.agent.toll("bridge"))
+    assert (await through("entry", anna.agent.park("square"))).is_inside
+    anna.plug(3)
+    charge = await anna.agent.charge("mill", energy="200 Wh")
+    stay = await through("exit", anna.agent.leave("square"))
+
+    assert (charge.place, charge.energy_wh, road.outlet(1).energy_wh) == ("3", 200, 0)
+    assert toll.paid + charge.paid + stay.paid == approx(anna.spent)
+    assert all(each.receipt.is_file() for each in (toll, charge, stay))
+    assert not stay.is_inside
+
+
+@trip
+async def test_a_call_beside_reports_buys_nothing_twice(road):
+    await road.toll_gate(has_camera=False)
+    await road.site()
+    anna = await road.car()
+    await anna.drive_to(AT_M["bridge"] - 2)
+    road.lanes["bridge"].show(anna.plate)
+    await wait(3)
+    assert (await anna.agent.toll("bridge")).paid == TOLL
+    await wait(3)
+    await anna.drive_to(AT_M["mill"])
+    assert anna.spent == TOLL
+
+    anna.plug(2)
+    for _ in range(2):
+        await anna.agent.charge("mill", energy="100 Wh")
+        await wait(MINUTE)
+    assert road.outlet(2).energy_wh == approx(200, abs=40)
+
+
+@trip
+@pytest.mark.parametrize("with_buy", [False, True])
+@pytest.mark.parametrize(("after_s", "tolls"), [(4 * MINUTE, 1), (6 * MINUTE, 2)])
+async def test_a_toll_whose_result_was_lost_counts_for_five_minutes(road, with_buy, after_s, tolls):
+    await road.toll_gate(has_camera=False)
+    await road.town.grant("anna", 10**8)
+
+    async def pay():
+        if with_buy:
+            return await tw.buy_async(entry_of("bridge"), card="anna")
+        async with tw.Vehicle.open(card="anna") as car:
+            return await car.toll("bridge")
+
+    paying = road.beside(pay())
+    assert await wait_until(lambda: road.lanes["bridge"].openings, within_s=20)
+    await end_tasks(paying)
+    await wait(after_s)
+    assert (await pay()).paid == TOLL
+    assert road.earned("bridge") == tolls * TOLL
+    await pay()
+    assert road.earned("bridge") == (tolls + 1) * TOLL
+
+
+@trip
+@pytest.mark.parametrize("outlet", ["", "2"])
+async def test_an_ordered_charge_goes_on_after_a_crash(road, outlet):
+    await road.site()
+    anna = await silent_car(road)
+    anna.plug(2)
+    charging = road.beside(anna.agent.charge("mill", energy="500 Wh", outlet=outlet))
+    await wait(MINUTE)
+    anna.agent._car.charging._cable.saved.ordered = None  # A killed call stops nothing.
+    await end_tasks(charging)
+    await anna.restart()
+    bought = await anna.agent.charge("mill", energy="500 Wh", outlet=outlet)
+    assert road.outlet(2).energy_wh == approx(500, abs=40)
+    assert bought.paid == approx(anna.spent)
+
+
+@trip
+async def test_a_cancelled_charge_ends_and_is_paid(road):
+    await road.site()
+    anna = await silent_car(road)
+    anna.plug(2)
+    charging = road.beside(anna.agent.charge("mill"))
+    await wait(MINUTE)
+    charging.cancel()
+    await wait(15)
+    assert not anna.is_charging()
+    assert anna.spent == approx(road.earned("mill")) != 0
+
+
+@trip
+async def test_offers_have_cost_and_distance_and_buy_nothing(road):
+    await road.site()
+    anna = await road.car()
+    await wait(1)
+    (offer,) = await anna.agent.offers(energy="20 kWh")
+    assert (offer.seller, offer.cost, offer.is_listed) == ("mill", 8, True)
+    assert offer.distance_m == approx(AT_M["mill"], abs=1)
+    assert await anna.agent.offers(energy="20 kWh", within_m=500) == []
+    assert anna.spent == 0
+
+
+@trip
+async def test_a_call_that_makes_no_sense_buys_nothing(road):
+    await road.car_park()
+    await road.site()
+    anna = await silent_car(road)
+    with pytest.raises(InputError, match="square sells parking: name a toll gate"):
+        await anna.agent.toll("square")
+    with pytest.raises(RefusedError, match="this card has no stay there"):
+        await anna.agent.leave("square")
+    with pytest.raises(RefusedError, match="no free cable"):
+        await anna.agent.charge("mill")
+    for wrong in ({"latitude": 48}, {"latitude": 91, "longitude": 0}, {"plugged": "no"}):
+        with pytest.raises(InputError, match=next(iter(wrong))):
+            anna.agent.report(**wrong)
+    anna.agent.report(latitude=math.nan, longitude=math.nan)
+    assert anna.spent == 0
