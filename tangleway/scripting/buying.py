@@ -1,5 +1,6 @@
 """One purchase with a prepaid card, in one call."""
 
+import datetime as dt
 import os
 from pathlib import Path
 
@@ -17,6 +18,7 @@ def buy(
     card: str | os.PathLike[str],
     at_most: str | float | None = None,
     energy: str | None = None,
+    ready_by: str | dt.time | dt.datetime | None = None,
     time: str | None = None,
     outlet: str = "",
     bay: str = "",
@@ -34,6 +36,7 @@ def buy(
         at_most: The most to pay, such as "6"; None for what the card holds, or for 5 tokens if
             everything is paid at once.
         energy: Such as "10 kWh"; None until the car is full.
+        ready_by: Such as "07:00", to wait for low prices; None to charge at once.
         time: How long to park, such as "2 h".
         outlet: Where the car is; empty lets the seller choose. The same holds for `bay`.
         item: What a shop must sell; empty for whatever it sells.
@@ -54,6 +57,7 @@ def buy(
             card=card,
             at_most=at_most,
             energy=energy,
+            ready_by=ready_by,
             time=time,
             outlet=outlet,
             bay=bay,
@@ -72,6 +76,7 @@ async def buy_async(
     card: str | os.PathLike[str],
     at_most: str | float | None = None,
     energy: str | None = None,
+    ready_by: str | dt.time | dt.datetime | None = None,
     time: str | None = None,
     outlet: str = "",
     bay: str = "",
@@ -94,6 +99,7 @@ async def buy_async(
             seller,
             at_most=at_most,
             energy=energy,
+            ready_by=ready_by,
             time=time,
             outlet=outlet,
             bay=bay,

@@ -1,6 +1,7 @@
 """`Vehicle`: a real car for programs, such as an autonomy stack or a fleet's server."""
 
 import asyncio
+import datetime as dt
 import math
 import os
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -13,6 +14,7 @@ import msgspec
 
 from ledger_core import TOKEN, InputError, RefusedError, UnavailableError
 from tangleway.basics.connections import allow_many_files
+from tangleway.basics.time_of_day import next_time_us
 from tangleway.buying import SOLD_BY, OfferRefusedError, PurchaseOrder, read_card
 from tangleway.negotiation import SERVICES, CarDetails, ElementKind, Service
 from tangleway.runtime import Advert
@@ -176,35 +178,51 @@ class Vehicle:
         energy: str | None = None,
         outlet: str = "",
         at_most: str | float | None = None,
+        ready_by: str | dt.time | dt.datetime | None = None,
     ) -> Bought:
         """Charge, and return when that has ended. Cancelling ends the charge, and pays for it.
 
         Args:
             energy: Such as "10 kWh"; None until the car is full.
             outlet: Where the car is plugged in; empty to find its cable by the time.
+            ready_by: Such as "07:00", to wait for low prices; None to charge at once.
         """
         energy_wh, limit = positive_quantity(energy, "wh", option="energy"), self._amount(at_most)
+        ready_by_us = self._time_us(ready_by)
         with self._telling_failure(seller):
             site = await self._find(seller, Service.CHARGE)
             visit = await self._car.charging.order(
-                PurchaseOrder(seller=site, place=str(outlet), energy_wh=energy_wh, at_most=limit)
+                PurchaseOrder(
+                    seller=site,
+                    place=str(outlet),
+                    energy_wh=energy_wh,
+                    at_most=limit,
+                    ready_by_us=ready_by_us,
+                )
             )
         bought = await bought_in(visit, self._runtime)
         await self._car.charging.close_order()
         return _unless_empty(bought)
 
-    async def offers(self, *, energy: str, within_m: float = 50_000) -> list[SiteOffer]:
+    async def offers(
+        self,
+        *,
+        energy: str,
+        within_m: float = 50_000,
+        ready_by: str | dt.time | dt.datetime | None = None,
+    ) -> list[SiteOffer]:
         """Return what a charge costs at the nearest sites that have room, the cheapest first."""
         energy_wh, signals = positive_quantity(energy, "wh", option="energy"), self._car.signals
         sites = self._car.sites()
         near = [
             each for each in sites if not within_m < signals.distance_m(each.location) < math.inf
         ]
-        asking = (self._offer_of(each, energy_wh) for each in near[:SITES_ASKED_MAX])
+        order = PurchaseOrder(seller="", energy_wh=energy_wh, ready_by_us=self._time_us(ready_by))
+        asking = (self._offer_of(each, order) for each in near[:SITES_ASKED_MAX])
         return sorted(filter(None, await asyncio.gather(*asking)), key=lambda each: each.cost)
 
-    async def _offer_of(self, site: Advert, energy_wh: int | None) -> SiteOffer | None:
-        order = PurchaseOrder(seller=list_entry(site), energy_wh=energy_wh)
+    async def _offer_of(self, site: Advert, order: PurchaseOrder) -> SiteOffer | None:
+        order = msgspec.structs.replace(order, seller=list_entry(site))
         try:
             async with self._runtime.clock.timeout(OFFER_TIMEOUT_S):
                 offer = await self._buyer.price(order)
@@ -229,6 +247,7 @@ class Vehicle:
         *,
         at_most: str | float | None = None,
         energy: str | None = None,
+        ready_by: str | dt.time | dt.datetime | None = None,
         time: str | None = None,
         outlet: str = "",
         bay: str = "",
@@ -242,6 +261,7 @@ class Vehicle:
             seller=self._listed_as(seller),
             place=str(outlet or bay or item),
             energy_wh=positive_quantity(energy, "wh", option="energy"),
+            ready_by_us=self._time_us(ready_by),
             time_s=positive_quantity(time, "s", option="time"),
             at_most=self._amount(at_most),
             vehicle_class=self._car.settings.vehicle_class,
@@ -278,6 +298,9 @@ class Vehicle:
                 f" {SERVICES[service].seller_name}"
             )
         return list_entry(advert)
+
+    def _time_us(self, when: str | dt.time | dt.datetime | None) -> int:
+        return 0 if when is None else next_time_us(when, after_us=self._runtime.clock.now_us())
 
     def _amount(self, text: str | float | None) -> int | None:
         return None if text is None else self._runtime.currency.parse(str(text)) or 1

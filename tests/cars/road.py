@@ -145,7 +145,7 @@ class Road:
         pricing = ParkingPricing(published=True, tariff=tariff(time=price, parking_time=2 * price))
         await self._open(car_park(bays=20, pricing=pricing, **barriers), ParkingAgent, "car_park")
 
-    async def site(self, *, power_w=11_040, outlets=3):
+    async def site(self, *, power_w=11_040, outlets=3, **pricing):
         url = f"ws://127.0.0.1:{free_port()}/ocpp"
         posts = tuple(
             OutletSettings(
@@ -159,7 +159,9 @@ class Road:
         settings = charger(
             outlets=posts,
             site_power_w=outlets * power_w,
-            pricing=Pricing(published=True, tariff=tariff(energy=int(KWH_PRICE * TOKEN))),
+            pricing=Pricing(
+                published=True, tariff=tariff(energy=int(KWH_PRICE * TOKEN)), **pricing
+            ),
             location=place(AT_M["mill"]),
         )
         await self._open(settings, ChargerAgent, "charger")

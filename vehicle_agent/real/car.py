@@ -105,7 +105,12 @@ class RealCar:
 
         home = self._wish and PurchaseOrder(seller=self._wish.seller, place=self._wish.outlet)
         self.charging = Charging(
-            charge, self.signals, lines=self.lines, home=home, nearby_sites=self._nearby_sites
+            charge,
+            self.signals,
+            lines=self.lines,
+            home=home,
+            nearby_sites=self._nearby_sites,
+            ready_by=self.settings.ready_by,
         )
         self._start(self.charging.run())
         if self._wish is None:

@@ -230,17 +230,21 @@ class ChargeVisit:
             if progress.obstacle and not was_waiting:
                 self._runtime.log.info("the charge waits", reason=progress.obstacle)
             was_waiting = bool(progress.obstacle)
+            if progress.waits_until_us:
+                self._lines.tell_once("Waiting for a lower price.")
 
             if self.saved.ordered is None and self.energy.is_enough():
                 await purchase.stop_power(ENOUGH)
                 return
             if self.saved.is_proved:
+                purchase.prove_cable()
                 continue
 
             is_missing = self._proof.detect_missing(progress.energy_wh)
             purchase.set_paused(self._proof.needs_pause)
             if self._proof.is_given:
                 self.saved.is_proved = True
+                purchase.prove_cable()
                 await self.save(self.visit.record)
             elif is_missing:
                 await purchase.stop(NOT_OUR_CAR, Ending.WRONG_CAR)

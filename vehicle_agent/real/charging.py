@@ -15,6 +15,7 @@ import msgspec
 
 from ledger_core import RefusedError, TanglewayError, UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_S
+from tangleway.basics.time_of_day import next_time_us
 from tangleway.buying import Ending, OfferRefusedError, PricedOffer, PurchaseOrder, Visit
 from tangleway.negotiation import Cause, cause_of
 from vehicle_agent.drivers import CarSignals, CarValue
@@ -53,6 +54,7 @@ class Charging:
     Args:
         home: The car's only outlet; None if it charges wherever it is.
         nearby_sites: Returns the listed sites at which the car may be, the nearest first.
+        ready_by: See `CarSettings.ready_by`.
     """
 
     def __init__(
@@ -63,7 +65,9 @@ class Charging:
         lines: OwnerLines,
         home: PurchaseOrder | None,
         nearby_sites: Callable[[], Awaitable[list[str]]],
+        ready_by: str | None = None,
     ) -> None:
+        self._ready_by = ready_by
         self._cable, self._buyer, self._signals = charge, charge.buyer, signals
         self._lines, self._home, self._nearby_sites = lines, home, nearby_sites
         self._clock, self._log = charge.buyer.runtime.clock, charge.buyer.runtime.log
@@ -156,6 +160,9 @@ class Charging:
         # The site knows whether this cable has an unfinished order.
         wanted = outlet or PurchaseOrder(seller="")
         order = msgspec.structs.replace(wanted, energy_wh=missing_wh, is_rest=True)
+        if self._ready_by:
+            ready_by_us = next_time_us(self._ready_by, after_us=self._cable.visit.record.began_us)
+            order = msgspec.structs.replace(order, ready_by_us=ready_by_us)
         offer = await (self._buyer.ask(order) if outlet else self._find_cable(order, sites))
         if self._orders:
             await self._buyer.decline(offer, "the car's program orders something else")
@@ -242,6 +249,8 @@ class Charging:
             return offer
 
         car = self._search.details(self._signals, now_us=self._clock.now_us())
+        if order.ready_by_us and self._signals.reports_charging:
+            car = msgspec.structs.replace(car, proves_cable=True)
         offer = await self._buyer.ask(msgspec.structs.replace(order, car=car))
         if offer.plugged_us is None:
             await self._buyer.decline(offer, "the car is plugged in elsewhere")
@@ -284,7 +293,8 @@ class Charging:
         saved, visit = self._cable.saved, self._cable.visit
         is_recent = self._clock.now_us() < self._cable.ended_us + SAME_VISIT_US
         has_begun = visit.running is not None or (is_recent and visit.energy_wh > 0)
-        return saved.ordered == order and not saved.is_reported and has_begun
+        is_same = saved.ordered is not None and order.repeats(saved.ordered)
+        return is_same and not saved.is_reported and has_begun
 
     async def _fulfil(self, order: PurchaseOrder) -> None:
         cable = self._cable

@@ -122,8 +122,7 @@ class Checkout(PurchaseLoop):
         async with stopped_by_signals(purchase, signals):
             if self._needs_proof and service is Service.CHARGE:
                 await self._confirm_or_stop_charging(purchase)
-            if self._order.ready_by_us:
-                purchase.prove_cable()
+            purchase.prove_cable()
             await show(purchase, service)
             result = await purchase.result()
         self._needs_proof = self._needs_proof and not visit.energy_wh
