@@ -1,5 +1,6 @@
 """Reads addresses and public keys from the command line."""
 
+from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
@@ -17,6 +18,19 @@ class NodeAddress(NamedTuple):
     """The node's address for requests."""
     key: bytes
     """The node's public key, 32 bytes."""
+    policy_file: Path | None = None
+    """The policy whose quorum may replace the node; None if commands stay with this node."""
+
+    def current(self) -> "NodeAddress":
+        """Return the node that has taken over, if a program has followed it here; else this one."""
+        from tangleway.node.operators import NetworkFollower
+
+        if self.policy_file is None or not self.policy_file.exists():
+            return self
+        follower = NetworkFollower(self.policy_file)
+        if follower.successor is None:
+            return self
+        return self._replace(endpoint=follower.successor.node, key=follower.policy.log.public_key)
 
 
 def node_address(endpoint: str, key: str, *, option: str = "--node-key") -> NodeAddress:

@@ -2,8 +2,10 @@
 
 `tangleway status mill` means `tangleway status --config mill`, and so does `tangleway status` in
 that folder. Each command only has the option with which it has always taken a site's files.
+Commands that only watch also take the folder of a network or a toll gate.
 """
 
+import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -14,6 +16,7 @@ SOURCES = ("--config", "--run", "--ledger", "--mqtt", "--replay")
 OPTIONS: dict[tuple[str, ...], tuple[str, ...]] = {
     ("site", "new"): (),
     ("site", "run"): (),
+    ("site", "join"): (),
     ("site", "*"): ("--config", "--site"),
     ("gate", "*"): ("--config",),
     ("dashboard",): SOURCES,
@@ -43,7 +46,7 @@ def with_site_folder(arguments: Sequence[str]) -> list[str]:
     if verbs is None or not (options := OPTIONS[verbs]):
         return words
     head, rest = words[: len(verbs)], words[len(verbs) :]
-    if rest and _is_site(rest[0]):
+    if rest and (_is_site(rest[0]) or (options is SOURCES and os.path.exists(rest[0]))):  # noqa: PTH110 (never raises)
         return [*head, options[0], *rest]
     names_one = any(each.partition("=")[0] in options or each.endswith(".json") for each in rest)
     return words if names_one or not _is_in_site() else [*head, options[0], ".", *rest]

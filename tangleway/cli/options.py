@@ -60,3 +60,12 @@ def user_name(environment: Mapping[str, str]) -> str:
         return getpass.getuser()
     except (KeyError, OSError):  # an account without a name, as in containers
         return ""
+
+
+JoinFile = Annotated[
+    Path | None, Option("--join", metavar="FILE", help="Join the network of this invitation.")
+]
+LocationText = Annotated[
+    str | None,
+    Option("--location", metavar="LAT,LON", help="Where it is, like 48.1371,11.5754, for cars."),
+]

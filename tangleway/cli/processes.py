@@ -15,6 +15,7 @@ from typer import Argument, Option
 
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
 from tangleway.basics.process_options import CONFIGS
+from tangleway.cli.options import JoinFile, LocationText
 
 Files = Annotated[list[Path] | None, Argument(metavar="[FILE]...", help=CONFIGS)]
 Several = Annotated[
@@ -39,6 +40,12 @@ Data = Annotated[
         help="With --with-ledger: folder for keys, ledger, journal and logs; default:"
         " $XDG_STATE_HOME/tangleway/chargers/<name> (or parkings, tolls).",
     ),
+]
+JoinName = Annotated[
+    str | None, Option("--name", metavar="NAME", help="With --join: its name, and its folder.")
+]
+Price = Annotated[
+    str | None, Option(metavar="AMOUNT", help="With --join: the toll for a car, like 0.25.")
 ]
 
 LEDGERS = {"node": "NodeSettings", "validator": "ValidatorSettings"}
@@ -78,11 +85,25 @@ def node(files: Files = None, *, config: Several = None) -> int:
 
 
 @verbs.command(epilog="Example: tangleway validator validator.toml")
-def validator(files: Files = None, *, config: Several = None) -> int:
+def validator(
+    files: Files = None, *, config: Several = None, name: JoinName = None, join: JoinFile = None
+) -> int:
     """Run a validator: it checks a node's ledger and cosigns it."""
+    if join or name:
+        from tangleway.cli.ledger.validator_key import join_as_validator
+
+        files = [join_as_validator(*_name_and_invitation(name, join, others=files or config))]
     file = _single_file(files, config)
     code: int = import_module("tangleway.node.validator").main(["--config", str(file)])
     return code
+
+
+def _name_and_invitation(
+    name: str | None, join: Path | None, *, others: object
+) -> tuple[str, Path]:
+    if name is None or join is None or others:
+        raise typer.BadParameter("give --name and --join together, and no settings file or ledger")
+    return name, join
 
 
 def _settings_files(files: list[Path] | None, config: list[Path] | None) -> list[Path]:
@@ -147,9 +168,32 @@ def _run_vehicle(files: Files = None, *, config: Several = None, again: Again = 
     )
 
 
+def _run_toll_gate(
+    files: Files = None,
+    *,
+    config: Several = None,
+    with_ledger: WithLedger = False,
+    data: Data = None,
+    name: JoinName = None,
+    price: Price = None,
+    location: LocationText = None,
+    join: JoinFile = None,
+) -> int:
+    if join or name or price or location:
+        from tangleway.cli.joining import join_as_toll_gate
+
+        member = _name_and_invitation(name, join, others=files or config or with_ledger or data)
+        files = [join_as_toll_gate(*member, price=price, location=location)]
+    run = _seller_verb("toll", AGENT_PROGRAMS["toll"].module)
+    return run(files, config=config, with_ledger=with_ledger, data=data)
+
+
 for _verb, _program in AGENT_PROGRAMS.items():
     _example = f"Example: tangleway {_verb} {_program.example}"
-    if _program.has_site_ledger:
+    _command: Callable[..., int]
+    if _verb == "toll":
+        _command, _example = _run_toll_gate, f"{_example} --with-ledger"
+    elif _program.has_site_ledger:
         _command, _example = _seller_verb(_verb, _program.module), f"{_example} --with-ledger"
     elif _verb == "vehicle":
         _command = _run_vehicle

@@ -17,9 +17,10 @@ import msgspec
 from ledger_core import InputError, TanglewayError
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.cli import site_folder as site
-from tangleway.cli.network_folder import AGENTS, TREASURY, KnownNetwork
+from tangleway.cli.network_folder import AGENTS, TREASURY, KnownNetwork, node_in
 from tangleway.cli.site.layout import SiteLayout, whole_site
 from tangleway.kiosk import KioskSettings
+from tangleway.node.operators import INVITATION, SAVED_NETWORK
 from tangleway.node.store import has_ledger
 from tangleway.runtime import BrokerSettings, LedgerSettings, is_journal_missing, marker_of
 from tangleway.settings import FilePath, SettingsError, load, read_key, read_table
@@ -277,7 +278,7 @@ def _settings_of(folder: Path) -> Path | None:
 
 
 def _agent(file: Path, agent: _AgentFiles) -> OwnedProgram:
-    journal = _normal(agent.journal)
+    journal, node = _normal(agent.journal), node_in(agent.ledger)
     items = [
         *_key_items(_normal(agent.key_file)),
         Item(str(journal), ItemKind.JOURNAL),
@@ -289,8 +290,8 @@ def _agent(file: Path, agent: _AgentFiles) -> OwnedProgram:
         settings_file=str(file),
         items=unique(items),
         network=agent.network,
-        node=agent.ledger.endpoint,
-        node_key=agent.ledger.node_key,
+        node=node.endpoint,
+        node_key=node.key.hex(),
         account=_public_key(agent.key_file),
         broker=agent.broker.url,
     )
@@ -352,6 +353,7 @@ def _settings_items(file: Path, *, unused: str = "") -> Iterator[Item]:
             yield from _existing([path])
         if setting == "policy_file":
             yield from _existing(path.parent.glob("*.change"))
+            yield from _existing(map(path.with_name, (INVITATION, SAVED_NETWORK)))
 
 
 def _texts(value: object, setting: str = "") -> Iterator[tuple[str, str]]:

@@ -24,7 +24,7 @@ def test_from_nothing_to_a_final_payment(tmp_path, capsys, monkeypatch):
     names = ("city", "auditor")
     made = ["--port", str(port), *(word for name in names for word in ("--validator", name))]
     assert run_command(["ledger", "new", "street", *made]) == 0
-    assert "tangleway node --config street/node/node.toml" in capsys.readouterr().out
+    assert "tangleway ledger run street" in capsys.readouterr().out
     payee = encode_address(KeyPair.generate().public_key, network="street")
     node_key = read_key("street/node/node.key").public_key.hex()
     with ExitStack() as running:

@@ -25,6 +25,7 @@ from tangleway.cli.buy.steps import Checkout
 from tangleway.cli.lines import say, say_json
 from tangleway.cli.network_currency import adopt_currency, provisional_amount
 from tangleway.cli.options import Json
+from tangleway.cli.wallet.node import node_of_card
 from tangleway.scripting.checkout import (
     folder_of,
     positive_quantity,
@@ -172,7 +173,7 @@ def _print_answer(text: str, *, json: bool) -> int:
 
 
 def _list_sellers(card: PrepaidCard, *, json: bool) -> int:
-    sellers = asyncio.run(find_sellers(card))
+    sellers = asyncio.run(find_sellers(card, policy_file=node_of_card(card).policy_file))
     if json:
         facts = [seller_facts(each) for each in sellers]
         say_json({"schema": "tangleway.buy.sellers/1", "sellers": facts}, indent=2)

@@ -3,7 +3,6 @@
 import re
 from pathlib import Path
 from typing import Annotated
-from urllib.parse import urlsplit
 
 import typer
 from typer import Argument, Option
@@ -19,18 +18,18 @@ from ledger_core import (
 from tangleway.basics.private_files import write_new_private
 from tangleway.buying import PrepaidCard, write_card
 from tangleway.cli.addresses import check_broker_address
-from tangleway.cli.ledger.credit import NetworkFolder
+from tangleway.cli.ledger.credit import NetworkFolder, current_network
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, provisional_amount
-from tangleway.cli.network_folder import CUSTOMERS, POLICY, TREASURY, KnownNetwork, read_broker_url
+from tangleway.cli.network_folder import CUSTOMERS, POLICY, TREASURY, KnownNetwork, usual_broker
 from tangleway.cli.options import Json
+from tangleway.cli.owners_network import network_at
 from tangleway.cli.wallet.node import pay_written, run_with_node
+from tangleway.node.cosigning import policy_settings
+from tangleway.node.operators import INVITATION, Invitation, NetworkFollower
 from tangleway.pricing import KIOSK
 from tangleway.settings import KeyFileError, dump, read_key
 from tangleway.wallet import PaymentUnknownError, encode_address
-
-BROKER_PORT = 1883
-"""Default port of MQTT brokers."""
 
 QR_SCALE = 4
 """Width of a module (a single square) of the QR code; a card of 600 characters then fills the width
@@ -46,7 +45,7 @@ CodeFile = Annotated[
 ]
 Broker = Annotated[
     str | None,
-    Option(metavar="URL", help="The sellers' MQTT broker; default: on the node's machine."),
+    Option(metavar="URL", help="The sellers' MQTT broker; default: the network's."),
 ]
 Group = Annotated[
     str | None, Option(metavar="NAME", help="The card gets the prices of this group.")
@@ -81,7 +80,7 @@ def card(
     can spend it with tangleway buy. DIR is a network's folder, or the folder of a site that runs
     its own ledger (--with-ledger).
     """
-    network = KnownNetwork.read(folder)
+    network, folder = network_at(folder)
     adopt_currency(network.currency)
     if not (tokens := provisional_amount(amount)):
         unit = currency_in_use().unit
@@ -91,7 +90,8 @@ def card(
         check_broker_address(broker, given="--broker")
 
     payer, key = read_key(treasury or folder / TREASURY), KeyPair.generate()
-    made = _new_card(folder, network, key=key, broker=broker)
+    network, _ = current_network(folder)
+    made = new_card(folder, network, key=key, broker=broker)
 
     written = [output]
     write_card(output, made)  # before the payment, because a lost key is lost money
@@ -123,17 +123,23 @@ def card(
     say(*_advice(output, address, listed_as=listed_as, folder=folder))
 
 
-def _new_card(
+def new_card(
     folder: Path, network: KnownNetwork, *, key: KeyPair, broker: str | None
 ) -> PrepaidCard:
-    node_host = urlsplit(network.node.endpoint.partition(",")[0]).hostname
+    """Return a card with a network's current node, broker and policy."""
+    usual = usual_broker(folder, network.node.endpoint)
+    if (folder / POLICY).exists():
+        follower = NetworkFollower(folder / POLICY)
+        policy, usual = follower.policy, follower.broker(usual)
+    else:
+        policy = Invitation.read(folder / INVITATION).trusted
     return PrepaidCard(
         network=network.name,
         currency=network.currency.code,
         node=network.node.endpoint,
         node_key=network.node.key.hex(),
-        broker=broker or read_broker_url(folder) or f"mqtt://{node_host}:{BROKER_PORT}",
-        policy=(folder / POLICY).read_text("utf-8"),
+        broker=broker or usual,
+        policy=dump(policy_settings(policy)),
         key=key.seed.hex(),
     )
 

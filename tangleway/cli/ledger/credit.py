@@ -8,18 +8,20 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import format_money
+from tangleway.buying import read_card
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency
 from tangleway.cli.network_folder import TREASURY, KnownNetwork
 from tangleway.cli.options import Json
+from tangleway.cli.owners_network import network_at, site_at
 from tangleway.cli.treasury_keys import TREASURY_KEYS, owners_treasury_keys, treasury_keys
 from tangleway.cli.wallet import commands as wallet
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
-from tangleway.wallet import Circulation, Teller, circulation, encode_address
+from tangleway.wallet import Circulation, Teller, circulation, encode_address, statement
 
 NetworkFolder = Annotated[
-    Path, Argument(metavar="DIR", help="The folder with the network's agents.toml, policy.toml.")
+    Path, Argument(metavar="DIR", help="The folder of a network, or one with its invitation.toml.")
 ]
 
 verbs = typer.Typer(rich_markup_mode=None)
@@ -37,7 +39,7 @@ def credit(
     json: Json = False,
 ) -> None:
     """Issue prepaid credit from the network's treasury."""
-    network = KnownNetwork.read(folder)
+    network, folder = current_network(folder)
     adopt_currency(network.currency)
     wallet.send(
         payee,
@@ -54,15 +56,19 @@ def credit(
 def supply(folder: NetworkFolder, *, json: Json = False) -> None:
     """Show how much money is in circulation.
 
-    Asks the network's node; `ledger verify` computes the same from all records.
+    Asks the network's node; `ledger verify` computes the same from all records. What a site pays
+    to its own kiosk is no credit, and is shown apart.
     """
-    network = KnownNetwork.read(folder)
+    network, folder = network_at(folder)
     adopt_currency(network.currency)
-    keys, found = run_with_node(
+    keys, found, own = run_with_node(
         network.node, network.name, partial(_keys_and_circulation, folder=folder)
     )
     names = ("supply", "treasury", "circulating", "held", "handed_out", "spent_back")
     facts = {name: getattr(found, name) for name in names}
+    if own:  # It only circulates between the owner's accounts, so it is nobody's credit.
+        facts |= {name: max(0, facts[name] - own) for name in ("circulating", "handed_out")}
+        facts["own_kiosk"] = own
     address = encode_address(keys[-1], network=network.name)
     owners = owners_treasury_keys(folder)
     if keys[-1] not in owners and not owners.isdisjoint(keys):
@@ -87,12 +93,41 @@ def supply(folder: NetworkFolder, *, json: Json = False) -> None:
             say(f"if the treasury's key was replaced before, ask its owner for {TREASURY_KEYS}")
 
 
+def current_network(path: Path) -> tuple[KnownNetwork, Path]:
+    """Return a folder's network like `network_at`, after looking for a takeover."""
+    network, _ = network_at(path)
+    if network.node.policy_file is not None:
+        run_with_node(network.node, network.name, _wait_for_node)
+    return network_at(path)
+
+
+async def _wait_for_node(client: LedgerClient, _: Teller) -> None:
+    await client.info()
+    await client.checkpoint()  # The node answers in order, so it has named its operators by now.
+
+
 async def _keys_and_circulation(
     client: LedgerClient, teller: Teller, *, folder: Path
-) -> tuple[list[bytes], Circulation]:
-    """Return the treasury's keys, oldest first, and how the tokens are distributed."""
+) -> tuple[list[bytes], Circulation, int]:
+    """Return the treasury's keys, oldest first, the tokens' distribution, and the kiosk's money."""
     await teller.network_number()
     keys = await treasury_keys(client, folder)
-    if (await client.info()).first:  # The earlier keys' records may be gone.
-        return keys, await circulation(client, keys[-1])
-    return keys, await circulation(client, keys[0])
+    is_pruned = (await client.info()).first  # Then the earlier keys' records may be gone.
+    found = await circulation(client, keys[-1 if is_pruned else 0])
+    return keys, found, await _kiosk_money(client, keys, folder)
+
+
+async def _kiosk_money(client: LedgerClient, treasuries: list[bytes], folder: Path) -> int:
+    """Return what the treasury of a site's own ledger has paid to its kiosk. [base units]"""
+    site = site_at(folder)
+    if site is None or not site.has_own_ledger or "kiosk" not in site.table:
+        return 0
+    card = site.folder / site.table_of("kiosk")["card"]
+    if not card.exists():
+        return 0
+
+    kiosk, info, paid = read_card(card).key_pair.public_key, await client.info(), 0
+    for key in treasuries:
+        lines = await statement(client, key, after=info.first - 1, latest=info.size)
+        paid -= sum(line.change for line in lines if line.partner == kiosk)
+    return max(paid, (await client.account(kiosk)).balance if info.first else 0)

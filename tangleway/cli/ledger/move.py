@@ -35,15 +35,16 @@ from tangleway.buying import read_card
 from tangleway.cli import site_folder as site
 from tangleway.cli.backup_folder import copy_file, copy_journal
 from tangleway.cli.check_output import log_to_stderr
+from tangleway.cli.ledger.card import new_card
 from tangleway.cli.ledger.credit import NetworkFolder
 from tangleway.cli.ledger.new import (
-    NODE,
     NUMBER_MAX,
     create_folder_atomically,
     first_record,
     write_settings,
     write_validator,
 )
+from tangleway.cli.ledger.operators import NODE, write_invitation
 from tangleway.cli.lines import say
 from tangleway.cli.local_ledger import running_node
 from tangleway.cli.network_currency import adopt_currency
@@ -69,6 +70,7 @@ from tangleway.node import (
     write_policy,
 )
 from tangleway.node.audit import stored_balances
+from tangleway.node.operators import Invitation
 from tangleway.runtime import SystemClock
 from tangleway.settings import dump, load, read_key, read_table, write_key
 from tangleway.wallet import Teller, decode_address, encode_address
@@ -130,12 +132,18 @@ def renew(
     cards: Annotated[list[Path], Argument(metavar="CARD...", help="Files of prepaid cards.")],
 ) -> None:
     """Write a network's new node key and policy into prepaid cards."""
-    network, policy = KnownNetwork.read(folder), (folder / POLICY).read_text("utf-8")
+    network = KnownNetwork.read(folder)
     for file in cards:
         card = read_card(file)
         if card.network != network.name:
             raise InputError(f"{file} is a card of {card.network}: name that network's folder")
-        renewed = msgspec.structs.replace(card, node_key=network.node.key.hex(), policy=policy)
+        fresh, invitation = (
+            new_card(folder, network, key=card.key_pair, broker=None),
+            Invitation.in_folder(folder),
+        )
+        renewed = msgspec.structs.replace(card, node_key=fresh.node_key, policy=fresh.policy)
+        if invitation is not None and card.node != fresh.node:  # The node has moved.
+            renewed = msgspec.structs.replace(renewed, node=fresh.node, broker=fresh.broker)
         try:
             write_whole(file, dump(renewed).encode())
         except OSError as error:
@@ -217,6 +225,11 @@ def _write_network(folder: Path, node_folder: Path, *, old: Path, old_node: Node
         standby=False,
     )
     write_settings(node_folder / site.NODE_SETTINGS, settings)
+    if (earlier := Invitation.in_folder(old)) is not None:
+        earlier.save(folder)
+        invitation = write_invitation(folder)
+        for name in validators:
+            invitation.save(folder / name)
 
 
 async def _pay_balances(folder: Path, node_folder: Path, balances: Counter[bytes]) -> None:

@@ -4,17 +4,16 @@
 
     street/
       treasury.key          the key of the account with all tokens; store it separately
-      genesis, policy.toml  needed by everybody
-      agents.toml           the table [ledger] for the settings of every site and vehicle
+      invitation.toml       all that sellers and validators need to join
+      genesis, policy.toml, agents.toml   its parts, for settings that are written by hand
       node/                 the folder for the node's machine, with its key and settings
-      city/, auditor/       the same folder for each validator
+      city/, auditor/       the same folder for each validator whose key is made here
 """
 
-import re
 import secrets
 import shutil
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Annotated
@@ -32,12 +31,25 @@ from ledger_core import (
     genesis,
     log_key,
     quorum_size,
-    validator_key,
 )
 from tangleway.basics.private_files import FOLDER_MODE
+from tangleway.cli.ledger.operators import (
+    NODE,
+    PORT_MAX,
+    NewValidator,
+    OwnBroker,
+    Quorum,
+    Validators,
+    check_name,
+    listening_at,
+    new_login,
+    operator_at,
+    with_broker,
+    write_invitation,
+)
 from tangleway.cli.lines import say
 from tangleway.cli.network_currency import CurrencyOption, named_currency
-from tangleway.cli.network_folder import POLICY, TREASURY, network_name, write_agents
+from tangleway.cli.network_folder import AGENTS, POLICY, TREASURY, network_name, write_agents
 from tangleway.node import (
     FollowedNode,
     NodeSettings,
@@ -45,6 +57,8 @@ from tangleway.node import (
     write_genesis,
     write_policy,
 )
+from tangleway.node.operators import INVITATION
+from tangleway.node.protocol import OperatorAddress
 from tangleway.runtime import SystemClock
 from tangleway.settings import SettingsError, dump, write_key
 from tangleway.wallet import address_prefix
@@ -53,31 +67,13 @@ NUMBER_MAX = 2**16 - 1
 """Largest network number. Records have two bytes for this number. It is chosen at random, so that
 two networks rarely have the same number."""
 
-NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,63}")
-"""Names that are valid as a folder on every system, and as a signer in a policy."""
-
 GENESIS = "genesis"
 """The file with the genesis record."""
-
-NODE = "node"
-"""The node's folder; no validator can have this name."""
-
-Validators = Annotated[
-    list[str] | None,
-    Option(
-        "--validator",
-        metavar="NAME",
-        help="Name of a validator, an operator that also checks the ledger. Repeatable.",
-    ),
-]
-Quorum = Annotated[
-    int | None, Option(metavar="N", help="How many validators must sign to make a payment final.")
-]
 
 verbs = typer.Typer(rich_markup_mode=None)
 
 
-@verbs.command(epilog="Example: tangleway ledger new street --currency EUR --validator city")
+@verbs.command(epilog="Example: tangleway ledger new street --currency EUR --validator city.pub")
 def new(
     name: Annotated[str, Argument(metavar="NETWORK", help="The network's name.")],
     *,
@@ -91,36 +87,60 @@ def new(
         str, Option(metavar="HOST", help="The machine's name or address, for agents.")
     ] = "127.0.0.1",
     port: Annotated[
-        int, Option(min=1, max=65_534, help="Port of the node; events use the next one.")
+        int,
+        Option(min=1, max=PORT_MAX, help="Port of the node; events and broker use the next two."),
     ] = 5600,
+    broker: OwnBroker = None,
+    operator: Annotated[
+        str, Option(metavar="NAME", help="Your name as the node's operator, for dashboards.")
+    ] = "founder",
 ) -> None:
     """Make a new network: keys, genesis record, policy and settings.
 
     The treasury gets all the money. With --currency EUR, an amount of 1 is one euro.
     """
-    operators, place = validators or [], folder or Path(name)
-    _check_names_and_quorum(name, operators, quorum)
-    money = named_currency(currency)
-    keys = {each: KeyPair.generate() for each in (NODE, *operators)}
+    joining, place = list(map(NewValidator.parse, validators or ())), folder or Path(name)
+    _check_names_and_quorum(name, [each.key.name for each in joining], quorum)
+    check_name(operator)
+    money, node_key, treasury = named_currency(currency), KeyPair.generate(), KeyPair.generate()
     policy = Policy(
-        log=log_key(name, keys[NODE].public_key),
-        validators=tuple(validator_key(each, keys[each].public_key) for each in operators),
-        quorum=quorum_size(len(operators)) if quorum is None else quorum,
+        log=log_key(name, node_key.public_key),
+        validators=tuple(each.key for each in joining),
+        quorum=quorum_size(len(joining)) if quorum is None else quorum,
     )
+    # Every device knows the first node's key, so that node needs no port for changes.
+    first = msgspec.structs.replace(operator_at(operator, host, port), changes=None)
+    first = with_broker(first, broker, login_of=new_login(name))
+    record = first_record(treasury, network=secrets.randbelow(NUMBER_MAX) + 1)
+    made_here = {each.key.name: each.key_pair for each in joining if each.key_pair}
+
     with create_folder_atomically(place) as draft:
-        _write_network_files(draft, policy, keys, host=host, port=port, currency=money)
+        write_key(draft / TREASURY, treasury)
+        (draft / NODE).mkdir(mode=FOLDER_MODE)
+        node = write_node(
+            draft / NODE, node_key, first, record=record, policy=policy, currency=money
+        )
+        for public in (GENESIS, POLICY, AGENTS):
+            shutil.copy(draft / NODE / public, draft)
+        addresses = [each.address for each in joining]
+        invitation = write_invitation(
+            draft, first=first, own_broker=bool(broker), joining=addresses
+        )
+        for each, key in made_here.items():
+            write_validator(draft / each, key, record=record, policy=policy, node=node)
+            invitation.save(draft / each)
+
     owned = "all the money" if money else "all tokens"
     say(f"created {place}: keep {place / TREASURY} on another machine, it has {owned}")
-    say(f"start the node: tangleway node --config {place / NODE / 'node.toml'}")
-    for each in operators:
+    say(f"start node and broker: tangleway ledger run {place}")
+    for each in made_here:
         say(f"and {each}: tangleway validator --config {place / each / 'validator.toml'}")
+    say(f"sellers and validators join with {place / INVITATION}")
 
 
 def _check_names_and_quorum(name: str, operators: list[str], quorum: int | None) -> None:
     """Raise an error if a name or the number of required validators is invalid."""
-    for each in (name, *operators):
-        if not NAME.fullmatch(each):
-            raise SettingsError(f"{each!r} is not a valid name: use letters, digits and dashes")
+    check_name(name)
     address_prefix(name)  # Addresses start with this name.
     if len({NODE, *operators}) != len(operators) + 1:
         raise SettingsError(f"each validator needs its own name, other than {NODE!r}")
@@ -169,27 +189,22 @@ def first_record(treasury: KeyPair, *, network: int) -> Records:
     )
 
 
-def _write_network_files(
+def write_node(
     folder: Path,
-    policy: Policy,
-    keys: Mapping[str, KeyPair],
+    key: KeyPair,
+    operator: OperatorAddress,
     *,
-    host: str,
-    port: int,
+    record: Records,
+    policy: Policy,
     currency: Currency,
-) -> None:
-    treasury = KeyPair.generate()
-    record = first_record(treasury, network=secrets.randbelow(NUMBER_MAX) + 1)
-    write_key(folder / TREASURY, treasury)
-    node = FollowedNode(endpoint=f"tcp://{host}:{port}", node_key=keys[NODE].public_key.hex())
-    for place in (folder, folder / NODE):
-        place.mkdir(mode=FOLDER_MODE, exist_ok=True)
-        write_genesis(place / GENESIS, record)
-        write_policy(place / POLICY, policy)
-        write_agents(place, node, publish=f"tcp://{host}:{port + 1}", currency=currency)
-
-    write_key(folder / NODE / f"{NODE}.key", keys[NODE])
-    interface = "127.0.0.1" if host in {"127.0.0.1", "localhost"} else "*"
+) -> FollowedNode:
+    """Write all files that a node's machine needs into a folder, and return the node."""
+    node = FollowedNode(endpoint=operator.node, node_key=key.public_key.hex())
+    host, _, port = operator.node.rpartition(":")
+    write_genesis(folder / GENESIS, record)
+    write_policy(folder / POLICY, policy)
+    write_agents(folder, node, publish=f"{host}:{int(port) + 1}", currency=currency)
+    write_key(folder / f"{NODE}.key", key)
     settings = NodeSettings(
         network=network_name(policy),
         currency=currency.code,
@@ -197,35 +212,33 @@ def _write_network_files(
         genesis_file=GENESIS,
         data="data",
         policy_file=POLICY,
-        bind=f"tcp://{interface}:{port}",
-        publish=f"tcp://{interface}:{port + 1}",
+        bind=listening_at(operator.node),
+        publish=listening_at(operator.node, port_offset=1),
+        changes=operator.changes and listening_at(operator.changes),
         settle_by_payee=True,  # no car closes its own hold for a tiny amount
     )
-    write_settings(folder / NODE / "node.toml", settings)
-
-    for each in policy.validators:
-        write_validator(
-            folder / each.name, keys[each.name], record=record, policy=policy, node=node
-        )
+    write_settings(folder / "node.toml", settings)
+    return node
 
 
 def write_validator(
-    folder: Path, key: KeyPair, *, record: Records, policy: Policy, node: FollowedNode
+    folder: Path, key: KeyPair | None, *, record: Records, policy: Policy, node: FollowedNode
 ) -> None:
     """Write all files that a validator's machine needs.
 
     Args:
-        folder: The new folder, named after the validator.
-        key: The validator's key.
+        folder: The folder, named after the validator.
+        key: The validator's key; None if the folder has it.
         record: The network's genesis record.
         policy: The network's policy.
         node: The network's node.
     """
     name = folder.name
-    folder.mkdir(mode=FOLDER_MODE)
+    if key is not None:
+        folder.mkdir(mode=FOLDER_MODE)
+        write_key(folder / f"{name}.key", key)
     write_genesis(folder / GENESIS, record)
     write_policy(folder / POLICY, policy)
-    write_key(folder / f"{name}.key", key)
     settings = ValidatorSettings(
         name=name,
         network=network_name(policy),

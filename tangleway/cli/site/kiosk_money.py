@@ -11,6 +11,8 @@ from pathlib import Path
 
 from ledger_core import SUPPLY_MAX, TanglewayError, UnavailableError, format_money
 from tangleway.buying import read_card
+from tangleway.cli.addresses import NodeAddress
+from tangleway.cli.network_folder import POLICY
 from tangleway.kiosk import KioskSettings
 from tangleway.node import LedgerClient
 from tangleway.settings import read_key
@@ -42,6 +44,7 @@ class KioskMoney:
         self, kiosk: KioskSettings, *, treasury: Path | None, warn: Callable[[str], None]
     ) -> None:
         self._card, self._up_to = read_card(kiosk.card), kiosk.up_to
+        self._policy = None if treasury else Path(kiosk.data, POLICY)
         self._treasury, self._warn = treasury, warn
         self._next_warning_s = 0.0
         self.problem = ""
@@ -57,7 +60,8 @@ class KioskMoney:
         """Fill the account if it needs that, or warn if it is low and cannot be filled."""
         card = self._card
         try:
-            async with LedgerClient(card.node, node_key=bytes.fromhex(card.node_key)) as client:
+            node = NodeAddress(card.node, bytes.fromhex(card.node_key), self._policy).current()
+            async with LedgerClient(node.endpoint, node_key=node.key) as client:
                 balance = await self._filled(client)
         except UnavailableError:
             return  # The sellers report a ledger that is offline.

@@ -21,14 +21,18 @@ from typer import Argument, Option
 
 from ledger_core import TOKEN, Currency, InputError, using_currency
 from tangleway.basics.command_name import command_name
+from tangleway.cli.joining import location_line, read_invitation, write_membership
 from tangleway.cli.lines import remark, say
 from tangleway.cli.network_currency import named_currency
+from tangleway.cli.options import JoinFile, LocationText
 from tangleway.cli.site import SITE_FILE
 from tangleway.cli.site.emulation import BADGE
+from tangleway.cli.site.join import check_currency, joined_text
 from tangleway.cli.site.layout import OCPP_PORTS, SiteLayout
 from tangleway.cli.site.own_address import lan_address
 from tangleway.cli.site.own_driver import EXAMPLE_OPTIONS, driver_file, driver_source
 from tangleway.cli.site.site_file import check_files_and_devices, read_parts
+from tangleway.node.operators import Invitation
 from tangleway.runtime.accounts import machine_zone
 from tangleway.settings import SettingsError, read_table
 
@@ -98,6 +102,8 @@ def new(
     driver: Annotated[
         str, _option("NAME", "ocpp16, ocpp201 (also for 2.1), or box:Box to write your own.")
     ] = "ocpp16",
+    join: JoinFile = None,
+    location: LocationText = None,
     yes: Annotated[bool, Option("--yes", "-y", help="Ask nothing: take the defaults.")] = False,
 ) -> None:
     """Write the folder of a new charging site, with one file to edit.
@@ -124,6 +130,7 @@ def new(
     }
     answers = {key: value.strip() for key, value in given.items() if value is not None}
     draft = _Draft(_site_name(folder), driver=driver, is_emulated=emulated, answers=answers)
+    draft.place(folder, join=join, location=location)
     is_asked = sys.stdin.isatty() and not yes
     if is_asked:
         draft.ask()
@@ -146,6 +153,22 @@ class _Draft(msgspec.Struct):
     driver: str
     is_emulated: bool
     answers: dict[str, str]
+    invitation: Invitation | None = None
+    location: str = ""
+    """The line with the site's location, if it is known."""
+    taken_ports: set[int] = set()
+
+    def place(self, folder: Path, *, join: Path | None, location: str | None) -> None:
+        """Set the site's network and location, and leave their ports to the sites beside it."""
+        self.location = location_line(location) if location else ""
+        if join is not None:
+            self.invitation = read_invitation(join)
+            if self.invitation.currency:
+                self.answers.setdefault("currency", self.invitation.currency)
+            check_currency(self._currency, self.invitation)
+        with suppress(OSError):
+            for other in folder.absolute().parent.glob(f"*/{SITE_FILE}"):
+                self.taken_ports.update(map(int, re.findall(rb":([0-9]{4})\b", other.read_bytes())))
 
     def open_questions(self) -> list[str]:
         """Return the keys of the questions that have no answer yet."""
@@ -185,7 +208,7 @@ class _Draft(msgspec.Struct):
             "time_zone": lambda: machine_zone() or "UTC",
             "grid_limit": lambda: "22 kW",
             "price": lambda: f"{USUAL_PRICE * rate:.2f}" if (rate := self._per_euro) else "",
-            "address": lambda: f"http://{self._host(lan_address)}:{_free_port(PAGE_PORT)}",
+            "address": lambda: f"http://{self._host(lan_address)}:{self._free_port(PAGE_PORT)}",
             "station": lambda: "CP1:2",
             "up_to": self._suitable_limit,
         }
@@ -217,7 +240,7 @@ class _Draft(msgspec.Struct):
         values |= {"name": self.name, "currency": self._currency.code or ""}
         with suppress(ValueError):  # Nobody means watts.
             values["grid_limit"] += " kW" * (float(values["grid_limit"]) < 1_000)
-        port = _free_port(OCPP_PORTS[self._ocpp_driver])
+        port = self._free_port(OCPP_PORTS[self._ocpp_driver])
         values["listen"] = f"ws://{self._host(lambda: '0.0.0.0')}:{port}/ocpp"  # noqa: S104
 
         template = files(__package__).joinpath("site.toml.template").read_text("utf-8")
@@ -225,6 +248,7 @@ class _Draft(msgspec.Struct):
             {key: _quoted(value) for key, value in values.items()},
             driver=self._ocpp_driver,
             no_ocpp="" if self._has_ocpp else "# ",
+            location=self.location or "# location = [48.1371, 11.5754]",
             outlets="\n".join(self._outlet_lines()),
             emulated=str(self.is_emulated).lower(),
             no_vat="# " if values["vat"].strip("0.,% ") == "" else "",
@@ -256,6 +280,13 @@ class _Draft(msgspec.Struct):
         limit = max(full, USUAL_UP_TO * self._per_euro, 1)
         return str(round(limit, 2 - len(str(limit))))
 
+    def _free_port(self, usual: int) -> int:
+        """Return the usual port, or the next one that no program or neighbour uses."""
+        for port in sorted(set(range(usual, usual + PORTS_TRIED)) - self.taken_ports):
+            with suppress(OSError), socket.create_server(("127.0.0.1", port)):
+                return port
+        return usual
+
     def _host(self, for_real_ones: Callable[[], str]) -> str:
         return "127.0.0.1" if self.is_emulated else for_real_ones()
 
@@ -282,14 +313,6 @@ def _site_name(folder: Path) -> str:
     return re.sub(r"[^A-Za-z0-9._-]+", "-", letters).strip("._-")[:NAME_LENGTH_MAX] or "site"
 
 
-def _free_port(usual: int) -> int:
-    """Return the usual port, or the next one that no program uses now."""
-    for port in range(usual, usual + PORTS_TRIED):
-        with suppress(OSError), socket.create_server(("127.0.0.1", port)):
-            return port
-    return usual
-
-
 def _quoted(text: str) -> str:
     """Return a text as a TOML string."""
     plain = text.encode(errors="replace").decode()
@@ -298,8 +321,11 @@ def _quoted(text: str) -> str:
 
 def _write_folder(folder: Path, draft: _Draft, *, own_file: Path | None) -> None:
     text, members = draft.checked_text(), folder / "members.csv"
+    text = joined_text(text, draft.invitation) if draft.invitation else text
     try:
         folder.mkdir(parents=True, exist_ok=True)
+        if draft.invitation:
+            write_membership(folder, draft.invitation)
         if own_file and not own_file.exists():
             own_file.write_text(driver_source(draft.driver), "utf-8")
         if draft.is_emulated and not members.exists():

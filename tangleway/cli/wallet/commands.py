@@ -18,10 +18,10 @@ from tangleway.cli.addresses import NodeAddress, node_address, public_key as pub
 from tangleway.cli.lazy_verbs import lazy_group
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, provisional_amount
-from tangleway.cli.network_folder import KnownNetwork
 from tangleway.cli.options import Json
+from tangleway.cli.owners_network import network_of_key
 from tangleway.cli.wallet import report, secrets
-from tangleway.cli.wallet.node import pay_written, run_with_node
+from tangleway.cli.wallet.node import node_of_card, pay_written, run_with_node
 from tangleway.node import Account, LedgerClient
 from tangleway.settings import SettingsError, read_key, write_key
 from tangleway.wallet import (
@@ -407,8 +407,8 @@ def _chosen_node(
         SettingsError: No node was named.
     """
     if card is not None:
-        return NodeAddress(card.node, bytes.fromhex(card.node_key))
-    if not endpoint and not key and key_file and (known := KnownNetwork.beside(key_file)):
+        return node_of_card(card)
+    if not endpoint and not key and key_file and (known := network_of_key(key_file)):
         return known.node
     if not endpoint or not key:
         raise SettingsError("name a node with --node and --node-key, or a prepaid card with --card")
@@ -432,7 +432,7 @@ def _show_key_file(
     file: Path, network: str | None, server: NodeAddress | None, *, json: bool
 ) -> None:
     """Show the account of a key file that exists."""
-    if network is None and (known := KnownNetwork.beside(file)):
+    if network is None and (known := network_of_key(file)):
         network, server = known.name, server or known.node
     if network is None:
         raise SettingsError(
@@ -497,7 +497,7 @@ def _network_name(network: str | None, wallet: Path | None, key_file: Path | Non
         SettingsError: Only a key file was given, and its folder does not name a network.
     """
     if network is None and key_file is not None:
-        if known := KnownNetwork.beside(key_file):
+        if known := network_of_key(key_file):
             return known.name
         raise SettingsError("a key file names no network: add --network")
     return network or keystore_network(wallet or usual_keystore())

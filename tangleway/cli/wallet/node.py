@@ -1,20 +1,48 @@
 """Connects the verbs of `wallet` to a node, and reports if that takes long."""
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import asynccontextmanager, nullcontext, suppress
+from pathlib import Path
 from typing import Any, TypeVar
 
 from ledger_core import KeyPair, currency_in_use
+from tangleway.basics.private_files import FOLDER_MODE
+from tangleway.basics.whole_files import write_whole
+from tangleway.buying import PrepaidCard
 from tangleway.cli.addresses import NodeAddress
 from tangleway.cli.lines import remark
 from tangleway.cli.network_currency import adopt_currency
+from tangleway.cli.network_folder import POLICY
 from tangleway.node import LedgerClient
+from tangleway.node.operators import NetworkFollower
 from tangleway.wallet import Payment, Teller
 
 SILENCE_S = 2.0
 """How long a node may take to answer before the user is told about the wait. [s]"""
 
 _T = TypeVar("_T")
+
+
+@asynccontextmanager
+async def open_client(node: NodeAddress) -> AsyncIterator[LedgerClient]:
+    """Yield a client of a node, or of the node that takes over from it."""
+    async with LedgerClient(node.endpoint, node_key=node.key) as client:
+        follower = None if node.policy_file is None else NetworkFollower(node.policy_file)
+        async with follower.leading(client) if follower else nullcontext():
+            yield client
+
+
+def node_of_card(card: PrepaidCard) -> NodeAddress:
+    """Return a card's node. What is known of its successors is saved in the card's folder."""
+    from tangleway.scripting.checkout import folder_of
+
+    file: Path | None = None
+    with suppress(OSError):
+        (folder := folder_of(card)).mkdir(mode=FOLDER_MODE, parents=True, exist_ok=True)
+        write_whole(folder / POLICY, card.policy.encode())
+        file = folder / POLICY
+    return NodeAddress(card.node, bytes.fromhex(card.node_key), file)
 
 
 def run_with_node(
@@ -35,7 +63,7 @@ def run_with_node(
     """
 
     async def connected() -> _T:
-        async with LedgerClient(node.endpoint, node_key=node.key) as client:
+        async with open_client(node) as client:
             wait = f"tangleway: waiting for the node at {node.endpoint} …"
             notice = asyncio.get_running_loop().call_later(SILENCE_S, remark, wait)
             teller = Teller(client, network=network)

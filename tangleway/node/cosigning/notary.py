@@ -168,6 +168,11 @@ class Notary:
         return self._final
 
     @property
+    def is_successor(self) -> bool:
+        """Whether the log has a new key, and no final checkpoint yet."""
+        return bool(self._former and self.policy.validators) and self._final is None
+
+    @property
     def is_due(self) -> bool:
         """Whether a checkpoint must be signed now.
 

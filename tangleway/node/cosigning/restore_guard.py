@@ -47,6 +47,8 @@ class OldCopyGuard:
             short wait.
         proved: The names of the validators that have sent a start proof; None if all of `sizes`
             count as proved.
+        is_successor: Whether the node has just taken over. The lost operator's validator will not
+            answer, and the others have compared their ledgers with this one.
     """
 
     def __init__(
@@ -60,6 +62,7 @@ class OldCopyGuard:
         is_empty: bool = False,
         is_copy: bool = True,
         proved: Collection[str] | None = None,
+        is_successor: bool = False,
     ) -> None:
         self._number = len(policy.validators)
         # So many that every possible quorum includes one of them.
@@ -69,10 +72,15 @@ class OldCopyGuard:
         self._clock = clock
         self._on_confirmed = on_confirmed
         self._is_copy = is_copy
-        self._until_us = clock() + (ALL_WITHIN_US if is_copy else ASKED_FOR_US)
+        self._until_us = clock() + (ALL_WITHIN_US if is_copy and not is_successor else ASKED_FOR_US)
         self._may_continue = not is_copy and not self._number
         self._log = structlog.get_logger()
-        if is_copy:
+        if is_copy and is_successor:
+            self._log.warning(
+                "takeover",
+                message="The node serves once validators have signed its change, and run again.",
+            )
+        elif is_copy:
             self._warn(is_empty=is_empty, place=place)
 
     def may_continue(self) -> bool:

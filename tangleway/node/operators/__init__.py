@@ -1,4 +1,4 @@
-"""A network's operators: the invitation, takeovers, and how devices follow them."""
+"""A network's operators: the invitation, and how devices follow a takeover."""
 
 from tangleway.basics.lazy_package import attach_stub
 

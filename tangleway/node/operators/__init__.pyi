@@ -4,5 +4,6 @@ from .following import (
     NetworkFollower as NetworkFollower,
     SavedNetwork as SavedNetwork,
     joined_operators as joined_operators,
+    remember_network as remember_network,
 )
 from .invitation import INVITATION as INVITATION, Invitation as Invitation, with_login as with_login

@@ -9,7 +9,7 @@ All of this is saved beside the device's policy file, which itself stays unchang
 
 import asyncio
 import os
-from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from contextlib import asynccontextmanager, closing, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -27,6 +27,7 @@ from tangleway.node.cosigning import (
     save_change,
     unpack_changes,
 )
+from tangleway.node.errors import RequestRefusedError
 from tangleway.node.operators.invitation import Invitation, broker_place, with_login
 from tangleway.node.protocol import OPERATORS_MAX, OperatorAddress
 
@@ -127,7 +128,8 @@ class NetworkFollower:
         self._clients = list(clients)
         if self._followed:
             self._move_clients()
-        tasks = [asyncio.create_task(run()) for run in (self._ask_node, self._ask_operators)]
+        works = _keep_asking(clients[0], self._learn_from), self._ask_operators()
+        tasks = [asyncio.create_task(work) for work in works]
         try:
             yield
         finally:
@@ -135,23 +137,14 @@ class NetworkFollower:
                 task.cancel()
             await asyncio.wait(tasks)
 
-    async def _ask_node(self) -> None:
-        """Learn from the node after each new connection, and at intervals."""
-        client, connections = self._clients[0], 0
-
-        def has_reconnected() -> bool:
-            return client.connections != connections
-
-        while True:
-            try:
-                await self._learn_from(client)
-            except UnavailableError:
-                await asyncio.sleep(TROUBLE_INTERVAL_S)
-                continue
-            except TanglewayError:
-                pass  # Nodes of earlier releases do not know the question.
-            connections = client.connections
-            await _pause(unless=has_reconnected)
+    @asynccontextmanager
+    async def asking(self, endpoint: str) -> AsyncIterator[None]:
+        """Follow during a block, for a program without a client of the policy file's node."""
+        async with (
+            Watcher(endpoint, node_key=self._trusted.log.public_key) as node,
+            self.leading(node),
+        ):
+            yield
 
     async def _ask_operators(self) -> None:
         client = self._clients[0]
@@ -208,6 +201,44 @@ class NetworkFollower:
                 save_change(self._folder, note)
         except (OSError, TanglewayError) as error:
             self.warn(f"cannot save the network's operators ({error}): check {self._folder}")
+
+
+async def remember_network(client: Watcher, folder: Path) -> None:
+    """Save all that a validator needs for a takeover besides its ledger, until cancelled."""
+
+    async def learn(node: Watcher) -> None:
+        saved = SavedNetwork.read(folder)
+        currency = saved.currency or (await node.info()).currency
+        operators, changes = saved.operators, saved.changes
+        with suppress(RequestRefusedError):
+            reported, packed = await node.operators()
+            operators, changes = (
+                joined_operators(operators, reported),
+                max(changes, packed, key=len),
+            )
+        with suppress(OSError):  # The validator's ledger reports a full disk.
+            SavedNetwork(operators=operators, changes=changes, currency=currency).save(folder)
+
+    await _keep_asking(client, learn)
+
+
+async def _keep_asking(client: Watcher, ask: Callable[[Watcher], Awaitable[None]]) -> None:
+    """Ask a node after each new connection, and at intervals."""
+    connections = 0
+
+    def has_reconnected() -> bool:
+        return client.connections != connections
+
+    while True:
+        try:
+            await ask(client)
+        except UnavailableError:
+            await asyncio.sleep(TROUBLE_INTERVAL_S)
+            continue
+        except TanglewayError:
+            pass  # Nodes of earlier releases do not know the question.
+        connections = client.connections
+        await _pause(unless=has_reconnected)
 
 
 async def _pause(*, unless: Callable[[], bool]) -> None:

@@ -25,6 +25,7 @@ from ledger_core import (
     Ledger,
     Note,
     Policy,
+    PolicyTerm,
     Snapshot,
     SnapshotFormatError,
     SnapshotHead,
@@ -78,6 +79,7 @@ class SnapshotManager:
         signer: The signing key; without it snapshots are only read.
         is_final_known: Whether the policy defines a quorum. If not, as for a validator without a
             policy, no snapshot ever counts as final.
+        earlier: Replaced policies. A ledger can still start from a snapshot of their time.
     """
 
     def __init__(
@@ -87,7 +89,9 @@ class SnapshotManager:
         policy: Policy,
         signer: SnapshotSigner | None = None,
         is_final_known: bool = True,
+        earlier: Sequence[PolicyTerm] = (),
     ) -> None:
+        self._earlier = earlier
         self.folder = folder
         self.policy = policy
         self._signer = signer
@@ -260,7 +264,10 @@ class SnapshotManager:
         log = structlog.get_logger()
         for size, note in sorted(self._notes.items(), reverse=True):
             try:
-                if self._has_own_signature(note) or self._has_quorum(note):
+                policies = [self.policy, *(t.policy for t in self._earlier if t.covers(size))]
+                if self._has_own_signature(note) or any(
+                    self._has_quorum(note, each) for each in policies
+                ):
                     yield self.folder.snapshot(size)
                     continue
                 reason = "neither signed here nor by a quorum"
@@ -317,11 +324,11 @@ class SnapshotManager:
         except CheckFailedError:
             return False
 
-    def _has_quorum(self, note: Note) -> bool:
+    def _has_quorum(self, note: Note, policy: Policy | None = None) -> bool:
         if not self._is_final_known:
             return False
         try:
-            verify_snapshot_note(note, self.policy)
+            verify_snapshot_note(note, policy or self.policy)
         except (CheckFailedError, SnapshotFormatError):
             return False
         return True

@@ -18,12 +18,14 @@ from ledger_core import (
     TanglewayError,
     VerifierKey,
     log_key,
+    policy_terms,
     validator_key,
 )
 from tangleway.node.client import LedgerClient
-from tangleway.node.cosigning import read_policy
+from tangleway.node.cosigning import read_changes, read_policy
 from tangleway.node.errors import DivergedError, NodeSilentError, PolicyFileError
 from tangleway.node.log import Log
+from tangleway.node.operators import remember_network
 from tangleway.node.process import (
     ClockNote,
     LedgerClock,
@@ -39,7 +41,7 @@ from tangleway.node.settings import ValidatorSettings
 from tangleway.node.snapshots import Pruner, SnapshotFolder, SnapshotManager, SnapshotSigner
 from tangleway.node.store import DataDirectory, close_state, open_state, open_stores, read_genesis
 from tangleway.node.validator.follow import Follower, follow_forever, follow_until_alarm
-from tangleway.node.validator.joining import join_from_snapshot
+from tangleway.node.validator.joining import join_from_snapshot, prove_old_parents
 from tangleway.node.validator.judge import LedgerJudge
 from tangleway.node.validator.upkeep import ValidatorUpkeep
 from tangleway.settings import load, read_key
@@ -67,6 +69,17 @@ def run_validator(settings_file: str | Path, *, make_judge: MakeJudge = LedgerJu
     return 0
 
 
+async def catch_up(settings: ValidatorSettings, directory: DataDirectory, *, size: int) -> None:
+    """Let a stopped validator judge its node's first `size` records, without signing anything.
+
+    Raises:
+        NodeSilentError: The node is offline.
+        DivergedError: The records do not continue the validator's ledger, or break a rule.
+    """
+    key_pair, genesis = read_key(settings.key_file), read_genesis(settings.genesis_file)
+    await _Validator(settings, key_pair, genesis, LedgerJudge).catch_up(directory, size)
+
+
 @dataclass(frozen=True, slots=True)
 class _Validator:
     """One validator, with its settings and the ledger that it judges."""
@@ -86,6 +99,14 @@ class _Validator:
         with suppress(asyncio.CancelledError):
             await watching
         structlog.get_logger().info("stopped", name=self.settings.name)
+
+    async def catch_up(self, directory: DataDirectory, size: int) -> None:
+        with ExitStack() as stack:
+            judge = await self._open_judge(directory, stack, clock=LedgerClock())
+            async with self._create_client() as client:
+                while entries := [e for e in await client.log(judge.size) if e.first < size]:
+                    await prove_old_parents(client, judge.state, entries)
+                    await judge.take(entries)
 
     async def _lock_and_follow(self) -> None:
         """Lock the data directory, choose the signature engine, and follow the node forever."""
@@ -173,11 +194,13 @@ class _Validator:
                 'To join with a snapshot (join = "snapshot"), name a policy_file: it says whose'
                 " signatures are trusted."
             )
+        changes = read_changes(Path(settings.policy_file).parent) if settings.policy_file else ()
         return SnapshotManager(
             SnapshotFolder(directory.snapshots),
             policy=policy or Policy(self._log_key),
             signer=SnapshotSigner(self.key_pair, settings.name),
             is_final_known=policy is not None,
+            earlier=policy_terms(policy, changes)[1:] if policy else (),
         )
 
     @property
@@ -213,7 +236,11 @@ class _Validator:
         assert snapshots is not None, "a validator's ledger is opened with its snapshots"
         upkeep = ValidatorUpkeep(snapshots, pruner, self.settings.prune)
         async with self._create_client() as client:
-            await Follower(client, judge, upkeep=upkeep, on_confirmed=on_confirmed).follow()
+            learning = asyncio.create_task(remember_network(client, Path(self.settings.data)))
+            try:
+                await Follower(client, judge, upkeep=upkeep, on_confirmed=on_confirmed).follow()
+            finally:
+                learning.cancel()
 
     def _say_ready(self, size: int, served: dict[str, str]) -> None:
         name = self.settings.name

@@ -1,0 +1,68 @@
+"""The verb `site join`: moves a site from its own ledger to a network's."""
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+from typer import Argument
+
+from ledger_core import Currency, InputError, UnavailableError
+from tangleway.basics.whole_files import write_whole
+from tangleway.cli.joining import listen_line, network_tables, read_invitation, write_membership
+from tangleway.cli.lines import say
+from tangleway.cli.program_files import is_journal_in_use
+from tangleway.cli.site.finding import find_layout
+from tangleway.cli.site_folder import JOURNAL
+from tangleway.node.operators import Invitation
+from tangleway.settings import text_of
+
+OWN_LEDGER_HINT = "# The site runs a ledger of its own."
+"""The beginning of the last comment in a new site's file."""
+
+verbs = typer.Typer(rich_markup_mode=None)
+
+
+@verbs.command(epilog="Example: tangleway site join mill street/invitation.toml")
+def join(
+    folder: Annotated[Path, Argument(metavar="FOLDER", help="The folder of a stopped site.")],
+    file: Annotated[Path, Argument(metavar="INVITATION", help="The network's invitation.")],
+) -> None:
+    """Move a site from its own ledger to a network.
+
+    Let its charges end first. Keys, journals, receipts and prepaid cards stay.
+    """
+    layout, invitation = find_layout(folder), read_invitation(file)
+    check_currency(layout.currency, invitation)
+    if is_journal_in_use(layout.data / JOURNAL):
+        raise UnavailableError(f"{folder} is running: let its charges end, and stop it")
+    if named := [key for key in ("network", "ledger", "broker") if key in layout.table]:
+        raise InputError(f"{layout.file} sets {' and '.join(named)}: delete that there, then join")
+
+    text = text_of(layout.file.read_bytes())
+    text = joined_text(text, invitation, has_listen="listen" in layout.table)
+    try:
+        write_membership(layout.folder, invitation)
+        write_whole(layout.file, text.encode())
+    except OSError as error:
+        raise InputError(f"cannot write {layout.folder}: {error.strerror}") from error
+    say(f"{folder} has joined {invitation.network}: start it with tangleway site run {folder}")
+
+
+def check_currency(own: Currency, invitation: Invitation) -> None:
+    if invitation.currency and own and own.code != invitation.currency:
+        raise InputError(
+            f"{invitation.network} counts in {invitation.currency}, not in {own.code}: a site must"
+            " have its network's currency"
+        )
+
+
+def joined_text(text: str, invitation: Invitation, *, has_listen: bool = False) -> str:
+    """Return the text of a site's file with the settings of a network."""
+    lines = text.splitlines(keepends=True)
+    if not has_listen:
+        first = next(n for n, line in enumerate(lines) if line.strip()[:1] not in {"", "#"})
+        lines.insert(first + lines[first].startswith("name "), listen_line(invitation))
+    text = "".join(lines)
+    head, _, rest = text.partition(OWN_LEDGER_HINT)
+    kept = head if rest.count("\n") <= 2 else text  # The owner may have added tables below it.
+    return f"{kept.rstrip()}\n\n{network_tables(invitation)}"
