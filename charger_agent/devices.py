@@ -53,7 +53,7 @@ def new_drivers(
     notes = PrefixedNotes(ports.journal or MemoryNotes())
     shared = shared or SharedParts()
     site = settings.new_site()
-    has_room = not settings.has_variable_power and site.carries_all
+    has_room = _has_room(settings)
     return {
         each.name: load_driver(each.driver)(
             DriverSetup(
@@ -75,11 +75,24 @@ def new_drivers(
     }
 
 
+def _has_room(settings: ChargerSettings) -> bool:
+    """Return whether a site always carries all its outlets at once, on each phase."""
+    site = settings.new_site()
+    single = {
+        each.name: int(settings.options_of(each).get("phases") == 1) for each in settings.outlets
+    }
+    _connect_phases(settings, site, single)
+    return not settings.has_variable_power and site.carries_all
+
+
 def connect_outlets(
     settings: ChargerSettings, site: Site, drivers: Mapping[str, ChargerDriver]
 ) -> None:
     """Store how many phases each outlet's device uses, and to which phases it is connected."""
-    phases = {name: phases_of(driver) for name, driver in drivers.items()}
+    _connect_phases(settings, site, {name: phases_of(driver) for name, driver in drivers.items()})
+
+
+def _connect_phases(settings: ChargerSettings, site: Site, phases: Mapping[str, int]) -> None:
     for each in settings.outlets:
         if phases[each.name]:
             site.outlets[each.name].connect(phases[each.name], each.phase_rotation)

@@ -20,6 +20,7 @@ from abc import abstractmethod
 
 import msgspec
 
+from charger_agent.drivers.amperes import meant_w
 from charger_agent.drivers.contract import (
     ChargerStatus,
     ConnectionState,
@@ -153,7 +154,7 @@ class MqttCharger(MqttDevice):
         Args:
             ampere_w: The power that one ampere on each phase delivers. [W]
         """
-        amps = self.wanted_w // ampere_w
+        amps = meant_w(self.wanted_w) // ampere_w
         return amps if amps >= LEAST_A else 0
 
     @property

@@ -2,12 +2,18 @@
 
 import sys
 
-from charger_agent.power import outlet_limits
-from charger_agent.power.outlet_limits import LimitWatch, PowerSharing
+from charger_agent.power import limit_watch, outlet_limits
+from charger_agent.power.limit_watch import LimitWatch
+from charger_agent.power.outlet_limits import PowerSharing
 
 vars(outlet_limits).update(
     DIES_AFTER_S=outlet_limits.LIMIT_DURATION_MIN_S,
+    EXCEEDS_S=limit_watch.EXCEEDS_S,
+    IDLE_DRAW_W=limit_watch.IDLE_DRAW_W,
+    IGNORES_S=limit_watch.IGNORES_S,
     LOST_S=outlet_limits.SILENCE_MAX_S,
+    STEP_WH=100,
+    TRIES_AGAIN_S=limit_watch.TRIES_AGAIN_S,
     UNHEARD_S=outlet_limits.FOLLOW_TIMEOUT_S,
 )
 

@@ -2,7 +2,7 @@
 
 A limit has two periods: the power for its duration, then the fallback. So it expires in the station
 even if the connection is lost. The fallback is also set as default profile, in case the station
-forgets the limit.
+forgets the limit. Where power can be short, a long limit has a period with 6 A in between.
 
 The schedule starts in the past, as OCPP recommends (1.6, 5.16): a station whose clock is slightly
 behind would otherwise wait for its start, and give no power.
@@ -15,7 +15,7 @@ from charger_agent.drivers.amperes import meant_w
 from charger_agent.drivers.ocpp.payloads import Payload, format_time
 from ledger_core.units import US_PER_S
 
-LIMIT_ID, DEFAULT_ID, MAXIMUM_ID = 1_000, 2_000, 3_000
+LIMIT_ID, DEFAULT_ID, MAXIMUM_ID, GUARD_ID = 1_000, 2_000, 3_000, 4_000
 """Base ids of this driver's charging profiles. The connector's number is added to get a profile's
 id. A profile replaces an earlier profile with the same id. Only earlier releases have set a profile
 with `MAXIMUM_ID`, for the whole station."""
@@ -43,6 +43,8 @@ class Allowance(NamedTuple):
     """The limit that applies after `duration_s`, in `unit`."""
     unit: str
     """`A` or `W`."""
+    step_down: tuple[float, float] | None = None
+    """A lower limit for the rest of the duration: after how long it applies, and its value."""
 
     def periods(self, *, since_s: float = 0.0) -> list[Period]:
         """Return the periods of the schedule.
@@ -51,7 +53,12 @@ class Allowance(NamedTuple):
             since_s: How long ago the schedule has started. [story s]
         """
         periods: list[Period] = [{"startPeriod": 0, "limit": self.limit}]
-        if math.isfinite(self.duration_s) and self.fallback != self.limit:
+        if self.step_down is not None:
+            after_s, lower = self.step_down
+            if lower < self.limit and max(1.0, after_s) + 1 <= self.duration_s:
+                start_s = max(1, math.floor(after_s)) + math.floor(since_s)
+                periods.append({"startPeriod": start_s, "limit": lower})
+        if math.isfinite(self.duration_s) and self.fallback != periods[-1]["limit"]:
             # At least 1: if both periods started at 0, the limit would never apply.
             end_s = max(1, math.floor(self.duration_s)) + math.floor(since_s)
             periods.append({"startPeriod": end_s, "limit": self.fallback})

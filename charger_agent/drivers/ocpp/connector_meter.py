@@ -10,6 +10,7 @@ from collections import deque
 from dataclasses import dataclass, replace
 
 from charger_agent.drivers.agent_ports import DriverClock
+from charger_agent.drivers.amperes import VOLTAGE_V
 from charger_agent.drivers.contract import DIRECT_CURRENT_W
 from charger_agent.drivers.ocpp.payloads import Register, Sample, sum_registers
 from charger_agent.drivers.plausibility import (
@@ -18,6 +19,7 @@ from charger_agent.drivers.plausibility import (
     PlausibleRegister,
     metered_w_max,
 )
+from charger_agent.drivers.station_outlet import OutletLoad
 from charger_agent.errors import DriverImplausibleError
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.negotiation import SignedValue
@@ -45,6 +47,10 @@ TOGETHER_US = 2 * US_PER_S
 """Longest time between the arrivals of two messages that may have the same date, because clocks
 show whole seconds and networks are slow. If the second message arrives later, it repeats an old
 value, or the meter has no clock. [µs]"""
+
+W_PER_A_MIN, W_PER_A_MAX = 100, 900
+"""The least and the most power for each ampere of the busiest phase, on one to three phases. A
+current that does not fit its power is ignored. [W/A]"""
 
 BATTERY_V_MIN = 150
 """The lowest voltage of a car; an outlet reports less while it is still starting. [V]"""
@@ -89,6 +95,8 @@ class ConnectorMeter:
     any moment since then. [W]"""
     excess_since_us: int = 0
     """Since when the power has been above its limit; 0 if it is not above it. [µs since 1970]"""
+    load: OutletLoad | None = None
+    """The latest values, also of a transaction without a sale; None if there are none."""
     distrust_reason: str = ""
     """Why the meter is not trusted, in one sentence; empty if it is trusted."""
 
@@ -109,6 +117,8 @@ class ConnectorMeter:
 
         self._phases = SinglePhases()
         self._intervals = IntervalSum()
+        self._currents_a: dict[str, float] = {}
+        self._has_unsold_value = False
         self._last_registers_wh: deque[float] = deque(maxlen=2)
         self.measured_at_us: int | None = None
         """The newest sample's date, by the station's clock. [µs since 1970]"""
@@ -130,6 +140,7 @@ class ConnectorMeter:
         self.began_s = began_s = self._clock.story_s() - ago_s * self._clock.speed
         self.began_at_us = self._clock.now_us()
         self.measured_w, self.voltage_v = 0.0, 0
+        self.load = None
         self.has_own_values = self.has_current_values = False
 
         self.register.begin(0.0, at_s=began_s)
@@ -181,6 +192,8 @@ class ConnectorMeter:
         self._update_power(power_w, at_s)
         if not delay_s:  # An older value had another limit.
             self._track_excess_power(allowed_w)
+            if not is_old and (sample.registers or sample.currents_a or power_w is not None):
+                self._store_load(sample, self.register.power_w, self.register.energy_wh)
 
         self._store_charge_and_signatures(sample)
 
@@ -260,6 +273,33 @@ class ConnectorMeter:
         del self.signed[SIGNED_VALUES_MAX // 2 : -SIGNED_VALUES_MAX // 2]
 
     # --- power
+
+    def add_unsold(self, sample: Sample, *, draws_no_power: bool) -> None:
+        """Store what flows without a sale. Some idle stations repeat their last power."""
+        before_wh = self.load.energy_wh if self.load else 0
+        energy_wh = int(sample.registers[0].energy_wh) if sample.registers else before_wh
+        if (power_w := self._believable_power_w(sample)) is not None:
+            has_grown = self._has_unsold_value and energy_wh > before_wh
+            self._store_load(sample, power_w if has_grown or not draws_no_power else 0, energy_wh)
+            self._has_unsold_value = True
+
+    def clear_load(self) -> None:
+        """Record that the station reports the end of the power."""
+        energy_wh = self.load.energy_wh if self.load else 0
+        self.load = OutletLoad(self._clock.story_s(), energy_wh=energy_wh)
+        self._has_unsold_value = False
+
+    def _store_load(self, sample: Sample, power_w: int, energy_wh: int) -> None:
+        now_s = self._clock.story_s()
+        if self.load is None or now_s - self.load.at_s > LATE_S:  # Phases may arrive one by one.
+            self._currents_a = {}
+        self._currents_a.update(sample.currents_a)
+        current_a = max((each for phase, each in self._currents_a.items() if phase), default=0.0)
+        # A current without a phase may be the sum of all, unless the power needs several of it.
+        if not current_a and (only_a := self._currents_a.get("", 0.0)) * VOLTAGE_V * 1.5 < power_w:
+            current_a = only_a
+        fits = 0 < current_a * W_PER_A_MIN <= power_w <= current_a * W_PER_A_MAX
+        self.load = OutletLoad(now_s, power_w, energy_wh, current_a if fits else None)
 
     def _believable_power_w(self, sample: Sample) -> int | None:
         """Return a sample's power; None if it has none, or one that must be wrong. [W]"""

@@ -700,6 +700,8 @@ class Sample:
     power_w: int | None = None
     phase_powers: tuple[tuple[str, int], ...] = ()
     """The power of each phase, if no total is reported. [W]"""
+    currents_a: tuple[tuple[str, float], ...] = ()
+    """The current of each phase; one without a phase has an empty name. [A]"""
     voltage_v: int | None = None
     """The voltage; only that of an outlet with direct current has a meaning. [V]"""
     charge_percent: int | None = None
@@ -732,6 +734,7 @@ def sample_of(
         interval_wh=None if import_registers else _interval_wh(values),
         power_w=power(values),
         phase_powers=tuple(_read_powers(values)[1].items()),
+        currents_a=_currents_a(values),
         voltage_v=total(values, VOLTAGE),
         charge_percent=total(values, STATE_OF_CHARGE),
         measured_at_us=parse_time(date),
@@ -875,6 +878,18 @@ def power(values: Iterable[SampledValue]) -> int | None:
     """
     power_w, phases = _read_powers(values)
     return sum(phases.values()) if phases else power_w
+
+
+def _currents_a(values: Iterable[SampledValue]) -> tuple[tuple[str, float], ...]:
+    return tuple(
+        (value.phase[:2], float(current_a))
+        for value in values
+        if value.measurand == CURRENT
+        and value.phase != "N"
+        and value.location in CHARGER_LOCATIONS
+        and value.context != TRANSACTION_BEGIN
+        and (current_a := _base_unit_value(value)) is not None
+    )
 
 
 def _read_powers(values: Iterable[SampledValue]) -> tuple[int | None, dict[str, int]]:

@@ -1,7 +1,7 @@
 """Gives a station back: without the agent's profiles, and with the settings that it had before."""
 
 from charger_agent.drivers.contract import Released
-from charger_agent.drivers.ocpp.charging_profiles import DEFAULT_ID, LIMIT_ID, MAXIMUM_ID
+from charger_agent.drivers.ocpp.charging_profiles import DEFAULT_ID, GUARD_ID, LIMIT_ID, MAXIMUM_ID
 from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.station import Station
 from tangleway.runtime import DriverRefusedError
@@ -22,6 +22,7 @@ async def release_connector(station: Station, connector: Connector) -> Released:
     for profile in (
         LIMIT_ID + connector.number,
         DEFAULT_ID + connector.number,
+        GUARD_ID + connector.number,
         *station.old_profiles,
     ):
         try:

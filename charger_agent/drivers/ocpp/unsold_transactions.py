@@ -19,6 +19,7 @@ from charger_agent.drivers.ocpp.connector import Connector, StationTransaction
 from charger_agent.drivers.ocpp.power_limits import StationLimits
 from charger_agent.drivers.ocpp.self_starts import SWITCH_OFF
 from charger_agent.drivers.ocpp.wire import StationConnection
+from charger_agent.drivers.station_outlet import UnsoldEnergy
 from charger_agent.errors import StartRefusedError
 from tangleway.runtime import DriverRefusedError, DriverSilentError
 
@@ -31,6 +32,9 @@ END_REPORT_S = 14.0
 
 STOP_AGAIN_S = 60.0
 """The interval at which a station is asked to end a transaction that nobody pays for. [real s]"""
+
+BATTERY_WH_MAX = 500_000
+"""More than a register can grow in one transaction. [Wh]"""
 
 START_TRIES = 3
 """How often a start is requested. The station may start by itself again in between."""
@@ -149,6 +153,31 @@ class UnsoldTransactions:
             transaction not in sold and not is_idle and await self._station.is_running(transaction)
         )
 
+    def record_energy(
+        self,
+        connector: Connector,
+        transaction: str,
+        *,
+        start_wh: float | None,
+        stop_wh: float | None,
+        dated_us: int | None,
+    ) -> None:
+        """Keep for staff what an ended transaction has delivered outside of any sale.
+
+        Args:
+            start_wh: The register at its start; None if others may have billed it. [Wh]
+            dated_us: Its end by the station's clock. [µs since 1970]
+        """
+        start_wh = dict(connector.sold_until_wh).get(transaction, start_wh)
+        if start_wh is None or stop_wh is None or not 1 <= stop_wh - start_wh <= BATTERY_WH_MAX:
+            return
+        ended_at_us = self._clock.now_us() - self._station.connection.waited_us(dated_us)
+        unsold = UnsoldEnergy(transaction, round(stop_wh - start_wh), ended_at_us)
+        connector.unsold_energy.append(unsold)
+        self._log.warning(
+            "energy has flowed without a sale", id=transaction, energy_wh=unsold.energy_wh
+        )
+
     # --- free charging
 
     def process_start(
@@ -202,21 +231,26 @@ class UnsoldTransactions:
                 partial(self.end_refused, transaction, number)
             )
         elif connector := self._station.connectors.get(number):
+            if connector.back_end_transaction != transaction:
+                connector.guest_since_s = self._clock.story_s()
             connector.back_end_transaction, connector.is_idle = transaction, False
             connector.notify_waiters()
-            self._station.limits.follow_back_end(connector)
 
     def forget_transaction(self, transaction: str) -> None:
         """Record the end of a transaction that did not belong to a session."""
         for connector in self._station.connectors.values():
+            if transaction == connector.metered_transaction and connector.transaction is None:
+                connector.metered_transaction = ""
+                connector.meter.clear_load()
             if transaction in (connector.back_end_transaction, connector.unpaid_transaction):
                 had_customer = bool(connector.back_end_transaction)
                 connector.back_end_transaction = connector.unpaid_transaction = ""
+                connector.guest_limit = None
                 connector.notify_waiters()
                 if connector.transaction is None and not connector.is_awaited:
                     connector.possible_limits.clear()
                 if had_customer:
-                    self._station.limits.follow_back_end(connector)
+                    self._station.limits.end_guest(connector)
 
 
 async def start_instead_of_unpaid(station: _Station, connector: Connector) -> None:

@@ -385,6 +385,8 @@ class StationConnection:
         self.log = log.bind(station=identity)
         self.heard_at_us = 0
         """When the station's last request or answer arrived. [µs since 1970]"""
+        self.heard_before_us = 0
+        """When the station was last heard before its present connection. [µs since 1970]"""
         self.connected_at_us = 0
         """When the station last connected. [µs since 1970]"""
         self.station_clock = StationClock(clock)
@@ -413,6 +415,7 @@ class StationConnection:
         before, self._link = self._link, link
         link.trace = self.trace
         self.dialect = link.dialect
+        self.heard_before_us = self.heard_at_us
         self.connected_at_us = self.clock.now_us()
         if before is not None:
             self.log.info("a new connection replaces the old one")

@@ -10,10 +10,8 @@ from typing import NamedTuple
 from charger_agent.drivers.ocpp.connector import Connector
 from charger_agent.drivers.ocpp.id_tokens import masked
 from charger_agent.drivers.ocpp.payloads import Payload
+from charger_agent.drivers.ocpp.unsold_transactions import BATTERY_WH_MAX
 from charger_agent.drivers.ocpp.v16.transaction_book import StartedTransaction
-
-BATTERY_WH_MAX = 500_000
-"""More than a register can grow in one transaction. [Wh]"""
 
 
 class _Match(NamedTuple):

@@ -71,6 +71,8 @@ class TransactionProgress:
         """The charging state, for example `Charging` or `SuspendedEV`."""
         self.stop_reason = ""
         """The reason for the transaction's end; empty while it is running."""
+        self.first_wh: float | None = None
+        """The first register value that has arrived. [Wh]"""
         self.register_wh: float | None = None
         """The transaction's last register value, None if none was reported. [Wh]"""
         self.is_released = False

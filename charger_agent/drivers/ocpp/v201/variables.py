@@ -6,7 +6,7 @@ from typing import Any
 from structlog.typing import FilteringBoundLogger
 
 from charger_agent.drivers.ocpp.original_settings import OriginalSettings
-from charger_agent.drivers.ocpp.payloads import POWER, REGISTER, VOLTAGE, Payload
+from charger_agent.drivers.ocpp.payloads import POWER, REGISTER, Payload
 from charger_agent.drivers.ocpp.provisioning import StationFeatures
 from charger_agent.drivers.ocpp.wire import Ask
 from tangleway.runtime import DriverRefusedError, DriverSilentError
@@ -26,6 +26,7 @@ ASKED = (
     ("SampledDataCtrlr", "TxUpdatedMeasurands"),
     ("SmartChargingCtrlr", "Available"),
     ("SmartChargingCtrlr", "IgnoredProfilePurposesOffline"),
+    ("SmartChargingCtrlr", "PeriodsPerSchedule"),
     ("SmartChargingCtrlr", "ProfileStackLevel"),
     ("SmartChargingCtrlr", "RateUnit"),
     ("TariffCostCtrlr", "Available"),
@@ -192,15 +193,15 @@ class VariableChanger:
         self._originals = originals
         self._log = log
 
-    async def add_measurands(self, *, with_voltage: bool) -> None:
+    async def add_measurands(self, extra: tuple[str, ...]) -> None:
         """Let the station also report the measurands that bills and limits need."""
         choices = {}  # for each variable, its possible values, the best first
         for name, wanted in MEASURED.items():
             if (present := self._variables.listed(*name)) is None:
                 continue
-            voltage = (VOLTAGE,) if POWER in wanted and with_voltage else ()
+            more = extra if POWER in wanted else ()
             known = {measurand.casefold() for measurand in present}
-            missing = [each for each in (*wanted, *voltage) if each.casefold() not in known]
+            missing = [each for each in (*wanted, *more) if each.casefold() not in known]
             lists = [",".join((*present, *missing[:count])) for count in range(len(missing), 0, -1)]
             # Nothing can be billed without the register, so it may replace the others.
             choices[name] = [*lists, REGISTER] if REGISTER in missing and present else lists

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from charger_agent import OutletSettings
 from charger_agent.drivers import ChargerStatus, ConnectionState, MeterValue
 from charger_agent.drivers.simulated import SimulatedCharger
-from charger_agent.power.outlet_limits import EXCEEDS_S, IGNORES_S
+from charger_agent.power.limit_watch import EXCEEDS_S, IGNORES_S
 from charger_agent.sale.outlet_watch import WATCH_S
 from tangleway.capacity import MeterSettings
 from tangleway.runtime import DeliveryOverError, end_tasks
@@ -70,7 +70,7 @@ async def test_a_car_does_not_wait_for_power_that_the_site_never_has() -> None:
     site = Site(outlets=(outlet("a", Overruled),), site_power_w=SITE_W // 2)
     await site.trade.open()
     car = await site.charge(1)
-    await site.run(IGNORES_S + 2 * READ_S, car)
+    await site.run(EXCEEDS_S + IGNORES_S, car)
     assert site.trade.drivers["a"].power_w == 0
     with pytest.raises(DeliveryOverError, match="its rated power is more than the site has"):
         await site.trade.deliver(car, SITE_W)
@@ -99,7 +99,7 @@ async def test_a_charger_that_follows_its_limit_late_gets_limits_again() -> None
     site = Site(outlets=(outlet("a", Overruled), outlet("b")), site_power_w=SITE_W)
     await site.trade.open()
     cars = [await site.charge(1), await site.charge(2)]
-    await site.run(EXCEEDS_S + READ_S, *cars)
+    await site.run(EXCEEDS_S + 2 * READ_S, *cars)
     assert site.limits_w()["b"] == 0
     Overruled.set_limit, deaf = SimulatedCharger.set_limit, Overruled.set_limit
     try:

@@ -285,8 +285,8 @@ async def test_whatever_fails_the_site_is_never_overloaded(seed: int) -> None:
     await street.sharing.close()
 
 
-async def test_a_sudden_fall_is_kept_whoever_is_dead() -> None:
-    """Others make room for a device that does not answer, until its limit has died."""
+async def test_a_device_that_misses_a_sudden_fall_is_stuck() -> None:
+    """The next plan must leave it its power, until its limit has died."""
     street = Street(8)
     await street.fill(8)
     street.devices["003"].answer_s = 1_000.0
@@ -297,13 +297,11 @@ async def test_a_sudden_fall_is_kept_whoever_is_dead() -> None:
     assert {street.devices[name].limit_w for name in street.names} == {6_250, 12_500}
     await street.clock.advance(FOLLOW_TIMEOUT_S)
     await street.clock.advance(0.3)
-    assert street.devices["007"].limit_w == (50_000 - 12_500) // 7
-    street.site_power_w = 50_000
-    street.check()
+    assert street.sharing.stuck_w == {"003": 12_500}
     for _ in range(3):
         await street.clock.advance(7)
         await street.lasts(street.sharing.renew("000"))
-    assert street.devices["000"].limit_w == 6_250
+    assert street.sharing.stuck_w == {}
 
 
 async def test_limits_on_the_way_are_kept_on_the_devices() -> None:

@@ -1,0 +1,43 @@
+"""Lets a session go on after a reboot of its station has ended its transaction.
+
+The sale waits as in any outage. If the station is back soon with a cable in, the car is taken to be
+the same, and the session starts another transaction. Otherwise the session ends.
+"""
+
+from charger_agent.drivers.contract import ConnectionState
+from charger_agent.drivers.ocpp.connector import Connector
+from charger_agent.drivers.ocpp.station import STATE_REPORT_S, Station
+from ledger_core.units import US_PER_S
+from tangleway.negotiation import StopReason
+from tangleway.runtime import DriverSilentError
+
+OFF_MAX_S = 900.0
+"""The longest silence after which a cable is still taken for that of the same car. [real s]"""
+
+BOOT_S = 60.0
+"""How long a station may take to begin a reboot that it has announced, or to find its cable after
+one. [real s]"""
+
+
+def check_rebooted(station: Station, connector: Connector) -> None:
+    """Decide on the session of a connected station that has rebooted.
+
+    Raises:
+        DriverSilentError: The station is not ready yet.
+    """
+    if not connector.rebooted_at_us:
+        return
+    connection, now_us = station.connection, station.clock.now_us()
+    waited_s = (now_us - max(connector.rebooted_at_us, station.booted_at_us)) / US_PER_S
+    has_booted = station.booted_at_us > connector.meter.began_at_us
+    is_ready = has_booted and waited_s >= STATE_REPORT_S and station.provisioning.is_done
+    is_known = connector.connection is not ConnectionState.FAULTED
+    if not (is_ready and is_known) and waited_s < BOOT_S:
+        raise DriverSilentError(f"station {station.identity!r} is restarting: wait a minute")
+
+    connector.rebooted_at_us = 0
+    off_s = (connection.connected_at_us - connection.heard_before_us) / US_PER_S
+    if connector.connection is ConnectionState.AVAILABLE:
+        connector.set_ended(StopReason.CABLE)
+    elif not connector.has_cable or (has_booted and off_s > OFF_MAX_S):
+        connector.set_ended(StopReason.FAULT)

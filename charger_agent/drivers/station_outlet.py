@@ -1,0 +1,72 @@
+"""What load management needs of a station, beyond the calls of every driver.
+
+A station also reports what flows without a sale. That may be a *guest's* charge: a customer of the
+owner's own back end, whose power the site limits with `set_limit`, like that of a sale.
+"""
+
+from collections import deque
+from typing import NamedTuple, Protocol, cast
+
+from charger_agent.drivers.contract import ChargerDriver
+
+STEP_DOWN_S = 1_800.0
+"""Where power can be short, a station lowers a limit to 6 A unless it is renewed within this time.
+So a dead station does not keep its share all night. [story s]"""
+
+
+class OutletLoad(NamedTuple):
+    """The latest values of an outlet's meter, with or without a sale."""
+
+    at_s: float
+    """When they were measured. [story s]"""
+    power_w: int = 0
+    energy_wh: int = 0
+    current_a: float | None = None
+    """The current of the busiest phase; None if it is unknown. [A]"""
+
+
+class UnsoldEnergy(NamedTuple):
+    """Energy that a transaction has delivered without a sale."""
+
+    transaction: str
+    energy_wh: int
+    ended_at_us: int
+    """When the transaction has ended. [µs since 1970]"""
+
+
+class StationOutlet(Protocol):
+    """The driver of a station's outlet."""
+
+    @property
+    def is_online(self) -> bool: ...
+
+    @property
+    def load(self) -> OutletLoad | None:
+        """What flows; None if that is unknown."""
+
+    @property
+    def has_guest(self) -> bool: ...
+
+    @property
+    def limits_guests(self) -> bool:
+        """Whether guests get limits; otherwise they count with the rated power."""
+
+    @property
+    def stepped_down_w(self) -> int | None:
+        """The most that a limit allows after `STEP_DOWN_S`; None if limits stay. [W]"""
+
+    @property
+    def unsold_energy(self) -> deque[UnsoldEnergy]:
+        """The latest such transactions; their reader removes them."""
+
+    @property
+    def stopped_at_us(self) -> int:
+        """When the latest session ended, if that was reported late; else 0. [µs since 1970]"""
+
+    def cut_power(self) -> None:
+        """End the outlet's transaction in the background. A sale can start another one."""
+
+
+def station_of(driver: ChargerDriver) -> StationOutlet | None:
+    """Return a driver as a station's outlet, or None if it is not one."""
+    return cast("StationOutlet", driver) if hasattr(driver, "limits_guests") else None

@@ -1,0 +1,262 @@
+"""The allocation: how much of a site's power each car gets. `allocate` is a pure function.
+
+1. If all cars fit with all that they ask for, each gets that.
+2. An outlet that follows no new limit keeps what it may draw. The others share the rest.
+3. A car gets nothing, or at least its least power (6 A). If that does not fit for all, cars take
+   turns: an hour each, or a quarter of an hour while a car waits that has not charged yet.
+4. Cars whose turn it is get equal shares, in whole steps (amperes), up to their *wishes*. A car
+   wishes for its measured current plus 3 A, or for everything if it uses its limit.
+5. A *resting* car takes nothing although it may: it is full, or has a timer. It gets what is left
+   over, and a *try* with 6 A every quarter of an hour; after its first kWh, every hour.
+
+All powers are limits, which a device divides among its phases. Times are story seconds.
+"""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+
+from charger_agent.drivers import LEAST_PHASE_W
+from charger_agent.power.wiring import PHASES, Headroom, SiteLimits
+from ledger_core.units import ceil_div
+
+MARGIN_A = 3
+"""A car wishes for its current plus this, and its wish falls by at least this. [A]"""
+
+TRY_S = 150.0
+"""The time that a car gets to start, or to use a higher limit."""
+
+RESTS_AFTER_S = 60.0
+"""How long a charging car must take no power until others may have its share."""
+
+TURN_S, SHORT_TURN_S = 3_600.0, 900.0
+"""How long a car charges before it is paused for another one, and for one that has not charged."""
+
+TIMER_TRY_EVERY_S, FULL_TRY_EVERY_S = 900.0, 3_600.0
+"""The interval of a resting car's tries, before and after it has charged."""
+
+CHARGED_WH = 1_000
+"""The energy after which a car counts as having charged. [Wh]"""
+
+
+@dataclass(slots=True, kw_only=True)
+class PowerClaim:
+    """What the site knows about a car and its outlet."""
+
+    most_w: int = 0
+    """The highest limit that the car asks for. [W]"""
+    least_w: int = 0
+    """The lowest limit with which it charges. [W]"""
+    step_w: int = 1
+    """The step of its limits. [W]"""
+    rank: int = 0
+    """Cars of a lower rank are served in full first; those of one rank share."""
+    is_switched_on: bool | None = None
+    """Whether the power is on, if the outlet can only give all or nothing."""
+
+    limit_w: int = 0
+    """Its present share. [W]"""
+    switched_s: float = 0.0
+    """When the car came or woke up, or its share went to or from 0."""
+    raised_s: float = 0.0
+    """When its share last rose."""
+
+    enough_w: int | None = None
+    """A limit that is enough by the meter; None if the car may want all. [W]"""
+    is_resting: bool = False
+    rests_at_s: float | None = None
+    """When it counts as resting unless power flows; None while it is offered none."""
+    has_charged: bool = False
+
+    @property
+    def start_w(self) -> int:
+        """The limit that the car needs for a turn or a try. [W]"""
+        return min(self.most_w, self.least_w or PHASES * LEAST_PHASE_W * self.is_resting)
+
+    @property
+    def wish_w(self) -> int:
+        """The limit that the car can use. [W]"""
+        enough_w = 0 if self.is_resting else self.enough_w
+        return self.most_w if enough_w is None else max(self.start_w, min(self.most_w, enough_w))
+
+    def usable_w(self, power_w: int) -> int:
+        """Return the highest limit up to a power with which the car charges, or 0. [W]"""
+        if power_w >= self.most_w:
+            return self.most_w
+        return max(self.start_w, power_w - power_w % self.step_w) * (power_w >= self.start_w)
+
+    def grant(self, limit_w: int, now_s: float) -> None:
+        """Record the share that the car has got. [W]"""
+        if bool(limit_w) != bool(self.limit_w):
+            self.switched_s, self.rests_at_s = now_s, None
+        if limit_w > self.limit_w:
+            self.raised_s = now_s
+        self.limit_w = limit_w
+
+    def observe(self, load_w: int, now_s: float, *, ampere_w: int) -> None:
+        """Learn the car's wish from a meter value, while its outlet offers it its share.
+
+        Args:
+            load_w: The lowest limit that allows what the car draws. [W]
+            ampere_w: One ampere as a limit; 0 if the value only shows whether power flows. [W]
+        """
+        if not load_w:
+            self.rests_at_s = self.rests_at_s or now_s + TRY_S
+            self.is_resting |= now_s >= self.rests_at_s
+            return
+
+        self.rests_at_s = now_s + RESTS_AFTER_S
+        if self.is_resting:
+            self.is_resting, self.enough_w = False, None
+            self.switched_s = self.raised_s = now_s
+        elif not ampere_w or load_w > self.limit_w - (MARGIN_A - 1) * ampere_w:
+            self.enough_w = None
+        elif now_s >= self.raised_s + TRY_S:
+            enough_w = (ceil_div(load_w, ampere_w) + MARGIN_A) * ampere_w
+            if not self.wish_w - MARGIN_A * ampere_w < enough_w <= self.wish_w + ampere_w:
+                self.enough_w = enough_w
+
+
+def allocate(
+    claims: Mapping[str, PowerClaim],
+    limits: SiteLimits,
+    now_s: float,
+    *,
+    fixed_w: Mapping[str, int] | None = None,
+    fallbacks_w: Mapping[str, int] | None = None,
+) -> dict[str, int]:
+    """Return the limit of each outlet that has a claim. [W]
+
+    Args:
+        claims: The cars that want power now, by outlet, in the order of their arrival.
+        fixed_w: What outlets may draw that follow no new limit for now. Their results are the
+            limits that they should have, which others do not count on. [W]
+        fallbacks_w: What outlets may draw once their limits have expired. [W]
+    """
+    fixed_w, fallbacks_w = fixed_w or {}, fallbacks_w or {}
+    reserved_w = {
+        name: max(fixed_w.get(name, 0), fallbacks_w.get(name, 0))
+        for name in (*fixed_w, *fallbacks_w)
+    }
+    most_w = {name: claim.most_w for name, claim in claims.items()}
+    if Headroom(limits, reserved_w).carries(most_w):
+        return most_w
+
+    free = {name: claim for name, claim in claims.items() if name not in fixed_w}
+    shares_w = _Round(free, limits, reserved_w).share(now_s)
+    if len(free) < len(claims):
+        unclaimed_w = {name: w for name, w in reserved_w.items() if name not in claims}
+        fair_w = _Round(claims, limits, {**fallbacks_w, **unclaimed_w}).share(now_s)
+        for name in (name for name in claims if name in fixed_w):
+            shares_w[name] = claims[name].usable_w(min(fair_w[name], fixed_w[name]))
+    return shares_w
+
+
+def _turn_order(claims: Mapping[str, PowerClaim], now_s: float) -> list[str]:
+    """Return the outlets that should have power now, the most entitled first."""
+    in_turn, running, queue, due, last = (list[str]() for _ in range(5))
+    for name in sorted(claims, key=lambda name: claims[name].switched_s):
+        claim = claims[name]
+        lasted_s = now_s - claim.switched_s
+        every_s = FULL_TRY_EVERY_S if claim.has_charged else TIMER_TRY_EVERY_S
+        if claim.is_resting:
+            if claim.limit_w and lasted_s < TRY_S:
+                in_turn.append(name)
+            # Tries go by the clock, so that they disturb the charging cars together.
+            elif not claim.limit_w and now_s // every_s > claim.switched_s // every_s:
+                due.append(name)
+        elif claim.is_switched_on:  # It may not start a second time.
+            in_turn.insert(sum(bool(claims[each].is_switched_on) for each in in_turn), name)
+        elif claim.is_switched_on is False:
+            last.append(name)
+        elif claim.limit_w:
+            (in_turn if lasted_s < SHORT_TURN_S else running).append(name)
+        else:
+            queue.append(name)
+
+    due.sort(key=lambda name: claims[name].has_charged)
+    if due and not any(claims[name].is_resting for name in in_turn):
+        queue.insert(0, due.pop(0))  # So tries pause at most one car.
+    running.reverse()
+    return [
+        *in_turn,
+        *(name for name in queue if not claims[name].has_charged),
+        *(name for name in running if now_s < claims[name].switched_s + TURN_S),
+        *(name for name in queue if claims[name].has_charged),
+        *(name for name in running if now_s >= claims[name].switched_s + TURN_S),
+        *due,
+        *last,
+    ]
+
+
+class _Round:
+    """One division of the power that is not reserved."""
+
+    def __init__(
+        self, claims: Mapping[str, PowerClaim], limits: SiteLimits, reserved_w: Mapping[str, int]
+    ) -> None:
+        self._claims = claims
+        self._limits = limits
+        self._reserved_w = reserved_w
+        self._room = Headroom(limits, reserved_w)
+        self._shares_w = dict.fromkeys(claims, 0)
+
+    def share(self, now_s: float) -> dict[str, int]:
+        claims, ranks = self._claims, dict[int, list[str]]()
+        for name in _turn_order(claims, now_s):
+            ranks.setdefault(claims[name].rank, []).append(name)
+        for _, names in sorted(ranks.items()):
+            seated = [name for name in names if self._give(name, claims[name].start_w)]
+            self._fill(seated)
+            self._give_odd_steps(seated)
+
+        # What nobody wishes for goes to resting cars, and then stays where it is.
+        idle = [name for name in claims if claims[name].is_resting and not self._shares_w[name]]
+        idle.sort(key=lambda name: (claims[name].has_charged, not claims[name].limit_w))
+        for name in idle:
+            self._give(name, claims[name].start_w)
+        for name, claim in claims.items():
+            if 0 < self._shares_w[name] < claim.limit_w:
+                self._give(name, claim.usable_w(claim.limit_w))
+        return self._shares_w
+
+    def _give(self, name: str, power_w: int) -> bool:
+        """Set an outlet's share if there is room for it; return whether there is."""
+        if power_w > self._room.highest_w(name):
+            return False
+        self._shares_w[name] = power_w
+        self._room.count(name, max(power_w, self._reserved_w.get(name, 0)))
+        return True
+
+    def _fill(self, names: Iterable[str]) -> None:
+        """Raise outlets from their least power to equal shares, up to their wishes."""
+        claims, counted_w = self._claims, self._room.counted_w
+        wishes_w = {name: claims[name].wish_w for name in names}
+        while wishes_w:
+            booked_w = {name: w for name, w in counted_w.items() if name not in wishes_w}
+            equal_w = self._limits.shares_w(booked_w | wishes_w, booked_w=booked_w)
+            above = [name for name in wishes_w if counted_w[name] > equal_w.get(name, 0)]
+            if not above:
+                break
+            # An outlet without limits is only switched on if that is no more than its share.
+            if off := [name for name in above if claims[name].is_switched_on is False]:
+                self._give(off[-1], 0)
+                del wishes_w[off[-1]]
+                continue
+            for name in above:
+                self._give(name, claims[name].usable_w(min(wishes_w.pop(name), counted_w[name])))
+        for name in wishes_w:
+            self._give(name, claims[name].usable_w(equal_w.get(name, 0)))
+
+    def _give_odd_steps(self, names: Iterable[str]) -> None:
+        """Give out what rounding has left over. An odd ampere stays where it is."""
+        claims, shares_w = self._claims, self._shares_w
+        short = [name for name in names if claims[name].step_w > 1 and shares_w[name]]
+        short.sort(key=lambda name: -claims[name].limit_w)
+        while short:
+            short = [
+                name
+                for name in short
+                if (more_w := claims[name].usable_w(shares_w[name] + claims[name].step_w))
+                and shares_w[name] < more_w <= claims[name].wish_w
+                and self._give(name, more_w)
+            ]

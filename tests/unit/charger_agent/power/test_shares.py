@@ -1,0 +1,115 @@
+"""The allocation keeps every limit, gives only usable shares, and leaves no car out for long."""
+
+import os
+import random
+from copy import deepcopy
+from pathlib import Path
+
+import pytest
+
+from charger_agent import Outlet, Site
+from charger_agent.power.shares import PowerClaim, allocate
+from charger_agent.power.wiring import SharedLimit, SiteLimits, Wiring
+from tests.unit.charger_agent.power.garage import (
+    AMPERE_W,
+    AllKnowingGarage,
+    Garage,
+    invented_stays,
+    published_stays,
+)
+
+
+def car(**known):
+    return PowerClaim(most_w=32 * AMPERE_W, least_w=6 * AMPERE_W, step_w=AMPERE_W, **known)
+
+
+def amperes(site_a, cars, now_s=0):
+    claims = {str(number): each for number, each in enumerate(cars)}
+    limits = SiteLimits(power=SharedLimit(power_w=site_a * AMPERE_W, outlets=tuple(claims)))
+    shares_w = allocate(claims, limits, now_s)
+    return [shares_w[name] / AMPERE_W for name in claims]
+
+
+@pytest.mark.parametrize(("has_charged", "turn_s"), [(False, 900), (True, 3_600)])
+def test_a_turn_is_short_for_a_car_that_has_not_charged(has_charged, turn_s):
+    cars = [car(limit_w=10 * AMPERE_W), car(has_charged=has_charged)]
+    assert amperes(10, cars, turn_s - 1) == [10, 0]
+    assert amperes(10, cars, turn_s) == [0, 10]
+
+
+def test_with_enough_power_even_resting_and_slow_cars_keep_their_ratings():
+    assert amperes(64, [car(is_resting=True), car(enough_w=AMPERE_W)]) == [32, 32]
+
+
+def test_a_lower_rank_is_served_in_full_first():
+    assert amperes(46, [car(rank=1), car(), car(rank=1), car(rank=2)]) == [7, 32, 7, 0]
+
+
+@pytest.mark.parametrize(
+    ("site_w", "capacity_w", "total_a"),
+    [(11_000, 11_000, 16), (22_000, 22_000, 32), (44_000, 44_000, 64), (22_000, 11_000, 15)],
+)
+def test_ratings_mean_whole_amperes_but_a_grid_operators_limit_is_exact(
+    site_w, capacity_w, total_a
+):
+    site = Site(tuple(Outlet(name, power_w_max=22_000) for name in "ab"), power_w_max=site_w)
+    site.capacity_w = capacity_w
+    for name, outlet in site.outlets.items():
+        outlet.ampere_w = AMPERE_W
+        site.demand(name, 22_000)
+    assert sum(site.allotments_w().values()) == total_a * AMPERE_W
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_no_wire_is_overloaded_and_no_share_is_useless(seed):
+    chance = random.Random(seed)
+    for _ in range(50):
+        row = SharedLimit(power_w=chance.randrange(4_140, 22_080), outlets=tuple("def"))
+        top = SharedLimit(
+            power_w=chance.randrange(4_140, 44_000), outlets=tuple("abc"), below=(row,)
+        )
+        wirings = {
+            name: Wiring(phases=chance.choice([1, 3]), rotation=chance.choice(["", "RST", "STR"]))
+            for name in top.names()
+        }
+        claims = {
+            name: PowerClaim(
+                most_w=chance.choice([16, 32]) * 230 * each.phases,
+                least_w=6 * 230 * each.phases,
+                step_w=230 * each.phases,
+                limit_w=chance.choice([0, 6, 13]) * 230 * each.phases,
+                is_resting=chance.random() < 0.3,
+                switched_s=chance.uniform(0, 5_000),
+            )
+            for name, each in wirings.items()
+        }
+        before, fixed_w = deepcopy(claims), {"d": claims["d"].least_w}
+        shares_w = allocate(claims, SiteLimits(power=top, wirings=wirings), 5_000, fixed_w=fixed_w)
+        assert claims == before
+
+        shares_a = {n: max(w, fixed_w.get(n, 0)) / claims[n].step_w for n, w in shares_w.items()}
+        assert set(shares_a.values()) <= {0, *range(6, 33)}
+        for limit in (top, row):
+            for wire in "RST":
+                wire_a = sum(
+                    shares_a[name] for name in limit.names() if wire in wirings[name].wires
+                )
+                assert wire_a * AMPERE_W <= limit.power_w
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("meter_s", [10, 60])
+def test_a_garage_at_32_a(meter_s):
+    """`STAYS=file.csv` plays a month of published stays instead of an invented week."""
+    file = os.environ.get("STAYS")
+    stays = list(published_stays(Path(file)) if file else invented_stays(7))
+    garage = Garage(stays, meter_s=meter_s)
+    share = garage.energy_wh / AllKnowingGarage(stays).energy_wh
+    print(  # noqa: T201
+        f"{len(stays)} stays: {garage.over_s:.0f} s overload, {share:.1%} of the energy, timers"
+        f" wait up to {garage.timer_wait_s / 60:.1f} min, {garage.hourly_profiles:.1f} profiles/h"
+    )
+    assert garage.over_s == 0
+    assert share >= 0.97
+    assert garage.timer_wait_s <= 20 * 60
+    assert garage.hourly_profiles <= 4

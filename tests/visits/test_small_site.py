@@ -1,0 +1,196 @@
+"""Ordinary evenings at a small connection, judged by the current at the cables."""
+
+import pytest
+
+from tests.support.processes.ocpp_central import central
+from tests.visits.small_site import Fuse, arrive, get_habit, small_site
+from tests.visits.stage import PROTOCOLS, visit
+from tests.visits.virtual_time import MINUTE, wait, wait_until
+
+in_both = visit(usual=4, drivers=["ocpp16", "ocpp201"])
+in_16, in_201 = visit(usual=4, drivers=["ocpp16"]), visit(usual=4, drivers=["ocpp201"])
+
+
+@in_16
+async def test_a_car_with_a_timer_starts_beside_two_full_ones(site):
+    _, fuse = await small_site(site, outlets=3, site_kw=11)
+    for outlet in (1, 2):
+        await arrive(site, outlet, 11, needs_wh=400)
+    third = await arrive(site, 3, 11.04, timer_s=10 * MINUTE)
+    await wait(9 * MINUTE)
+    assert fuse.amperes == [0, 0, 0]
+    assert await wait_until(lambda: third.outlet.power_w, within_s=20 * MINUTE)
+    assert await wait_until(lambda: fuse.amperes == [0, 0, 16], within_s=10 * MINUTE)
+    fuse.check()
+
+
+@in_201
+async def test_cars_share_what_an_offline_station_leaves_and_the_last_is_told(site):
+    stations, fuse = await small_site(site, outlets=4)
+    for outlet in (1, 2):
+        await arrive(site, outlet)
+    stations[1].link.mute()
+    await wait(2 * MINUTE)
+    await arrive(site, 3)
+    assert fuse.amperes == [16, 8, 8, 0]
+
+    last = await arrive(site, 4)
+    await wait(MINUTE)
+    assert fuse.amperes == [16, 8, 8, 0]
+    assert await wait_until(lambda: last.outlet.power_w, within_s=15 * MINUTE)
+    fuse.check()
+
+
+@pytest.mark.parametrize("is_dead", [True, False])
+@in_16
+async def test_a_silent_station_steps_down_to_6_a_for_the_next_car(site, is_dead):
+    stations, fuse = await small_site(site, outlets=2)
+    await arrive(site, 1)
+    (stations[1].power_off if is_dead else stations[1].link.cut)()
+    await wait(2 * MINUTE)
+    second = await arrive(site, 2)
+    assert await wait_until(lambda: second.outlet.power_w, within_s=35 * MINUTE)
+    assert fuse.amperes == [0 if is_dead else 6, 26]
+    if not is_dead:
+        stations[1].link.restore()
+        await wait(3 * MINUTE)
+        assert fuse.amperes == [16, 16]
+    fuse.check()
+
+
+@in_201
+async def test_a_limit_of_an_online_station_is_renewed_before_it_steps_down(site):
+    stations, fuse = await small_site(site, outlets=2)
+    await arrive(site, 1)
+    writes = stations[1].writes
+    await wait(35 * MINUTE)
+    assert (fuse.offers_a, stations[1].writes - writes) == ({32}, 2)
+
+
+@in_both
+async def test_a_car_gets_what_two_slow_ones_leave(site):
+    _, fuse = await small_site(site, outlets=3)
+    for outlet, kw in ((1, 2), (2, 2), (3, 22)):
+        last = await arrive(site, outlet, kw)
+    await wait(4 * MINUTE)
+    assert last.outlet.power_w >= 13_000
+    fuse.check()
+
+
+@in_both
+async def test_customers_of_the_back_end_share_like_everybody(site):
+    async with central(PROTOCOLS[site.driver_name]) as theirs:
+        stations, fuse = await small_site(site, outlets=3, options={"forward": theirs.url})
+        for outlet in (1, 2):
+            stations[outlet].plug_in(1, 22_080)
+            await wait(1)
+            stations[outlet].tap(1, f"THEIRS{outlet}")
+            await wait(30)
+        assert fuse.amperes == [16, 16, 0]
+
+        stations[1].plug_in(1, 0)
+        await arrive(site, 3)
+        await wait(2 * MINUTE)
+        assert (fuse.amperes, fuse.alerts) == ([0, 16, 16], {})
+        stations[2].unplug(1)
+        await wait(30)
+        assert fuse.amperes == [0, 0, 32]
+        fuse.check()
+
+
+@in_both
+async def test_a_station_that_refuses_tenths_and_holds_a_car_back_keeps_its_limits(site):
+    await site.charger(outlets=3, site_kw=22)
+    station, fuse = site.station, Fuse(site, [site.station], site_kw=22)
+    get_habit(station, refuses_tenths=True)
+    first, second, third = [await site.driver(outlet, kw=22) for outlet in (1, 2, 3)]
+    await first.start()
+    await second.start()
+    for rated_w, lasts_s in ((0, 20), (22_000, MINUTE)):
+        second.outlet.rated_w = rated_w
+        station.refresh()
+        await wait(lasts_s)
+    await third.start()
+    assert sorted(fuse.amperes) == [10, 11, 11]
+    fuse.check()
+
+
+@in_both
+async def test_a_station_that_refuses_a_lower_limit_is_stopped_and_keeps_its_default(site):
+    stations, fuse = await small_site(site, outlets=2)
+    await arrive(site, 1)
+    stations[1].install_profile = lambda *_: {"status": "Rejected"}
+    await arrive(site, 2)
+    await wait(2 * MINUTE)
+    assert fuse.amperes[1] >= 16
+    assert "TxDefaultProfile" in {each.purpose for each in stations[1].profiles}
+    fuse.check()
+
+
+@in_both
+async def test_a_station_that_ignores_its_limit_is_stopped_for_a_waiting_car(site):
+    stations, fuse = await small_site(site, outlets=2)
+    await arrive(site, 1)
+    get_habit(stations[1], ignores_limits=True)
+    await arrive(site, 2)
+    await wait(3 * MINUTE)
+    assert fuse.amperes == [0, 32]
+    assert "its charge was stopped" in fuse.alerts["1"]
+
+    stations[2].unplug(1)
+    await wait(MINUTE)
+    assert fuse.amperes == [32, 0]
+    fuse.check()
+
+
+@pytest.mark.parametrize("is_sold", [True, False])
+@in_both
+async def test_an_outlet_that_overloads_the_site_is_stopped(site, is_sold):
+    async with central(PROTOCOLS[site.driver_name]) as theirs:
+        stations, fuse = await small_site(
+            site, outlets=2, site_kw=11, options={"forward": theirs.url}
+        )
+        await arrive(site, 2)
+        if is_sold:
+            await arrive(site, 1, 7.36, phases=1)
+        else:
+            stations[1].plug_in(1, 7_360, phases=1)
+            stations[1].tap(1, "THEIRS")
+            await wait(30)
+        assert fuse.amperes == [8, 8]
+        get_habit(stations[1], ignores_limits=True)
+        stations[1].lose_limits(1)
+        await wait(4 * MINUTE)
+        assert fuse.amperes == [0, 16]
+        assert "its charge was stopped" in fuse.alerts["1"]
+        fuse.check(over_s=2 * MINUTE)
+
+
+@pytest.mark.parametrize("is_reset", [False, True])
+@in_both
+async def test_a_sale_goes_on_after_a_reboot(site, is_reset):
+    stations, fuse = await small_site(site, outlets=2)
+    driver = await arrive(site, 1)
+    trade = site.agent.trade
+    sale = trade.site.outlets["1"].dialogue
+    if is_reset:
+        await trade.drivers["1"].staff_calls.reset(is_hard=False)
+    else:
+        stations[1].power_off()
+        await wait(10)
+        stations[1].power_on()
+    await wait(2 * MINUTE)
+    assert (fuse.amperes, trade.site.outlets["1"].dialogue) == ([32, 0], sale)
+    await driver.leave()
+
+
+@in_16
+async def test_a_full_car_pays_the_blocking_fee_while_another_has_its_power(site):
+    await site.charger(outlets=2, site_kw=22, blocking_fee=6)
+    full, other = await site.driver(1, kw=22), await site.driver(2, kw=22)
+    await full.start()
+    await other.start()
+    await full.draw(0, 12 * MINUTE)
+    assert full.outlet.limit_w == 0
+    full.unplug()
+    await full.check_price(full.got_wh / 1000 * full.price + 1.2, tolerance=0.1)
