@@ -6,10 +6,11 @@ A spreadsheet reads a CSV file by the user's settings: with German ones, 1.053 b
 import csv
 import io
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import UTC, date, datetime, timedelta
 from decimal import Decimal
 from html import escape
+from string import ascii_uppercase
 from typing import IO, NamedTuple
 from zipfile import ZIP_DEFLATED, ZipFile
 
@@ -105,6 +106,8 @@ def write_workbook(file: IO[bytes], tables: Sequence[SalesTable]) -> dict[str, i
     )
     links += _link_xml(len(tables) + 1, "styles", "styles.xml")
     types += f'<Override PartName="/xl/styles.xml" ContentType="{SHEET}.styles+xml"/>'
+    links += _link_xml(len(tables) + 2, "sharedStrings", "sharedStrings.xml")
+    types += f'<Override PartName="/xl/sharedStrings.xml" ContentType="{SHEET}.sharedStrings+xml"/>'
 
     parts = {
         "[Content_Types].xml": f'<Types xmlns="{PACKAGE}/content-types"><Default Extension="rels"'
@@ -117,11 +120,13 @@ def write_workbook(file: IO[bytes], tables: Sequence[SalesTable]) -> dict[str, i
         "xl/styles.xml": STYLES,
     }
 
+    texts: dict[str, int] = {}
     with ZipFile(file, "w", ZIP_DEFLATED) as archive:
         for name, text in parts.items():
             archive.writestr(name, HEAD + text)
         for number, table in zip(numbers, tables, strict=True):
-            archive.writestr(f"xl/worksheets/sheet{number}.xml", HEAD + _sheet_xml(table))
+            archive.writestr(f"xl/worksheets/sheet{number}.xml", HEAD + _sheet_xml(table, texts))
+        archive.writestr("xl/sharedStrings.xml", HEAD + _texts_xml(texts))
     return {"sheets": len(tables)}
 
 
@@ -133,11 +138,27 @@ def _link_xml(number: int, kind: str, target: str) -> str:
     return f'<Relationship Id="rId{number}" Type="{RELATED}/{kind}" Target="{target}"/>'
 
 
-def _sheet_xml(table: SalesTable) -> str:
-    rows = "".join(
-        f"<row>{''.join(_cell_xml(cell, has_cents=table.has_cents) for cell in row)}</row>"
-        for row in (table.head, *table.rows)
-    )
+def _texts_xml(texts: Iterable[str]) -> str:
+    """Return the table of all texts. Some previews show no text that is written in its cell."""
+    written = (escape(UNWRITABLE.sub("\N{REPLACEMENT CHARACTER}", each)) for each in texts)
+    items = "".join(f'<si><t xml:space="preserve">{each}</t></si>' for each in written)
+    return f'<sst xmlns="{MAIN}">{items}</sst>'
+
+
+def _sheet_xml(table: SalesTable, texts: dict[str, int]) -> str:
+    """Return a sheet, and give its texts their numbers in `texts`."""
+
+    def row_xml(number: int, row: Sequence[Cell]) -> str:
+        # Addresses are optional, but some readers need them.
+        cells = "".join(
+            f'<c r="{_column_name(index)}{number}"{kind}><v>{value}</v></c>'
+            for index, (kind, value) in enumerate(
+                _stored(cell, texts, has_cents=table.has_cents) for cell in row
+            )
+        )
+        return f'<row r="{number}">{cells}</row>'
+
+    rows = "".join(row_xml(number, row) for number, row in enumerate((table.head, *table.rows), 1))
     columns = "".join(
         f'<col min="{index + 1}" max="{index + 1}" width="{_width(table, index)}" customWidth="1"/>'
         for index in range(len(table.head))
@@ -152,15 +173,25 @@ def _width(table: SalesTable, column: int) -> int:
     return min(max(longest + 2, WIDTHS[0]), WIDTHS[1])
 
 
-def _cell_xml(value: Cell, *, has_cents: bool) -> str:
+def _column_name(index: int) -> str:
+    """Return the letters of a column.
+
+    >>> [_column_name(each) for each in (0, 25, 26, 701, 702)]
+    ['A', 'Z', 'AA', 'ZZ', 'AAA']
+    """
+    before, last = divmod(index, len(ascii_uppercase))
+    return (_column_name(before - 1) if before else "") + ascii_uppercase[last]
+
+
+def _stored(value: Cell, texts: dict[str, int], *, has_cents: bool) -> tuple[str, str]:
+    """Return the attribute with a cell's type or format, and the number that the cell stores."""
     if isinstance(value, str):
-        text = escape(UNWRITABLE.sub("\N{REPLACEMENT CHARACTER}", value), quote=False)
-        return f'<c t="inlineStr"><is><t xml:space="preserve">{text}</t></is></c>'
+        return ' t="s"', str(texts.setdefault(value, len(texts)))
     if isinstance(value, datetime):
         # LibreOffice cuts off fractions of a second, so the rounded number must not be too small.
         days = (value.replace(tzinfo=UTC) - DAY_ZERO) / timedelta(days=1) + 1e-9
-        return f'<c s="2"><v>{days:.9f}</v></c>'
+        return ' s="2"', f"{days:.9f}"
     if isinstance(value, date):
-        return f'<c s="3"><v>{(value - DAY_ZERO.date()).days}</v></c>'
+        return ' s="3"', str((value - DAY_ZERO.date()).days)
     is_money = has_cents and isinstance(value, Decimal) and value.as_tuple().exponent == -2
-    return f'<c s="1"><v>{value:f}</v></c>' if is_money else f"<c><v>{value:f}</v></c>"
+    return ' s="1"' if is_money else "", f"{value:f}"

@@ -2,6 +2,7 @@
 
 import datetime as dt
 import io
+import re
 from zipfile import ZipFile
 
 from ledger_core import Currency
@@ -56,4 +57,6 @@ def test_a_workbook_shows_both_decimals():
     with ZipFile(file) as archive:
         assert 'numFmtId="2"' in archive.read("xl/styles.xml").decode()
         sheet = archive.read("xl/worksheets/sheet1.xml").decode()
+    assert '<row r="1"><c r="A1"' in sheet
+    sheet = re.sub(r' r="[A-Z]+2"', "", sheet)
     assert '<c><v>0.385</v></c><c s="1"><v>0.00</v></c><c s="1"><v>1.00</v></c>' in sheet

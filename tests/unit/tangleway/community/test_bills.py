@@ -129,7 +129,7 @@ def test_only_members_whom_a_correction_concerns_get_a_bill(street):
     accounts = (street.files / "bills-2" / "accounts.csv").read_text().splitlines()
     assert accounts[1:] == ["2026-06,ben,2,576.000000,864.000000,69.12,95.04,-28.80,2.88,EUR"]
     with ZipFile(street.files / "bills-2" / "accounts.xlsx") as workbook:
-        assert b'<c s="1"><v>-28.80</v></c>' in workbook.read("xl/worksheets/sheet1.xml")
+        assert b' s="1"><v>-28.80</v></c>' in workbook.read("xl/worksheets/sheet1.xml")
 
 
 def test_a_billed_month_keeps_its_prices_unless_it_is_repriced(street):

@@ -164,6 +164,7 @@ def test_a_workbook_has_numbers_as_numbers_and_ids_as_texts(tmp_path: Path) -> N
     view = view_of(model_of(), "sessions", columns="abcd", rows=[row])
     with ZipFile(write_view(tmp_path / "x", view).with_suffix(".xlsx")) as workbook:
         sheet = workbook.read("xl/worksheets/sheet1.xml").decode()
-    assert re.findall("<v>(.*?)</v>", sheet) == ["1.053", "-12000"]
-    assert ">123456</t>" in sheet
-    assert ">=1+1</t>" in sheet
+        texts = workbook.read("xl/sharedStrings.xml").decode()
+    assert re.findall('2"><v>(.*?)</v>', sheet) == ["1.053", "-12000"]
+    assert ">123456</t>" in texts
+    assert ">=1+1</t>" in texts
