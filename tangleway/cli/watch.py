@@ -5,6 +5,9 @@ node and broker.
 """
 
 import asyncio
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
 from typing import Annotated
 
 import msgspec
@@ -167,6 +170,8 @@ def status(
     else:
         say(*summary(model))
     found = status_of(model)
+    if not is_live(found) or model.silent_own_sellers():
+        _remark_why_closed(config or ())
     if not is_sound(found):
         return CheckFailedError.exit_code
     if not is_live(found):
@@ -177,6 +182,17 @@ def status(
         remark(f"tangleway: {name} is not online: start it, or check its setting telemetry")
     is_alarmed = silent or any(not alert.over for alert in found.alerts)
     return CheckFailedError.exit_code if is_alarmed else 0
+
+
+def _remark_why_closed(sites: Sequence[Path]) -> None:
+    """Print the alerts of `site run`, which a charger that does not run cannot publish."""
+    for path in sites:
+        from charger_agent.staff import runner_alerts  # Other sources do without these modules.
+        from tangleway.cli.site.finding import find_site
+
+        with suppress(InputError):  # It is no charging site.
+            for subject, text in runner_alerts(find_site(path).socket).items():
+                remark(f"tangleway: {subject}: {text}")
 
 
 def _sales_printer() -> Heard:

@@ -159,6 +159,8 @@ class DashboardApp(ViewApp):
         self.theme = self._wanted_theme
         self.set_interval(1 / UPDATES_PER_S, self.update_content)
         self.action_go(self._first_screen)
+        if self._site is not None:
+            self.run_worker(self._site.keep_naming_buyers(lambda: self.viewer.shown), group="site")
 
     @property
     def pane(self) -> Pane:

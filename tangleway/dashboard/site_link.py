@@ -16,6 +16,7 @@ from charger_agent.staff import (
     SiteAlert,
     SiteCommand,
     SiteEvent,
+    SiteEventKind,
     SiteReply,
     SiteView,
     ask_site,
@@ -24,9 +25,13 @@ from ledger_core import TanglewayError
 from tangleway.dashboard.model import Model, ShownAgent, ShownSession, SourceState
 from tangleway.dashboard.model.numbers import whole
 from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
+from tangleway.records import RECEIPT_NUMBER_DIGITS
 
 EVENTS_READ = 100
 """Number of events that are read from the journal if the site does not answer."""
+
+NAMING_INTERVAL_S = 2.0
+"""Interval at which the site is asked for the names of its buyers. [s]"""
 
 REPORTED_STATES = {
     "free": OutletCondition.FREE,
@@ -78,6 +83,22 @@ class SiteLink:
         self.trouble = reply.text if reply.exit_code else ""
         if reply.exit_code:
             self._stored_events = await self._read_events()
+
+    async def keep_naming_buyers(self, model: Callable[[], Model]) -> None:
+        """Give the sessions the buyers' names that staff see. These never go over the broker."""
+        while True:
+            await self.refresh()
+            self._name_buyers(model())
+            await asyncio.sleep(NAMING_INTERVAL_S)
+
+    def _name_buyers(self, model: Model) -> None:
+        view = self.view(model)
+        sales = [each for each in view.events if each.kind is SiteEventKind.SALE]
+        names = {each.receipt[:RECEIPT_NUMBER_DIGITS]: each.who for each in sales}
+        names |= {each.receipt: each.who for each in view.outlets if each.receipt}
+        for session in model.sessions.values():
+            if (name := names.get(session.receipt)) and session.buyer not in model.agents:
+                session.buyer = plain(name, NAME_LENGTH_MAX)
 
     async def past_of(self, outlet: OutletView) -> tuple[SiteEvent, ...]:
         """Return an outlet's latest events, oldest first."""

@@ -36,10 +36,13 @@ def summary(model: Model) -> Iterator[str]:
     if earned.refunded_week:
         today, week = money(earned.refunded_today), money_in_sentence(earned.refunded_week)
         yield f"refunded  today {today}, this week {week}"
+    if earned.refunded_today:  # `site show` has this sum.
+        yield f"net       today {money(earned.sold_today - earned.refunded_today)}"
 
     stages = Counter(stage(session) for session in model.sessions.values())
     counted = ", ".join(f"{number} {name}" for name, number in stages.most_common())
-    yield f"sessions  {counted or 'none yet'}"
+    if counted:  # Only those that were reported just now; the lines above count all.
+        yield f"sessions  {counted}"
 
     for name, report in model.debts.items():
         for debt in report.debts:

@@ -15,7 +15,7 @@ NAME = 16
 """Width of a name. [characters]"""
 
 
-def sales_lines(model: Model, signs: Signs) -> list[Line]:
+def sales_lines(model: Model, signs: Signs, *, columns: int = 120) -> list[Line]:
     """Return the totals of today and this week, and each seller with its outlets."""
     sellers, earned = model.own_sellers(), model.earnings()
     today, week, count = earned.sold_today, earned.sold_week, earned.sales_today
@@ -26,7 +26,7 @@ def sales_lines(model: Model, signs: Signs) -> list[Line]:
             Span(f" earned in {count} sale{'' if count == 1 else 's'}, fee 0"),
             Span(f"      this week {money(week)}"),
         ),
-        *map(_seller_line, islice(sellers, SELLERS_SHOWN)),
+        *(_seller_line(each, columns) for each in islice(sellers, SELLERS_SHOWN)),
     ]
     if earned.refunded_week:
         refunds = f"{money(earned.refunded_today)} today, {money(earned.refunded_week)} this week"
@@ -36,15 +36,21 @@ def sales_lines(model: Model, signs: Signs) -> list[Line]:
     return signs.show(lines)
 
 
-def _seller_line(seller: ShownAgent) -> Line:
+def _seller_line(seller: ShownAgent, columns: int) -> Line:
     """Return a line with a seller's name, its state, and what each place has earned today."""
-    return (
+    start = (
         Span(" "),
         Span(fit(seller.name, NAME), Tone.PLAIN, PageLink("agent", seller.name)),
         Span(f"{tokens(seller.sold_today):>9}  ", Tone.STRONG),
         Span(f"now {activity_of(seller).text}   "),
-        Span(", ".join(_outlet_earnings(seller)) or "nothing sold yet today", Tone.DIM),
     )
+    room = columns - sum(len(each.text) for each in start)
+    places = list(_outlet_earnings(seller))
+    text = ", ".join(places) or "nothing sold yet today"
+    while places and len(text) > room:  # Whole sums are left out, so that none is cut.
+        places.pop()
+        text = ", ".join([*places, "…"])
+    return (*start, Span(text, Tone.DIM))
 
 
 def _outlet_earnings(seller: ShownAgent) -> Iterator[str]:

@@ -67,7 +67,7 @@ class OverviewPane(Pane):
         if story.size.height:
             columns = story.size.width
             lines = story_lines(model, signs, columns=columns) if has_run else None
-            story.show(lines or sales_lines(model, signs))
+            story.show(lines or sales_lines(model, signs, columns=columns))
 
         curves = self.query_one("#figures", Painted)
         columns, rows = curves.size

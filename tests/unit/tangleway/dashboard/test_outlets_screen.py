@@ -172,3 +172,16 @@ async def test_without_the_socket_telemetry_is_shown_and_keys_do_nothing(tmp_pat
         assert "plugged" in picture(app)
         assert "too hot" in picture(app)
         assert "Stop the sale" not in picture(app)
+
+
+@pytest.mark.parametrize("screen", ["overview", "sessions"])
+async def test_all_screens_name_a_buyer_as_the_site_does(screen):
+    site = RecordingSite(1)
+    sale = SiteEvent(
+        at_us=1, kind=SiteEventKind.SALE, receipt=LAST_SALE + "00", who="card 380d6ad1"
+    )
+    site._view = msgspec.structs.replace(site._view, events=(sale,))
+    session = {"dialogue": "d1", "receipt": LAST_SALE, "partner": "2e" * 32, "state": "settled"}
+    app = app_of(site, news(0, "mill", "session", **session), start=screen)
+    async with app.run_test(size=(80, 24)):
+        await shown(app, "card 380d6a")

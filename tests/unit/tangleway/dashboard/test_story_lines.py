@@ -72,6 +72,7 @@ def test_what_was_earned_today() -> None:
     model = model_of(news(1, "berta", "seller", outlets={"left": "free"}, sales=sales))
     take(model, news(2, "carl", "seller", sales={"today": "much", "places": 7}))
     shown = "\n".join("".join(span.text for span in line) for line in sales_lines(model, Signs()))
+    assert any(line[-1].text.endswith("…") for line in sales_lines(model, Signs(), columns=50))
     assert "3.50 tokens earned in 2 sales, fee 0      this week 21.00 tokens" in shown
     assert "3.50 at left" in shown
     assert "nothing sold yet today" in shown
