@@ -58,7 +58,7 @@ class BarrierRequests(ParkingOffers):
             if not await self._way_in.open_again(parked, is_checked=is_checked):
                 return
             self._resume_if_presumed_gone(parked)
-            parked.note_second_entry()
+            parked.has_second_entry = True
             parked.seen_inside_us = self._now_us()
             await self._save_all([parked])
 

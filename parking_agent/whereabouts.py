@@ -82,10 +82,6 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
         """Record that the car is let in."""
         self.is_in = True
 
-    def note_second_entry(self) -> None:
-        """Record a second opening of the entry."""
-        self.has_second_entry = True
-
     # --- on the way out
 
     def note_pass(self, *, until_us: int) -> None:
@@ -100,6 +96,7 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
 
     def note_delay(self, *, pass_us: int, excused_us: int = 0) -> None:
         """Let the car's pass, if any, last longer. [µs]"""
+        self._excuse(excused_us)
         if self.exit_by_us:
             self.exit_by_us += pass_us
 
@@ -175,21 +172,26 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
         """End the stay of a car that may have left, by a guess."""
         if self.may_have_left_us is not None:
             self.is_out = self.is_presumed_gone = True
+            self.counted_within_us = None
 
     def note_said_left(self) -> None:
         """End the stay of a car that may have left, by its driver's word."""
         if (left_us := self.may_have_left_us) is not None:
             self.note_gone()
             self.said_left_us, self.is_word_unconfirmed = left_us, True
+            if self.may_have_used_own_opening:
+                self.counted_within_us = self.unclear_us
 
     def note_still_inside(self, *, resumes: bool = True) -> None:
         """Take back a driver's word. Until the car pays, it is presumed gone."""
         if resumes and self.said_left_us is not None:
             self.may_have_left_us, self.said_left_us = self.said_left_us, None
-            self.is_presumed_gone, self.is_word_unconfirmed = True, False
             self.out_since_us = 0  # It waits at no exit, so its time costs money.
+        self.is_word_unconfirmed, self.counted_within_us = self.said_left_us is not None, None
+        self.note_presumed_gone()
 
     def note_resumed(self) -> None:
         """Continue the stay of a car that was presumed gone, but pays or asks to leave."""
         if self.is_presumed_gone:
             self.is_out = self.is_presumed_gone = False
+            self.counted_within_us = None

@@ -2,8 +2,9 @@
 
 from collections.abc import Callable
 from operator import attrgetter
-from typing import TypeVar
+from typing import TypeVar, cast
 
+from charger_agent.power.allocation import SitePower
 from tangleway.negotiation import Terms
 from tangleway.runtime import DeliveryState
 
@@ -31,6 +32,19 @@ def with_released_members(trade_class: _ClassT) -> _ClassT:
     for name, member in members.items():
         setattr(trade_class, name, member)
     return trade_class
+
+
+class _OverriddenPower:
+    def __init__(self, trade: object) -> None:
+        self._trade = trade
+
+    def __getattr__(self, name: str) -> object:
+        return attrgetter(name if name in _MOVED else f"power.{name}")(self._trade)
+
+
+def power_with_overrides(trade: object) -> SitePower:
+    """Return a trade's `power`, in which a subclass's `cars`, `defer_charging` and such count."""
+    return cast("SitePower", _OverriddenPower(trade))
 
 
 def _field_of(method: str, field: str) -> Callable[[object, Terms], object]:

@@ -51,3 +51,17 @@ async def test_the_seller_has_its_released_members():
     trade.let_wait(frozenset({name}))
     assert trade.site.waiting == {name}
     await trade.close()
+
+
+async def test_a_cable_that_was_pulled_in_vain_is_remembered_for_a_while():
+    clock = ManualClock()
+    trade = ChargingTrade(
+        charger(), DevicePorts(clock=clock, random=random.Random(1)), account=bytes(32)
+    )
+    places = trade.parts.places
+
+    places.note_pulled_in_vain("left")
+    assert places.was_kept_in_vain("left")
+    await clock.advance(181)
+    assert not places.was_kept_in_vain("left")
+    await trade.close()

@@ -45,6 +45,9 @@ only offered places where a car is present, unless it names a place. The reason:
 send requests for some minutes. It could reserve an empty place, and then pay for the next car that
 comes there. [real s]"""
 
+REPLUG_S = 180
+"""How long after a cable was pulled the next one counts as the same driver's. [real s]"""
+
 OCCUPANCY_NOTE = "seen/"
 """Prefix of the journal key for a place's record. The place's name follows it."""
 
@@ -115,6 +118,7 @@ class PlaceAccess:
         self._cars_at_start: dict[str, Occupancy] = {}
         self._unsaved: set[str] = set()
         self._detected_at_s: dict[str, float] = {}
+        self._replugs_until_s: dict[str, float] = {}  # See `note_pulled_in_vain`.
         """When each place's latest car came, on the clock of `physics_s`; not saved. [real s]"""
         self._absent_buyers: dict[bytes, _AbsentBuyer] = {}
 
@@ -125,6 +129,8 @@ class PlaceAccess:
         if has_car and not self.has_car(place.name):
             self._detected_at_s[place.name] = physics_s(self._clock)
             await self._save(place.name, Occupancy(since_us=self._clock.now_us()))
+            if self.was_kept_in_vain(place.name):
+                self.note_missed(place.name)
         elif not has_car and self.has_car(place.name):
             await self._save(place.name, None)
 
@@ -355,7 +361,9 @@ class PlaceAccess:
     def was_kept_in_vain(self, name: str) -> bool:
         """Return whether a buyer has kept a place from its car, and has got nothing."""
         car = self._cars.get(name)
-        return car is not None and car.was_kept_in_vain
+        until_s = self._replugs_until_s.get(name)
+        is_replugging = until_s is not None and physics_s(self._clock) < until_s
+        return is_replugging or (car is not None and car.was_kept_in_vain)
 
     def yields(self, place: ServicePlace) -> bool:
         """Return whether a place is open to any buyer, although it is reserved.
@@ -409,7 +417,8 @@ class PlaceAccess:
         return late if len(late) == 1 else []
 
     def note_pulled_in_vain(self, name: str) -> None:
-        """Do nothing. Programs of earlier releases may call this."""
+        """Let a cable that comes back soon count as kept in vain; for earlier programs."""
+        self._replugs_until_s[name] = physics_s(self._clock) + REPLUG_S
 
 
 # --- the record of a car; outlets and bays have the same, but a bay has no register of energy
