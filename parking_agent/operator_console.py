@@ -29,6 +29,7 @@ from ledger_core import (
     TanglewayError,
     UnavailableError,
     currency_in_use,
+    format_amount,
     format_money,
     format_sum,
 )
@@ -49,6 +50,7 @@ from tangleway.runtime import (
     Refunds,
     serve_operator_socket,
 )
+from tangleway.runtime.sessions.receipt_refunds import refund_receipt
 
 # --- commands and answers
 
@@ -380,6 +382,11 @@ class OperatorConsole:
         """
         if self.refunds is None:
             raise UnavailableError("the node has not answered yet: start it, or try again later")
+        if len(ids := order.who.split()) > 1:  # The receipt of a long stay.
+            typed = "" if order.amount is None else format_amount(order.amount)
+            text, facts = await refund_receipt(self.refunds, ids, typed)
+            return Reply(text=text, facts=facts)
+
         entry = await self.refunds.find(order.who)
         # Staff see the payment in cents, so they may ask for a fraction of a cent more.
         is_all = order.amount == currency_in_use().round(entry.paid)

@@ -33,6 +33,8 @@ class SiteCommand(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """The outlet, station or receipt."""
     amount: str = ""
     """A sum of money as it was typed; the site reads it in its own currency."""
+    total: int | None = None
+    """For `refund`: the sum on the receipt, if the sender has found it. [base units]"""
     hard: bool = False
     """Whether `reset` restarts the station's hardware, too."""
     by: str = ""

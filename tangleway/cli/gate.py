@@ -35,6 +35,9 @@ Reason = Annotated[
     str, Option(metavar="TEXT", help="The reason, for the site's journal; asked for if missing.")
 ]
 
+SESSION_DIGITS_MIN = 4
+"""Fewer digits are always a receipt's number, and never the start of a session's id."""
+
 verbs = typer.Typer(
     name="gate",
     rich_markup_mode=None,
@@ -113,7 +116,7 @@ def left(
 )
 def refund(
     session: Annotated[
-        str, Argument(metavar="SESSION", help="The session's id, or its first characters.")
+        str, Argument(metavar="SESSION", help="A receipt's number or id, or a session's id.")
     ],
     config: Config,
     *,
@@ -125,9 +128,11 @@ def refund(
 ) -> int:
     """Refund the payment of a session, once.
 
-    `tangleway gate show` lists the latest sessions. A refund is never more than was paid.
+    A receipt stands for all sessions of its stay. `tangleway gate show` lists the latest sessions.
+    A refund is never more than was paid.
     """
-    order: dict[str, Any] = {"verb": "refund", "who": session, "reason": _reason_or_ask(reason)}
+    who = " ".join(_sessions_named(session, config))
+    order: dict[str, Any] = {"verb": "refund", "who": who, "reason": _reason_or_ask(reason)}
     if amount is not None:
         adopt_currency(
             settings_currency(config) or _sites_currency(_send(config, {"verb": "show"}))
@@ -147,6 +152,31 @@ def show(config: Config, *, json: Json = False) -> int:
         adopt_time_zone(config)
         say(reply.text, *_status_lines(reply.facts))
     return reply.exit_code
+
+
+def _sessions_named(typed: str, config: Path) -> list[str]:
+    """Return all sessions of a receipt if a text is its number or its id; otherwise that text."""
+    # Commands that open a barrier start sooner without these modules.
+    from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
+    from tangleway.cli.site_folder import site_folder
+    from tangleway.negotiation import Service
+    from tangleway.runtime.accounts import receipt_id
+
+    try:
+        issued = find_receipt(typed, near=[config, site_folder(config) or _socket(config).parent])
+    except InputError:
+        if len(typed) < SESSION_DIGITS_MIN or not typed.isdecimal():
+            raise
+        return [typed]
+    if issued is None:
+        return [typed]
+    if issued.content.service is Service.CHARGE:
+        raise InputError(f"receipt {typed} is for a charge: use tangleway site refund")
+    name = receipt_id(typed)
+    is_session = len(name) >= SESSION_DIGITS_MIN and name != issued.content.number
+    if is_session and any(each.startswith(name) for each in issued.sessions):
+        return [typed]
+    return sessions_to_refund(issued)
 
 
 def _sites_currency(status: Reply) -> Currency:

@@ -209,6 +209,26 @@ def test_a_stay_is_paid_back_once():
     play(car("anna", 30), story=story)
 
 
+def test_a_receipt_with_two_sessions_is_paid_back_once():
+    async def story(bench):
+        await bench.until(lambda: len(bench.exits) == 2)
+        runtime, hand = bench.runtime, hand_of(bench)
+        hand.refunds = Refunds(runtime)
+        await bench.until(lambda: not runtime.journal.has_open)
+        shown = (await hand.carry_out(OperatorCommand(verb=Verb.SHOW), user=0)).facts
+        ids = [each["session"] for each in shown["paid"]]
+        amount = sum(each["paid"] for each in shown["paid"]) - 1
+        refund = OperatorCommand(verb=Verb.REFUND, who=" ".join(ids), amount=amount, reason="stuck")
+
+        codes = [(await hand.carry_out(refund, user=0)).exit_code for _ in range(2)]
+
+        entries = [await runtime.journal.session(each) for each in ids]
+        assert codes == [0, RefusedError.exit_code]
+        assert sum(Memory.decode(each.snapshot).credited for each in entries) == amount
+
+    play(car("anna", 30), car("ben", 40), story=story)
+
+
 @pytest.mark.parametrize("who", ["bay-9", "zz"])
 def test_nothing_moves_for_a_car_that_is_not_there(who):
     """A slip of the finger opens no barrier."""

@@ -214,3 +214,15 @@ async def test_a_free_charge_is_a_sale_without_a_refund(town: Town) -> None:
         assert (sale.is_free, sale.paid, sale.stay_s > 0) == (True, 0, True)
         with pytest.raises(RefusedError, match="nothing was paid"):
             await order(shop.runtime, [entry])
+
+
+async def test_no_refund_exceeds_the_sum_on_the_receipt(town: Town) -> None:
+    """A kiosk's payment may include an old debt, which is not on its visitor's receipt."""
+    async with town.playing(limit_s=10_000):
+        await charge(town, "a")
+        (entry,), before = await sales(town), town.balance("mill")
+        async with town.runtime(MILL, "charger") as runtime:
+            command = SiteCommand(verb="refund", target=entry.dialogue, total=10_000)
+            await refund(SimpleNamespace(connected=lambda: runtime), command)
+
+        assert town.balance("mill") == before - 10_000 > 0

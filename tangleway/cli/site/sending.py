@@ -20,7 +20,7 @@ Reason = Annotated[
 ]
 
 
-def ask(site: Path | None, verb: str, **fields: str | bool) -> SiteReply:
+def ask(site: Path | None, verb: str, **fields: str | int | None) -> SiteReply:
     """Send a command to a site, and return its reply.
 
     Args:
@@ -40,7 +40,9 @@ def ask(site: Path | None, verb: str, **fields: str | bool) -> SiteReply:
     return ask_site(find_site(site).socket, command)
 
 
-def act(site: Path | None, verb: str, *, reason: str, json: bool, **fields: str | bool) -> int:
+def act(
+    site: Path | None, verb: str, *, reason: str, json: bool, **fields: str | int | None
+) -> int:
     """Send a command that changes something, print what happened, and return the exit code."""
     find_site(site)  # A wrong path is reported before the reason is asked for.
     return print_reply(ask(site, verb, reason=_reason_or_ask(reason), **fields), json=json)

@@ -36,7 +36,7 @@ verbs = typer.Typer(rich_markup_mode=None)
 @verbs.command(epilog="Example: tangleway site show 7 --config charger.toml")
 def show(
     outlet: Annotated[
-        str, Argument(metavar="[OUTLET]", help="An outlet, for its past; or a receipt's number.")
+        str, Argument(metavar="[OUTLET]", help="An outlet, for its past; or a receipt's id.")
     ] = "",
     *,
     site: SitePath = None,
