@@ -90,10 +90,11 @@ class AccountTables:
         return sum(not each.document and _is_worth_a_cent(each) for each in self._on_account())
 
     def _on_account(self) -> list[Movement]:
-        members = self.members
-        return [
-            each for each in self._movements if each.sale.dialogue in members and not each.other
-        ]
+        return [each for each in self._movements if self._member_of(each) and not each.other]
+
+    def _member_of(self, each: Movement) -> str:
+        named = each.document.member if each.document else ""
+        return named or self.members.get(each.sale.dialogue, "")
 
     def sales_table(self) -> SalesTable:
         """Return a row for each movement. Its "price" is that of a kWh, an hour or a passage."""
@@ -128,7 +129,7 @@ class AccountTables:
         ]
         rows = []
         for month, of_month in _grouped(on_account, PERIODS["month"]):
-            for name, group in _grouped(of_month, lambda each: self.members[each.sale.dialogue]):
+            for name, group in _grouped(of_month, self._member_of):
                 currency = group[0].origin.currency
                 paid, refunded = _paid_and_refunded(group, currency)
                 due = _money_cell(paid - refunded, currency)

@@ -131,10 +131,11 @@ def last_folder(settings_file: Path) -> Path | None:
 def is_empty(folder: Path) -> bool:
     """Return whether a folder is missing or has no data, like one whose disk is not mounted."""
     try:
-        names = {each.name for each in folder.iterdir() if not each.name.startswith(".")}
+        names = {each.name for each in folder.iterdir()}
     except OSError as error:
         return isinstance(error, FileNotFoundError)
-    return names <= {"logs", "lost+found"}
+    has_key = any(each.endswith(".key") for each in names)
+    return not has_key and names.isdisjoint({JOURNAL, LEDGER, GENESIS, RECEIPTS, "money.toml"})
 
 
 def require_folder(folder: Path) -> None:

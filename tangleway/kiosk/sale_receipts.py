@@ -50,6 +50,13 @@ class ReceiptIssuer:
         self._name = name
         self._log = structlog.get_logger()
         self._problems: set[str] = set()
+        self._failing: dict[str, str] = {}
+        """Why the documents of a sale could not be issued at the last attempt, by its number."""
+
+    def alerts(self) -> dict[str, str]:
+        """Return the problem that keeps documents from being issued, if any, for staff."""
+        problem = next(iter(self._failing.values()), "")
+        return {"receipts": f"a receipt cannot be issued: {problem}"} if problem else {}
 
     async def run(self) -> None:
         """Warn of doubtful seller's data, and then issue documents until this is cancelled."""
@@ -81,10 +88,13 @@ class ReceiptIssuer:
         now = now.astimezone(self._records.zone if self._records else None)
         visit = self._kiosk.sales.of_visit(sale)
         try:
-            return await asyncio.to_thread(self._read_or_issue, sale, visit, now)
+            documents = await asyncio.to_thread(self._read_or_issue, sale, visit, now)
         except (TanglewayError, OSError) as error:  # Sales go on, and it is tried again.
             self._warn_once(error)
+            self._failing[sale.number] = str(error)
             return []
+        self._failing.pop(sale.number, None)
+        return documents
 
     async def proof_files(self, sale: VisitorSale) -> list[Path]:
         """Return the proofs of a sale's receipt; nothing until all of them have arrived."""
@@ -131,6 +141,9 @@ class ReceiptIssuer:
         if content.service is Service.PARK:
             content = replace(content, place=first.place)
 
+        member = (
+            last.payer.removeprefix(MEMBER_PAYER) if last.payer.startswith(MEMBER_PAYER) else ""
+        )
         cards = ", ".join(dict.fromkeys(each.bank_card for each in sales if each.bank_card))
         return SaleDocument(
             sale=last.number,
@@ -139,7 +152,8 @@ class ReceiptIssuer:
             dated=content.ended,
             site=last.quote.seller,
             payment_id=" ".join(each.payment_id for each in sales if each.payment_id),
-            card=ON_ACCOUNT if last.payer.startswith(MEMBER_PAYER) else cards,
+            card=ON_ACCOUNT if member else cards,
+            member=member,
         )
 
     def _session(self, sale: VisitorSale, dialogue: str) -> tuple[FinishedSession, int]:

@@ -85,6 +85,7 @@ class SiteStaffDesk:
 
     Args:
         otherwise: Answers the other requests. Its refusals of badges are remembered for staff.
+        alerts: Returns the problems of the kiosk's other parts.
     """
 
     def __init__(
@@ -94,9 +95,10 @@ class SiteStaffDesk:
         ids: LinkedIds,
         *,
         otherwise: Callable[[bytes, int], Awaitable[bytes]],
+        alerts: Callable[[], dict[str, str]] = dict,
     ) -> None:
         self._kiosk, self._payments, self._ids = kiosk, payments, ids
-        self._otherwise = otherwise
+        self._otherwise, self._alerts = otherwise, alerts
         self._refused: deque[tuple[str, KioskPurchase, str]] = deque(maxlen=REFUSALS_KEPT)
         """The site, the attempt, and the badge if it is unknown."""
         self._listed: dict[str, str] = {}
@@ -187,7 +189,7 @@ class SiteStaffDesk:
             purchases=tuple(sorted(purchases, key=lambda each: each.began_us)),
             unknown_badges=tuple([each for each in unknown.values() if await self._is_new(each)]),
             member_problems=tuple(self._member_problems()[:PROBLEMS_REPORTED_MAX]),
-            alerts=self._payments.alerts,
+            alerts=self._payments.alerts | self._alerts(),
         )
 
     def _purchases(self, request: AskForReport) -> Iterator[KioskPurchase]:

@@ -8,7 +8,6 @@ from tangleway.runtime import SystemClock, remove_marker
 from tangleway.runtime.accounts import (
     ReceiptBook,
     join_books,
-    new_series,
     noted_books,
     require_book,
 )
@@ -32,7 +31,7 @@ def continue_book(site: PartSettings) -> None:
     folders += [site.layout.car_park_data / "receipts"]  # The site may no longer have it.
     join_books(book, noted=noted_books(_journals(site)), folders=folders, now_us=now_us)
     if any(book.file.is_relative_to(each) for each in lost):
-        book.begin_series(new_series(now_us))
+        book.begin_series(now_us=now_us)
     for folder in lost:
         remove_marker(folder)
 

@@ -23,7 +23,6 @@ from .proved import (
 from .receipt_book import (
     BOOK_FILE as BOOK_FILE,
     ReceiptBook as ReceiptBook,
-    new_series as new_series,
     taxes_at as taxes_at,
 )
 from .rules import (

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from ledger_core import TanglewayError
 from tangleway.records import RecordSettings
-from tangleway.runtime.accounts.receipt_book import ReceiptBook, new_series
+from tangleway.runtime.accounts.receipt_book import ReceiptBook
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.journal.journal import Journal
 from tangleway.runtime.journal.reader import JournalReader
@@ -63,7 +63,7 @@ def join_books(
         if other.file.resolve() != book.file.resolve():
             book.adopt(other)
     if lost:
-        book.begin_series(new_series(now_us))
+        book.begin_series(now_us=now_us)
     for path in lost:
         remove_marker(path)
 

@@ -36,6 +36,8 @@ class SaleDocument(msgspec.Struct, frozen=True, kw_only=True):
     payment_id: str = ""
     """The provider's id of a payment by bank card."""
     card: str = ""
+    member: str = ""
+    """The member on whose bill it is; earlier releases kept that only in the kiosk's journal."""
     refunded: int = 0
     """All refunds of the sale up to this credit note; 0 for the receipt. [base units]"""
     running_number: int = 0

@@ -102,15 +102,16 @@ class _DocumentRow(_Row, table=True):
     card: str
     series: str = Field(sa_column_kwargs={"server_default": ""})
     number: int | None = None
+    member: str | None = None
 
 
 class _SeriesRow(_Row, table=True):
-    """A series after the first one. The last row is the current one."""
+    """A series after the first one. The latest is the current one."""
 
     __tablename__ = "series"
 
-    position: int = Field(primary_key=True)
-    prefix: str = Field(unique=True)
+    prefix: str = Field(primary_key=True)
+    since_us: int
 
 
 class _TaxRow(_Row, table=True):
@@ -139,7 +140,7 @@ def taxes_at(periods: TaxPeriods, at_us: int) -> tuple[TaxSettings, ...] | None:
     return begun[-1] if begun else next((taxes for _, taxes in periods), None)
 
 
-def new_series(now_us: int) -> str:
+def _new_prefix(now_us: int) -> str:
     """Return the prefix for a series, such as `R261229KQX`."""
     today = dt.datetime.fromtimestamp(now_us / US_PER_S, dt.UTC)
     return f"R{today:%y%m%d}" + "".join(secrets.choice(SERIES_LETTERS) for _ in range(3))
@@ -153,6 +154,7 @@ class ReceiptBook:
 
     def __init__(self, folder: Path) -> None:
         self.file = folder / BOOK_FILE
+        self._has_existed = False
 
     def issue(self, receipt: SaleDocument, *, refunded: int, at: dt.datetime) -> list[SaleDocument]:
         """Store what is missing of a sale's documents, and return all of them, the receipt first.
@@ -205,7 +207,7 @@ class ReceiptBook:
     def adopt(self, other: Self) -> None:
         """Copy another book's documents with their numbers, and its series, if they are new."""
         theirs = set(other._rows(_TABLE, "sale", "refunded"))
-        series = [row.prefix for row in sorted(other._rows(_SERIES, "position", "prefix"))]
+        series = other._rows(_SERIES, "prefix", "since_us")
         if not (theirs or series):
             return
         with self._transaction(may_write=True) as file:
@@ -213,13 +215,17 @@ class ReceiptBook:
             for document in other._read(_TABLE.c.running_number > 0) if missing else ():
                 if (document.sale, document.refunded) in missing:
                     _insert(file, document)
-            for prefix in series:
-                file.execute(insert(_SERIES).prefix_with("OR IGNORE").values(prefix=prefix))
+            for row in series:
+                file.execute(insert(_SERIES).prefix_with("OR IGNORE").values(row._asdict()))
 
-    def begin_series(self, prefix: str) -> None:
-        """Number all further documents from 1, after a prefix from `new_series`."""
+    def begin_series(self, *, now_us: int, prefix: str = "") -> str:
+        """Number all further documents from 1, after a prefix, by default a new one; return it."""
+        prefix = prefix or _new_prefix(now_us)
         with self._transaction(may_write=True) as file:
-            file.execute(insert(_SERIES).values(prefix=prefix))
+            latest_us = file.execute(select(func.max(_SERIES.c.since_us))).scalar() or 0
+            since_us = max(now_us, latest_us + 1)  # The clock of a new machine may be behind.
+            file.execute(insert(_SERIES).values(prefix=prefix, since_us=since_us))
+        return prefix
 
     def note_start(self, seller: RecordSettings | None, *, now_us: int) -> None:
         """Create the book if it is new, and record that a seller's taxes apply from now on."""
@@ -265,6 +271,11 @@ class ReceiptBook:
 
     @contextmanager
     def _transaction(self, *, may_write: bool = False) -> Iterator[Connection]:
+        if self._has_existed and not self.exists():  # A new one would repeat its numbers.
+            raise UnavailableError(
+                f"the book of receipts {self.file} is lost: stop the site and run tangleway restore"
+            )
+
         # Without a write-ahead log, a copy in a read-only folder can be read. Even a reader opens
         # the file for writing if it may, to roll back what a killed program has left.
         address = f"file:{quote(str(self.file.absolute()))}?mode=rw"
@@ -282,6 +293,7 @@ class ReceiptBook:
                     connection.exec_driver_sql("BEGIN IMMEDIATE")
                     _migrate(connection)
                 yield connection
+            self._has_existed = True
         except (DBAPIError, OSError, msgspec.MsgspecError) as error:
             cause = getattr(error, "orig", None) or getattr(error, "strerror", None) or error
             raise UnavailableError(
@@ -297,6 +309,7 @@ def _migrate(file: Connection) -> None:
         if _TABLE.name in tables:
             file.exec_driver_sql("ALTER TABLE document ADD series VARCHAR NOT NULL DEFAULT ''")
             file.exec_driver_sql("ALTER TABLE document ADD number INTEGER")
+            file.exec_driver_sql("ALTER TABLE document ADD member VARCHAR")
             file.exec_driver_sql("CREATE INDEX by_number ON document (series, number)")
         _Row.metadata.create_all(file)
     released = _TABLE.update().filter_by(series="", number=None)
@@ -310,7 +323,7 @@ def _select(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocume
 
 def _add(file: Connection, document: SaleDocument) -> SaleDocument:
     """Store a document with the next number of the current series."""
-    current = select(_SERIES.c.prefix).order_by(_SERIES.c.position.desc()).limit(1)
+    current = select(_SERIES.c.prefix).order_by(_SERIES.c.since_us.desc()).limit(1)
     series = file.execute(current).scalar() or ""
     highest = select(func.max(_TABLE.c.number)).where(_TABLE.c.series == series)
     number = (file.execute(highest).scalar() or 0) + 1
@@ -328,6 +341,7 @@ def _insert(file: Connection, document: SaleDocument) -> None:
         "id": content.number,
         "series": document.series,
         "number": document.running_number,
+        "member": document.member,
         "card": document.card,
         "sessions": " ".join(document.sessions),
         "dated_us": document.dated_us,
@@ -377,6 +391,7 @@ def _document_of(row: Any) -> SaleDocument:  # noqa: ANN401 (SQLAlchemy's rows h
         site=row.site,
         payment_id=row.payment_id,
         card=row.card,
+        member=getattr(row, "member", None) or "",
         refunded=row.refunded,
         running_number=number,
         series=series,

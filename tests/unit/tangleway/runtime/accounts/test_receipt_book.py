@@ -15,6 +15,7 @@ from tangleway.runtime.accounts import (
     after_refunds,
     completed_copies,
     receipt_id,
+    split_number,
 )
 from tests.support.records.sold import sold
 
@@ -93,3 +94,35 @@ def test_a_damaged_book_is_named_and_left_alone(tmp_path: Path) -> None:
     with pytest.raises(UnavailableError, match=r"cannot use the book of receipts .*issued\.db"):
         book.issue(draft("ab"), refunded=0, at=NOW)
     assert book.file.read_bytes() == damaged
+
+
+def test_a_book_that_is_lost_while_in_use_does_not_begin_again(tmp_path: Path) -> None:
+    book = ReceiptBook(tmp_path)
+    book.issue(draft("ab"), refunded=0, at=NOW)
+    book.file.unlink()
+    with pytest.raises(UnavailableError, match="tangleway restore"):
+        book.issue(draft("cd"), refunded=0, at=NOW)
+    assert not book.file.exists()
+
+
+def test_joined_books_go_on_with_the_latest_series(tmp_path: Path) -> None:
+    """The other book has the series of an earlier restore, whose numbers may be used up."""
+    book, other = ReceiptBook(tmp_path), ReceiptBook(tmp_path / "other")
+    other.begin_series(now_us=1)
+    latest = book.begin_series(now_us=2)
+    book.adopt(other)
+
+    (receipt,) = book.issue(draft("ab"), refunded=0, at=NOW)
+
+    assert receipt.number == f"{latest}-1"
+    assert split_number(f" #{receipt.number.lower()}") == (latest, 1)
+
+
+def test_a_late_receipt_has_the_rate_of_its_day(tmp_path: Path) -> None:
+    book = ReceiptBook(tmp_path)
+    for now_us, rate in ((10, "19"), (20, "19"), (30, "7")):
+        seller = RecordSettings(operator="Mill", taxes=(TaxSettings(percentage=rate),))
+        book.note_start(seller, now_us=now_us)
+
+    rates = [book.seller_at(seller, at_us).taxes[0].percentage for at_us in (5, 29, 30)]
+    assert rates == ["19", "19", "7"]
