@@ -2,36 +2,14 @@
 
 import csv
 import stat
-import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 
+from tests.integration.alert_phone import alert_phone
 from tests.integration.staffed_site import staffed_site
 from tests.support.processes.owners_business import START_KIOSK, START_SITE
 
 BADGE, STRANGER = "04A1B2C3D4E5F6", "0499AABBCCDD77"
-
-
-@pytest.fixture
-def phone():
-    """Yield the address of a server like ntfy, and the list of its posts."""
-    posts = []
-
-    class Receiver(BaseHTTPRequestHandler):
-        def do_POST(self):
-            body = self.rfile.read(int(self.headers["Content-Length"])).decode()
-            posts.append(f"{self.headers['Title']}\n{body}")
-            self.send_response(200)
-            self.end_headers()
-
-        def log_message(self, *_):
-            pass
-
-    with ThreadingHTTPServer(("127.0.0.1", 0), Receiver) as server:
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        yield f"http://127.0.0.1:{server.server_port}/secret-topic", posts
-        server.shutdown()
 
 
 def it_does_not_start(site, code):
@@ -196,9 +174,8 @@ def uptime_and_failed_starts(site):
 
 @pytest.mark.heavy
 @pytest.mark.timeout(900)
-def test_staff_get_through_an_ordinary_week(tmp_path, phone):
-    address, posts = phone
-    with staffed_site(tmp_path / "mill", notify=address) as site:
+def test_staff_get_through_an_ordinary_week(tmp_path):
+    with alert_phone() as (address, posts), staffed_site(tmp_path / "mill", notify=address) as site:
         assert stat.S_IMODE((site.folder / "data/mill.sock").stat().st_mode) == 0o600
         code = site.new_card(20)
         assert "no outlet '99'" in site.attempt("tangleway kiosk code kiosk.toml mill 99").stderr

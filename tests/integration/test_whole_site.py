@@ -123,8 +123,13 @@ def test_a_growing_site_keeps_its_sales_and_a_running_charge_its_price(owner):
     assert all(each["VAT 19 %"] for each in sales)
     owner.until_books_agree()
 
+    assert "use tangleway gate refund" in owner.attempt("site refund 2 --reason sorry").stderr
+    assert "use tangleway site refund" in owner.attempt("gate refund 1 --reason sorry").stderr
+    assert "0.01 € of" in owner.do("gate refund 2 --amount 0.01 --reason sorry")
+    owner.until_sales(5)
+
     owner.edit(r"^(\[car_park]|bays|pricing\.)", r"# \1")
-    assert len(owner.sales()) == 4
+    assert len(owner.sales()) == 5
 
 
 def test_the_site_sells_again_after_each_part_was_killed(owner):
@@ -164,7 +169,8 @@ def test_a_backup_brings_back_the_whole_site(owner, tmp_path):
     owner.start()
     assert (owner.sales(), owner.card) == (sales, card)
     owner.charge()
-    owner.do(f"site refund {sales[0]['receipt']} --reason sorry")
+    assert "no receipt has the number 99" in owner.attempt("site refund 99 --reason typo").stderr
+    assert sales[0]["receipt"] in owner.do("site refund 1 --reason sorry")
     wait_for(lambda: owner.ask("kiosk cards")["refunded"], "the refund")
     wait_for(lambda: "Credit note" in owner.do("receipt show 1"), "the credit note")
     assert "to bill" in owner.do("sessions export --by member")

@@ -67,11 +67,14 @@ class Owner:
         assert count, pattern
         file.write_text(text)
 
-    def start(self, words=("site", "run"), **options):
+    def launch(self, words=("site", "run"), **options):
         with self._log.open("w") as log:
             self.process = subprocess.Popen(
                 [COMMAND, *words], cwd=self.folder, stdout=log, stderr=log, **options
             )
+
+    def start(self, words=("site", "run"), **options):
+        self.launch(words, **options)
         self.until_said(r"is open[\s\S]*\n\n")
         self.page = re.findall(r"page +(\S+)", self.said)[0]
         self.card = next(iter(re.findall(r"card +(\S+) \(", self.said)), self.card)

@@ -58,7 +58,7 @@ async def test_a_cable_that_was_pulled_in_vain_is_remembered_for_a_while():
     trade = ChargingTrade(
         charger(), DevicePorts(clock=clock, random=random.Random(1)), account=bytes(32)
     )
-    places = trade.parts.places
+    places = trade.overview.parts.places
 
     places.note_pulled_in_vain("left")
     assert places.was_kept_in_vain("left")

@@ -118,8 +118,8 @@ class PlaceAccess:
         self._cars_at_start: dict[str, Occupancy] = {}
         self._unsaved: set[str] = set()
         self._detected_at_s: dict[str, float] = {}
-        self._replugs_until_s: dict[str, float] = {}  # See `note_pulled_in_vain`.
         """When each place's latest car came, on the clock of `physics_s`; not saved. [real s]"""
+        self._replugs_until_s: dict[str, float] = {}  # See `note_pulled_in_vain`.
         self._absent_buyers: dict[bytes, _AbsentBuyer] = {}
 
     # A sale: a car comes, its buyer is offered a place, starts there, and is served.
