@@ -5,6 +5,7 @@ from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.running_site import RunningSite
 from tangleway.basics.staff_link import KioskPurchase
 from tangleway.negotiation import Memory
+from tangleway.negotiation.exposure import running_cost
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime import PlaceState
 
@@ -55,11 +56,20 @@ def _view(
         is_closed=outlet.is_closed,
         power_w=power_w,
         energy_wh=delivered_wh(sale) if sale else 0,
-        cost=max(sale.delivered, sale.bill.total) if sale and sale.first else 0,
+        cost=cost_so_far(sale) if sale else 0,
         who=who,
         why=why.removeprefix(f"outlet {outlet.name!r}: "),
         receipt=sale.dialogue.hex()[:RECEIPT_NUMBER_DIGITS] if sale else "",
     )
+
+
+def cost_so_far(sale: Memory) -> int:
+    """Return what a running sale costs by its latest reading, without an advance. [base units]"""
+    if sale.terms is None or sale.first is None or sale.latest is None:
+        return 0
+    if sale.delivered > sale.bill.total:
+        return sale.delivered
+    return running_cost(sale.terms, sale.bill, unbilled=sale.latest.since(sale.first))
 
 
 def delivered_wh(sale: Memory) -> int:

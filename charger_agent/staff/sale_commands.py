@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from charger_agent.drivers import cable_of
 from charger_agent.staff.closures import NO_ANSWER
 from charger_agent.staff.messages import SiteCommand, SiteReply
-from charger_agent.staff.outlet_states import delivered_wh, outlet_views
+from charger_agent.staff.outlet_states import cost_so_far, delivered_wh, outlet_views
 from charger_agent.staff.running_site import RunningSite
 from charger_agent.staff.wording import kwh_text
 from ledger_core import RefusedError, TanglewayError, UnavailableError, format_sum
@@ -78,7 +78,7 @@ async def _stop_unpaid(site: RunningSite, name: str) -> bool:
 
 def _stopped_reply(site: RunningSite, name: str, sale: Memory) -> SiteReply:
     energy_wh, receipt = delivered_wh(sale), sale.dialogue.hex()[:RECEIPT_NUMBER_DIGITS]
-    cost = sale.paid - unearned(sale) if sale.ended else sale.bill.total
+    cost = sale.paid - unearned(sale) if sale.ended else cost_so_far(sale)
     text = f"outlet {name}: stopped after {kwh_text(energy_wh)} kWh, {format_sum(cost)}"
     if not sale.ended and not sale.final:
         text = f"outlet {name}: the sale is ending, but its device has not confirmed that yet"

@@ -46,7 +46,7 @@ AGENT_PROGRAMS: Mapping[str, AgentCommand] = {
     ),
     "vehicle": AgentCommand(
         "vehicle_agent.__main__",
-        "Run a vehicle: it drives, negotiates, charges and pays.",
+        "Run a real or simulated car: it pays for tolls, parking and energy.",
         "vehicle.toml",
     ),
     "till": AgentCommand(

@@ -20,7 +20,7 @@ from tangleway.cli.wallet.commands import usual_keystore
 from tangleway.dashboard import state_folder
 from tangleway.negotiation import Element, ElementKind
 from tangleway.records import Money, RecordSettings
-from tangleway.settings import Setting, doubts, load, settings_with_origins
+from tangleway.settings import Setting, doubts, load, read_table, settings_with_origins
 
 SCHEMA = "tangleway.config/1"
 """Name of the document that `config show --json` prints."""
@@ -83,6 +83,10 @@ def show(
     Variables override the file: clock.speed is TANGLEWAY_CLOCK_SPEED.
     """
     shape = settings_class(process)
+    if process == "vehicle" and "card" in read_table(config):
+        from vehicle_agent.real import CarSettings
+
+        shape = CarSettings
     if (layout := whole_site(config)) is not None:
         config = _file_of_part(layout, process)
     adopt_currency(settings_currency(config))

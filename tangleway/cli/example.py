@@ -2,6 +2,7 @@
 
 import shlex
 import shutil
+import sys
 from pathlib import Path
 from typing import Annotated, NamedTuple
 
@@ -102,6 +103,11 @@ EXAMPLES = {
         "The second terminal shows how the barrier opens.",
         folder="gates",
     ),
+    "drive": Example(
+        "car that pays a toll, parks and charges along a GPX track",
+        (),
+        "Run this command there; it takes about two minutes:\n\n  python drive.py",
+    ),
     "serial_charger": Example(
         "driver of your own, for a charger on a serial line",
         (
@@ -168,7 +174,8 @@ def example(
         if "ledger" in read_table(file):
             add_currency(file, money)
     if not found.commands:
-        say(f"{folder} has a {found.about}.", found.then)
+        then = found.then.replace("  python ", f"  {_python()} ")
+        say(f"{folder} has a {found.about}.", *then.splitlines())
         return
     say(
         f"{folder} has a {found.about}. Run these commands there, each in a terminal of its own,"
@@ -180,6 +187,13 @@ def example(
         say(f'First, in each terminal: export PATH={shlex.quote(str(program.parent))}:"$PATH"')
     say(found.then)
     say("Show earnings and problems: tangleway dashboard --config data")
+
+
+def _python() -> str:
+    """Return the command of the Python in which Tangleway is installed."""
+    usual = shutil.which("python")
+    is_usual = usual is not None and Path(usual).parent == Path(sys.executable).parent
+    return "python" if is_usual else shlex.quote(sys.executable)
 
 
 def examples_folder() -> Path:

@@ -161,11 +161,44 @@ def _seller_verb(verb: str, module: str) -> Callable[..., int]:
     return command
 
 
-def _run_vehicle(files: Files = None, *, config: Several = None, again: Again = False) -> int:
+def _run_vehicle(
+    files: Files = None,
+    *,
+    config: Several = None,
+    again: Again = False,
+    from_card: Annotated[
+        Path | None,
+        Option(metavar="CARD", help="Run nothing: write FILE, for a real car with this card."),
+    ] = None,
+    seller: Annotated[
+        list[str] | None,
+        Option(metavar="NAME", help="With --from-card: a seller that it may pay. Repeatable."),
+    ] = None,
+    plate: Annotated[str, Option(metavar="TEXT", help="With --from-card: its number plate.")] = "",
+    source: Annotated[
+        str,
+        Option(
+            metavar="NAME",
+            help="With --from-card: gpsd (default), teslamate, evcc, home_assistant or mqtt.",
+        ),
+    ] = "",
+) -> int:
+    from tangleway.cli.real_cars import are_real_cars, run_cars, write_car_file
+
+    if from_card is not None:
+        file = _single_file(files, config) if files or config else Path("car.toml")
+        write_car_file(
+            file, card=from_card, sellers=seller or (), plate=plate, source=source or "gpsd"
+        )
+        return 0
+    if seller or plate or source:
+        raise typer.BadParameter("--seller, --plate and --source need --from-card")
+
+    paths = _settings_files(files, config)
+    if are_real_cars(paths):
+        return run_cars(paths)
     options = ["--again"] if again else []
-    return _run(
-        "vehicle", AGENT_PROGRAMS["vehicle"].module, _settings_files(files, config), *options
-    )
+    return _run("vehicle", AGENT_PROGRAMS["vehicle"].module, paths, *options)
 
 
 def _run_toll_gate(

@@ -13,7 +13,7 @@ from tangleway.settings.errors import SettingsError
 _BARE_KEY = re.compile(r"[A-Za-z0-9_-]+")
 
 
-def dump(value: msgspec.Struct) -> str:
+def dump(value: msgspec.Struct | dict[str, Any]) -> str:
     """Return settings as TOML text. Reading this text gives equal settings.
 
     Args:

@@ -101,7 +101,8 @@ class RoadCamera:
     async def open(self):
         pass
 
-    close = open
+    async def close(self):
+        pass
 
     def take_plate(self):
         plate, self._lane.unread = self._lane.unread, ""

@@ -3,7 +3,6 @@
 import asyncio
 
 import pytest
-from pytest import approx
 
 from tests.cars.road import AT_M, HOUR_PRICE, KWH_PRICE, TOLL, entry_of, place, trip
 from tests.visits.virtual_time import HOUR, MINUTE, now, wait
@@ -12,7 +11,7 @@ STRANGER = "F-RE 1234"
 
 
 def price_since(entered_s):
-    return approx((now() - entered_s) / HOUR * HOUR_PRICE, abs=0.03)
+    return pytest.approx((now() - entered_s) / HOUR * HOUR_PRICE, abs=0.03)
 
 
 @trip
@@ -35,12 +34,12 @@ async def test_a_car_pays_a_toll_parks_charges_and_leaves(road):
     assert road.earned("bridge") == TOLL
     assert road.earned("square") == price_since(entered_s)
     await wait(2 * MINUTE)
-    assert road.earned("mill") == approx(energy_wh / 1000 * KWH_PRICE, abs=0.001)
+    assert road.earned("mill") == pytest.approx(energy_wh / 1000 * KWH_PRICE, abs=0.001)
     assert [each.split()[0] for each in anna.lines] == ["Paid", "Parking", "Charging"] + 2 * [
         "Paid"
     ]
     told = [float(each.split()[1]) for each in anna.lines if each.startswith("Paid")]
-    assert sum(told) == approx(anna.spent)
+    assert sum(told) == pytest.approx(anna.spent)
     assert [lane.openings for lane in road.lanes.values()] == [1, 1, 1]
     assert len([*(road.folder / "anna").glob("*.json")]) == 3
 
@@ -62,7 +61,7 @@ async def test_three_cars_behind_a_driver_without_an_agent_each_pay_once(road):
         await passing
         assert lane.openings == 3
 
-    assert [each.spent for each in cars] == 3 * [approx(TOLL + 0.03, abs=0.02)]
+    assert [each.spent for each in cars] == 3 * [pytest.approx(TOLL + 0.03, abs=0.02)]
 
 
 @trip
@@ -250,4 +249,4 @@ async def test_only_a_real_drive_ends_the_stay_of_a_car_that_has_slipped_out(roa
 
     await anna.drive_to(3_000)
     await wait(MINUTE)
-    assert 0.05 < anna.spent == approx(road.earned("square"))
+    assert 0.05 < anna.spent == pytest.approx(road.earned("square"))

@@ -1,7 +1,6 @@
 """A car finds its own cable, and pays for no other."""
 
 import pytest
-from pytest import approx
 
 from tests.cars.road import AT_M, HOUR_PRICE, KWH_PRICE, trip
 from tests.visits.virtual_time import HOUR, MINUTE, now, wait
@@ -113,7 +112,7 @@ async def test_the_agent_restarts_while_parked_and_charging(road):
     anna.unplug()
     await anna.pass_barrier("exit")
     price = (now() - entered_s) / HOUR * HOUR_PRICE + road.outlet(1).energy_wh / 1000 * KWH_PRICE
-    assert anna.spent == approx(price, abs=0.02)
+    assert anna.spent == pytest.approx(price, abs=0.02)
     assert [each.service for each in await road.town.entries("anna") if each.paid].count(
         "charge"
     ) == 1

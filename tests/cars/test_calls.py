@@ -3,7 +3,6 @@
 import math
 
 import pytest
-from pytest import approx
 
 import tangleway as tw
 from ledger_core import InputError, RefusedError
@@ -41,7 +40,7 @@ async def test_a_whole_trip_by_calls_alone(road, settings):
     stay = await through("exit", anna.agent.leave("square"))
 
     assert (charge.place, charge.energy_wh, road.outlet(1).energy_wh) == ("3", 200, 0)
-    assert toll.paid + charge.paid + stay.paid == approx(anna.spent)
+    assert toll.paid + charge.paid + stay.paid == pytest.approx(anna.spent)
     assert all(each.receipt.is_file() for each in (toll, charge, stay))
     assert not stay.is_inside
 
@@ -63,7 +62,7 @@ async def test_a_call_beside_reports_buys_nothing_twice(road):
     for _ in range(2):
         await anna.agent.charge("mill", energy="100 Wh")
         await wait(MINUTE)
-    assert road.outlet(2).energy_wh == approx(200, abs=40)
+    assert road.outlet(2).energy_wh == pytest.approx(200, abs=40)
 
 
 @trip
@@ -101,8 +100,8 @@ async def test_an_ordered_charge_goes_on_after_a_crash(road, outlet):
     await end_tasks(charging)
     await anna.restart()
     bought = await anna.agent.charge("mill", energy="500 Wh", outlet=outlet)
-    assert road.outlet(2).energy_wh == approx(500, abs=40)
-    assert bought.paid == approx(anna.spent)
+    assert road.outlet(2).energy_wh == pytest.approx(500, abs=40)
+    assert bought.paid == pytest.approx(anna.spent)
 
 
 @trip
@@ -115,7 +114,7 @@ async def test_a_cancelled_charge_ends_and_is_paid(road):
     charging.cancel()
     await wait(15)
     assert not anna.is_charging()
-    assert anna.spent == approx(road.earned("mill")) != 0
+    assert anna.spent == pytest.approx(road.earned("mill")) != 0
 
 
 @trip
@@ -125,7 +124,7 @@ async def test_offers_have_cost_and_distance_and_buy_nothing(road):
     await wait(1)
     (offer,) = await anna.agent.offers(energy="20 kWh")
     assert (offer.seller, offer.cost, offer.is_listed) == ("mill", 8, True)
-    assert offer.distance_m == approx(AT_M["mill"], abs=1)
+    assert offer.distance_m == pytest.approx(AT_M["mill"], abs=1)
     assert await anna.agent.offers(energy="20 kWh", within_m=500) == []
     assert anna.spent == 0
 

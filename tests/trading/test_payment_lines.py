@@ -3,11 +3,13 @@
 import pytest
 from structlog.testing import capture_logs
 
+from ledger_core import format_cost
 from tangleway.negotiation import Memory, Role, Service
+from tangleway.negotiation.exposure import running_cost
 from tangleway.runtime.sessions.payment_line import payment_line
 from tests.support.town.shopper import CHARGE, shopper
-from tests.support.town.shops import charger, open_shop
-from tests.support.town.town import Town
+from tests.support.town.shops import ENERGY_PRICE, charger, open_shop
+from tests.support.town.town import GRANT, Town
 
 
 async def test_both_sides_say_the_sum() -> None:
@@ -34,3 +36,19 @@ def test_small_sums_are_not_rounded_away(paid: int, told: str) -> None:
     )
     memory.paid = paid
     assert payment_line(memory, "gate") == f"paid {told} tokens for 1 passage at gate"
+
+
+async def test_a_short_charge_shows_its_bill_and_not_the_advance() -> None:
+    town = await Town.of("anna", "mill", speed=1)
+    async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
+        deal = await anna.agree(Service.CHARGE, CHARGE)
+        assert await deal.begin(2_000)
+        await town.clock.sleep(35)
+        shown, bill = running_cost(deal.terms, deal.memory.bill), deal.memory.bill
+        assert shown == pytest.approx(bill.usage.energy_wh * ENERGY_PRICE / 1_000, abs=1)
+        assert shown < bill.total
+        await deal.stop("enough")
+        memory = await deal.result()
+    spent = GRANT - town.balance("anna")
+    assert spent < memory.paid
+    assert payment_line(memory).startswith(f"paid {format_cost(spent)} for")

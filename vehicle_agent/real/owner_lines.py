@@ -53,5 +53,7 @@ class OwnerLines:
         }.get(latest.service, place)
 
         line = f"Paid {format_cost(visit.cost)} for {goods} at {latest.partner_name}"
+        if latest.issued is not None:
+            line += f" (receipt {latest.issued.number})"
         has_reason = latest.service is Service.CHARGE and latest.reason
         self.tell(f"{line}: {latest.reason}." if has_reason else f"{line}.")

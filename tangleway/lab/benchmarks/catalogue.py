@@ -32,6 +32,12 @@ def _run_site(options: Options) -> list[Result]:
     return charging_site.run(options)
 
 
+def _run_cars(options: Options) -> list[Result]:
+    from tangleway.lab.benchmarks import cars  # the same
+
+    return cars.run(options)
+
+
 CATALOGUE: dict[str, Callable[[Options], list[Result]]] = {
     "signatures": signatures.run,
     "validator": validator.run,
@@ -43,6 +49,7 @@ CATALOGUE: dict[str, Callable[[Options], list[Result]]] = {
     "restart": stored.run_restart,
     "reconnect": reconnect.run,
     "toll": toll.run,
+    "cars": _run_cars,
     "site": _run_site,
     "fairness": fairness.run,
     "channels": channels.run,

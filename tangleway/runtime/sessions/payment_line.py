@@ -16,7 +16,7 @@ def payment_line(memory: Memory, seller: str = "") -> str:
         seller: The seller's name, if it is known and is not this agent.
     """
     service = SERVICES[memory.service]
-    paid = memory.paid if memory.role is Role.BUYER else memory.paid - unearned(memory)
+    paid = memory.paid - (memory.credited if memory.role is Role.BUYER else unearned(memory))
     amount = paid if paid < CENT else (paid + CENT // 2) // CENT * CENT
     verb = "paid" if memory.role is Role.BUYER else "earned"
     got = quantity(delivered(memory), service.unit)
