@@ -3,11 +3,15 @@
 import contextlib
 
 from ledger_core import UnavailableError
+from tangleway.negotiation import Memory
 from tangleway.runtime import Runtime, search_holds_again
 from vehicle_agent.errors import OldJournalError
 
 ASK_AGAIN_S = 1.0
 """Interval between questions to a node that is offline. [real s]"""
+
+HURRIED_S = 5.0
+"""How long a car that may not wait gives the node to answer. [real s]"""
 
 
 async def check_journal(runtime: Runtime, *, again: bool, may_wait: bool) -> None:
@@ -19,14 +23,18 @@ async def check_journal(runtime: Runtime, *, again: bool, may_wait: bool) -> Non
     Args:
         again: Continue even if the journal is an old copy.
         may_wait: Whether to wait while the node is offline. If not, the check is skipped, so that a
-            car can still leave a car park.
+            car can still leave a car park. A car with an unfinished payment never waits.
 
     Raises:
         OldJournalError: Some payments are missing.
     """
     payments = runtime.wallet.payments
+    may_wait = may_wait and not await _has_unfinished_payment(runtime)
     while payments is not None:
-        with contextlib.suppress(UnavailableError):
+        with contextlib.suppress(UnavailableError, TimeoutError):
+            if not may_wait:
+                async with runtime.clock.timeout(HURRIED_S):
+                    await runtime.questions.account(runtime.key_pair.public_key)
             if await payments.are_lost():
                 if not again:
                     raise OldJournalError
@@ -36,3 +44,9 @@ async def check_journal(runtime: Runtime, *, again: bool, may_wait: bool) -> Non
         if not may_wait:
             return
         await runtime.clock.sleep(ASK_AGAIN_S)
+
+
+async def _has_unfinished_payment(runtime: Runtime) -> bool:
+    """Return whether a seller may still wait for a voucher, although the car has driven on."""
+    memories = [Memory.decode(entry.snapshot) for entry in await runtime.journal.open_dialogues()]
+    return any(memory.voucher and not memory.awaits_ledger for memory in memories)
