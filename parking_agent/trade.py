@@ -20,11 +20,12 @@ three kinds of dialogues:
   the stay's other time remains a debt.
 """
 
+from collections.abc import Iterable
 from contextlib import suppress
 
 from parking_agent.barrier_requests import BarrierRequests
 from parking_agent.barriers import simulate_arrival, simulate_departure
-from parking_agent.bays import ParkingVisit, Stay
+from parking_agent.bays import Bay, ParkingVisit, Stay
 from parking_agent.errors import PassbackError, SiteClosedError
 from parking_agent.parking_offers import WAY_OUT_S
 from parking_agent.plates import Plate
@@ -374,6 +375,11 @@ class ParkingTrade(BarrierRequests):
         """
         if visit := self._visits.get(terms.dialogue):
             visit.time.pause(self._clock.story_s())
+
+    @property
+    def queued_places(self) -> Iterable[Bay]:
+        """The bays, for which cars wait in order."""
+        return self.car_park.bays.values()
 
     async def read(self, terms: Terms) -> Reading:
         """Return the time of the stay that counts for the bill so far.

@@ -8,10 +8,12 @@ import math
 
 import msgspec
 
-from ledger_core.units import US_PER_S
+from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.buying import BOOKING_MAX_S
 from tangleway.negotiation import (
     DEARER_MAX,
+    METER_EVERY_S,
+    ElementKind,
     Instant,
     Memory,
     Needs,
@@ -23,6 +25,7 @@ from tangleway.negotiation import (
     start_fee,
     start_max,
 )
+from vehicle_agent.battery import Battery
 
 SHARE_MIN = 2
 """Divisor for the smallest acceptable offer: 2 means that an offer must cover half of the need."""
@@ -82,6 +85,27 @@ def is_dearer_than_offered(memory: Memory, *, charge_s: int = 0) -> bool:
     fair = share_of_price(terms, needed, memory.bill.usage)
     fee = start_fee(terms, reserved_s=memory.bill.usage.reserved_s)
     return memory.bill.total > DEARER_MAX * fair + start_max(terms, needed) + fee
+
+
+def next_demand_w(battery: Battery, charge: Memory, *, speed: float) -> int:
+    """Return the mean power that a battery takes until the next voucher. [W]
+
+    Only vouchers tell a site of a new demand. With the mean, a battery that takes less and less
+    needs the same time whatever the size of a slice is.
+    """
+    terms, demand_w = charge.terms, battery.demand_w
+    if terms is None or not demand_w or not terms.limits.power_w_max:
+        return demand_w
+
+    limit_w, price = terms.limits.power_w_max, terms.tariff.price(ElementKind.ENERGY)
+    half_slice_wh = 1_000 * terms.slice_amount / price / 2 if price else math.inf
+    interval_wh = min(demand_w, limit_w) * METER_EVERY_S * speed / S_PER_HOUR
+    left_wh = terms.limits.energy_wh_max - charge.bill.usage.energy_wh
+    next_wh = int(min(half_slice_wh, interval_wh, left_wh, battery.missing_wh(100)))
+    if next_wh <= 0:
+        return demand_w
+    mean_w = round(next_wh * S_PER_HOUR / battery.time_to_charge_s(next_wh, power_w_limit=limit_w))
+    return mean_w if mean_w < limit_w else demand_w
 
 
 def stay_cost_max(stay: Memory, now: Instant, *, left_s: float, speed: float) -> int | None:

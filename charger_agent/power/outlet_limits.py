@@ -43,6 +43,7 @@ from charger_agent.drivers import (
     DriverNotes,
     LimitExpiry,
     MemoryNotes,
+    cable_of,
     fail_safe_of,
     keeps_limits,
     metered_w_max,
@@ -599,7 +600,8 @@ class PowerSharing:
             is_due = (is_renewal and power_w > 0) or share.device_limit_w(now_s) > 0
         else:
             is_rise = (power_w - share.confirmed_w) * RISE_SHARE > power_w
-            is_rise |= power_w > share.confirmed_w and whole_ampere_w(self._drivers[name]) > 0
+            takes_each = whole_ampere_w(self._drivers[name]) > 0 or cable_of(self._drivers[name])
+            is_rise |= power_w > share.confirmed_w and bool(takes_each)
             is_due = is_rise and (is_renewal or share.device_limit_w(now_s) > 0)
 
         if is_renewal and power_w and not is_due and runs_alone(self._drivers[name]):

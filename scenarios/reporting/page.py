@@ -7,6 +7,7 @@ from scenarios.reporting.charts import shape
 from scenarios.reporting.figures import Figure
 from scenarios.reporting.lanes import serving_figure, struck_figure
 from scenarios.reporting.picture import Picture
+from scenarios.reporting.planning import answers, load_figures
 from scenarios.reporting.playback import SCRIPT_DIGEST, playback
 from scenarios.reporting.plots import feeder_figures, figures
 from scenarios.reporting.style import STYLE
@@ -48,12 +49,16 @@ def page_of(picture: Picture) -> str:
 
 
 def _summary(picture: Picture) -> str:
-    """Return the title, the verdict, and the most important numbers."""
+    """Return the title and the main results; a failed check comes first."""
     about = f"<p>{safe(picture.about)}</p>" if picture.about else ""
     grid_figures = (*feeder_figures(picture), *sun_figures(picture))
     grid = "".join(_figure_html(figure, look="full") for figure in grid_figures)
+    study = answers(picture)
+    if loads := "".join(map(_figure_html, load_figures(picture))):
+        study += f'<div class="plots">{loads}</div>'
+    results = study + _verdict(picture) if picture.ok else _verdict(picture) + study
     return (
-        f"<header><h1>{safe(picture.title)}</h1>{about}{_verdict(picture)}</header>"
+        f"<header><h1>{safe(picture.title)}</h1>{about}{results}</header>"
         f"{sentences(picture)}{_skipped_steps(picture)}{playback(picture)}{grid}"
         f"{earnings_table(picture)}{_receipt_help(picture)}"
     )
@@ -104,6 +109,8 @@ def _verdict(picture: Picture) -> str:
     details = "".join(
         f"<br><code>{safe(finding.name)}</code> {safe(finding.detail)}" for finding in broken
     )
+    if picture.steps and not broken:
+        details = "<br>They concern payments and safety, not how well the cars were served."
     return f'<div class="verdict {"bad" if broken else "good"}"><b>{result}</b>{details}</div>'
 
 

@@ -69,15 +69,16 @@ def _has_flawless_outlets(site: Any) -> bool:  # noqa: ANN401 (its class is made
 
 def _tuned(site: Any, story: Story) -> Any:  # noqa: ANN401 (its class is made at run time)
     """Return a charging site with steady power, long limits and large slices."""
-    options = {"ripple": 0.0} | site.drivers.get(SIMULATED, {})
-    site = structs.replace(site, drivers=site.drivers | {SIMULATED: options})
-    if site.limit_valid_s is None and site.operator is None and site.booking is None:
-        site = structs.replace(site, limit_valid_s=float(S_PER_DAY))
-
     vehicles: tuple[Any, ...] = story.vehicle
     purses = [vehicle.purse for vehicle in vehicles]
-    is_refused = any(purse.start_percent < START_PERCENT for purse in purses)
-    if site.slice_wh or site.slice_amount or is_refused:
-        return site
-    loss_max = min((purse.daily_loss_max for purse in purses), default=0)
-    return structs.replace(site, slice_amount=loss_max // SLICES_IN_LOSS_LIMIT)
+    is_accepted = all(purse.start_percent >= START_PERCENT for purse in purses)
+    if is_accepted and not site.slice_wh and not site.slice_amount:
+        loss_max = min((purse.daily_loss_max for purse in purses), default=0)
+        site = structs.replace(site, slice_amount=loss_max // SLICES_IN_LOSS_LIMIT)
+
+    options = {"ripple": 0.0}
+    if is_accepted and not (site.limit_valid_s or site.operator or site.booking):
+        site = structs.replace(site, limit_valid_s=float(S_PER_DAY))
+        options["shortest_limit_s"] = S_PER_DAY / STUDY_SPEED
+    drivers = site.drivers | {SIMULATED: options | site.drivers.get(SIMULATED, {})}
+    return structs.replace(site, drivers=drivers)

@@ -184,13 +184,14 @@ class TroubleTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
 class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A simulated town with its agents, in one TOML file.
 
-    Times count from the beginning of the story. `depart_s`, `by_s` and `at_s` may also be a time of
-    day, such as `"07:30"`, which means its next occurrence after the departure before it.
+    Times count from the beginning of the story. `depart_s`, `by_s`, `leaves_s` and `at_s` may also
+    be a time of day, such as `"07:30"`: its next occurrence after the departure before it.
 
     What a driver decides counts in story time, while the network's delays and timeouts are real. At
     a `speed` of 600, a second of them is ten minutes of the story, and a search for a seller that
     is offline takes a day. Above that speed, payments no longer keep up with small slices: raise
-    the chargers' `slice_wh`.
+    the chargers' `slice_wh`. None of this affects the simulation of a story without faults, cheats,
+    sensors and feeders, which gives the same result at every speed.
 
     Raises:
         ValueError: The time of day is invalid.

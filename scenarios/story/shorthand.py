@@ -3,8 +3,6 @@
 Anything that is not such a form stays as it is, so that the checks of the format can name it.
 """
 
-import datetime as dt
-import re
 from collections.abc import Iterator
 from contextlib import suppress
 from copy import deepcopy
@@ -13,13 +11,12 @@ from typing import Any
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 from scenarios.story.document import BEGINS_AT, S_PER_DAY
 from tangleway.settings import UNITS, quantity
+from tangleway.settings.computed import day_s
 
 Table = dict[str, Any]
 
 OUTLETS_MAX = 256
 """The largest number that `outlets` may be: as many as a charging site can have."""
-
-_TIME_OF_DAY = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)")
 
 
 def spelled_out(story: Table) -> Table:
@@ -32,7 +29,7 @@ def spelled_out(story: Table) -> Table:
         _spell_variety(vehicle)
 
     itineraries = [[*_tables(vehicle, "itinerary")] for vehicle in _tables(story, "vehicle")]
-    begins_s = _day_s(story["begins_at"]) if "begins_at" in story else _first_start_s(itineraries)
+    begins_s = day_s(story["begins_at"]) if "begins_at" in story else _first_start_s(itineraries)
     if begins_s is None:
         return story
     story["begins_at"] = f"{begins_s // S_PER_HOUR:02}:{begins_s % S_PER_HOUR // S_PER_MINUTE:02}"
@@ -48,20 +45,11 @@ def _tables(table: Table, key: str) -> Iterator[Table]:
     return (each for each in (found if isinstance(found, list) else ()) if isinstance(each, dict))
 
 
-def _day_s(value: object) -> int | None:
-    """Return a time of day in seconds since midnight; None if the value is something else."""
-    if isinstance(value, dt.time):
-        value = f"{value:%H:%M}"
-    if not isinstance(value, str) or not (found := _TIME_OF_DAY.fullmatch(value.strip())):
-        return None
-    return int(found[1]) * S_PER_HOUR + int(found[2]) * S_PER_MINUTE
-
-
 def _first_start_s(itineraries: list[list[Table]]) -> int | None:
     """Return when a story without `begins_at` begins: as usual, or with an earlier departure."""
-    starts_s = [_day_s(BEGINS_AT)]
+    starts_s = [day_s(BEGINS_AT)]
     for steps in itineraries:
-        departures_s = (_day_s(step.get("depart_s")) for step in steps)
+        departures_s = (day_s(step.get("depart_s")) for step in steps)
         starts_s.append(next((each for each in departures_s if each is not None), None))
     return min(each for each in starts_s if each is not None)
 
@@ -70,9 +58,9 @@ def _count_from_beginning(steps: list[Table], begins_s: int) -> None:
     """Replace each time of day by its first occurrence after the latest departure or order."""
     earliest_s = 0
     for step in steps:
-        for key in ("depart_s", "at_s", "by_s"):
-            if (day_s := _day_s(step.get(key))) is not None:
-                step[key] = earliest_s + (day_s - begins_s - earliest_s) % S_PER_DAY
+        for key in ("depart_s", "at_s", "by_s", "leaves_s"):
+            if (at_s := day_s(step.get(key))) is not None:
+                step[key] = earliest_s + (at_s - begins_s - earliest_s) % S_PER_DAY
                 earliest_s = earliest_s if key == "by_s" else step[key]
 
 

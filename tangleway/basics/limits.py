@@ -326,6 +326,15 @@ UNFUNDED_BUYERS = _row(
     why="Each causes questions to the node.",
     beyond="The busiest connection loses its oldest one. In a crowd, new ones are refused.",
 )
+WAITING_CARS = _row(
+    "seller",
+    1_000,
+    "{count} cars on the waiting list for outlets or bays",
+    whom="all",
+    counted="for ten minutes from a car's latest request",
+    why="Each takes memory, and a silent one delays the cars behind it by two seconds.",
+    beyond="Further cars are not called, but get any place that is free when they ask.",
+)
 WAITING_CANCELLATIONS = _row(
     "seller",
     100,

@@ -1,4 +1,4 @@
-"""Users' own functions, which settings name as `module:name`: prices and bidding policies."""
+"""Users' own functions, which settings name as `module:name`: prices, bids, steps, ranks."""
 
 import importlib
 import itertools
@@ -45,6 +45,17 @@ def import_named(name: str) -> object:
         ) from error
     except Exception as error:
         raise InputError(f"{name!r} cannot be loaded ({error!r}): correct its module") from error
+
+
+def import_function(name: str) -> Callable[..., object]:
+    """Return the function called `module:name`.
+
+    Raises:
+        InputError: It cannot be loaded, or is no function.
+    """
+    if ":" not in name or not callable(function := import_named(name)):
+        raise InputError(f"{name!r} is no function: name one as module:function")
+    return function
 
 
 def look_for_module(name: str, folders: Iterable[Path]) -> None:

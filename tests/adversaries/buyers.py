@@ -24,7 +24,7 @@ from vehicle_agent.budget import Expenses
 from vehicle_agent.needs import Charge, Drive, Leave, Park
 from vehicle_agent.progress import NOTE, Progress
 from vehicle_agent.released_notes import OWED_STAY_NOTE, OwedStay
-from vehicle_agent.trip import ENOUGH_PERCENT
+from vehicle_agent.tries import ENOUGH_PERCENT
 
 PRICE = 400
 """What a kilowatt-hour costs at an honest charger. [base units/kWh]"""

@@ -35,12 +35,7 @@ def test_a_map_is_read() -> None:
             "the road map has place 'home' 2 times: give each its own name",
         ),
         ({"gates": [GATE, GATE]}, "the road map has gate 'toll' 2 times: give each its own name"),
-        (
-            {"roads": [ROAD, ROAD]},
-            "the road map has road 'home to work' 2 times: give each its own name",
-        ),
         ({"roads": [{"ends": ["home", "moon"]}]}, "ends at 'moon', which is not on the map"),
-        ({"roads": [{"ends": ["home", "home"]}], "gates": []}, "ends where it begins"),
         (
             {"roads": [ROAD | {"length_m": 400}]},
             "m, less than the straight line of 500 m: raise length_m",

@@ -1,0 +1,93 @@
+"""A site's own rule for which cars get their power first: the function in `sharing`."""
+
+import math
+from collections.abc import Iterable
+from dataclasses import dataclass
+from typing import SupportsFloat
+
+from structlog.typing import FilteringBoundLogger
+
+from charger_agent.visit import ChargingVisit
+from ledger_core import InputError
+from tangleway.basics.own_code import import_function, report_failure
+
+RANK_AGAIN_S = 300.0
+"""How long ranks hold while the same cars charge. A rule may depend on the delivered energy, and
+must not switch cars on and off with each reading. [story s]"""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChargingCar:
+    """What a sharing function knows of a car."""
+
+    outlet: str
+    plugged_in_s: float
+    """How long ago the car's sale began. [story s]"""
+    leaves_in_s: float
+    """When the car leaves or should be ready; infinite if it has not said so. [story s]"""
+    wanted_wh: int
+    delivered_wh: int
+    missing_wh: int
+    power_w_max: int
+    """The most that both car and outlet take now. [W]"""
+
+
+class OwnRanks:
+    """Ranks the cars of a site by the function `name`.
+
+    Raises:
+        InputError: There is no such function.
+    """
+
+    def __init__(self, name: str, log: FilteringBoundLogger) -> None:
+        try:
+            self._function = import_function(name)
+        except InputError as error:
+            raise InputError(f"sharing: {error}") from error
+        self._log = log
+        self._last_error = ""
+        self._ranks: dict[str, int] = {}
+        self._sales: set[bytes] = set()
+        self.until_s = -math.inf
+        """When the function is asked again, even for the same cars. [story s]"""
+
+    def of(self, visits: Iterable[ChargingVisit], now_s: float) -> dict[str, int]:
+        """Return the rank of each outlet that asks for power; equal ones if the function fails."""
+        asking = [visit for visit in visits if visit.demand_w]
+        sales = {visit.terms.dialogue for visit in asking}
+        if sales != self._sales or now_s >= self.until_s:
+            self._sales, self.until_s = sales, now_s + RANK_AGAIN_S
+            self._ranks = self._ask([_car_of(visit, now_s) for visit in asking])
+        return self._ranks
+
+    def _ask(self, cars: list[ChargingCar]) -> dict[str, int]:
+        try:
+            keys = {car.outlet: _sort_key(self._function(car)) for car in cars}
+        except Exception as error:  # noqa: BLE001 (others wrote the function)
+            failure = str(report_failure("the sharing function", error))
+            if failure != self._last_error:
+                self._last_error = failure
+                self._log.error("cars share the power equally", reason=failure)
+            return {car.outlet: 0 for car in cars}
+        ranks = {key: rank for rank, key in enumerate(sorted(set(keys.values())))}
+        return {outlet: ranks[key] for outlet, key in keys.items()}
+
+
+def _car_of(visit: ChargingVisit, now_s: float) -> ChargingCar:
+    return ChargingCar(
+        outlet=visit.outlet.name,
+        plugged_in_s=now_s - visit.began_at_s,
+        leaves_in_s=visit.leaves_at_s - now_s,
+        wanted_wh=visit.agreed_wh,
+        delivered_wh=visit.meter.delivered_wh,
+        missing_wh=max(0, visit.agreed_wh - visit.meter.delivered_wh),
+        power_w_max=min(visit.demand_w, visit.outlet.power_w_max),
+    )
+
+
+def _sort_key(answer: object) -> tuple[float, ...]:
+    parts = answer if isinstance(answer, tuple) else (answer,)
+    key = tuple(float(each) if isinstance(each, SupportsFloat) else math.nan for each in parts)
+    if any(map(math.isnan, key)):
+        raise TypeError(f"a rank must be a number or a tuple of numbers, not {answer!r}")
+    return key

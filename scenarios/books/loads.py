@@ -1,0 +1,15 @@
+"""What a charging site has drawn, by quarter hours."""
+
+import msgspec
+
+QUARTER_S = 900
+
+
+class QuarterLoad(msgspec.Struct, frozen=True, array_like=True):
+    """One quarter hour at a site."""
+
+    quarter: int
+    """Its number, from the story's first midnight."""
+    energy_wh: int
+    limit_w: int
+    """What the site might draw: the higher of the limits at its start and its end. [W]"""

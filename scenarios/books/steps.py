@@ -1,0 +1,59 @@
+"""The steps that vehicles have taken, collected from their reports."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+
+
+class TakenStep(msgspec.Struct, kw_only=True):
+    """One step of one vehicle. Times count from the story's first midnight. [story s]"""
+
+    vehicle: str
+    step: int
+    kind: str
+    began_s: float
+    depart_s: float = 0.0
+    by_s: float | None = None
+    wanted_wh: int = 0
+    placed_s: float | None = None
+    """When the vehicle was given the outlet or bay that it has used, or else gave up."""
+    ended_s: float | None = None
+    place: str = ""
+    charge_percent: float = 0.0
+    reason: str = ""
+    """Why the vehicle gave up, if it did."""
+    dialogues: list[str] = []
+
+    @property
+    def wait_s(self) -> float:
+        """How long the vehicle waited for an outlet or a bay."""
+        is_queued = self.kind in {"charge", "park"}
+        return max(0.0, (self.placed_s or 0) - self.began_s) if is_queued else 0.0
+
+
+class StepLog:
+    """The steps of all vehicles."""
+
+    def __init__(self) -> None:
+        self._steps: dict[tuple[str, int], TakenStep] = {}
+        self._current: dict[str, tuple[str, int]] = {}
+        self._dialogues: set[str] = set()
+
+    @property
+    def steps(self) -> tuple[TakenStep, ...]:
+        """All steps, by vehicle and number."""
+        return tuple(self._steps[key] for key in sorted(self._steps))
+
+    def add_report(self, agent: str, news: Mapping[str, Any]) -> None:
+        """Process an agent's telemetry. A step that goes on after a crash keeps its beginning."""
+        if plan := news.get("step_began"):
+            self._current[agent] = (agent, plan["step"])
+            self._steps.setdefault(self._current[agent], TakenStep(vehicle=agent, **plan))
+        if (key := self._current.get(agent)) is None:
+            return
+        if result := news.get("step_ended"):
+            self._steps[key] = msgspec.structs.replace(self._steps[key], **result)
+        elif (dialogue := news.get("dialogue")) and dialogue not in self._dialogues:
+            self._dialogues.add(dialogue)
+            self._steps[key].dialogues.append(dialogue)

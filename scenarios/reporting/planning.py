@@ -1,0 +1,107 @@
+"""What a planner asks of a simulation first: load against limit, waits, and missing energy."""
+
+from collections.abc import Iterator
+from statistics import mean
+
+from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
+from scenarios.books.loads import QUARTER_S, QuarterLoad
+from scenarios.reporting.figures import Figure, chart_over_time, seconds
+from scenarios.reporting.picture import Picture
+from scenarios.reporting.plots import W_PER_KW
+from scenarios.reporting.rows import MISSING_WH, WH_PER_KWH, Row, step_rows
+from scenarios.reporting.words import safe
+from tangleway.dashboard.headless import count
+
+SITES_MAX = 6
+"""The most sites that get a chart: those nearest to their limits."""
+
+
+def answers(picture: Picture) -> str:
+    """Return a line of HTML for each question that the story has."""
+    rows = step_rows(picture)
+    lines = {
+        "Load": _load_text(picture),
+        "Waits": _waits_text([row for row in rows if row["kind"] in {"charge", "park"}]),
+        "Missing energy": _energy_text([row for row in rows if row["kind"] == "charge"]),
+    }
+    return "".join(f"<p><b>{name}:</b> {text}</p>" for name, text in lines.items() if text)
+
+
+def load_figures(picture: Picture) -> Iterator[Figure]:
+    """Yield a chart of load and limit for each of the busiest sites."""
+    midnight_s, last_s = seconds(picture, picture.story_us), seconds(picture, picture.until_us)
+
+    def x(quarter: int) -> float:
+        return min(last_s, max(0.0, midnight_s + quarter * QUARTER_S / picture.speed))
+
+    for name in _busiest_sites(picture)[:SITES_MAX]:
+        loads = picture.loads[name]
+        shown = [each for each in loads if x(each.quarter) < x(each.quarter + 1)] or loads
+        lines = {
+            "capacity": [(x(each.quarter), _kw(each)) for each in shown],
+            "limit": [(x(each.quarter), each.limit_w / W_PER_KW) for each in shown],
+        }
+        highest_kw = max(kw for line in lines.values() for _, kw in line)
+        chart = chart_over_time("Load and limit", picture, highest_kw * 1.05)
+        for look, line in lines.items():
+            chart.steps([*line, (last_s, line[-1][1])], look=look, filled=look == "capacity")
+        yield Figure(
+            f"Load and limit of {name} [kW]",
+            f"Means of quarter hours, by the meters: at most {max(map(_kw, loads)):,.1f} kW.",
+            chart.svg(),
+            (("limit", "limit"), ("capacity", "load")),
+        )
+
+
+def _kw(load: QuarterLoad) -> float:
+    return load.energy_wh * S_PER_HOUR / QUARTER_S / W_PER_KW
+
+
+def _share_of_limit(load: QuarterLoad) -> float:
+    return _kw(load) * W_PER_KW / max(1, load.limit_w)
+
+
+def _busiest_sites(picture: Picture) -> list[str]:
+    peaks = {
+        name: max(map(_share_of_limit, loads)) for name, loads in picture.loads.items() if loads
+    }
+    return sorted((name for name in peaks if peaks[name]), key=lambda name: -peaks[name])
+
+
+def _load_text(picture: Picture) -> str:
+    if not (sites := _busiest_sites(picture)):
+        return ""
+    peak = max(picture.loads[sites[0]], key=_share_of_limit)
+    among = f", the nearest to its limit of {len(sites):,} sites in use" if sites[1:] else ""
+    return (
+        f"up to {_kw(peak):,.1f} of {peak.limit_w / W_PER_KW:,.1f} kW at {safe(sites[0])}{among}."
+    )
+
+
+def _waits_text(visits: list[Row]) -> str:
+    if not visits:
+        return ""
+    minutes = [row["wait_h"] * S_PER_HOUR / S_PER_MINUTE for row in visits]
+    if not (waited := sum(each >= 1 for each in minutes)):
+        return "no car waited for an outlet or a bay."
+    return (
+        f"{waited:,} of {count(len(visits), 'visit')} began with a wait. The mean of all is"
+        f" {mean(minutes):,.0f} min, the longest {max(minutes):,.0f} min."
+    )
+
+
+def _energy_text(charges: list[Row]) -> str:
+    if not charges:
+        return ""
+    wanted_kwh = sum(row["wanted_kwh"] for row in charges)
+    missing_kwh = [row["wanted_kwh"] - row["kwh"] for row in charges]
+    text = f"none of {wanted_kwh:,.1f} kWh."
+    if short := sum(each * WH_PER_KWH > MISSING_WH for each in missing_kwh):
+        text = (
+            f"{sum(missing_kwh):,.1f} of {wanted_kwh:,.1f} kWh; {short:,} of"
+            f" {count(len(charges), 'charge')} ended short."
+        )
+    late = sum(row["late"] for row in charges)
+    return (
+        f"{text} {count(late, 'charge')} {'was' if late == 1 else 'were'} late." if late else text
+    )

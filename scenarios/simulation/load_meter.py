@@ -1,0 +1,45 @@
+"""Reads the meters of a simulation's charging sites at the end of each quarter hour."""
+
+from collections.abc import Iterable
+
+from charger_agent import ChargerSettings
+from charger_agent.agent import ChargerAgent
+from scenarios.books.loads import QUARTER_S, QuarterLoad
+from scenarios.simulation.agent_process import AgentProcess
+from scenarios.simulation.site_devices import SiteDevices
+from tangleway.runtime import Clock
+
+
+class LoadMeter:
+    """The load and the limit of each site whose outlets are all simulated."""
+
+    def __init__(
+        self, processes: Iterable[AgentProcess], devices: SiteDevices, clock: Clock
+    ) -> None:
+        self._devices = devices
+        self._clock = clock
+        # Each site's energy [Wh] and limit [W] at the latest reading.
+        self._latest = {
+            site: (0, site.settings.site_power_w)
+            for site in processes
+            if isinstance(site.settings, ChargerSettings)
+            and all(outlet.driver == "simulated" for outlet in site.settings.outlets)
+        }
+        self._quarter = int(clock.story_s() // QUARTER_S)
+        self.loads: dict[str, list[QuarterLoad]] = {site.name: [] for site in self._latest}
+
+    async def run(self) -> None:
+        """Read the meters until cancelled."""
+        while self._latest:
+            await self._clock.sleep_story((self._quarter + 1) * QUARTER_S - self._clock.story_s())
+            self.end_quarter()
+
+    def end_quarter(self) -> None:
+        """Record the energy since the latest reading."""
+        for site, (before_wh, before_w) in self._latest.items():
+            agent, energy_wh = site.running_agent, self._devices.delivered_wh(site.name)
+            limit_w = agent.capacity.power_w() if isinstance(agent, ChargerAgent) else before_w
+            load = QuarterLoad(self._quarter, energy_wh - before_wh, max(limit_w, before_w))
+            self.loads[site.name].append(load)
+            self._latest[site] = (energy_wh, limit_w)
+        self._quarter += 1

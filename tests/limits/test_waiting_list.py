@@ -1,0 +1,48 @@
+"""The waiting list is bounded, and delays only the cars that are on it."""
+
+import msgspec
+
+from tangleway.basics.limits import WAITING_CARS
+from tangleway.negotiation import Cancel, CarDetails
+from tangleway.runtime.sessions import waiting_list
+from tests.limits.repeating import key, repeated
+from tests.limits.strangers import CALL, OUTLETS, charges, lower, street
+from tests.support.town.shops import charger
+from tests.support.town.town import key_of
+
+QUEUES = msgspec.structs.replace(CALL, car=CarDetails(queues=True))
+SITE = charger(outlets=OUTLETS[:1])
+
+
+async def free_outlet_behind(town, strangers, numbers):
+    """Let silent cars join the list of a full site, whose outlet then becomes free."""
+    first = await strangers.offered(key_of("ben"), CALL)
+    await first.accept()
+    for number in numbers:
+        assert (await strangers.offered(key(number), QUEUES)).offer is None
+    await first.send(Cancel(reason="not now"))
+    await town.clock.sleep(0.5)
+
+
+@repeated(WAITING_CARS, short=20)
+async def test_a_full_list_keeps_no_other_buyer_away(town, monkeypatch, flood):
+    lower(monkeypatch, waiting_list, "WAITING_CARS", 10)
+    async with street(town, SITE) as (shop, anna, strangers):
+        await free_outlet_behind(town, strangers, flood.owners())
+        assert len(shop.desk._offers.waiting_list) == min(10, flood.keys)
+        assert await charges(anna)
+
+
+async def test_a_silent_car_keeps_an_outlet_only_for_its_turn(town):
+    async with street(town, SITE) as (_, _, strangers):
+        await free_outlet_behind(town, strangers, [1])
+        assert (await strangers.offered(key(2), QUEUES)).offer is None
+        await town.clock.sleep(waiting_list.CALL_S + 0.5)
+        assert (await strangers.offered(key(2), QUEUES)).offer is not None
+
+
+async def test_a_cable_gets_its_outlet_although_others_wait(town):
+    async with street(town, SITE) as (shop, _, strangers):
+        await free_outlet_behind(town, strangers, [1])
+        await shop.trade._places.see(shop.trade.site.outlets["a"], has_car=True)
+        assert (await strangers.offered(key(2), QUEUES)).offer.terms.place == "a"

@@ -1,0 +1,116 @@
+"""An itinerary that is a user's function: it gets the car's state, and returns the next step."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from random import Random
+
+import msgspec
+
+from ledger_core import InputError
+from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE
+from tangleway.basics.own_code import import_function, report_failure
+from tangleway.runtime import Clock
+from tangleway.settings import from_table
+from tangleway.settings.computed import day_s, plain_values
+from vehicle_agent.car import Car
+from vehicle_agent.needs import TIME_KEYS, Drive, Step, delayed
+from vehicle_agent.settings import VehicleSettings
+
+AFTER_FAILURE_S = 60.0
+"""Pause after a step that was given up, because the function may well choose it again. [story s]"""
+
+INSTANT_STEPS_MAX = 100
+"""A function that chooses more steps than this within a second has an endless loop."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CarState:
+    """What an itinerary function knows of its car."""
+
+    name: str
+    step: int
+    """Number of the step that is to be chosen, from 0."""
+    hour: float
+    """The time, from the story's first midnight. [story h]"""
+    time_s: float
+    """The time as numbers in steps count it: from the car's start. [story s]"""
+    place: str
+    charge_percent: float
+    energy_wh: int
+    """The energy in the battery. [Wh]"""
+    skipped: str
+    """Why the car gave up its previous step; empty if it did not."""
+    random: Random
+    """Random numbers that follow the story's seed."""
+
+
+class _Answer(msgspec.Struct, frozen=True, kw_only=True):
+    itinerary: tuple[Step, ...]
+
+
+class OwnItinerary:
+    """Asks the function `name` for the steps of one car."""
+
+    def __init__(self, name: str, settings: VehicleSettings, *, car: Car, clock: Clock) -> None:
+        self._function = import_function(name)
+        self._settings = settings
+        self._car = car
+        self._clock = clock
+        self._second_began = (0, clock.story_s())  # At which step, and when.
+
+    async def next_step(self, index: int, *, skipped: str) -> Step | None:
+        """Return the car's next step; None if it is done.
+
+        Raises:
+            OwnFunctionError: The function has failed, or has returned no step.
+        """
+        if skipped:
+            await self._clock.sleep_story(AFTER_FAILURE_S)
+        settings, car, now_s = self._settings, self._car, round(self._clock.story_s(), 3)
+        state = CarState(
+            name=settings.name,
+            step=index,
+            hour=now_s / S_PER_HOUR,
+            time_s=max(0.0, now_s - settings.starts_s),
+            place=car.place,
+            charge_percent=car.battery.percent,
+            energy_wh=car.battery.energy_wh,
+            skipped=skipped,
+            random=Random(f"{settings.seed}/{settings.name}/{index}"),  # noqa: S311 (no secret)
+        )
+        try:
+            self._check_time_passes(index, now_s)
+            answer = self._function(state)
+            return None if answer is None else self._as_step(answer, state)
+        except Exception as error:
+            raise report_failure(f"the itinerary of {settings.name}", error) from error
+
+    def _check_time_passes(self, index: int, now_s: float) -> None:
+        first, began_s = self._second_began
+        if now_s >= began_s + 1 or not first:
+            self._second_began = (index, now_s)
+        elif index - first > INSTANT_STEPS_MAX:
+            raise InputError(
+                f"the itinerary of {self._settings.name} has returned {INSTANT_STEPS_MAX} steps"
+                " that take no time: give a drive a later depart_s to wait, or return None to end"
+            )
+
+    def _as_step(self, answer: object, state: CarState) -> Step:
+        """Read a step as in a story. A time of day is its next occurrence, from this minute on."""
+        if not isinstance(answer, Mapping):
+            raise TypeError(
+                f'an itinerary returned {answer!r}: return a step such as {{"step": "drive", "to":'
+                ' "mill"}, or None'
+            )
+        table, starts_s = plain_values(answer), self._settings.starts_s
+        minute_s = (starts_s + state.time_s) // S_PER_MINUTE * S_PER_MINUTE
+        for key in TIME_KEYS:
+            if (at_s := day_s(table.get(key))) is not None:
+                table[key] = max(0.0, minute_s + (at_s - minute_s) % S_PER_DAY - starts_s)
+
+        where = Path(f"step {state.step + 1} of {state.name}")
+        [step] = from_table({"itinerary": [table]}, _Answer, path=where, environment={}).itinerary
+        if isinstance(step, Drive):
+            self._car.roads.position_m(step.to)  # An unknown place is the function's mistake.
+        return delayed(step, starts_s)
