@@ -37,6 +37,8 @@ PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
     "site.processor_s": RatioLimit(3, "at most"),
     "site.syncs": RatioLimit(1, "at most"),
     "site.written_mb": RatioLimit(4, "at most"),
+    "study.day_s": RatioLimit(2, "at most"),
+    "study.large_s": RatioLimit(12, "at most"),
 }
 """The limit of each promised result, or its limits by vector instructions."""
 
@@ -68,6 +70,9 @@ MEANINGS: Mapping[str, str] = {
     "site.syncs": "the same: syncs",
     "site.written_mb": "the same: written to disk, with its kiosk",
     "site.large_s": "a site with 250 charging cars, for each car and hour: processor time",
+    "study.day_s": "a simulated day of 100 cars: processor time",
+    "study.large_s": "the same with 1,000 cars",
+    "study.large_mb": "the same: resident memory",
     "channels.five_p99_ms": "data channel: 5,000 messages/s to 5 readers, p99",
     "channels.many_p99_ms": "100 messages/s to 200 readers, of which 20 decode at once, p99",
     "growth.rate_ratio": "rate at 5 million records ÷ at 100,000",

@@ -13,6 +13,7 @@ from tangleway.lab.benchmarks import (
     reconnect,
     signatures,
     stored,
+    study,
     toll,
     validator,
 )
@@ -51,6 +52,7 @@ CATALOGUE: dict[str, Callable[[Options], list[Result]]] = {
     "toll": toll.run,
     "cars": _run_cars,
     "site": _run_site,
+    "study": study.run,
     "fairness": fairness.run,
     "channels": channels.run,
     "dashboard": dashboard.run,

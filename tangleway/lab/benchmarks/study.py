@@ -1,0 +1,72 @@
+"""The benchmark of a study: the processor time of a simulated day at workplaces.
+
+The reference is ACN-Sim, which shares power but neither negotiates nor pays. It is measured if
+`acnportal` is installed here, or for the Python that `ACN_PYTHON` names.
+"""
+
+import json
+import math
+import os
+import subprocess
+import sys
+from importlib.util import find_spec
+
+from ledger_core import CheckFailedError, UnavailableError
+from tangleway.lab.benchmarks import workplace_day
+from tangleway.lab.benchmarks.options import Options
+from tangleway.lab.benchmarks.report import Result, summarize
+
+CARS, CARS_QUICK = 100, 3
+LARGER = 10
+"""The large town has so many times the cars."""
+
+DAY_TIMEOUT_S = 3_600
+"""Time limit of one simulation, even on a busy machine. [s]"""
+
+
+def run(options: Options) -> list[Result]:
+    """Simulate a small and a large town, each in a process of its own.
+
+    Returns:
+        ``study.day_s``, ``study.large_s`` and ``study.large_mb``.
+    """
+    cars = CARS_QUICK if options.is_quick else CARS
+    acn_python = os.environ.get("ACN_PYTHON") or (sys.executable if find_spec("acnportal") else "")
+    day_s, acn_s, large = [], [], []
+    for done in range(options.runs):
+        options.progress(done, options.runs, f"simulating {cars:,} and {LARGER * cars:,} cars")
+        day_s.append(_cost(sys.executable, "tangleway", cars)["processor_s"])
+        if acn_python:
+            acn_s.append(_cost(acn_python, "acn", cars)["processor_s"])
+        large.append(_cost(sys.executable, "tangleway", LARGER * cars))
+
+    options.progress(options.runs, options.runs, "done")
+    acn, small = "ACN-Sim, steps of a minute" if acn_s else None, f"{cars} cars, same runs"
+    large_s = [each["processor_s"] for each in large]
+    return [
+        summarize("study.day_s", day_s, unit="s", peer_name=acn, peer_figures=acn_s),
+        summarize("study.large_s", large_s, unit="s", peer_name=small, peer_figures=day_s),
+        summarize("study.large_mb", [each["resident_mb"] for each in large], unit="MB"),
+    ]
+
+
+def _cost(python: str, simulator: str, cars: int) -> dict[str, float]:
+    """Return the cost of a day on which the cars have got their energy."""
+    command = [python, "-P", workplace_day.__file__, simulator, str(cars)]
+    try:
+        done = subprocess.run(  # noqa: S603 (our own program)
+            command, capture_output=True, text=True, check=True, timeout=DAY_TIMEOUT_S
+        )
+    except (OSError, subprocess.SubprocessError) as error:
+        reason = str(getattr(error, "stderr", "") or error).strip().splitlines()[-1]
+        raise UnavailableError(
+            f"{python} cannot simulate with {simulator} ({reason}): check its packages"
+        ) from error
+
+    cost: dict[str, float] = json.loads(done.stdout)
+    wanted_wh = sum(stay.energy_wh for site in workplace_day.random_sites(cars) for stay in site)
+    if not math.isclose(1_000 * cost["energy_kwh"], wanted_wh, rel_tol=0.01):
+        raise CheckFailedError(
+            f"{simulator} delivered {cost['energy_kwh']:.0f} of {wanted_wh / 1_000:.0f} kWh"
+        )
+    return cost
