@@ -30,12 +30,12 @@ class BarrierLocation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
 
 def distance_m(start: Location, end: Location) -> float:
     """Return the distance between two places in the same region."""
-    return math.hypot(*_east_and_north_m(start, end))
+    return math.hypot(*east_and_north_m(start, end))
 
 
 def heading_to(start: Location, end: Location) -> float:
     """Return the direction from one place to another nearby. [degrees]"""
-    return math.degrees(math.atan2(*_east_and_north_m(start, end))) % 360
+    return math.degrees(math.atan2(*east_and_north_m(start, end))) % 360
 
 
 def angle_between(first: float, second: float) -> float:
@@ -43,7 +43,7 @@ def angle_between(first: float, second: float) -> float:
     return abs((first - second + 180) % 360 - 180)
 
 
-def _east_and_north_m(start: Location, end: Location) -> tuple[float, float]:
+def east_and_north_m(start: Location, end: Location) -> tuple[float, float]:
     east = (end[1] - start[1] + 180) % 360 - 180
     narrowing = math.cos(math.radians((start[0] + end[0]) / 2))
     return east * narrowing * M_PER_DEGREE, (end[0] - start[0]) * M_PER_DEGREE

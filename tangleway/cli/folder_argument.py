@@ -5,7 +5,6 @@ that folder. Each command only has the option with which it has always taken a s
 Commands that only watch also take the folder of a network or a toll gate.
 """
 
-import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -46,8 +45,11 @@ def with_site_folder(arguments: Sequence[str]) -> list[str]:
     if verbs is None or not (options := OPTIONS[verbs]):
         return words
     head, rest = words[: len(verbs)], words[len(verbs) :]
-    if rest and (_is_site(rest[0]) or (options is SOURCES and os.path.exists(rest[0]))):  # noqa: PTH110 (never raises)
+    if rest and _is_site(rest[0]):
         return [*head, options[0], *rest]
+    if rest and options is SOURCES and not rest[0].startswith("-"):
+        gate = Path(rest[0], "toll.toml")
+        return [*head, options[0], str(gate) if gate.is_file() else rest[0], *rest[1:]]
     names_one = any(each.partition("=")[0] in options or each.endswith(".json") for each in rest)
     return words if names_one or not _is_in_site() else [*head, options[0], ".", *rest]
 

@@ -41,7 +41,7 @@ SiteFiles = Annotated[
     Option(
         "--config",
         metavar="FILE",
-        help="A site's folder or settings file; default: the current folder, if it is a site's.",
+        help="The folder or file of a site or network; default: the current one, if a site's.",
     ),
 ]
 ReplayFile = Annotated[Path | None, Option(metavar="FILE", help="Show this recording.")]
@@ -83,21 +83,14 @@ class SourceOptions:
             raise InputError(
                 "--config already names node and broker: leave out --ledger and --mqtt"
             )
-        from tangleway.cli.own_sales import own_sellers
+        from tangleway.cli.owners_view import owner_of
         from tangleway.cli.site_zone import adopt_time_zone
         from tangleway.cli.watched_site import watched_site
-        from tangleway.dashboard.headless import Owner, OwnSeller
 
         site, *other_sites = map(watched_site, self.config)
         adopt_time_zone(self.config[0])
         if any(each.network != site.network for each in other_sites):
             raise InputError("these sellers are in different networks: name those of one")
-        sellers = tuple(
-            OwnSeller(name=each.name, role=each.role)
-            for path in self.config
-            for each in own_sellers(path)
-            if each.name and each.network  # A kiosk's `name` is that of its operator.
-        )
 
         policy = site.ledger.policy_file
         return SourceOptions(
@@ -107,7 +100,8 @@ class SourceOptions:
             mqtt=site.broker.url,
             network=site.network,
             policy=self.policy or (None if policy is None else Path(policy)),
-            owner=Owner(sellers) if sellers else None,
+            config=self.config,
+            owner=owner_of(self.config),
         )
 
     def check_nothing_named(self) -> None:
@@ -151,7 +145,7 @@ class SourceOptions:
             )
         if self.mqtt is not None and self.network is None:
             raise InputError("--mqtt needs --network, the network's name")
-        if self.mqtt is not None:
+        if self.mqtt is not None and not self.config:  # A password in a file needs no warning.
             check_broker_address(self.mqtt, given="--mqtt")
         if self.node_key is not None:
             public_key(self.node_key, option="--node-key")

@@ -146,6 +146,8 @@ class LedgerStatus(msgspec.Struct, frozen=True, kw_only=True):
     """The network's name."""
     size: int
     """Number of accepted records."""
+    ordered_by: str = ""
+    """Name of the node's operator; empty if it is unknown."""
     final_size: int | None
     """Records below this position are final; None without validators."""
     supply: int

@@ -1,128 +1,129 @@
-"""The page about a network of one's own, followed word by word, from two empty folders."""
+"""The pages about a town's network, followed word by word from an empty folder."""
 
-import os
+import json
 import re
 import shutil
-import subprocess
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+import signal
+import time
 from pathlib import Path
 
 import pytest
 
-from tests.support.manual_pages import FENCE, ROOT
-from tests.support.processes.mosquitto_server import MosquittoServer
-from tests.support.processes.running_command import COMMAND, RUN_S
-from tests.support.processes.servers import two_ports
+from tests.integration.town_owners import TownOwners
+from tests.integration.whole_site import wait_for
 
-PAGE = "\n#".join(
-    (ROOT / "docs/operating" / name).read_text("utf-8") for name in ("network.md", "keys.md")
-)
-WRITTEN = re.compile(r"write `([\w.]+)`:\s*$", re.IGNORECASE)
-"""What stands before a file's content."""
-
-
-class Machine:
-    """A folder in which a person does what the page says.
-
-    Args:
-        folder: The folder.
-        meant: What the person puts for what the page writes, such as a free port.
-        running: Ends what is started to stay.
-    """
-
-    def __init__(self, folder: Path, meant: dict[str, str], running: ExitStack) -> None:
-        folder.mkdir()
-        self.folder = folder
-        self._meant = meant
-        self._running = running
-        self._environment = {
-            **os.environ,
-            "PATH": f"{Path(COMMAND).parent}{os.pathsep}{os.environ['PATH']}",
-            "TANGLEWAY_ENGINE": "sodium",
-        }
-
-    def follow(self, section: str, *, part: int | None = None) -> str:
-        """Write the files of a section and give its commands; return what the last one said.
-
-        Args:
-            section: Its heading.
-            part: Which of its blocks, where others are for another machine.
-        """
-        text = PAGE.split(f"## {section}\n")[1].split("\n## ")[0]
-        said, end = "", 0
-        for number, block in enumerate(FENCE.finditer(text)):
-            name = WRITTEN.search(text[end : block.start()])
-            end = block.end()
-            if part not in (None, number):
-                continue
-            content = block[2]
-            for written, meant in self._meant.items():
-                content = content.replace(written, meant)
-            if block[1] == "toml":
-                assert name is not None, "the page says what the file is called"
-                (self.folder / name[1]).write_text(content, "utf-8")
-            for line in content.splitlines():
-                if line.startswith("$ "):
-                    said = self._type(line[2:])
-        return said
-
-    def _type(self, line: str) -> str:
-        if line.startswith("cd "):
-            self.folder /= line[3:]
-            return ""
-        if not line.endswith(" &"):
-            done = subprocess.run(
-                ["bash", "-c", line],
-                cwd=self.folder,
-                env=self._environment,
-                capture_output=True,
-                text=True,
-                timeout=RUN_S,
-                check=False,
-            )
-            assert done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}"
-            return done.stdout
-        process = self._running.enter_context(
-            subprocess.Popen(
-                line[:-2].split(),
-                cwd=self.folder,
-                env=self._environment,
-                stdout=subprocess.PIPE,
-                stderr=subprocess.DEVNULL,
-                text=True,
-            )
-        )
-        self._running.callback(process.terminate)
-        assert process.stdout is not None
-        return next(said for said in process.stdout if '"ready"' in said)
+pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
 
 
 @pytest.fixture
-def broker(server_program: Callable[[str], Path]) -> Iterator[MosquittoServer]:
-    """Run the broker that the page asks for."""
-    with MosquittoServer(server_program("mosquitto")) as server:
-        yield server
+def town(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    monkeypatch.setenv("TANGLEWAY_ENGINE", "sodium")
+    owners = TownOwners()
+    yield owners
+    owners.stop()
 
 
-@pytest.mark.heavy
-def test_from_two_empty_folders_to_a_receipt(tmp_path: Path, broker: MosquittoServer) -> None:
-    """The car pays with prepaid credit, and its receipt is one under the next policy as well."""
-    port = two_ports()
-    meant = {"--host": f"--port {port} --host", "5600": str(port), "1883": str(broker.port)}
-    with ExitStack() as running:
-        one, two = (Machine(tmp_path / name, meant, running) for name in ("one", "two"))
-        one.follow("The first machine")
-        shutil.copytree(one.folder / "city", two.folder / "city")
-        for name in ("agents.toml", "policy.toml"):
-            shutil.copy(one.folder / name, two.folder)
-        meant["street1…"] = two.follow("The second machine").strip()
-        assert "circulating  20 tokens" in one.follow("Prepaid credit")
-        assert "signed by city" in two.follow("The first charge")
-    one.follow("Another node key, other validators", part=0)
-    [change] = (one.folder / "node").glob("*.change")
-    shutil.copy(change, two.folder)
-    meant["policy-N.change"] = change.name
-    assert "joins: toll" in two.follow("Another node key, other validators", part=1)
-    shutil.copy(one.folder / "node" / "policy.toml", two.folder)
-    assert "signed by city" in two.follow("The first charge", part=1)
+def sellers_in(status):
+    return {each["name"]: each for each in status["agents"] if each["role"] != "vehicle"}
+
+
+def charge(town, site):
+    town.type(f"site unplug {site} 1")
+    town.type(f"site plug {site} 1")
+    town.type(f'buy {site} --outlet 1 --energy "10 Wh" --yes --card anna.toml')
+
+
+def check_receipts(town, count, *policies):
+    receipts = list(Path("state").glob("**/receipts/*.json"))
+    assert len(receipts) == count
+    for file in receipts:
+        for policy in policies:
+            assert "city" in town.type(f"receipt verify {file} --policy {policy}")
+
+
+def wait_for_devices(operator):
+    """Wait until the site, its kiosk, the gate and the dashboard have followed an operator."""
+    began_s = time.monotonic()
+    files = [Path(each, "network.json") for each in ("mill", "mill/data/kiosk", "bridge")]
+
+    def have_followed():
+        saved = {json.loads(file.read_text())["ordering"]["name"] for file in files}
+        return saved == {operator} and f'"ordered_by":"{operator}"' in Path("watch.log").read_text()
+
+    wait_for(have_followed, f"the move to {operator}")
+    print(f"all followed {operator} in {time.monotonic() - began_s:.1f} s")  # noqa: T201
+
+
+def test_a_car_pays_in_a_town_that_then_loses_two_operators(town):
+    headings = "The network", "The sellers", "A car pays"
+    assert len([said for each in headings for said in town.follow("network.md", each)]) <= 16
+    check_receipts(town, 3, "street/policy.toml")
+    assert {file.name for file in Path("street").rglob("*.key")} == {"node.key", "treasury.key"}
+
+    each_owner_sees_the_own_business(town)
+    a_validator_joins(town)
+    city_takes_over(town)
+    energy_takes_over(town)
+
+
+def each_owner_sees_the_own_business(town):
+    street = town.facts("status street")
+    assert street["ledger"]["ordered_by"] == "founder"
+    west_to_east = sorted(sellers_in(street).values(), key=lambda each: each["position_m"])
+    assert [each["name"] for each in west_to_east] == ["mill", "bridge", "harbour"]
+    assert town.facts("wallet show --key-file bridge/toll.key")["balance"] == 250_000
+    assert town.facts("ledger supply harbour")["circulating"] == 20_000_000
+
+    town.stop("harbour", number=signal.SIGKILL)
+    assert sellers_in(town.facts("status mill")).keys() == {"mill"}
+    assert sellers_in(town.facts("status bridge --check")).keys() == {"bridge"}
+
+
+def a_validator_joins(town):
+    town.stop("street")
+    town.follow("validators.md", "Join a running network")
+    town.type("buy bridge --yes --card anna.toml")  # It is final once energy has caught up.
+    for name in ("city", "energy"):
+        town.type(f"ledger sign street/node/policy-N.change --config {name}/validator.toml")
+    town.type("watch mill/invitation.toml --jsonl --type ledger.state &")
+
+
+def city_takes_over(town):
+    """The founder's node and broker are gone, and Anna finds a gate that she did not know."""
+    town.stop("street", number=signal.SIGKILL)
+    town.stop("city", "energy")
+    shutil.rmtree("street/node")
+    town.follow("takeover.md", "Take over")
+    town.follow("takeover.md", "Sign")
+    town.type("ledger sign street-2/policy-N.change --config energy/validator.toml")
+    wait_for_devices("city")
+    town.type("validator --config energy/validator.toml &")
+
+    town.type("toll --name tunnel --price 0.5 --join street-2/invitation.toml &")
+    town.type("buy tunnel --yes --card anna.toml")
+    town.stop("tunnel")
+
+
+def energy_takes_over(town):
+    town.stop("street-2", "city", "energy")
+    town.type("ledger take-over street-3 --config energy/validator.toml")
+    town.type("ledger run street-3 &")
+    for name in ("city", "energy"):
+        town.type(f"ledger sign street-3/policy-N.change --config {name}/validator.toml")
+    wait_for_devices("energy")
+    for name in ("city", "energy"):
+        town.type(f"validator --config {name}/validator.toml &")
+
+    charge(town, "mill")
+    check_receipts(town, 6, "street-3/policy.toml", "mill/policy.toml")
+    assert "€" in town.type("ledger card street 5 -o ben.toml")
+    assert "bridge" in town.type("buy --card ben.toml")
+
+    # A member's charge is paid by the kiosk.
+    kiosk = re.search(r"street1\w+", Path("mill.log").read_text())[0]
+    town.type(f"ledger credit street {kiosk} 1000")
+    town.type("site plug mill 2")
+    town.type("site tap mill 2 04A1B2C3")
+    wait_for(lambda: town.facts("ledger supply street-3")["held"], "the kiosk's hold")

@@ -52,7 +52,9 @@ def _supply_line(model: Model, signs: Signs) -> Line:
 
 
 def _node_lines(model: Model) -> Iterator[Line]:
-    """Yield which node is active and which is on standby, if a run has two nodes."""
+    """Yield the node's operator, and which node is active if a run has two."""
+    if model.ledger.ordered_by:
+        yield (_label("operator"), Span(f"{model.ledger.ordered_by} orders the records"))
     states = {
         process.name: process.state for process in model.run.processes.values() if process.is_node
     }

@@ -34,7 +34,7 @@ CHILDREN_SHOWN = 7
 transactions have more than four."""
 
 NAMES_SHOWN = 4
-"""Maximum number of names in the list of accounts that have approved a transaction."""
+"""Maximum number of names in the list of accounts that have named a transaction."""
 
 
 def transaction_page(model: Model, name: str, look: Look) -> list[Line]:
@@ -105,9 +105,9 @@ def _confirmation_lines(model: Model, tx: Tx) -> Iterator[Line]:
     later = followers(tangle, tx.id)
     issuers = list(dict.fromkeys(follower.issuer for follower in later))
     if not later:
-        yield row("approved by", Span("nobody yet"))
+        yield row("named by", Span("nobody yet"))
         return
-    yield row("approved by", Span(f"later transactions: {len(later)}   accounts: {len(issuers)}"))
+    yield row("named by", Span(f"later transactions: {len(later)}   accounts: {len(issuers)}"))
     names = (account(model, issuer) for issuer in issuers[:NAMES_SHOWN])
     yield row("", *chain.from_iterable((name, Span("  ")) for name in names))
 

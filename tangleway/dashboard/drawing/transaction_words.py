@@ -1,4 +1,4 @@
-"""Descriptions of transactions: payer, payee, amount, approvals, and times."""
+"""Descriptions of transactions: payer, payee, amount, children, and times."""
 
 from collections.abc import Iterator
 
@@ -62,12 +62,12 @@ def brief(model: Model, tx: Tx, signs: Signs) -> Line:
 
 
 def followers(tangle: Tangle, name: str) -> list[Tx]:
-    """Return all stored transactions that approve this one, directly or through others."""
+    """Return all stored transactions that name this one, directly or through others."""
     return list(_descendants(tangle, name))
 
 
 def _descendants(tangle: Tangle, name: str) -> Iterator[Tx]:
-    """Yield the transactions that approve this one, directly or through others, oldest first."""
+    """Yield the transactions that name this one, directly or through others, oldest first."""
     known = {name}
     for tx in tangle.transactions.values():
         if not known.isdisjoint(tx.parents):

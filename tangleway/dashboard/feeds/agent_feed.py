@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from msgspec.structs import replace
 
 from ledger_core import Currency
-from tangleway.dashboard.model import BROKER
+from tangleway.dashboard.model import BROKER, Owner
 from tangleway.dashboard.observed import (
     AdvertSeen,
     AgentNews,
@@ -17,6 +17,7 @@ from tangleway.dashboard.observed import (
     SourceDown,
     SourceUp,
 )
+from tangleway.node.operators import NetworkFollower
 from tangleway.runtime import Advert, BrokerNews, BrokerSettings, Clock, News, watch_network
 
 Tell = Callable[[Observation], None]
@@ -51,8 +52,17 @@ class AgentFeed:
         ValueError: The URL is invalid.
     """
 
-    def __init__(self, target: BrokerTarget, *, tell: Tell, clock: Clock) -> None:
+    def __init__(
+        self,
+        target: BrokerTarget,
+        *,
+        tell: Tell,
+        clock: Clock,
+        follower: NetworkFollower | None = None,
+        owner: Owner | None = None,
+    ) -> None:
         self._place = BrokerSettings(url=target.url).place
+        self._follower, self._owner = follower, owner
         self._target = target
         self._report = tell
         self._clock = clock
@@ -80,12 +90,17 @@ class AgentFeed:
             network=self._target.network,
             clock=self._clock,
             hears_telemetry=self._target.hears_telemetry,
+            follower=self._follower,
         )
 
         async for message in messages:
             if isinstance(message, BrokerNews):
                 self._is_up = message.is_up
                 self._retained.clear()
+                if self._follower is not None and message.is_up:
+                    self._place = BrokerSettings(url=self._follower.broker(self._target.url)).place
+            elif self._owner is not None and not self._owner.sees(message.role, message.agent):
+                continue
             observation = observe(message, self._clock.now_us(), place=self._place)
             if self._record_if_new(observation):
                 self._report(observation)
@@ -129,6 +144,7 @@ def observe(news: News | Advert | BrokerNews, at_us: int, *, place: str) -> Obse
                 services=news.services,
                 currency=Currency.announced(news.details.get("currency")).code or "",
                 position_m=news.position_m,
+                location=news.location,
             )
         case _ if news.kind == "state":
             return AgentStateSeen(

@@ -12,6 +12,7 @@ from tangleway.dashboard.feeds.run_feed import RunFeed
 from tangleway.dashboard.model import BROKER, LEDGER, RUN, Owner
 from tangleway.dashboard.observed import Observation
 from tangleway.dashboard.run_files import RunCard, read_card
+from tangleway.node.operators import NetworkFollower
 from tangleway.runtime import BrokerSettings, Clock, end_tasks
 
 Tell = Callable[[Observation], None]
@@ -67,11 +68,16 @@ class Feeds:
     def __init__(self, targets: Targets, *, tell: Tell, clock: Clock) -> None:
         self._ledger = None
         self._runs = []
+        policy_file = targets.ledger.policy_file if targets.ledger else None
+        follower = NetworkFollower(policy_file) if policy_file else None
         if targets.ledger is not None:
-            self._ledger = LedgerFeed(targets.ledger, tell=tell, clock=clock)
+            self._ledger = LedgerFeed(targets.ledger, tell=tell, clock=clock, follower=follower)
             self._runs.append(self._ledger.run)
         if targets.broker is not None:
-            self._runs.append(AgentFeed(targets.broker, tell=tell, clock=clock).run)
+            agents = AgentFeed(
+                targets.broker, tell=tell, clock=clock, follower=follower, owner=targets.owner
+            )
+            self._runs.append(agents.run)
         if targets.run is not None:
             self._runs.append(RunFeed(*targets.run, tell=tell, clock=clock).run)
         self._tasks: list[asyncio.Task[None]] = []

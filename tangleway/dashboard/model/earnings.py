@@ -25,6 +25,15 @@ class Owner(msgspec.Struct, frozen=True):
     """The person whose earnings are shown."""
 
     sellers: tuple[OwnSeller, ...]
+    hidden_roles: frozenset[str] = frozenset()
+    """The roles of which only the owner's agents are shown."""
+    kiosks: tuple[str, ...] = ()
+    """The names under which the owner's kiosks appear on the broker."""
+
+    def sees(self, role: str, name: str) -> bool:
+        """Return whether an agent on the broker belongs into the owner's view."""
+        is_own = any(each.name == name and each.role in {"", role} for each in self.sellers)
+        return is_own or name in self.kiosks or role not in self.hidden_roles
 
     def has(self, agent: ShownAgent) -> bool:
         return any(each.is_shown_as(agent) for each in self.sellers)

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 import msgspec
 
 from tangleway.dashboard.observed import LedgerState, MetricsTold
+from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
 
 WAITS_KEPT = 512
 """Number of latest waiting times that are kept to calculate percentiles: enough for ten seconds at
@@ -57,6 +58,8 @@ class ShownLedger(msgspec.Struct, kw_only=True):
     """How many validators must agree; 0 if there are none."""
     validators: dict[str, Validator] = {}
     """The validators by name."""
+    ordered_by: str = ""
+    """Name of the node's operator; empty if it is unknown."""
     metrics: MetricsTold | None = None
     """The node's latest metrics."""
     waits_ms: list[float] = []
@@ -85,6 +88,13 @@ class ShownLedger(msgspec.Struct, kw_only=True):
         """Difference between the node's clock and the viewer's. [s]"""
         return min(self.skews_us, key=abs, default=0) / 1_000_000
 
+    @property
+    def operators_text(self) -> str:
+        """Who orders the records, and who checks them; empty if the node names no operator."""
+        names = ", ".join(self.validators)
+        checked = f"validators: {names} ({self.quorum} must sign)" if names else "no validators"
+        return f"{self.ordered_by} orders; {checked}" if self.ordered_by else ""
+
     def wait_ms(self, percent: float) -> float | None:
         """Return a percentile of the times that the latest records waited for a quorum. [ms]"""
         return percentile(self.waits_ms, percent)
@@ -93,6 +103,9 @@ class ShownLedger(msgspec.Struct, kw_only=True):
         """Update the ledger's state with the node's answer."""
         self.network, self.size, self.supply = state.network, state.size, state.supply
         self.balances, self.holds, self.quorum = state.balances, state.holds, state.quorum
+        self.ordered_by = plain(state.ordered_by, NAME_LENGTH_MAX)
+        for name in self.validators.keys() - (state.validators or self.validators):
+            del self.validators[name]  # It has left the policy.
         for name in (*state.validators, *state.signers):
             self.validators.setdefault(name, Validator(name=name))
         for name in state.signers:

@@ -66,7 +66,7 @@ def _content_columns(pane: Pane) -> tuple[Column[Tx], ...]:
         Column[Tx](name="to", width=14, text=_payee_namer(pane), rank=2),
         amounts("tokens", lambda tx: tx.amount, rank=1),
         Column[Tx](
-            name="approves",
+            name="parents",
             width=17,
             text=lambda tx: " ".join(map(short, tx.parents)),
             rank=4,

@@ -115,6 +115,19 @@ def _write(path: Path, text: str) -> None:
     path.write_text(text, encoding="utf-8")
 
 
+def four_ports():
+    """Return the first of four free ports in a row, for an operator of a network."""
+    while True:
+        port = free_port()
+        with suppress(OSError), ExitStack() as probes:
+            for neighbour in range(port + 1, port + 4):
+                probe = probes.enter_context(socket.socket())
+                probe.bind(("127.0.0.1", neighbour))
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            KEPT_PORTS.push(probes.pop_all())
+            return port
+
+
 def two_ports():
     """Return a free port whose neighbour is free as well."""
     while True:
