@@ -5,7 +5,7 @@ Read `sale.trade` first: it leads through one charge. The parts are:
 - `agent` runs a site from its `settings`;
 - `sale` offers an outlet, delivers and meters; `visit` is the state of one sale;
 - `policy` has the prices and the slices of energy, as pure functions;
-- `site` has the outlets and calculates their shares of the power; `power` sends these as limits,
+- `site` has the outlets; `power` calculates their shares and sends these as limits,
   and `sun` lets cars wait for solar power;
 - `drivers` has one interface for chargers, a simulated one, and drivers for real ones;
 - `staff` and `commissioning` serve `tangleway site` and `tangleway doctor charger`;

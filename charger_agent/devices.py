@@ -53,7 +53,7 @@ def new_drivers(
     notes = PrefixedNotes(ports.journal or MemoryNotes())
     shared = shared or SharedParts()
     site = settings.new_site()
-    has_room = _has_room(settings)
+    has_room = always_has_room(settings)
     return {
         each.name: load_driver(each.driver)(
             DriverSetup(
@@ -75,7 +75,7 @@ def new_drivers(
     }
 
 
-def _has_room(settings: ChargerSettings) -> bool:
+def always_has_room(settings: ChargerSettings) -> bool:
     """Return whether a site always carries all its outlets at once, on each phase."""
     site = settings.new_site()
     single = {

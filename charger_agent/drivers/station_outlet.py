@@ -63,6 +63,9 @@ class StationOutlet(Protocol):
     def stopped_at_us(self) -> int:
         """When the latest session ended, if that was reported late; else 0. [µs since 1970]"""
 
+    async def await_reboot(self, *, within_s: float, alone_s: float) -> bool:
+        """Wait for a reboot, and answer it only after `alone_s`; return whether one has come."""
+
     def cut_power(self) -> None:
         """End the outlet's transaction in the background. A sale can start another one."""
 

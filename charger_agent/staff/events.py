@@ -19,12 +19,16 @@ EVENTS_KEPT = {
     SiteEventKind.STATE: 200_000,
     SiteEventKind.ATTEMPT: 50_000,
     SiteEventKind.SALE: 50_000,
+    SiteEventKind.UNSOLD: 5_000,
     SiteEventKind.COMMAND: 20_000,
     SiteEventKind.ALERT: 5_000,
     SiteEventKind.RUN: 5_000,
 }
 """Maximum number of events of each kind: three months of a hundred busy outlets. Each kind has its
 own limit, so that a device that keeps changing its state displaces no command of the staff."""
+
+UNSOLD_SHOWN = 10
+"""Number of deliveries without a sale that stay among a site's latest events."""
 
 PRUNED_EVERY = 1_000
 """Number of new events after which the oldest ones are deleted."""
@@ -129,7 +133,8 @@ def latest_events(
     row = EVENTS.c
     if not outlet:
         latest = select(row.id).order_by(row.id.desc()).limit(count)
-        return _select(file, row.id.in_(latest))
+        unsold = latest.where(row.kind == SiteEventKind.UNSOLD).limit(UNSOLD_SHOWN)
+        return _select(file, or_(row.id.in_(latest), row.id.in_(unsold)))
     at_station = and_(row.kind == SiteEventKind.COMMAND, row.target == (station or outlet))
     return _select(file, or_(row.outlet == outlet, at_station), count=count)
 

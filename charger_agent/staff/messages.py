@@ -114,6 +114,8 @@ class SiteEventKind(StrEnum):
     """A driver has tried to charge: `STARTED`, or the reason for the failure."""
     SALE = "sale"
     """A sale has ended, with the final state of its dialogue."""
+    UNSOLD = "unsold"
+    """A station has delivered energy without a sale, with the id of its transaction."""
     COMMAND = "command"
     """Staff have given a command, with its verb."""
     ALERT = "alert"

@@ -14,6 +14,8 @@ ACCOUNT_DIGITS = 8
 
 KIOSK_UNPAID = "the kiosk has stopped paying"
 
+NO_TURN = "the site has no power to spare, so cars take turns"
+
 
 def outlet_views(site: RunningSite) -> list[OutletView]:
     """Return the present state of each outlet, without its past."""
@@ -39,7 +41,10 @@ def _view(
     site: RunningSite, outlet: Outlet, *, power_w: int, purchase: KioskPurchase | None
 ) -> OutletView:
     station, sale = site.stations.get(outlet.name), site.sale_at(outlet)
-    if sale is None:
+    if sale is None and site.trade.overview.has_guest(outlet.name):
+        state, why = _guest_state(site, outlet, power_w=power_w)
+        who = "a customer of your back end"
+    elif sale is None:
         state, why = _unsold_state(site, outlet, purchase)
         who = purchase.who if purchase else ""
     else:
@@ -99,6 +104,27 @@ def _unsold_state(
     return OutletCondition.FREE, ""
 
 
+def _guest_state(site: RunningSite, outlet: Outlet, *, power_w: int) -> tuple[OutletCondition, str]:
+    claim = site.trade.site.claims[outlet.name]
+    if claim.most_w and not (power_w or claim.limit_w or claim.is_resting):
+        return OutletCondition.WAITING, NO_TURN
+    if power_w or site.trade.power.stations[outlet.name].load is None:
+        return OutletCondition.CHARGING, ""
+    return OutletCondition.RESTING, "the car takes no power"
+
+
+def _why_no_share(site: RunningSite, name: str) -> str:
+    """Return why a car that asks for power has none of the site's."""
+    shared = site.trade.site
+    if name in shared.switched:
+        return "the charger follows no limits, so the car waits until its whole rating is free"
+    if shared.claims[name].is_resting:
+        return "the car took no power when it could; it is offered some every quarter of an hour"
+    if others := [each for each, w in shared.unreached_w.items() if w and each != name]:
+        return f"{NO_TURN}; outlet {others[0]} is offline or follows no limit, and keeps its share"
+    return NO_TURN
+
+
 def _sold_state(
     site: RunningSite, outlet: Outlet, sale: Memory, *, power_w: int
 ) -> tuple[OutletCondition, str]:
@@ -120,8 +146,8 @@ def _sold_state(
         why = "paid; no cable is in"
     elif outlet.name in site.trade.site.waiting:
         why = "the car waits for sun or cheaper hours"
-    elif visit.is_on and site.trade.delivery_state(sale.terms).holds_back:
-        why = "the site has no power to spare"
+    elif site.trade.power.waits_for_turn(visit):
+        why = _why_no_share(site, outlet.name)
     elif delivered_wh(sale) and (visit.is_on or not visit.obstacle):
         return OutletCondition.RESTING, visit.obstacle or "the car takes no power"
     else:

@@ -26,6 +26,11 @@ def event_words(event: SiteEvent) -> tuple[str, str]:
             number = event.receipt[:RECEIPT_NUMBER_DIGITS]
             sums = f"{kwh_text(event.energy_wh)} kWh, {format_sum(event.cost)}"
             return "sale", f"{number}, {sums}, {event.who}: {event.text}".removesuffix(": ")
+        case SiteEventKind.UNSOLD:
+            return (
+                "unsold",
+                f"{kwh_text(event.energy_wh)} kWh without a sale, transaction {event.code}",
+            )
         case SiteEventKind.COMMAND:
             command = f"{event.who or f'user {event.user}'}: {event.code} {event.target}"
             return "command", f"{command} ({event.reason}): {event.text or 'outcome unknown'}"

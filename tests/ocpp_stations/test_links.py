@@ -90,7 +90,7 @@ def test_a_transaction_may_be_lost_with_the_power(kind):
 
     bench = play(kind, forget)
     bench.check()
-    assert len(bench.sold["odd"].ends) == 2
+    assert len(bench.sold["odd"].ends) == 1
 
 
 class BootsOften(ChargePoint):

@@ -41,6 +41,18 @@ def test_a_default_profile_limits_where_that_of_a_transaction_is_refused():
     assert any(each.purpose == TX_DEFAULT for each in bench.plug.profiles)
 
 
+class FollowsDefault(ChargePoint):
+    """It accepts a TxProfile, and drops it."""
+
+    def set_profile(self, payload):
+        purpose = payload["csChargingProfiles"]["chargingProfilePurpose"]
+        return "Accepted" if purpose == TX else super().set_profile(payload)
+
+
+def test_an_owner_can_have_limits_sent_as_the_default():
+    play(FollowsDefault, limits="default").check()
+
+
 class CoreOnce(CoreAlone):
     """After a stop the cable has to come out (evcc-io/evcc pull request 15659)."""
 

@@ -78,7 +78,7 @@ def visit(*, usual, drivers=tuple(PROTOCOLS)):
         def test(ocpp, **cases):
             with asyncio.Runner(loop_factory=SkippingLoop) as runner:
                 site = runner.run(_play(partial(story, **cases), ocpp))
-            assert max(each.actions for each in site.people) <= usual + 1
+            assert all(each.actions <= usual + 1 for each in site.people)
 
         # pytest reads the parameters of `parametrize` and the fixtures from the signature.
         first, *others = inspect.signature(story).parameters.values()

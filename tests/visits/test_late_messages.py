@@ -1,5 +1,7 @@
 """Messages that a station sends late, or stops sending, harm no sale."""
 
+from unittest.mock import patch
+
 import pytest
 from msgspec.structs import replace
 
@@ -50,3 +52,30 @@ async def test_a_resting_car_whose_values_end_with_0_w_charges_again(site):
     site.station.set_sample_interval(10)
     await driver.draw(11, MINUTE)
     await driver.leave()
+
+
+@visit(usual=4, drivers=VERSIONS)
+async def test_a_late_stop_keeps_its_time_and_a_strangers_energy_is_listed(site):
+    await site.charger(kw=11)
+    station, driver = site.station, await site.driver()
+    station.options = replace(station.options, starts_offline=True, stray_number=-1)
+    with patch.object(site.agent.trade, "arrived", wraps=site.agent.trade.arrived) as arrived:
+        await driver.start()
+    [sale] = arrived.call_args.args
+    await wait(MINUTE)
+    station.link.cut()
+    await wait(2 * MINUTE)
+    driver.unplug()
+    left_us, sold_wh = site.clock.now_us(), driver.got_wh
+
+    station.lose_limits(1)
+    station.plug_in(1, 11_000, needs_wh=400)
+    station.tap(1, "55CC66DD")
+    await wait(5 * MINUTE)
+    station.unplug(1)
+    station.link.restore()
+    await driver.check_price(sold_wh / 1000 * driver.price)
+
+    [unsold] = site.agent.trade.drivers["1"].unsold_energy
+    assert unsold.energy_wh == pytest.approx(400, abs=1)
+    assert sale.bill.chunks[-1].end.at_us == pytest.approx(left_us, abs=3e6)

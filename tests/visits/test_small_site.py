@@ -37,7 +37,10 @@ async def test_cars_share_what_an_offline_station_leaves_and_the_last_is_told(si
     last = await arrive(site, 4)
     await wait(MINUTE)
     assert fuse.amperes == [16, 8, 8, 0]
+    assert "when its turn comes" in await last.phone.open()
     assert await wait_until(lambda: last.outlet.power_w, within_s=15 * MINUTE)
+    await wait(10)
+    assert "when its turn comes" not in await last.phone.open()
     fuse.check()
 
 

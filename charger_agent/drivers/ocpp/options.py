@@ -43,9 +43,10 @@ class OcppOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     rate_unit: Literal["", "A", "W"] = ""
     """The unit of limits; empty for the unit that the station supports, or amperes if it supports
     both."""
-    limits: Literal["", "none"] = ""
+    limits: Literal["", "default", "none"] = ""
     """How power limits are sent. By default, in a way that the station accepts. With `none`, no
-    limits are sent, and the power is only switched on and off."""
+    limits are sent, and the power is only switched on and off. `default` is for stations that
+    accept a `TxProfile`, but follow only a `TxDefaultProfile`."""
     id_tag: Annotated[str, msgspec.Meta(max_length=20)] = ""
     """The tag with which the station is asked to start, if it only accepts registered ones; empty
     to use a new token for each session."""

@@ -112,6 +112,8 @@ def progress_line(progress: PurchaseProgress, service: Service) -> str:
     if service is Service.PARK:
         return f"  {duration(progress.time_s)}   {cost}"
     energy = f"{progress.energy_wh / WH_PER_KWH:.1f} kWh"
+    if progress.waits_for_turn:
+        return f"  {energy}   {cost}   waiting for its turn: the site has too little power for all"
     if progress.obstacle:
         return f"  {energy}   {cost}   waiting: {progress.obstacle}"
     if progress.waits_until_us:

@@ -4,7 +4,7 @@ import asyncio
 import logging
 import signal
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, nullcontext, suppress
-from typing import Any
+from typing import Annotated, Any
 
 import msgspec
 import structlog
@@ -17,7 +17,7 @@ from charger_agent import (
     SharedLimit,
     check_up,
 )
-from ledger_core import CheckFailedError, UnavailableError
+from ledger_core import CheckFailedError, InputError, UnavailableError
 from scenarios import story_files
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, settings_currency
@@ -58,7 +58,14 @@ verbs = typer.Typer(rich_markup_mode=None)
     epilog="Example: tangleway doctor charger --config charger.toml. Exit codes: 0 all checks"
     " passed, 3 a device is offline, 6 a check failed."
 )
-def charger(*, config: Config, json: Json = False) -> int:
+def charger(
+    *,
+    config: Config,
+    power_cut: Annotated[
+        bool, typer.Option("--power-cut", help="Also test OCPP stations after you cut their power.")
+    ] = False,
+    json: Json = False,
+) -> int:
     """Check the chargers of a site.
 
     Checks connection, clock, meter, limits, and the behaviour without an agent. If a car is plugged
@@ -72,6 +79,8 @@ def charger(*, config: Config, json: Json = False) -> int:
     site = None if whole_site(config) is None else checked_site(config)
     config = site.layout.file if site else find_layout(config).file if config.is_dir() else config
     settings = site.charger if site else load(config, ChargerSettings)
+    if power_cut and site and site.is_emulated:
+        raise InputError("nobody can cut the power of emulated stations: leave out --power-cut")
     has_stations = any("station" in settings.options_of(each) for each in settings.outlets)
     if has_stations and is_journal_in_use(find_site(config).journal):
         raise UnavailableError(
@@ -81,7 +90,9 @@ def charger(*, config: Config, json: Json = False) -> int:
     adopt_currency(settings_currency(config))
     has_own_broker = site.layout.has_own_ledger if site else site_folder(config) is not None
     emulation = emulated_stations(site) if site and site.is_emulated else nullcontext()
-    found = asyncio.run(_check_site(settings, emulation, has_own_broker=has_own_broker))
+    found = asyncio.run(
+        _check_site(settings, emulation, has_own_broker=has_own_broker, power_cut=power_cut)
+    )
     if json:
         say_json(_document(settings, found), indent=2)
     else:
@@ -94,7 +105,11 @@ def charger(*, config: Config, json: Json = False) -> int:
 
 
 async def _check_site(
-    settings: ChargerSettings, emulation: AbstractAsyncContextManager[None], *, has_own_broker: bool
+    settings: ChargerSettings,
+    emulation: AbstractAsyncContextManager[None],
+    *,
+    has_own_broker: bool,
+    power_cut: bool,
 ) -> tuple[OutletCheckup, ...]:
     """Check all outlets. The broker of `--with-ledger` stops with its site, so start it here."""
     # So that the stations are restored after `kill`, as after Ctrl+C.
@@ -106,7 +121,9 @@ async def _check_site(
         if has_own_broker:
             with suppress(BrokerUnavailableError):  # It runs already.
                 await running.enter_async_context(local_broker(settings.broker.port))
-        return await check_up(settings, SystemClock(speed=settings.clock.speed), tell=remark)
+        return await check_up(
+            settings, SystemClock(speed=settings.clock.speed), tell=remark, power_cut=power_cut
+        )
 
 
 def _document(settings: ChargerSettings, found: tuple[OutletCheckup, ...]) -> dict[str, Any]:
@@ -189,8 +206,10 @@ def _show(outlet: OutletCheckup) -> None:
     if outlet.is_away:
         return
     say(f"  extra functions: {', '.join(outlet.capabilities) or 'none'}")
-    if outlet.fail_safe is not None:
-        say(f"  after a power cut the device {outlet.fail_safe.after_power_cut}")
+    measured = {each.name for each in outlet.checks if each.verdict is not CheckVerdict.SKIPPED}
+    if (fail_safe := outlet.fail_safe) is not None and "power_cut" not in measured:
+        hint = "; --power-cut tests it" if fail_safe.runs_alone else ""
+        say(f"  not measured: after a power cut the device {fail_safe.after_power_cut}{hint}")
 
 
 def _possible_stories(outlet: OutletCheckup) -> list[str]:

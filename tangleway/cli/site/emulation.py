@@ -166,6 +166,8 @@ def _new_station(site: "PartSettings", name: str, clock: SystemClock) -> FakeDev
             "password": read_password(password_file)
             if password_file
             else options.get("password", ""),
+            "phases": str(options.get("phases", 3)),
+            "unit": "A,W",
             "trusts": options.get("certificate", ""),
         },
     )

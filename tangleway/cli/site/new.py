@@ -2,6 +2,7 @@
 
 import json
 import re
+import secrets
 import socket
 import sys
 import tempfile
@@ -21,6 +22,7 @@ from typer import Argument, Option
 
 from ledger_core import TOKEN, Currency, InputError, using_currency
 from tangleway.basics.command_name import command_name
+from tangleway.basics.private_files import write_new_private
 from tangleway.cli.joining import location_line, read_invitation, write_membership
 from tangleway.cli.lines import remark, say
 from tangleway.cli.network_currency import named_currency
@@ -58,6 +60,12 @@ NAME_LENGTH_MAX = 56
 
 PAGE_PORT, PORTS_TRIED, CONNECTORS_MAX = 8080, 100, 16
 
+PASSWORD_FILE, PASSWORD_BYTES = "stations.password", 16
+"""The stations' password is hexadecimal, since some firmware takes no other."""
+
+ONE_PHASE_KW_MAX = 7.4
+"""Outlets up to this rating usually have one phase."""
+
 QUESTIONS = {
     "operator": "Your name or company, for receipts",
     "postal_address": "Your postal address",
@@ -69,6 +77,8 @@ QUESTIONS = {
     "price": "Price of a kWh, VAT included",
     "address": "Address at which phones reach this machine",
     "station": "Stations, each as NAME:CONNECTORS",
+    "rating": "Power of each outlet",
+    "phases": "Phases of each outlet, 1 or 3",
 }
 """What a terminal is asked, by the option that answers it."""
 
@@ -98,6 +108,8 @@ def new(
     station: Annotated[
         list[str] | None, _option("NAME[:N]", "A station with N connectors. Repeatable.")
     ] = None,
+    rating: Annotated[str | None, _option("POWER", "Of each outlet; default: 22 kW.")] = None,
+    phases: Annotated[str | None, _option("1|3", "Of each outlet; default: by rating.")] = None,
     up_to: Annotated[str | None, _option("AMOUNT", "The limit of one purchase.")] = None,
     driver: Annotated[
         str, _option("NAME", "ocpp16, ocpp201 (also for 2.1), or box:Box to write your own.")
@@ -113,8 +125,8 @@ def new(
     if (folder / SITE_FILE).exists() or folder.is_file():
         raise InputError(f"{folder} has a site or is a file: name a new folder")
     own_file = None if driver in OCPP_PORTS else driver_file(folder, driver)
-    if own_file and (emulated or station):
-        raise InputError("--emulated and --station are for OCPP stations: leave them out")
+    if own_file and (emulated or station or phases):
+        raise InputError("--phases, --emulated and --station are for OCPP stations: leave them out")
     given = {
         "operator": operator,
         "postal_address": postal_address,
@@ -126,6 +138,8 @@ def new(
         "price": price,
         "address": address,
         "station": " ".join(station) if station else None,
+        "rating": rating,
+        "phases": phases,
         "up_to": up_to,
     }
     answers = {key: value.strip() for key, value in given.items() if value is not None}
@@ -135,14 +149,21 @@ def new(
     if is_asked:
         draft.ask()
     _write_folder(folder, draft, own_file=own_file)
+    _say_next_steps(folder, draft, own_file=own_file, is_asked=is_asked)
 
+
+def _say_next_steps(
+    folder: Path, draft: "_Draft", *, own_file: Path | None, is_asked: bool
+) -> None:
     say(f"{folder / SITE_FILE} has all settings of the site")
     if not is_asked and (open_ones := draft.open_questions()):
         defaults = (f"{key.replace('_', ' ')} {draft.value(key) or 'none'}" for key in open_ones)
         say(f"check these defaults in it: {'; '.join(defaults)}")
     if own_file:
-        say(f"adapt {own_file} to your wallbox, and enter its address and rating under `outlets`")
+        say(f"adapt {own_file} to your wallbox, and enter its address under `outlets`")
         say(f"check it in that folder, with a car plugged in: {command_name()} doctor charger")
+    elif not draft.is_emulated:
+        say(f"enter the password of {folder / PASSWORD_FILE} in the stations; set password_file")
     say(f"start it: {command_name()} site run {quote(str(folder))}")
 
 
@@ -172,7 +193,7 @@ class _Draft(msgspec.Struct):
 
     def open_questions(self) -> list[str]:
         """Return the keys of the questions that have no answer yet."""
-        keys = (each for each in QUESTIONS if each != "station" or self._has_ocpp)
+        keys = (each for each in QUESTIONS if each not in {"station", "phases"} or self._has_ocpp)
         return [each for each in keys if each not in self.answers]
 
     def ask(self) -> None:
@@ -210,6 +231,8 @@ class _Draft(msgspec.Struct):
             "price": lambda: f"{USUAL_PRICE * rate:.2f}" if (rate := self._per_euro) else "",
             "address": lambda: f"http://{self._host(lan_address)}:{self._free_port(PAGE_PORT)}",
             "station": lambda: "CP1:2",
+            "rating": self._usual_rating,
+            "phases": self._usual_phases,
             "up_to": self._suitable_limit,
         }
         return usual.get(key, str)()
@@ -238,8 +261,7 @@ class _Draft(msgspec.Struct):
         self._currency.parse(self.value("price"))
         values = {key: self.value(key) for key in (*QUESTIONS, "up_to")}
         values |= {"name": self.name, "currency": self._currency.code or ""}
-        with suppress(ValueError):  # Nobody means watts.
-            values["grid_limit"] += " kW" * (float(values["grid_limit"]) < 1_000)
+        values["grid_limit"] = _with_unit(values["grid_limit"])
         port = self._free_port(OCPP_PORTS[self._ocpp_driver])
         values["listen"] = f"ws://{self._host(lambda: '0.0.0.0')}:{port}/ocpp"  # noqa: S104
 
@@ -256,10 +278,14 @@ class _Draft(msgspec.Struct):
         )
 
     def _outlet_lines(self) -> list[str]:
+        rating, phases = _quoted(_with_unit(self.value("rating"))), self.value("phases")
+        if phases not in {"1", "3"}:
+            raise InputError(f"an outlet cannot have {phases!r} phases: write 1 or 3")
         if not self._has_ocpp:
-            outlet = f'name = "1", power_w_max = "11 kW", driver = "{self.driver}"'
+            outlet = f'name = "1", power_w_max = {rating}, driver = "{self.driver}"'
             return [f"    {{ {outlet}, options = {EXAMPLE_OPTIONS} }},"]
         lines: list[str] = []
+        single = ", phases = 1" if phases == "1" else ""
         for word in self.value("station").replace(",", " ").split():
             name, _, count = word.partition(":")
             if (count or "1") not in map(str, range(1, CONNECTORS_MAX + 1)):
@@ -267,12 +293,22 @@ class _Draft(msgspec.Struct):
                     f"{word} is not a station with its connectors: write it like CP1:2"
                 )
             for connector in range(1, int(count or 1) + 1):
-                options = f"{{ station = {_quoted(name)}, connector = {connector} }}"
+                options = f"{{ station = {_quoted(name)}, connector = {connector}{single} }}"
                 lines.append(
-                    f'    {{ name = "{len(lines) + 1}", power_w_max = "22 kW",'
+                    f'    {{ name = "{len(lines) + 1}", power_w_max = {rating},'
                     f' driver = "{self.driver}", options = {options} }},'
                 )
         return lines
+
+    def _usual_rating(self) -> str:
+        if self.answers.get("phases") == "1":
+            return f"{ONE_PHASE_KW_MAX} kW"
+        return "22 kW" if self._has_ocpp else "11 kW"
+
+    def _usual_phases(self) -> str:
+        found = re.fullmatch(r"(\d+\.?\d*) *(k?)w?", _with_unit(self.value("rating")).lower())
+        is_weak = found and float(found[1]) / (1 if found[2] else 1_000) <= ONE_PHASE_KW_MAX
+        return "1" if is_weak else "3"
 
     def _suitable_limit(self) -> str:
         """Return a round sum that fills any battery at the site's price."""
@@ -307,6 +343,14 @@ class _Draft(msgspec.Struct):
         return PER_EURO.get(self._currency.code or "", 0)
 
 
+def _with_unit(power: str) -> str:
+    """Return a power as settings write it; with a small number, nobody means watts."""
+    power = re.sub(r"(?<=\d),(?=\d\d?(\D|$))", ".", power)
+    with suppress(ValueError):
+        return power + (" kW" if float(power) < 1_000 else " W")
+    return power
+
+
 def _site_name(folder: Path) -> str:
     """Return the name of a folder's site, with only the characters that addresses allow."""
     letters = normalize("NFKD", folder.resolve().name).encode("ascii", "ignore").decode()
@@ -330,6 +374,9 @@ def _write_folder(folder: Path, draft: _Draft, *, own_file: Path | None) -> None
             own_file.write_text(driver_source(draft.driver), "utf-8")
         if draft.is_emulated and not members.exists():
             members.write_text(f"name,badge,group,monthly limit\nTest badge,{BADGE},,\n", "utf-8")
+        if not (own_file or (folder / PASSWORD_FILE).exists()):
+            password = f"{secrets.token_hex(PASSWORD_BYTES)}\n"
+            write_new_private(folder / PASSWORD_FILE, password.encode())
         (folder / SITE_FILE).write_text(text, "utf-8")
     except OSError as error:
         raise InputError(f"cannot write {folder} ({error.strerror}): name another one") from error

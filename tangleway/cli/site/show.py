@@ -55,7 +55,8 @@ def show(
     else:
         commands = [each for each in view.events if each.kind is SiteEventKind.COMMAND]
         parts = [[_headline(view)], _outlet_lines(view), list(_notices(view))]
-        parts.append(_event_lines(view, commands[-COMMANDS_PRINTED:]))
+        unsold = [each for each in view.events if each.kind is SiteEventKind.UNSOLD]
+        parts.append(_event_lines(view, unsold[-EVENTS_PRINTED:] + commands[-COMMANDS_PRINTED:]))
     say(*[line for part in parts if part for line in ("", *part)][1:])
     return 0
 
@@ -84,7 +85,7 @@ def _outlet_row(outlet: OutletView, *, now_us: int) -> tuple[str, ...]:
         outlet.station and f"{outlet.station}/{outlet.connector}",
         outlet.state,
         moment_text(outlet.since_us, now_us=now_us),
-        *(figures if outlet.receipt else ("", "", "")),
+        *(figures if outlet.receipt else (figures[0] if outlet.power_w else "", "", "")),
         outlet.receipt,
         ": ".join(filter(None, (outlet.who, outlet.why))),
     )

@@ -118,7 +118,6 @@ async def test_the_end_has_the_last_register() -> None:
     [
         ("EVDisconnected", StopReason.CABLE),
         ("EmergencyStop", StopReason.EMERGENCY),
-        ("PowerLoss", StopReason.FAULT),
         ("Local", StopReason.LOCAL),
     ],
 )

@@ -110,7 +110,7 @@ async def test_their_customers_charge_as_before() -> None:
         assert begun["transactionId"] != THEIR_ID
         assert "another back end" in (await charger.status()).fault
         with pytest.raises(DriverFaultedError):
-            await charger.set_limit(1_000, valid_for_s=10)
+            await charger.enable(True)
         await point.meter("1010", transactionId=begun["transactionId"])
         assert (await back_end.until("MeterValues"))["transactionId"] == THEIR_ID
         await point.say(
@@ -124,9 +124,8 @@ async def test_their_customers_charge_as_before() -> None:
         assert not any(action == "RemoteStopTransaction" for action, _ in point.asked)
 
 
-async def test_their_customers_get_power_and_count(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Our default is removed for them, so that the back end's own limits apply."""
-    monkeypatch.setattr("charger_agent.drivers.ocpp.power_limits.MAKE_ROOM_S", 0.0)
+async def test_their_customers_get_power_and_count() -> None:
+    """Their limit is our default, so that the back end's own TxProfile wins."""
     async with (
         their_back_end() as (_, url),
         open_driver(forward=url) as charger,
@@ -135,9 +134,10 @@ async def test_their_customers_get_power_and_count(monkeypatch: pytest.MonkeyPat
         await charger._station.provisioning.wait_until_done()
         default = (await point.until_asked("SetChargingProfile"))["csChargingProfiles"]
         begun = await point.start("CARD")
-        cleared = await point.until_asked("ClearChargingProfile")
-        assert cleared == {"id": default["chargingProfileId"]}
-        assert charger.unconfirmed_w == charger._connector.power_w_max
+        await charger.set_limit(6_900, valid_for_s=60)
+        raised = (await point.until_asked("SetChargingProfile"))["csChargingProfiles"]
+        assert raised["chargingProfileId"] == default["chargingProfileId"]
+        assert charger.unconfirmed_w == 6_900
         await point.say(
             "StopTransaction",
             transactionId=begun["transactionId"],

@@ -80,7 +80,7 @@ async def test_a_limit_is_told_as_it_is_taken(monkeypatch, is_odd, purpose, leas
         taken = [each for each in told if not is_odd(each)][-1]
         periods = taken["chargingSchedule"]["chargingSchedulePeriod"]
         assert taken["chargingProfilePurpose"] == purpose
-        assert [each["limit"] for each in periods] == [15.9, float(least_a)]
+        assert [each["limit"] for each in periods] == [16.0, float(least_a)]
 
 
 async def test_the_end_of_a_transaction_teaches_no_habit(monkeypatch):

@@ -130,7 +130,7 @@ def test_a_wrong_option_makes_no_folder(folder, options):
 
 def test_a_terminal_is_asked_until_each_answer_is_valid(monkeypatch):
     answers = ['Müller "&" $Söhne', "Weir 1", "chf", "8,1", "", "Zurich", "Europe/Zurich", "11"]
-    keyboard = io.StringIO("\n".join([*answers, "0,60", "", "A:2 B", ""]))
+    keyboard = io.StringIO("\n".join([*answers, "0,60", "", "A:2 B", "fast", "7,4", "2", "", ""]))
     keyboard.isatty = lambda: True
     monkeypatch.setattr("sys.stdin", keyboard)
 
@@ -144,6 +144,9 @@ def test_a_terminal_is_asked_until_each_answer_is_valid(monkeypatch):
         600_000,
     )
     assert (list(site.stations), len(site.charger.outlets)) == (["A", "B"], 3)
+    assert {(it.power_w_max, it.options["phases"]) for it in site.charger.outlets} == {(7_400, 1)}
+    password = site.layout.file.with_name("stations.password")
+    assert (len(bytes.fromhex(password.read_text())), password.stat().st_mode & 0o77) == (16, 0)
 
 
 @pytest.mark.parametrize("example", ["ocpp16", "ocpp201", "goe", "openevse", "evcc", "everest"])

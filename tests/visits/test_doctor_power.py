@@ -1,0 +1,55 @@
+"""The doctor keeps within the site's limit, and measures what a station does after a power cut."""
+
+import pytest
+
+from charger_agent import CheckVerdict, OutletSettings, check_up
+from tests.support.drivers.setups import fake_setup
+from tests.support.processes.fake_station import KINDS
+from tests.support.processes.servers import free_port
+from tests.support.town.shops import charger
+from tests.visits.small_site import Fuse
+from tests.visits.stage import PROTOCOLS, visit
+from tests.visits.virtual_time import wait
+
+
+@pytest.mark.parametrize(
+    ("site_kw", "habits", "verdict"),
+    [
+        (22, (), CheckVerdict.OK),
+        (22, ("resumes", "forgets_tx"), CheckVerdict.OK),
+        (22, ("resumes", "forgets"), CheckVerdict.FAILED),
+        (11, ("resumes", "forgets"), CheckVerdict.SKIPPED),
+    ],
+)
+@visit(usual=0, drivers=["ocpp16", "ocpp201"])
+async def test_a_power_cut_is_measured_within_the_sites_limit(site, site_kw, habits, verdict):
+    url = f"ws://127.0.0.1:{free_port()}/ocpp"
+    options = {"unit": "A"} | dict.fromkeys(habits, "true")
+    setup = fake_setup(url, clock=site.clock, power_w=22_080, options=options)
+    station = KINDS[PROTOCOLS[site.driver_name]](setup)
+    station.plug_in(1, 22_080)
+    site.beside(station.run())
+    fuse = Fuse(site, [station], site_kw=site_kw)
+
+    async def follow(request):
+        if "breaker" in request:
+            station.power_off()
+            await wait(10)
+            station.power_on()
+
+    own = {"station": "CP1", "listen": url}
+    outlets = tuple(
+        OutletSettings(name=str(n), driver=site.driver_name, options=own | {"connector": n})
+        for n in (1, 2)
+    )
+    settings = charger(outlets=outlets, site_power_w=site_kw * 1000)
+    with_car, empty = await check_up(
+        settings, site.clock, tell=lambda text: site.beside(follow(text)), power_cut=True
+    )
+
+    found = {each.name: each.verdict for each in with_car.checks}
+    assert found.pop("power_cut") is verdict, with_car.checks[-4]
+    assert set(found.values()) == {CheckVerdict.OK}, with_car.checks
+    unmeasured = {each.name for each in empty.checks if each.verdict is CheckVerdict.SKIPPED}
+    assert unmeasured == {"limit", "power_cut", "fallback"}
+    fuse.check()
