@@ -1,0 +1,45 @@
+"""The example `drive` works from a wheel."""
+
+import os
+import shlex
+import subprocess
+import sys
+import zipfile
+
+import pytest
+
+from tests.support.processes.running_command import run_here
+from tests.support.project import ROOT
+
+
+@pytest.mark.heavy
+@pytest.mark.timeout(400)
+def test_one_command_ends_with_three_receipts(tmp_path):
+    """Only the project's own packages come from the wheel; their dependencies are this Python's."""
+    environment = os.environ | {"UV_SYSTEM_CERTS": "true"}
+
+    def run(*words, folder=tmp_path):
+        done = subprocess.run(words, cwd=folder, env=environment, capture_output=True, text=True)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout.splitlines()
+
+    run(ROOT / ".uv/bin/uv", "build", "--wheel", "--out-dir", tmp_path, ROOT)
+    with zipfile.ZipFile(next(tmp_path.glob("*.whl"))) as wheel:
+        wheel.extractall(tmp_path / "installed")
+    environment["PYTHONPATH"] = str(tmp_path / "installed")
+    assert "installed" in run(sys.executable, "-c", "import tangleway; print(tangleway)")[0]
+
+    command, folder = (
+        run(sys.executable, "-m", "tangleway", "example", "drive")[-1],
+        tmp_path / "drive",
+    )
+    lines = run(*shlex.split(command), folder=folder)
+
+    (policy,) = folder.glob("run-*/policy.toml")
+    receipts = [folder / each.removeprefix("Receipt: ") for each in lines[-3:]]
+    proofs = [run_here("receipt", "verify", each, "--policy", policy).stdout for each in receipts]
+    for service in ("toll", "park", "charge"):
+        (proof,) = [each for each in proofs if f"a session of {service}" in each]
+        assert proof.startswith("valid: ")
+    (told,) = [each for each in lines if "from outlet 2 at mill" in each]
+    assert f"{told.split()[1]} € for" in proof
