@@ -73,7 +73,9 @@ class ReceiptIssuer:
             due = [
                 each
                 for each in self._kiosk.sales.latest_first()
-                if each.paid and not each.is_inside and credited.get(each.number) != each.refunded
+                if _has_cost(each)
+                and not each.is_inside
+                and credited.get(each.number) != each.refunded
             ]
             for sale in sorted(due, key=lambda each: each.ended_us or each.began_us):
                 if await self.documents_of(sale):
@@ -113,7 +115,7 @@ class ReceiptIssuer:
     def _read_or_issue(
         self, sale: VisitorSale, visit: list[VisitorSale], now: dt.datetime
     ) -> list[SaleDocument]:
-        unissued = [each for each in visit if each.paid]
+        unissued = [each for each in visit if _has_cost(each)]
         for stored in filter(None, [self._book.of_sale(each.number) for each in unissued]):
             sessions = set(stored[0].sessions)
             covered = [each for each in unissued if sessions.intersection(_sessions_of(each))]
@@ -125,7 +127,8 @@ class ReceiptIssuer:
             unissued = [each for each in unissued if each not in covered]
 
         is_over = all(each.stage is SaleStage.ENDED and not each.is_inside for each in visit)
-        if not (sale.paid and is_over and all(self._proofs(_sessions_of(s)) for s in unissued)):
+        has_proofs = all(self._proofs(_sessions_of(each)) for each in unissued)
+        if not (_has_cost(sale) and is_over and has_proofs):
             return []
         refunded = sum(each.refunded for each in unissued)
         return self._book.issue(self._new_receipt(unissued), refunded=refunded, at=now)
@@ -173,6 +176,11 @@ class ReceiptIssuer:
         if str(error) not in self._problems:
             self._problems.add(str(error))
             self._log.warning("cannot issue a receipt now", reason=str(error))
+
+
+def _has_cost(sale: VisitorSale) -> bool:
+    """Return whether a sale needs a receipt, even if a limit has reduced it to nothing."""
+    return bool(sale.paid or sale.unpaid)
 
 
 def _sessions_of(sale: VisitorSale) -> tuple[str, ...]:

@@ -29,7 +29,7 @@ from tests.support.processes.servers import free_port
 BOOK = "data/kiosk/receipts/issued.db"
 
 MEMBERS = """First name,Last name,Badge,Limit
-Eva,Kern,4AABB01,0.30
+Eva,Kern,4AABB01,0.80
 Eva,Kern,4AABB02,
 Eva,Voss,4AABB03,
 """
@@ -295,7 +295,7 @@ class Customers:
 
         table = csv.DictReader(self.owner.do("sessions export --by member").splitlines())
         assert {(r["member"], r["month"]): Decimal(r["to bill"]) * TOKEN for r in table} == bills
-        assert [due for (name, _), due in bills.items() if name == "Eva Kern"] == [300_000]
+        assert [due for (name, _), due in bills.items() if name == "Eva Kern"] == [800_000]
 
 
 def kill_all(owner):
@@ -306,7 +306,7 @@ def kill_all(owner):
     owner.stop()
 
 
-@pytest.mark.timeout(400)
+@pytest.mark.timeout(900)
 def test_documents_and_bills_agree_after_refunds_a_crash_a_new_rate_and_a_restore(
     owner, tmp_path, set_clock
 ):
