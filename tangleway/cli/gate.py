@@ -162,8 +162,9 @@ def _sessions_named(typed: str, config: Path) -> list[str]:
     from tangleway.negotiation import Service
     from tangleway.runtime.accounts import receipt_id
 
+    near = [config, _socket(config).parent, None if whole_site(config) else site_folder(config)]
     try:
-        issued = find_receipt(typed, near=[config, site_folder(config) or _socket(config).parent])
+        issued = find_receipt(typed, near=near)
     except InputError:
         if len(typed) < SESSION_DIGITS_MIN or not typed.isdecimal():
             raise

@@ -15,7 +15,7 @@ ID_DIGITS_MIN = 6
 """The shortest start of an id that is looked up in a book of receipts."""
 
 
-def find_receipt(typed: str, *, near: Iterable[Path]) -> SaleDocument | None:
+def find_receipt(typed: str, *, near: Iterable[Path | None]) -> SaleDocument | None:
     """Return the receipt with a number or an id; None if no book near some paths has that id.
 
     Raises:
