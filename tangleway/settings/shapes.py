@@ -1,6 +1,7 @@
 """Helpers for the type annotations of settings classes: tables, lists, texts and file paths."""
 
 import types
+from functools import cache
 from typing import Annotated, Any, Final, TypeVar, Union, get_args, get_origin
 
 import msgspec
@@ -79,8 +80,14 @@ def accepts_fractions(annotation: Any) -> bool:  # noqa: ANN401
     return any(bare(option) is float for option in options(annotation))
 
 
+@cache
+def fields_of(shape: type[msgspec.Struct]) -> tuple[msgspec.structs.FieldInfo, ...]:
+    """Return the fields of a settings class. A story has thousands of tables of a few classes."""
+    return msgspec.structs.fields(shape)
+
+
 def known_keys(shape: type[msgspec.Struct]) -> list[str]:
     """Return the keys of a settings class in order. If the class has a tag, its key comes first."""
     tag_field = shape.__struct_config__.tag_field
-    names = [field.encode_name for field in msgspec.structs.fields(shape)]
+    names = [field.encode_name for field in fields_of(shape)]
     return names if tag_field is None else [tag_field, *names]

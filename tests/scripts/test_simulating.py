@@ -197,3 +197,15 @@ def test_examples(name, printed, tmp_path, monkeypatch, capsys):
 
 def test_examples_are_short():
     assert all(len(file.read_text().splitlines()) < 40 for file in EXAMPLES.glob("*.*"))
+
+
+def test_a_car_that_restarts_without_the_node_meets_the_deadline_of_its_last_stay():
+    stay = {"step": "park", "duration_s": 600, "budget": "9"}
+    story = town(stay, {"step": "drive", "to": "mill", "depart_s": "2 h"})
+    prices = {"tariff": {"elements": [{"kind": "time", "price": "2", "whole_stay": True}]}}
+    story["car_park"] = [{"name": "square", "place": "mill", "bays": 1, "pricing": prices}]
+    story["fault"] = [
+        {"kill": "node", "at_s": 590, "away_s": 9_000},
+        {"kill": "car", "at_s": 2_150, "away_s": 60},
+    ]
+    assert [sale["state"] for sale in tw.simulate(story).sales] == ["settled"]
