@@ -16,10 +16,13 @@ from charger_agent.drivers import ChargerDriver
 from charger_agent.policy import WH_PER_KWH
 from charger_agent.visit import AGE_MAX_S, FLOWS_W, ChargingVisit
 from ledger_core.units import US_PER_S
-from tangleway.negotiation import Bill, Reading, Schedule
+from tangleway.negotiation import Bill, Reading, Schedule, StopReason
 
 REQUEST_BEFORE_US = US_PER_S
 """How long before a change a station is asked for a value, so that it arrives in time. [µs]"""
+
+FIRST_ENERGY_S = 4.0
+"""How soon the first energy after a change is read, since it gets the lower price. [story s]"""
 
 
 @runtime_checkable
@@ -33,6 +36,9 @@ class _ReportsLate(Protocol):
     def request_value(self) -> None:
         """Let the next call of `meter` ask the device for a value."""
 
+    def move_bounds(self, by_wh: float, ends_for: StopReason) -> None:
+        """Let the session deliver more or less energy than `keep_within` has set. [Wh]"""
+
 
 class PriceChanges:
     """Follows the schedule of one sale."""
@@ -43,7 +49,6 @@ class PriceChanges:
         self._requested_for = range(0)
         self._energy_wh = 0
         self._measured_us = self._arrived_us = self._time.now_us()
-        self._order_price: int | None = None
         self.bill = Bill()
         """The bill at the latest voucher."""
 
@@ -51,17 +56,30 @@ class PriceChanges:
     def steady_s(self) -> float:
         """The time until a change of price needs a reading. [story s]"""
         now_us = self._time.now_us()
+        if not self._station and len(self._schedule.periods(self._arrived_us, now_us)) > 1:
+            return FIRST_ENERGY_S
         if (change_us := self._schedule.next_change_us(now_us)) is None:
             return math.inf
         return self._time.story_s(change_us) - self._time.story_s(now_us)
 
-    def request_value_if_due(self) -> None:
-        """Ask a charging station for a value just before a change, and again just after it."""
-        now_us = self._time.now_us()
+    def update_station(self, order_wh: float) -> float:
+        """Ask a station for a value on each side of a change, and tell it what the money buys.
+
+        Args:
+            order_wh: The energy at which the station ends the session; the new one is returned.
+        """
+        if (station := self._station) is None:
+            return order_wh
+        now_us, agreed_wh = self._time.now_us(), self._visit.agreed_wh
         periods = self._schedule.periods(now_us, now_us + REQUEST_BEFORE_US)
-        if self._station and periods != self._requested_for and self._visit.power_w >= FLOWS_W:
-            self._station.request_value()
+        if periods != self._requested_for and self._visit.power_w >= FLOWS_W:
+            station.request_value()
         self._requested_for = periods
+
+        new_wh = min(self._affordable_wh(now_us), agreed_wh)
+        ends_for = StopReason.CREDIT if new_wh < agreed_wh else StopReason.ENERGY
+        station.move_bounds(new_wh - order_wh, ends_for)
+        return new_wh
 
     def dated(self, reading: Reading) -> Reading:
         """Return a reading with a time at which its energy gets the right price."""
@@ -80,16 +98,12 @@ class PriceChanges:
             return replace(reading, at_us=measured_us)
         return reading
 
-    def new_order_wh(self) -> float | None:
-        """Return how much energy the agreed money buys in all, if its price has changed. [Wh]"""
-        terms, bill, now_us = self._visit.terms, self.bill, self._time.now_us()
+    def _affordable_wh(self, now_us: int) -> float:
+        """Return how much energy the agreed money buys in all, if the price stays. [Wh]"""
+        terms, bill = self._visit.terms, self.bill
         tariff = replace(terms.tariff, minimum=0)
         used = bill.priced_usage(tariff)
         since_us = bill.priced_energy(tariff).until_us if used.energy_wh else now_us
         price = min(price for _, price in tariff.kwh_prices(since_us, now_us))
-        if price == self._order_price:
-            return None
-        self._order_price = price
         left = max(0, terms.limits.amount_max - tariff.cost(used))
-        paid_wh = used.energy_wh + left * WH_PER_KWH / price if price else math.inf
-        return min(paid_wh, terms.limits.energy_wh_max or math.inf)
+        return used.energy_wh + left * WH_PER_KWH / price if price else math.inf

@@ -11,6 +11,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import Currency, InputError, RefusedError
+from tangleway.basics.time_of_day import next_time_us
 from tangleway.buying import (
     CardBuyer,
     PrepaidCard,
@@ -26,6 +27,7 @@ from tangleway.cli.lines import say, say_json
 from tangleway.cli.network_currency import adopt_currency, provisional_amount
 from tangleway.cli.options import Json
 from tangleway.cli.wallet.node import node_of_card
+from tangleway.runtime import SystemClock
 from tangleway.scripting.checkout import (
     folder_of,
     positive_quantity,
@@ -41,6 +43,12 @@ Energy = Annotated[
     Option(metavar="TEXT", help="How much energy, like '10 kWh'; default: until the car is full."),
 ]
 Time = Annotated[str | None, Option(metavar="TEXT", help="How long you park, like 2h or '90 min'.")]
+ReadyBy = Annotated[
+    str | None,
+    Option(
+        metavar="TIME", help="When your car must be charged, like 07:00; it waits for low prices."
+    ),
+]
 AtMost = Annotated[
     str | None,
     Option(metavar="AMOUNT", help="The most to pay, like 6; default: what the card holds."),
@@ -81,6 +89,7 @@ def buy(
         Option("--outlet", "--bay", metavar="NAME", help="The outlet or bay where your car is."),
     ] = "",
     energy: Energy = None,
+    ready_by: ReadyBy = None,
     time: Time = None,
     at_most: AtMost = None,
     vehicle_class: Annotated[
@@ -109,6 +118,7 @@ def buy(
         time_s=positive_quantity(time, "s", option="--time"),
         at_most=None if at_most is None else provisional_amount(at_most) or 1,
         vehicle_class=vehicle_class,
+        ready_by_us=next_time_us(ready_by, after_us=SystemClock().now_us()) if ready_by else 0,
     )
 
     folder = folder_of(paid_by)

@@ -11,16 +11,18 @@ from structlog.testing import capture_logs
 
 from charger_agent.policy import Pricing
 from charger_agent.power.forecast import CarLoad
+from charger_agent.power.planner import Planner
 from charger_agent.settings import SunSettings
 from charger_agent.site import Outlet, Site
 from charger_agent.sun import SunHours, SunWaiting, SurplusAhead, is_patient
 from scenarios.reporting.page import page_of
 from scenarios.simulation.play import simulate
 from scenarios.story.loading import find_story, load_story
+from tangleway.capacity import QuarterClock
 from tangleway.community.months import BillingMonth
 from tangleway.community.usual_surplus import UsualSurplus
-from tangleway.negotiation import Memory, Needs, Tariff
-from tangleway.runtime import ClockSettings
+from tangleway.negotiation import Cfp, Limits, Needs, Service
+from tangleway.runtime import ClockSettings, SteadyTime
 from tests.support.town.shops import charger, tariff
 
 HOUR = 3_600
@@ -47,7 +49,7 @@ def test_a_car_waits_only_if_time_and_sun_are_enough(car, share_w, waits):
 
 
 class Garage:
-    """A site with one car that came at eight in Vienna, and a clock that jumps to each decision."""
+    """A site whose cars come at eight in Vienna, and a clock that jumps to each decision."""
 
     speed = 1.0
 
@@ -55,32 +57,46 @@ class Garage:
         self._began_us = round(dt.datetime.fromisoformat(f"{day}T06:00Z").timestamp() * 1e6)
         self._passed_s = self._until_s = 0.0
         self.saved = {} if notes is None else notes
-        self.site = Site((Outlet("1", power_w_max=7_000),), power_w_max=7_000)
-        self.site.outlets["1"].occupy(b"d" * 16)
-        self.cars = [CarLoad(7_000, 14_000, outlet="1")]
-        self.powers_w, self.limits_w = {"1": 0}, {"1": 7_000}
+        self.site = Site([Outlet(name, power_w_max=7_000) for name in "12"], power_w_max=14_000)
+        self.cars, self.visits = [CarLoad(7_000, 14_000, outlet="1")], {}
         self.needs = Needs(energy_wh=14_000, power_w_max=7_000, time_s=8 * HOUR)
-        self.memory = SimpleNamespace(
-            call=self,
-            terms=SimpleNamespace(buyer=BUYER),
-            first=SimpleNamespace(at_us=self._began_us),
-        )
 
         ports = SimpleNamespace(clock=self, log=get_logger(), journal=self)
-        pricing = Pricing(
-            tariff=msgspec.convert({"elements": [{"kind": "energy", "price": 1}]}, Tariff)
-        )
+        pricing = Pricing(tariff=tariff(energy=1))
         settings = SimpleNamespace(pricing=pricing, clock=ClockSettings(), site_power_w=7_000)
         self.hours = SunHours(settings, SunSettings(file=str(file)), ports)
-        self._waiting = SunWaiting(self, self.hours, ports)
+        self._planner = Planner(self, self, QuarterClock(self, settings.clock))
+        self._planner.rule = SunWaiting(self, self.hours, ports)
 
     async def run_until(self, hour):
+        for car in self.cars:
+            visit = self.visits.setdefault(car.outlet, self._visit_of(car))
+            call = Cfp(service=Service.CHARGE, needs=self.needs)
+            self._planner.add(visit, call, demand_w=car.power_w)
         self._until_s = (hour - 8) * HOUR
         with pytest.raises(asyncio.CancelledError):
-            await self._waiting.run()
+            await self._planner.rule.watch_sleepers()
+
+    def _visit_of(self, car):
+        limits = Limits(energy_wh_max=car.left_wh, amount_max=10**9)
+        terms = SimpleNamespace(
+            dialogue=car.outlet, buyer=BUYER, tariff=tariff(energy=1), limits=limits, slice_amount=1
+        )
+        return SimpleNamespace(
+            terms=terms,
+            outlet=self.site.outlets[car.outlet],
+            has_outlet=True,
+            is_for_visitor=False,
+            power_w=0,
+            meter=SimpleNamespace(delivered_wh=0),
+            steady_time=SteadyTime(self),
+        )
+
+    def limit_w(self, outlet):
+        return 0 if outlet in self.site.waiting else 7_000
 
     def defer_charging(self, outlets):
-        self.site.waiting, self.limits_w = outlets, {"1": 0 if outlets else 7_000}
+        self.site.waiting = outlets
 
     def now_us(self):
         return self._began_us + round(self._passed_s * 1e6)
@@ -89,12 +105,10 @@ class Garage:
         return self._passed_s
 
     async def sleep_story(self, duration_s):
+        self._planner.decide()
         self._passed_s += duration_s
         if self._passed_s >= self._until_s:
             raise asyncio.CancelledError
-
-    async def session(self, _dialogue):
-        return SimpleNamespace(snapshot=self.memory)
 
     async def notes(self, _prefix):
         return self.saved
@@ -104,8 +118,7 @@ class Garage:
 
 
 @pytest.fixture
-def sun_file(tmp_path, monkeypatch):
-    monkeypatch.setattr(Memory, "decode", lambda snapshot: snapshot)
+def sun_file(tmp_path):
     path = tmp_path / "sun.csv"
     path.write_bytes(UsualSurplus(BillingMonth("2026-06", "Europe/Vienna"), NOON_W).encode())
     return path
@@ -117,7 +130,7 @@ async def test_a_car_that_does_not_wake_up_never_waits_again(sun_file, wakes):
     assert garage.hours.would_wait(garage.needs, outlet_w=7_000)
     await garage.run_until(9.99)
     assert garage.site.waiting == {"1"}
-    garage.powers_w["1"] = 7_000 * wakes
+    garage.visits["1"].power_w = 7_000 * wakes
     await garage.run_until(10.1)
     assert (garage.site.waiting, BUYER in garage.site.sleepers) == (set(), not wakes)
 
@@ -136,9 +149,6 @@ async def test_asking_for_little_power_does_not_end_the_waiting(sun_file, demand
 
 async def test_a_slow_car_starts_with_the_sun_even_if_others_use_it(sun_file):
     garage = Garage(sun_file)
-    garage.site = Site([Outlet(name, power_w_max=7_000) for name in "12"], power_w_max=14_000)
-    for name in "12":
-        garage.site.outlets[name].occupy(name.encode() * 16)
     garage.cars = [CarLoad(3_000, 14_000, outlet="1"), CarLoad(7_000, 70_000, outlet="2")]
     await garage.run_until(10.01)
     assert not garage.site.waiting

@@ -1,0 +1,34 @@
+"""Buys grid capacity for what a site's planner has planned, and tells it prices and shortages."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from charger_agent.power.energy_prices import DayAheadPrices
+from charger_agent.power.forecast import QUARTERS_AHEAD
+from charger_agent.sale.trade import ChargingTrade
+from tangleway.capacity import QUARTERS_A_DAY
+from tangleway.grid import BookingSettings, CapacityBuyer
+from tangleway.runtime import Runtime
+
+
+class BookedSupply:
+    """The planner's `Supply` at a site that books its capacity."""
+
+    def __init__(self, booking: BookingSettings, trade: ChargingTrade, runtime: Runtime) -> None:
+        self._minimum_w, self._planner = booking.minimum_w, trade.planner
+        file = booking.prices_file
+        self._prices = DayAheadPrices(Path(file), trade.quarters, runtime.log) if file else None
+        self.buyer = CapacityBuyer(
+            booking, runtime, capacity=trade.power.capacity, needs_w=self._needs_w
+        )
+
+    def prices(self) -> Sequence[float]:
+        return self._prices.ahead() if self._prices else ()
+
+    def rooms_w(self) -> Sequence[int]:
+        return [self._minimum_w + room_w for room_w in self.buyer.rooms_w(QUARTERS_A_DAY)]
+
+    def _needs_w(self, _left_s: float) -> Sequence[int]:
+        plan = self._planner.decide()
+        powers_w = plan.powers_w if self.prices() else plan.powers_w[:QUARTERS_AHEAD]
+        return [max(0, power_w - self._minimum_w) for power_w in powers_w]

@@ -1,0 +1,312 @@
+"""Decides which cars of a site wait. The allocation then shares the power among the others.
+
+A car waits for the low prices of its own tariff if its buyer has said when it must be ready. A site
+can add two more reasons, which the planner knows only by their interfaces: a `Supply` that the site
+buys, such as booked capacity, and a `WaitingRule`, such as the sun.
+
+A car that has *started* is never paused again, because each pause may put it to sleep. Before that,
+it may get a short *trial*: to prove that the cable is its own, or to show how fast it charges.
+"""
+
+import asyncio
+import contextlib
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Protocol
+
+from charger_agent.policy import UNNAMED_POWER_W, bounds_of, waits_s
+from charger_agent.power.allocation import SitePower
+from charger_agent.power.forecast import CarLoad, Plan, plan_starts
+from charger_agent.site import PHASES
+from charger_agent.visit import FLOWS_W, CarIdentity, ChargingVisit
+from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
+from tangleway.capacity import QUARTER_S, QUARTERS_A_DAY, QuarterClock
+from tangleway.negotiation import Cfp, Memory
+from tangleway.runtime import Clock
+
+PLAN_EVERY_S = 300.0
+"""Interval between two plans while cars wait for a price, and no car comes or goes. [story s]"""
+
+RULE_EVERY_S = 15.0
+"""Interval at which a `WaitingRule` is asked while cars wait. [story s]"""
+
+TRIAL_EVERY_S = 3.0
+"""Interval at which the planner looks at a trial. [story s]"""
+
+RAMP_S = 30.0
+"""How long a car takes to reach its power. [story s]"""
+
+TRIAL_S = 180.0
+"""How long the next trial waits for a car that takes no power in its own. [story s]"""
+
+FULL_POWER_SHARE = 0.9
+"""A car that takes this share of its limit has reached its power."""
+
+USUAL_POWER_W = 11_000
+"""The most that a car is expected to take unless it has shown more: 16 A on three phases. [W]"""
+
+UNTIL_FULL_WH = 100_000
+"""What buyers order to charge until the battery is full. Kiosks order even more. [Wh]"""
+
+LARGE_CHARGE_WH = 80_000
+"""What such a car is assumed to need until it rests: a large battery, almost empty. [Wh]"""
+
+
+@dataclass(slots=True, kw_only=True, eq=False)
+class PlannedCar:
+    """What the planner knows about the car of one sale."""
+
+    visit: ChargingVisit
+    call: Cfp
+    stays_until_s: float
+    """When the car must have its energy. [story s]"""
+    has_started: bool = False
+    is_proving: bool = False
+    """Whether its buyer still needs power to prove that the cable is its own."""
+    measured_w: int = 0
+    """The power that the car has shown that it can take; 0 if it has not. [W]"""
+    trial_at_s: float = math.inf
+    """When its trial began. [story s]"""
+    flowed_at_s: float = math.inf
+    """When it was first seen to take power. [story s]"""
+
+    @property
+    def outlet(self) -> str:
+        return self.visit.outlet.name
+
+    @property
+    def is_power_known(self) -> bool:
+        return self.call.needs.power_w_max > 0 or self.measured_w > 0
+
+    @property
+    def waits_for_price(self) -> bool:
+        """Whether its buyer has asked for the cheapest stretch of a tariff that has one."""
+        return bool(self.call.ready_by_us and self.visit.terms.tariff.schedule)
+
+    def load(self, now_s: float) -> CarLoad:
+        """Return the power that the car asks for, and the energy and time that it has left."""
+        visit, needs = self.visit, self.call.needs
+        order_wh = bounds_of(visit.terms).energy_wh
+        if visit.is_for_visitor or (needs.energy_wh == UNTIL_FULL_WH and not needs.power_w_max):
+            order_wh = min(order_wh, visit.meter.delivered_wh + LARGE_CHARGE_WH)
+        power_w = min(visit.demand_w, visit.outlet.power_w_max)
+        left_wh = max(0.0, order_wh - visit.meter.delivered_wh)
+        return CarLoad(power_w, left_wh, self.stays_until_s - now_s, self.outlet)
+
+
+class Supply(Protocol):
+    """What a site buys itself. All cars that stay long enough wait for its cheap hours."""
+
+    def prices(self) -> Sequence[float]:
+        """Return a day of prices by quarter hours, from the current one; none if unknown."""
+
+    def rooms_w(self) -> Sequence[int]:
+        """Return the most that the site can get in each of these quarter hours. [W]"""
+
+
+class WaitingRule(Protocol):
+    """A further reason to wait, which comes before prices."""
+
+    def decide(self, cars: Sequence[PlannedCar]) -> Mapping[str, bool]:
+        """Return whether each car that the rule is for goes on waiting, by outlet."""
+
+
+class Planner:
+    """Lets a site's cars wait."""
+
+    def __init__(self, power: SitePower, clock: Clock, quarters: QuarterClock) -> None:
+        self._power, self._clock, self._quarters = power, clock, quarters
+        self._cars: dict[bytes, PlannedCar] = {}
+        self._waiting = frozenset[str]()
+        self._starts_at_s: dict[str, float] = {}
+        self._next_at_s = math.inf
+        self._has_decided = asyncio.Event()
+        self.supply: Supply | None = None
+        self.rule: WaitingRule | None = None
+
+    def add(
+        self,
+        visit: ChargingVisit,
+        call: Cfp | None,
+        *,
+        demand_w: int,
+        restored: Memory | None = None,
+    ) -> None:
+        """Plan a sale before its first power, or after a restart with its `restored` state."""
+        if call is None or visit.terms.dialogue in self._cars:
+            return
+        visit.demand_w = demand_w
+        time = visit.steady_time
+        began_us = restored.first.at_us if restored and restored.first else time.now_us()
+        has_schedule = visit.terms.tariff.schedule is not None
+        stays_s = waits_s(call, began_us, speed=self._clock.speed, has_schedule=has_schedule)
+        car = PlannedCar(
+            visit=visit,
+            call=call,
+            stays_until_s=time.story_s(began_us) + stays_s,
+            is_proving=call.car is not None and call.car.proves_cable,
+        )
+        if restored is not None:
+            car.is_proving &= not restored.is_cable_proved
+            was_waiting = car.is_proving or restored.waits_until_us > 0
+            car.has_started = restored.bill.usage.energy_wh > 0 and not was_waiting
+        if not (car.waits_for_price or self.supply or self.rule):
+            car.has_started = True
+        self._cars[visit.terms.dialogue] = car
+        self._decide_if_needed()
+
+    def note_voucher(self, memory: Memory) -> None:
+        """End the trial of a car whose buyer has proved its cable."""
+        if memory.is_cable_proved and (car := self._cars.get(memory.dialogue)):
+            car.is_proving = False
+
+    def remove(self, dialogue: bytes) -> None:
+        """Forget a sale that has ended."""
+        if self._cars.pop(dialogue, None) is not None:
+            self._decide_if_needed()
+
+    def waits_until_us(self, visit: ChargingVisit) -> int:
+        """Return the planned start of a connected car that waits, or else 0. [µs since 1970]"""
+        at_s = self._starts_at_s.get(visit.outlet.name)
+        return (
+            0
+            if at_s is None or visit.car is CarIdentity.AWAITED
+            else visit.steady_time.real_us(at_s)
+        )
+
+    async def run(self) -> None:
+        """Decide again whenever that is due, until cancelled."""
+        while True:
+            self._has_decided.clear()
+            if math.isinf(wait_s := self._next_at_s - self._clock.story_s()):
+                await self._has_decided.wait()
+                continue
+            with contextlib.suppress(TimeoutError):
+                async with self._clock.timeout(max(0.0, wait_s) / self._clock.speed):
+                    await self._has_decided.wait()
+                    continue
+            self.decide()
+
+    def _decide_if_needed(self) -> None:
+        if self._waiting or not all(car.has_started for car in self._cars.values()):
+            self.decide()
+
+    def decide(self) -> Plan:
+        """Start the cars whose time has come, let the others wait, and return the plan."""
+        now_s = self._clock.story_s()
+        cars = [car for car in self._cars.values() if car.visit.has_outlet]
+        for car in cars:
+            self._measure(car, now_s)
+        ruled = self.rule.decide(cars) if self.rule else {}
+        undecided = [car for car in cars if not car.has_started]
+        prices = {
+            car.outlet: own
+            for car in undecided
+            if car.outlet not in ruled and (own := self._prices_for(car))
+        }
+        plan = self._plan(cars, prices)
+
+        for car in undecided:
+            waits = ruled.get(car.outlet, car.outlet in plan.starts_s)
+            car.has_started = not (waits or car.is_proving)
+        trials = self._trials(cars, prices, plan)
+        waiting = frozenset(car.outlet for car in cars if not car.has_started) - trials
+        if waiting != self._waiting:
+            self._waiting = waiting
+            self._power.defer_charging(waiting)
+
+        # A second later, so that the first energy surely has the new price.
+        starts_s = plan.starts_s.items()
+        self._starts_at_s = {name: now_s + in_s + 1 for name, in_s in starts_s if name in waiting}
+        every_s = TRIAL_EVERY_S if trials else RULE_EVERY_S if ruled else PLAN_EVERY_S
+        next_at_s = now_s + every_s if trials or waiting else math.inf
+        self._next_at_s = min([next_at_s, *self._starts_at_s.values()])
+        self._has_decided.set()
+        return plan
+
+    def _prices_for(self, car: PlannedCar) -> Sequence[float]:
+        """Return the prices for which a car may wait, by quarter hours; none if there are none."""
+        schedule = car.visit.terms.tariff.schedule
+        if schedule is None:
+            return self.supply.prices() if self.supply else ()
+        if not car.waits_for_price:  # The site's own cheap hours might cost the buyer more.
+            return ()
+        middle_s = self._clock.story_s() + self._quarters.left_s() - QUARTER_S / 2
+        real_us = car.visit.steady_time.real_us
+        middles_us = (real_us(middle_s + at * QUARTER_S) for at in range(QUARTERS_A_DAY))
+        return [schedule.levels[schedule.periods(at_us, at_us).start] for at_us in middles_us]
+
+    def _plan(
+        self,
+        cars: Sequence[PlannedCar],
+        prices: Mapping[str, Sequence[float]],
+        *,
+        unknown_w: int = 0,
+    ) -> Plan:
+        """Return a plan. Cars of unknown power take `unknown_w`, by default that of the outlet."""
+        site, left_s = self._power.site, self._quarters.left_s()
+        if self.supply is None:
+            loads = (self._claim(car, unknown_w) for car in cars if car.outlet not in site.resting)
+            return plan_starts(loads, prices, left_s=left_s, shares_w=site.limits.shares_w)
+        return plan_starts(
+            (self._claim(car, unknown_w) for car in cars),
+            prices,
+            left_s=left_s,
+            shares_w=replace(site.limits, power=site.limit).shares_w,  # It can buy that much.
+            rooms_w=self.supply.rooms_w(),
+        )
+
+    def _claim(self, car: PlannedCar, unknown_w: int) -> CarLoad:
+        """Return the load that a car is for the site: one phase takes as much current as three."""
+        load, outlet = car.load(self._clock.story_s()), car.visit.outlet
+        if not car.waits_for_price:
+            return load if self.supply else load._replace(stays_s=0)
+
+        power_w = load.power_w or outlet.power_w_max  # A buyer pauses while it proves its cable.
+        if (named_w := car.call.needs.power_w_max) > 0:
+            power_w = min(power_w, named_w)
+            limit_w = outlet.limit_for_w(power_w)
+        else:
+            power_w = min(power_w, car.measured_w or unknown_w or power_w)
+            has_all_phases = power_w >= USUAL_POWER_W * FULL_POWER_SHARE
+            limit_w = power_w if has_all_phases else min(outlet.power_w_max, power_w * PHASES)
+        unread_s = self._clock.story_s() - car.visit.meter.at_s if car.has_started else 0.0
+        left_wh = load.left_wh - car.visit.power_w * unread_s / S_PER_HOUR
+        return load._replace(power_w=limit_w, left_wh=left_wh * limit_w / power_w)
+
+    # Trials.
+
+    def _trials(
+        self, cars: Sequence[PlannedCar], prices: Mapping[str, Sequence[float]], plan: Plan
+    ) -> set[str]:
+        """Return the outlets whose cars get power for a trial.
+
+        A car of unknown power needs one if it would start at another time if it were slow. These
+        trials follow each other, so that each car can show its whole power.
+        """
+        now_s = self._clock.story_s()
+        waiting = [car for car in cars if car.outlet in plan.starts_s and car.waits_for_price]
+        unknown = [car for car in waiting if not car.is_power_known]
+        if unknown and not any(0 <= now_s - car.trial_at_s < TRIAL_S for car in unknown):
+            slow_s = self._plan(cars, prices, unknown_w=UNNAMED_POWER_W).starts_s
+            for car in unknown:
+                differs_s = abs(slow_s.get(car.outlet, 0.0) - plan.starts_s[car.outlet])
+                if differs_s > S_PER_MINUTE and math.isinf(car.trial_at_s):
+                    car.trial_at_s = now_s
+                    break
+        proving = {car.outlet for car in cars if car.is_proving and not car.has_started}
+        return proving | {car.outlet for car in unknown if car.trial_at_s <= now_s}
+
+    def _measure(self, car: PlannedCar, now_s: float) -> None:
+        """Record the power that a car can take, once it has had time to reach it."""
+        visit, limit_w = car.visit, self._power.limit_w(car.outlet)
+        if visit.power_w < FLOWS_W or not limit_w:
+            return
+        car.flowed_at_s = min(car.flowed_at_s, now_s)
+        usual_w = min(USUAL_POWER_W, visit.outlet.power_w_max)
+        # Under a low limit, a car still shows on how many phases it charges.
+        power_w = max(visit.power_w, usual_w * min(visit.power_w, limit_w) // limit_w)
+        is_at_limit = visit.power_w >= limit_w * FULL_POWER_SHARE
+        if is_at_limit or visit.meter.at_s >= car.flowed_at_s + RAMP_S:
+            car.measured_w = max(car.measured_w, power_w)

@@ -1,0 +1,90 @@
+"""When cars start, and what they will draw."""
+
+import math
+from random import Random
+
+import pytest
+
+from charger_agent.power.forecast import CarLoad, plan_starts
+from charger_agent.site import Outlet, Site
+
+HOUR = 3_600
+NIGHT = [0.40] * 16 + [0.20] * 32 + [0.40] * 48
+"""From 18:00, with half the price between 22:00 and 06:00."""
+
+
+def sharing(power_w):
+    outlets = [Outlet(name, power_w_max=22_000) for name in "12345"]
+    return Site(outlets, power_w_max=power_w).limits.shares_w
+
+
+def plan(cars, prices, *, site_w=110_000, left_s=900, **rooms):
+    prices = [*prices, *[math.nan] * 96][:96]
+    by_outlet = {car.outlet: prices for car in cars if car.stays_s}
+    return plan_starts(cars, by_outlet, left_s=left_s, shares_w=sharing(site_w), **rooms)
+
+
+def test_needs_end_with_the_energy():
+    cars = [CarLoad(11_000, 5_500, 0, "1"), CarLoad(22_000, 5_500, 0, "2"), CarLoad(0, 5_000)]
+    assert plan(cars, NIGHT, left_s=600) == ({}, [33_000, 33_000, 11_000, *[0] * 93])
+
+
+def test_a_car_with_time_takes_the_cheapest_unbroken_stretch():
+    prices = [0.3, 0.0, *[0.3] * 6, *[0.1] * 4, *[0.2] * 4]
+    hasty, patient = CarLoad(11_000, 2_750, HOUR / 3, "1"), CarLoad(11_000, 13_750, 6 * HOUR, "2")
+    starts_s, powers_w = plan([patient, hasty], prices)
+    assert starts_s == {"2": 2 * HOUR}
+    assert powers_w[:14] == [11_000, *[0] * 7, *[11_000] * 5, 0]
+
+
+def test_cars_that_share_a_connection_follow_each_other():
+    cars = [CarLoad(11_000, 22_000, 13 * HOUR, name) for name in "12"]
+    assert plan(cars, NIGHT, site_w=11_000).starts_s == {"1": 4 * HOUR, "2": 6 * HOUR}
+
+
+def test_no_stretch_spans_hours_without_room():
+    rooms_w = [11_000] * 20 + [0] * 4 + [11_000] * 72
+    car = CarLoad(11_000, 22_000, 13 * HOUR, "1")
+    assert plan([car], NIGHT, rooms_w=rooms_w).starts_s == {"1": 6 * HOUR}
+
+
+def test_a_car_without_spare_time_charges_whatever_that_costs():
+    assert not plan([CarLoad(11_000, 11_000, HOUR + 800, "1")], [0.3, *[0.1] * 8]).starts_s
+
+
+def late_cars(cars, prices):
+    """Play a night on 11 kW in steps of five minutes; without prices, all charge at once."""
+    shares_w, left_wh = sharing(11_000), {car.outlet: car.left_wh for car in cars}
+    waiting = set(left_wh) if prices else set()
+    for now_s in range(0, 14 * HOUR, 300):
+        present = [
+            car._replace(left_wh=left_wh[car.outlet], stays_s=car.stays_s - now_s)
+            for car in cars
+            if now_s < car.stays_s and left_wh[car.outlet] > 0
+        ]
+        if waiting:
+            ahead = dict.fromkeys(waiting, prices[now_s // 900 :][:96])
+            found = plan_starts(present, ahead, left_s=900 - now_s % 900, shares_w=shares_w)
+            waiting = set(found.starts_s)
+        demands_w = {car.outlet: car.power_w for car in present if car.outlet not in waiting}
+        for name, power_w in shares_w(demands_w).items():
+            left_wh[name] -= power_w / 12
+    return {name for name, energy_wh in left_wh.items() if energy_wh > 0}
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("nights", [30, pytest.param(1_000, marks=pytest.mark.slow)])
+def test_five_cars_are_ready_whenever_charging_at_once_manages_that(nights):
+    for seed in range(nights):
+        random = Random(seed)
+        prices = [random.random() + 1 - seed % 2 * quarter / 20 for quarter in range(192)]
+        cars = [
+            CarLoad(
+                random.choice([3_700, 7_400, 11_000]),
+                random.randint(3_000, 35_000),
+                random.choice([8, 11, 13, 13]) * HOUR,
+                name,
+            )
+            for name in "12345"
+        ]
+        assert late_cars(cars, ()) or not late_cars(cars, prices), seed

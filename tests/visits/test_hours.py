@@ -1,0 +1,108 @@
+"""Each kWh of a visitor costs the price of its time, and a car with a wish waits for a low one."""
+
+import datetime as dt
+
+import pytest
+
+from tests.visits.stage import visit
+from tests.visits.virtual_time import MINUTE, rest, wait
+
+
+async def open_at(site, time, *, night=(22, 6), **more):
+    """Open a site at a time in Berlin. A kWh costs 0.40, and 0.20 at night."""
+    site.clock.offset_us += round(seconds_until(site, time) * 1e6)
+    hours = f"hours = [{{ from_hour = {night[0]}, until_hour = {night[1]}, percent = 50 }}]"
+    await site.charger(more=f'follows_clock = true\ntime_zone = "Europe/Berlin"\n{hours}', **more)
+
+
+def seconds_until(site, time):
+    time = time if "T" in time else f"2027-01-16T{time}+01:00"
+    return dt.datetime.fromisoformat(time).timestamp() - site.clock.now_us() / 1e6
+
+
+@pytest.mark.parametrize(
+    ("opens", "night", "prices", "every_s"),
+    [
+        ("21:55", (22, 6), (0.40, 0.20), 0),
+        ("05:55", (22, 6), (0.20, 0.40), 60),
+        ("2027-03-28T01:55+01:00", (22, 3), (0.20, 0.40), 0),
+        ("2027-10-31T02:55+01:00", (3, 6), (0.40, 0.20), 60),
+    ],
+)
+@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+async def test_a_charge_across_a_change_is_right_to_the_cent(
+    site, *, opens, night, prices, every_s
+):
+    await open_at(site, opens, night=night, every_s=every_s)
+    driver = await site.driver(kw=22)
+    await driver.start()
+    await wait(seconds_until(site, opens) + 5 * MINUTE)
+    before_wh = driver.got_wh
+    await wait(3 * MINUTE)
+    assert f"Price now: {prices[1]:.2f}" in await driver.phone.open()
+
+    driver.unplug()
+    due = (before_wh * prices[0] + (driver.got_wh - before_wh) * prices[1]) / 1000
+    await driver.check_price(due, tolerance=0.0065)
+
+
+@pytest.mark.parametrize("leaves", [False, True])
+@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+async def test_an_outage_that_is_reported_value_by_value_costs_nothing_extra(site, leaves):
+    await open_at(site, "05:40")
+    driver, link = await site.driver(), site.station.link
+    await driver.start()
+    await wait(MINUTE)
+    link.cut()
+    await wait(seconds_until(site, "06:00"))
+    night_wh = driver.got_wh
+    await wait(2 * MINUTE)
+    if leaves:
+        driver.unplug()
+
+    async def slow_call(*message, call=link.call):
+        await wait(0.5)
+        return await call(*message)
+
+    link.call = slow_call
+    link.restore()
+    await wait(4 * MINUTE)
+    driver.unplug()
+    lowest, exact = driver.got_wh * 0.20 / 1000, (driver.got_wh * 0.40 - night_wh * 0.20) / 1000
+    await driver.check_price((lowest + exact) / 2, tolerance=(exact - lowest) / 2 + 0.005)
+
+
+@pytest.mark.parametrize(("opens", "prices"), [("21:55", (0.40, 0.20)), ("05:55", (0.20, 0.40))])
+@visit(usual=4, drivers=["ocpp16"])
+async def test_a_card_buys_energy_for_all_its_money_and_no_more(site, opens, prices):
+    await open_at(site, opens, every_s=60)
+    driver = await site.driver(kw=22, euros=1)
+    await driver.start()
+    await wait(seconds_until(site, opens) + 5 * MINUTE)
+    before_wh = driver.got_wh
+    await wait(10 * MINUTE)
+
+    worth = (before_wh * prices[0] + (driver.got_wh - before_wh) * prices[1]) / 1000
+    assert worth == pytest.approx(1, abs=0.02)
+    await driver.check_price(1)
+
+
+@pytest.mark.parametrize(("kw", "waits"), [(11, True), (3, False)])
+@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+async def test_a_car_waits_for_free_unless_it_is_too_slow_to_be_ready(site, kw, waits):
+    await open_at(site, "21:40", kw=11, blocking_fee=6)
+    driver = await site.driver(kw=kw)
+    await driver.scan()
+    assert "0.40 €/kWh" in driver.phone.text
+    assert "Lowest 22:00 0.20 €/kWh" in driver.phone.text
+    await driver.press("charge for up to", code=driver.code, ready_by="07:00")
+    await wait(30)
+    await driver.plug()
+
+    await rest(seconds_until(site, "22:00"))
+    day_wh = driver.got_wh
+    assert ("Starts at about 22:00" in await driver.phone.open()) is waits
+    assert day_wh < 100 if waits else day_wh > 800
+    await driver.draw(kw, 5 * MINUTE)
+    driver.unplug()
+    await driver.check_price((day_wh + driver.got_wh) * 0.20 / 1000, tolerance=0.0065)
