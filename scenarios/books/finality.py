@@ -35,7 +35,7 @@ class FinalityWatch:
         self.root = b""
         self.signers: tuple[str, ...] = ()
         self.signed_last: dict[str, int] = {}
-        self._policy = policy
+        self.policy = policy
         self._waiting: deque[tuple[int, int]] = deque()
 
     @property
@@ -66,7 +66,7 @@ class FinalityWatch:
             at_us: When the node published it. [µs]
         """
         try:
-            cosigned = verify_checkpoint(Note.parse(note), self._policy)
+            cosigned = verify_checkpoint(Note.parse(note), self.policy)
         except TanglewayError as error:
             self.faults.append(str(error))
             return None

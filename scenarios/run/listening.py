@@ -21,9 +21,9 @@ from tangleway.node import (
     FinalEvent,
     LedgerClient,
     RefusedEvent,
-    read_policy,
 )
-from tangleway.runtime import end_tasks, watch_telemetry
+from tangleway.node.operators import NetworkFollower
+from tangleway.runtime import News, end_tasks, watch_network
 from tangleway.supervision.events import LieFound
 
 LISTEN_AGAIN_S = 1.0
@@ -40,8 +40,11 @@ class Listening:
     """
 
     def __init__(self, cast: Cast, client: LedgerClient, tell: Tell) -> None:
-        self.accepted: set[str] = set()
-        self.finality = FinalityWatch(read_policy(cast.policy_file)) if cast.operators else None
+        self.accepted: dict[str, int] = {}
+        """The position of each announced record, by its id."""
+        self._follower = NetworkFollower(cast.policy_file)
+        self._follower.on_change.append(self._adopt_policy)
+        self.finality = FinalityWatch(self._follower.policy) if cast.operators else None
         self._cast = cast
         self._client = client
         self._report = tell
@@ -62,23 +65,32 @@ class Listening:
     async def _follow_agents(self) -> None:
         """Pass on the agents' telemetry forever."""
         url, network = self._cast.addresses.broker, self._cast.story.network.name
-        async for message in watch_telemetry(url, network=network):
-            self._report(AgentSaid(message.role, message.agent, message.kind, message.fields))
+        async for message in watch_network(url, network=network, follower=self._follower):
+            if isinstance(message, News):
+                self._report(AgentSaid(message.role, message.agent, message.kind, message.fields))
 
     async def _follow_node(self) -> None:
         """Pass on the node's events forever."""
-        while True:
-            try:
-                async for event in self._client.events():
-                    self._handle_event(event)
-            except UnavailableError:
-                await asyncio.sleep(LISTEN_AGAIN_S)
+        async with self._follower.leading(self._client):
+            while True:
+                try:
+                    async for event in self._client.events():
+                        self._handle_event(event)
+                except UnavailableError:
+                    await asyncio.sleep(LISTEN_AGAIN_S)
+
+    def _adopt_policy(self) -> None:
+        """Trust the node that has taken over. It only has to keep the records that were final."""
+        if (finality := self.finality) is not None:
+            finality.policy = self._follower.policy
+            self.accepted = {key: at for key, at in self.accepted.items() if at < finality.size}
 
     def _handle_event(self, event: Event) -> None:
         """Process an event about records."""
         match event:
             case AcceptedEvent():
-                self.accepted.update(row.tobytes().hex() for row in record_ids(event.records))
+                for position, row in enumerate(record_ids(event.records), event.first):
+                    self.accepted[row.tobytes().hex()] = position
                 self._size = max(self._size, event.first + len(event.records))
                 if self.finality is not None:
                     self.finality.accepted(event.first, len(event.records), event.at_us)

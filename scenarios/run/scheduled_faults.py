@@ -11,6 +11,7 @@ from scenarios.run.database_pair import DatabasePair
 from scenarios.run.events import DatabaseFollowed, DatabaseStruck, LieBegan, ProcessStruck, Tell
 from scenarios.run.operators import Operator
 from scenarios.run.supervisor import Supervisor
+from scenarios.run.takeover import StoryTakeover
 from scenarios.story.node_names import NODE
 from scenarios.story.roster import planned_faults
 from scenarios.story.trust_tables import FaultTable
@@ -24,6 +25,7 @@ class ScheduledFaults:
         supervisor: Controls their processes.
         tell: Receives an event for each fault.
         database: The database that two nodes share.
+        takeover: Replaces a lost operator.
     """
 
     def __init__(
@@ -33,7 +35,9 @@ class ScheduledFaults:
         tell: Tell,
         *,
         database: DatabasePair | None = None,
+        takeover: StoryTakeover | None = None,
     ) -> None:
+        self._takeover = takeover
         self._story = cast.story
         self._operators = cast.operators
         self._nodes = cast.nodes
@@ -68,6 +72,11 @@ class ScheduledFaults:
             (fault.at_s, partial(self._schedule_database_loss, fault))
             for fault in faults
             if fault.database
+        ]
+        kills += [
+            (fault.at_s, partial(self._takeover.begin, fault.away_s / self._story.speed))
+            for fault in faults
+            if fault.operator and self._takeover is not None
         ]
         lies = [
             (operator.table.lies_from_s, partial(self._begin_lie, operator))

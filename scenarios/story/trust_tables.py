@@ -19,7 +19,7 @@ FINAL_WITHIN_S = 5.0
 """Default for the longest time until a record is final: fifty times the interval between two
 checkpoints, so that a busy machine with a dozen processes achieves it. [s]"""
 
-FAULT_KINDS = ("kill", "cut", "link", "clock", "broker", "node", "database")
+FAULT_KINDS = ("kill", "cut", "link", "clock", "broker", "node", "database", "operator")
 """The kinds of planned faults."""
 
 WRONG_MAX_S = 1e10
@@ -75,8 +75,8 @@ class PolicyTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
 class FaultTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A planned fault that ends after some time, such as a process that is killed and restarted.
 
-    Live runs only support killed processes and a failed database. Simulations also support all
-    others.
+    Live runs only support killed processes, a failed database and a lost operator. Simulations
+    support killed processes and all others.
 
     Raises:
         ValueError: The table names no fault, or more than one.
@@ -102,6 +102,9 @@ class FaultTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     (`forks`)."""
     database: bool = False
     """Whether the primary server of the nodes' database fails, so that its replica takes over."""
+    operator: bool = False
+    """Whether the node's operator vanishes for good, with its broker. After `away_s`, the validator
+    with the most records takes over."""
     to: Name | None = None
     """The validator to which a cheating node sends a different history."""
     by_s: Annotated[float, msgspec.Meta(ge=-WRONG_MAX_S, le=WRONG_MAX_S)] = 0.0
@@ -140,4 +143,4 @@ class FaultTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     @property
     def is_live(self) -> bool:
         """Whether live runs support this fault; simulations support more kinds."""
-        return self.kill is not None or self.database
+        return self.kill is not None or self.database or self.operator

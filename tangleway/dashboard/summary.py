@@ -82,6 +82,8 @@ def _ledger_lines(model: Model) -> Iterator[str]:
         return
     final = f", {tangle.final_size} final" if tangle.has_quorum else ""
     yield f"ledger    {ledger.network}: {ledger.size} records{final}"
+    if ledger.ordered_by:
+        yield f"operators {ledger.operators_text}"
     verdict = "conserved" if ledger.is_conserved else "NOT CONSERVED"
     balances, holds = money_in_sentence(ledger.balances), money_in_sentence(ledger.holds)
     sums = f"{balances} in accounts and {holds} on hold"

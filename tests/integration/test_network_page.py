@@ -56,19 +56,24 @@ def wait_for_devices(operator):
     print(f"all followed {operator} in {time.monotonic() - began_s:.1f} s")  # noqa: T201
 
 
-def test_a_car_pays_in_a_town_that_then_loses_two_operators(town):
+def found_the_town(town):
     headings = "The network", "The sellers", "A car pays"
     assert len([said for each in headings for said in town.follow("network.md", each)]) <= 16
     check_receipts(town, 3, "street/policy.toml")
     assert {file.name for file in Path("street").rglob("*.key")} == {"node.key", "treasury.key"}
 
-    each_owner_sees_the_own_business(town)
+
+@pytest.mark.slow
+def test_all_devices_follow_two_takeovers(town):
+    found_the_town(town)
+    town.stop("harbour")
     a_validator_joins(town)
     city_takes_over(town)
     energy_takes_over(town)
 
 
-def each_owner_sees_the_own_business(town):
+def test_a_car_pays_three_owners_who_each_see_their_own_business(town):
+    found_the_town(town)
     street = town.facts("status street")
     assert street["ledger"]["ordered_by"] == "founder"
     west_to_east = sorted(sellers_in(street).values(), key=lambda each: each["position_m"])
@@ -79,6 +84,7 @@ def each_owner_sees_the_own_business(town):
     town.stop("harbour", number=signal.SIGKILL)
     assert sellers_in(town.facts("status mill")).keys() == {"mill"}
     assert sellers_in(town.facts("status bridge --check")).keys() == {"bridge"}
+    charge(town, "mill")
 
 
 def a_validator_joins(town):

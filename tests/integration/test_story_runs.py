@@ -197,6 +197,14 @@ def test_two_nodes(tmp_path: Path, server_program: Callable[[str], Path]) -> Non
     assert (verified.returncode, "valid" in verified.stdout) == (0, True)
 
 
+@pytest.mark.heavy
+def test_a_town_goes_on_without_the_nodes_operator(tmp_path: Path) -> None:
+    result, _ = played("lost_operator", tmp_path)
+    assert all(finding["ok"] for finding in result["invariants"])
+    verified = run_here("ledger", "verify", str(tmp_path / "run"))
+    assert (verified.returncode, "the policy was changed" in verified.stdout) == (0, True)
+
+
 def test_two_nodes_need_a_database(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Where no PostgreSQL is installed a sentence says what to do."""
     monkeypatch.setattr("scenarios.run.database_pair.FOLDERS", str(tmp_path))

@@ -1,6 +1,7 @@
 """A site of `tangleway site run`, with real processes: its first hour, growth, crashes, moves."""
 
 import asyncio
+import json
 import os
 import re
 import shlex
@@ -18,7 +19,7 @@ from tests.integration.whole_site import owner_in, page_commands, released_sourc
 from tests.support.manual_pages import ROOT
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, new_shop
 from tests.support.processes.running_command import COMMAND, RUN_S, all_gone, run_here
-from tests.support.processes.servers import free_port
+from tests.support.processes.servers import four_ports
 
 STAY_S = 3
 """How long a car parks; a stay of no time costs nothing. [s]"""
@@ -181,7 +182,6 @@ def test_a_site_takes_its_sales_and_cards_to_a_networks_ledger(owner, tmp_path):
     owner.start()
     owner.charge()
     owner.until_books_agree()
-    owner.stop()
 
     street = tmp_path / "street"
     options = [
@@ -192,14 +192,17 @@ def test_a_site_takes_its_sales_and_cards_to_a_networks_ledger(owner, tmp_path):
         "--host",
         "127.0.0.1",
         "--port",
-        free_port(),
+        four_ports(),
     ]
     assert run_here("ledger", "new", "street", *options).returncode == 0
-    command = [COMMAND, "node", street / "node" / "node.toml"]
-    environment = {"TANGLEWAY_ENGINE": "sodium", "TANGLEWAY_PUBLISH": "tcp://127.0.0.1:*"}
+    supply = json.loads(run_here("ledger", "supply", owner.folder, "--json").stdout)
+    assert supply["circulating"] == 0 < supply["own_kiosk"]
+    owner.stop()
+
+    command, environment = [COMMAND, "ledger", "run", street], {"TANGLEWAY_ENGINE": "sodium"}
     with subprocess.Popen(command, env=os.environ | environment, stdout=subprocess.PIPE) as node:
         try:
-            assert b"ready" in node.stdout.readline()
+            assert b"node runs" in node.stdout.readline()
             *steps, run = page_commands("operating/network.md", "A site joins a network")
             for step in steps:
                 typed(step, owner.folder)
@@ -209,6 +212,8 @@ def test_a_site_takes_its_sales_and_cards_to_a_networks_ledger(owner, tmp_path):
             owner.do(f"ledger credit ../street {account} 20000")
             assert [each["network"] for each in owner.charge()] == ["pilot", "street"]
             owner.until_books_agree()
+            shown = run_here("wallet", "show", "--key-file", owner.folder / "data/charger.key")
+            assert "street1" in shown.stdout, shown.stderr
             owner.stop()
         finally:
             node.terminate()

@@ -48,6 +48,14 @@ def test_who_is_active_of_two_nodes() -> None:
     assert "second-node is active   none is on standby" in words(ledger_lines(model, Signs()))
 
 
+def test_the_operator_who_orders_is_named_and_a_lost_validator_is_not() -> None:
+    model = model_of(ledger_state(0, quorum=2, validators=("first", "city"), ordered_by="founder"))
+    take(model, ledger_state(1, quorum=1, validators=("city",), ordered_by="city"))
+    text = words(ledger_lines(model, Signs()))
+    assert "city orders the records" in text
+    assert "first" not in text
+
+
 def process(second: float, name: str, state: str) -> ProcessChanged:
     """Return what became of a process."""
     return ProcessChanged(at_us=at(second), name=name, state=state)

@@ -1,0 +1,76 @@
+"""Joining a network with its invitation: the files, and the mistakes."""
+
+from pathlib import Path
+
+import pytest
+
+from parking_agent import TollSettings
+from tangleway.cli.joining import join_as_toll_gate, read_invitation
+from tangleway.settings import load, read_table
+from tests.support.processes.running_command import run_here
+
+pytestmark = pytest.mark.heavy
+
+INVITATION = Path("street/invitation.toml")
+
+
+@pytest.fixture(autouse=True)
+def _street(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    assert run_here("ledger", "new", "street", "--currency", "EUR").returncode == 0
+
+
+def test_a_founders_node_opens_no_further_port_and_reports_no_password():
+    assert "changes" not in read_table("street/node/node.toml")
+    invitation = read_invitation(INVITATION)
+    assert invitation.operators[0].broker.startswith("mqtt://street:")
+    assert invitation.public_operators[0].broker == "mqtt://127.0.0.1:5602"
+
+
+def test_an_invitation_survives_a_windows_editor():
+    Path("mail.toml").write_text(INVITATION.read_text(), "utf-16", newline="\r\n")
+    assert read_invitation(Path("mail.toml")) == read_invitation(INVITATION)
+
+
+def test_a_gate_that_joins_again_keeps_its_key_and_takes_the_new_price():
+    join_as_toll_gate("bridge", INVITATION, price="0.25", location=None)
+    key = Path("bridge/toll.key").read_text()
+    gate = load(join_as_toll_gate("bridge", INVITATION, price="1 €", location="1,2"), TollSettings)
+    assert (gate.pricing.classes, gate.location) == ({"car": 1_000_000}, (1, 2))
+    assert Path("bridge/toll.key").read_text() == key
+
+
+def test_sites_in_one_folder_get_different_ports():
+    for name in ("mill", "harbour"):
+        assert run_here("site", "new", name, "--emulated", "--join", INVITATION).returncode == 0
+    mill, harbour = (read_table(f"{name}/site.toml") for name in ("mill", "harbour"))
+    assert mill["kiosk"]["address"] != harbour["kiosk"]["address"]
+    assert mill["drivers"] != harbour["drivers"]
+
+
+def test_a_validator_that_is_not_admitted_learns_what_to_send():
+    done = run_here("validator", "--name", "city", "--join", INVITATION)
+    assert (done.returncode, "send city/city.pub" in done.stderr) == (4, True)
+    assert run_here("ledger", "change", "street", "--validator", "city/city.pub").returncode == 0
+    assert [each.name for each in read_invitation(INVITATION).operators] == ["founder", "city"]
+
+
+@pytest.mark.parametrize(
+    ("line", "reason"),
+    [
+        ("site new x --join street/agents.toml", "is no invitation"),
+        ("site new x --join street --currency CHF", "street counts in EUR, not in CHF"),
+        ("site new x --join street --location 95,3", "needs latitude and longitude"),
+        ("toll --name x --join street", "add --price"),
+        ("toll --name x --price 0 --join street", "more than 0"),
+        ("toll --name ../x --price 1 --join street", "not a valid name"),
+        ("toll --name x --price 1", "--name and --join together"),
+        ("ledger key x --host tcp://x", "no address for a node"),
+        ("ledger new x --validator street/treasury.key", "neither a name nor a validator's key"),
+        ("ledger run x", "x has no node"),
+    ],
+)
+def test_a_mistake_leaves_nothing_behind(line, reason):
+    done = run_here(*line.split())
+    assert (done.returncode, reason in done.stderr) == (2, True), done.stderr
+    assert list(Path().iterdir()) == [Path("street")]
