@@ -1,0 +1,36 @@
+"""A released `[wish]` and its journal charge at home as before."""
+
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from ledger_core import parse_records
+from tangleway.runtime import MemoryJournal
+from tests.released.wishes import Night, wish
+from tests.support.town.home_car import HomeCar
+from tests.support.town.shops import charger, open_shop
+from tests.support.town.town import GRANT, Town
+
+
+async def test_a_charge_goes_on_after_the_upgrade_with_its_proof_and_its_limit(monkeypatch):
+    night = msgspec.json.decode(
+        Path(__file__).with_name("wishes_efeec6e3.jsonl").read_bytes(), type=Night
+    )
+    town = await Town.of("anna", speed=1)
+    car = HomeCar(town, monkeypatch, is_there=False)  # It sleeps, so it could give no new proof.
+    for record in map(parse_records, night.records):
+        town.ledger._judge(record, at=int(record[0]["issued_at"]))
+    await town.clock.advance(night.passed_s)
+    for name, entries in night.entries.items():
+        journal = town.journals[name] = MemoryJournal()
+        await journal.boot_number()
+        await journal.note_all(night.notes[name])
+        for entry in entries:
+            await journal.save(entry)
+
+    async with town.playing(step_s=0.5), open_shop(town, charger()), car.living(wish=wish()):
+        await town.clock.sleep(240)
+    (charge,) = await car.charges()
+    assert charge.ended
+    assert GRANT - town.balance("anna") == charge.paid == pytest.approx(wish().at_most, abs=5)
