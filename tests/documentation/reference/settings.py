@@ -16,6 +16,7 @@ from tangleway.records import RecordSettings
 from tangleway.runtime import AgentSettings
 from tests.documentation.reference.keys import Keys, Shape
 from tests.documentation.reference.texts import about, page
+from vehicle_agent.real import CarSettings
 
 SETTINGS = """# Settings
 
@@ -91,6 +92,7 @@ def settings() -> str:
         "All other keys are those of [every agent](#every-agent) and of a [charger](#charger).",
         keys.section("## Every agent", AgentSettings),
         *(program(title, settings_class(verb), verb, common) for title, verb in AGENTS.items()),
+        program("Real car", CarSettings, "vehicle"),
         program("Kiosk", KioskSettings, "kiosk"),
         keys.section("## Records", RecordSettings, of=" (records)"),
         program("Community", CommunitySettings, "community"),
