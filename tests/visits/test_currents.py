@@ -20,7 +20,7 @@ METER_S, FOLLOWS_S = 5, 10
 
 
 class Wires:
-    """The currents on the three phases. As the building's meter, it reports the busiest one."""
+    """The currents on the three phases."""
 
     def __init__(self):
         self.stations, self.building_a, self.excused_until_s = {}, 4, 0
@@ -33,11 +33,6 @@ class Wires:
             for wire, current_a in zip(ROTATIONS[number], currents_a, strict=True):
                 loads_a[wire] += current_a
         return max(loads_a.values())
-
-    async def run(self, hear):
-        while True:
-            hear((self.building_a + self.cars_a(ROTATIONS)) * AMPERE_W)
-            await wait(METER_S)
 
     async def judge(self):
         while True:
@@ -52,10 +47,17 @@ class Wires:
 
 
 class WiresMeter:
+    """The building's meter, which reports the busiest phase."""
+
     wires = None
 
     def __init__(self, _setup):
-        self.run = self.wires.run
+        pass
+
+    async def run(self, hear):
+        while True:
+            hear((self.wires.building_a + self.wires.cars_a(ROTATIONS)) * AMPERE_W)
+            await wait(METER_S)
 
 
 async def something_happens(wires, chance):

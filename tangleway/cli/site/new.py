@@ -374,7 +374,7 @@ def _write_folder(folder: Path, draft: _Draft, *, own_file: Path | None) -> None
             own_file.write_text(driver_source(draft.driver), "utf-8")
         if draft.is_emulated and not members.exists():
             members.write_text(f"name,badge,group,monthly limit\nTest badge,{BADGE},,\n", "utf-8")
-        if not (own_file or (folder / PASSWORD_FILE).exists()):
+        if not (own_file or draft.is_emulated or (folder / PASSWORD_FILE).exists()):
             password = f"{secrets.token_hex(PASSWORD_BYTES)}\n"
             write_new_private(folder / PASSWORD_FILE, password.encode())
         (folder / SITE_FILE).write_text(text, "utf-8")

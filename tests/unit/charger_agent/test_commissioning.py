@@ -163,6 +163,7 @@ async def test_what_a_device_tells_is_judged_and_shown() -> None:
     assert verdicts(found)["reconnect"] is CheckVerdict.OK
     [fallback] = [check for check in found.checks if check.name == "fallback"]
     assert fallback.text == (
+        "not measured; by its driver, "
         "a limit expires by energy, then the device stops, and the broker reports a lost connection"
     )
 
