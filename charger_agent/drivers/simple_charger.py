@@ -19,6 +19,7 @@ from typing import Any
 
 import msgspec
 
+from charger_agent.drivers.amperes import meant_w
 from charger_agent.drivers.contract import (
     ChargerStatus,
     ConnectionState,
@@ -192,7 +193,7 @@ class SimpleCharger(ControlledCharger):
 
     @property
     def _wanted_a(self) -> int:
-        amperes = min(self.wanted_w // self._ampere_w, self.current_max_a)
+        amperes = min(meant_w(self.wanted_w) // self._ampere_w, self.current_max_a)
         return amperes if amperes >= CURRENT_MIN_A else 0
 
     async def _read_and_correct(self) -> ChargerReading:

@@ -145,7 +145,11 @@ def test_a_terminal_is_asked_until_each_answer_is_valid(monkeypatch):
     )
     assert (list(site.stations), len(site.charger.outlets)) == (["A", "B"], 3)
     assert {(it.power_w_max, it.options["phases"]) for it in site.charger.outlets} == {(7_400, 1)}
-    password = site.layout.file.with_name("stations.password")
+
+
+def test_real_stations_get_a_private_hexadecimal_password():
+    run_here("site", "new", "mill", "--address", "http://127.0.0.1:8080")
+    password = Path("mill", "stations.password")
     assert (len(bytes.fromhex(password.read_text())), password.stat().st_mode & 0o77) == (16, 0)
 
 
