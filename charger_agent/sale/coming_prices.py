@@ -41,7 +41,7 @@ class ComingPrices:
         self._file: DayAheadPrices | None = None
         if pricing.prices_file and pricing.has_schedule:
             self._file = DayAheadPrices(Path(pricing.prices_file), quarters, ports.log)
-        # Each offer and each status asks for them.
+        # Each offer asks for them.
         self._prices_from = lru_cache(maxsize=4)(self._calculate_prices)
 
     def tariff(self, *, load: float, shown_at_us: int = 0) -> Tariff:
@@ -67,13 +67,14 @@ class ComingPrices:
         tariff = replace(pricing.tariff, elements=(energy, *fees))
         return scaled_tariff(tariff, (energy.kind,), load_percent(pricing.load_percent, load=load))
 
-    def present(self) -> Tariff:
-        """Return the prices that hold now at an empty site, whether or not a charge keeps them."""
-        now_us = self._clock.now_us()
-        if self._pricing.has_schedule:
-            return self.tariff(load=0.0).at(now_us)
-        at_us = None if self._is_story else now_us
-        return present_tariff(self._pricing, load=0.0, at_s=self._clock.story_s(), at_us=at_us)
+    def present_price(self) -> int:
+        """Return what a kWh costs now at an empty site. [base units]"""
+        pricing, clock = self._pricing, self._clock
+        if self._file:
+            return self._price(self._quarters.now(), self._file.refresh())
+        at_us = None if self._is_story else clock.now_us()
+        tariff = present_tariff(pricing, load=0.0, at_s=clock.story_s(), at_us=at_us)
+        return tariff.price(ElementKind.ENERGY)
 
     @property
     def faults(self) -> dict[str, str]:

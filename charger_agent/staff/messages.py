@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 from msgspec.structs import replace
 
+from ledger_core import Currency
 from tangleway.basics.staff_link import SeenBadge
 from tangleway.runtime import PeerUnreachableError, ask_agent
 
@@ -191,6 +192,8 @@ class SiteView(msgspec.Struct, frozen=True, kw_only=True):
     power_w: int = 0
     capacity_w: int = 0
     """The power that the site may draw now. [W]"""
+    kwh_price: int | None = None
+    """The public price of a kWh now, without a surcharge for load. [base units]"""
     sold_today: int = 0
     """Today's sales, less today's refunds. [base units]"""
     is_kiosk_up: bool | None = None
@@ -202,6 +205,12 @@ class SiteView(msgspec.Struct, frozen=True, kw_only=True):
     """A sentence for each row of the members' file that cannot be used."""
     events: tuple[SiteEvent, ...] = ()
     """The latest events of the outlet or receipt that was named, or of the site; oldest first."""
+
+    @property
+    def price_text(self) -> str:
+        """The price now, such as `0.42 €/kWh`; empty if it is unknown."""
+        currency = Currency(self.currency or None)
+        return "" if self.kwh_price is None else currency.format_price(self.kwh_price, per="/kWh")
 
 
 def site_socket(journal: Path, name: str) -> Path:

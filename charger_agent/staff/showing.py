@@ -45,6 +45,7 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         currency=currency_in_use().code or "",
         power_w=sum(site.trade.power.powers_w.values()),
         capacity_w=site.trade.site.capacity_w,
+        kwh_price=site.trade.overview.coming_prices.present_price(),
         sold_today=_sold_today(site),
         is_kiosk_up=site.kiosk.is_up,
         outlets=tuple(outlets),

@@ -64,7 +64,8 @@ def show(
 def _headline(view: SiteView) -> str:
     power = f"{view.power_w / W_PER_KW:.1f} of {view.capacity_w / W_PER_KW:g} kW"
     kiosk = {None: "", True: ", kiosk up", False: ", kiosk DOWN"}[view.is_kiosk_up]
-    return f"{view.name}: {power}, {format_sum(view.sold_today)} today{kiosk}"
+    price = f", {view.price_text}" if view.price_text else ""
+    return f"{view.name}: {power}, {format_sum(view.sold_today)} today{kiosk}{price}"
 
 
 def _outlet_lines(view: SiteView) -> list[str]:

@@ -36,12 +36,14 @@ COUNTED = tuple(TONES)
 
 
 def headline(view: SiteView, *, columns: int) -> Line:
-    """Return the site's name, power, earnings and kiosk, and its outlets counted by state."""
+    """Return the site's name, power, earnings, price and kiosk, and its outlets by state."""
     capacity = f" of {view.capacity_w / W_PER_KW:g}" if view.capacity_w else ""
     line: Line = (Span(f" {view.name or 'no charging site is online'}", Tone.STRONG),)
     if view.outlets:
         line += (Span(f"  {view.power_w / W_PER_KW:.0f}{capacity} kW"),)
         line += (Span(f"  {money(view.sold_today)} today"),)
+    if view.price_text:
+        line += (Span(f"  {view.price_text}"),)
     if view.is_kiosk_up is False:
         line += (Span("  kiosk DOWN", Tone.ERROR),)
 
