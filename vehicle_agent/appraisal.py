@@ -12,7 +12,6 @@ from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.buying import BOOKING_MAX_S
 from tangleway.negotiation import (
     DEARER_MAX,
-    METER_EVERY_S,
     ElementKind,
     Instant,
     Memory,
@@ -25,6 +24,7 @@ from tangleway.negotiation import (
     start_fee,
     start_max,
 )
+from tangleway.negotiation.exposure import METER_LATEST_S, VOUCHER_S
 from vehicle_agent.battery import Battery
 
 SHARE_MIN = 2
@@ -98,10 +98,11 @@ def next_demand_w(battery: Battery, charge: Memory, *, speed: float) -> int:
         return demand_w
 
     limit_w, price = terms.limits.power_w_max, terms.tariff.price(ElementKind.ENERGY)
-    half_slice_wh = 1_000 * terms.slice_amount / price / 2 if price else math.inf
-    interval_wh = min(demand_w, limit_w) * METER_EVERY_S * speed / S_PER_HOUR
+    slice_wh = 1_000 * terms.slice_amount / price if price else math.inf
+    second_wh = min(demand_w, limit_w) * speed / S_PER_HOUR  # In a real second.
+    chunk_wh = min(max(slice_wh / 2, slice_wh - VOUCHER_S * second_wh), METER_LATEST_S * second_wh)
     left_wh = terms.limits.energy_wh_max - charge.bill.usage.energy_wh
-    next_wh = int(min(half_slice_wh, interval_wh, left_wh, battery.missing_wh(100)))
+    next_wh = int(min(chunk_wh, left_wh, battery.missing_wh(100)))
     if next_wh <= 0:
         return demand_w
     mean_w = round(next_wh * S_PER_HOUR / battery.time_to_charge_s(next_wh, power_w_limit=limit_w))
