@@ -99,13 +99,16 @@ def next_demand_w(battery: Battery, charge: Memory, *, speed: float) -> int:
 
     limit_w, price = terms.limits.power_w_max, terms.tariff.price(ElementKind.ENERGY)
     slice_wh = 1_000 * terms.slice_amount / price if price else math.inf
-    second_wh = min(demand_w, limit_w) * speed / S_PER_HOUR  # In a real second.
-    chunk_wh = min(max(slice_wh / 2, slice_wh - VOUCHER_S * second_wh), METER_LATEST_S * second_wh)
     left_wh = terms.limits.energy_wh_max - charge.bill.usage.energy_wh
-    next_wh = int(min(chunk_wh, left_wh, battery.missing_wh(100)))
-    if next_wh <= 0:
-        return demand_w
-    mean_w = round(next_wh * S_PER_HOUR / battery.time_to_charge_s(next_wh, power_w_limit=limit_w))
+    mean_w = min(demand_w, limit_w)
+    for _ in range(2):  # The energy until the next voucher depends on the mean, too.
+        second_wh = mean_w * speed / S_PER_HOUR  # In a real second.
+        chunk_wh = max(slice_wh / 2, slice_wh - VOUCHER_S * second_wh)
+        next_wh = int(min(chunk_wh, METER_LATEST_S * second_wh, left_wh, battery.missing_wh(100)))
+        if next_wh <= 0:
+            return demand_w
+        time_s = battery.time_to_charge_s(next_wh, power_w_limit=limit_w)
+        mean_w = round(next_wh * S_PER_HOUR / time_s)
     return mean_w if mean_w < limit_w else demand_w
 
 

@@ -10,6 +10,7 @@ from typing import Any
 from msgspec import structs
 
 from charger_agent.drivers.simulated import SimulatedChargerOptions
+from ledger_core.units import S_PER_HOUR
 from scenarios.story.behaviours import HONEST
 from scenarios.story.document import NETWORK_SLACK_S, S_PER_DAY, Story, TroubleTable
 from scenarios.story.member_tables import Member
@@ -22,6 +23,10 @@ would turn them into minutes of the story, and a lower one only adds signs of li
 
 SLICES_IN_LOSS_LIMIT = 4
 """A slice is this part of what the most careful car risks at sellers that it does not know."""
+
+SLOW_CHARGE_S, HOLD_SPARE_S = 18 * S_PER_HOUR, 4 * S_PER_HOUR
+"""How long a charge at a busy site may last in one agreement, and what that leaves for reservation
+and idle time: buyers refuse a hold that lasts a day longer than they expect. [story s]"""
 
 SIMULATED = "simulated"
 
@@ -75,6 +80,10 @@ def _tuned(site: Any, story: Story) -> Any:  # noqa: ANN401 (its class is made a
     if is_accepted and not site.slice_wh and not site.slice_amount:
         loss_max = min((purse.daily_loss_max for purse in purses), default=0)
         site = structs.replace(site, slice_amount=loss_max // SLICES_IN_LOSS_LIMIT)
+
+    has_spare_time = site.reservation_s + site.pricing.idle_grace_s <= HOLD_SPARE_S
+    if has_spare_time and not (site.slow_charge_s or story.sensor or story.feeder):
+        site = structs.replace(site, slow_charge_s=SLOW_CHARGE_S)
 
     options = {"ripple": 0.0}
     if is_accepted and not (site.limit_valid_s or site.operator or site.booking):

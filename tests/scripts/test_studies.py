@@ -129,9 +129,13 @@ def test_a_full_car_keeps_its_outlet_and_pays_for_blocking(key, fee):
     assert column(run, "paid") == pytest.approx([4.4 + 1.5 * fee, 4.4], abs=0.03)
 
 
-def test_a_slow_charge_keeps_its_outlet_until_it_is_complete():
-    run = tw.simulate(town(car(0, charge(8)), car(0.1, charge(1)), charger=[site(kw=2)]))
-    assert column(run, "end_h") == pytest.approx([4, 4.5], abs=2 * MINUTE)  # Four agreements.
+@pytest.mark.parametrize("agreed_s", [0, 60])
+def test_a_slow_charge_keeps_its_outlet_until_it_is_complete(agreed_s):
+    run = tw.simulate(
+        town(car(0, charge(8)), car(0.1, charge(1)), charger=[site(kw=2, slow_charge_s=agreed_s)])
+    )
+    assert column(run, "end_h") == pytest.approx([4, 4.5], abs=2 * MINUTE)
+    assert len(run.sales) == (4 if agreed_s else 2)
 
 
 def test_the_page_begins_with_what_the_drivers_got(tmp_path):
