@@ -42,8 +42,11 @@ class _OverriddenPower:
         return attrgetter(name if name in _MOVED else f"power.{name}")(self._trade)
 
 
-def power_with_overrides(trade: object) -> SitePower:
-    """Return a trade's `power`, in which a subclass's `cars`, `defer_charging` and such count."""
+def power_with_overrides(trade: object, base: type) -> SitePower | None:
+    """Return a trade's `power` with its own `cars` and `defer_charging`; None if it has neither."""
+    names = ("cars", "defer_charging")
+    if all(getattr(type(trade), each) is getattr(base, each) for each in names):
+        return None
     return cast("SitePower", _OverriddenPower(trade))
 
 

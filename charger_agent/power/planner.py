@@ -70,6 +70,8 @@ class PlannedCar:
     """When its trial began. [story s]"""
     flowed_at_s: float = math.inf
     """When it was first seen to take power. [story s]"""
+    given_load: CarLoad | None = None
+    """Its load according to a program's own `cars`; see `Planner.follow_overrides`."""
 
     @property
     def outlet(self) -> str:
@@ -86,6 +88,8 @@ class PlannedCar:
 
     def load(self, now_s: float) -> CarLoad:
         """Return the power that the car asks for, and the energy and time that it has left."""
+        if self.given_load is not None:
+            return self.given_load
         visit, needs = self.visit, self.call.needs
         order_wh = bounds_of(visit.terms).energy_wh
         if visit.is_for_visitor or (needs.energy_wh == UNTIL_FULL_WH and not needs.power_w_max):
@@ -124,6 +128,11 @@ class Planner:
         self._has_decided = asyncio.Event()
         self.supply: Supply | None = None
         self.rule: WaitingRule | None = None
+        self._has_overrides = False
+
+    def follow_overrides(self, power: SitePower) -> None:
+        """Decide at intervals with a program's own `cars` and `defer_charging`, as releases did."""
+        self._power, self._has_overrides, self._next_at_s = power, True, self._clock.story_s()
 
     def add(
         self,
@@ -196,6 +205,8 @@ class Planner:
         """Start the cars whose time has come, let the others wait, and return the plan."""
         now_s = self._clock.story_s()
         cars = [car for car in self._cars.values() if car.visit.has_outlet]
+        if self._has_overrides:
+            cars = _with_loads(cars, self._power.cars)
         for car in cars:
             self._measure(car, now_s)
         ruled = self.rule.decide(cars) if self.rule else {}
@@ -212,7 +223,7 @@ class Planner:
             car.has_started = not (waits or car.is_proving)
         trials = self._trials(cars, prices, plan)
         waiting = frozenset(car.outlet for car in cars if not car.has_started) - trials
-        if waiting != self._waiting:
+        if waiting != self._waiting or self._has_overrides:
             self._waiting = waiting
             self._power.defer_charging(waiting)
 
@@ -220,7 +231,7 @@ class Planner:
         starts_s = plan.starts_s.items()
         self._starts_at_s = {name: now_s + in_s + 1 for name, in_s in starts_s if name in waiting}
         every_s = TRIAL_EVERY_S if trials else RULE_EVERY_S if ruled else PLAN_EVERY_S
-        next_at_s = now_s + every_s if trials or waiting else math.inf
+        next_at_s = now_s + every_s if trials or waiting or self._has_overrides else math.inf
         self._next_at_s = min([next_at_s, *self._starts_at_s.values()])
         self._has_decided.set()
         return plan
@@ -310,3 +321,11 @@ class Planner:
         is_at_limit = visit.power_w >= limit_w * FULL_POWER_SHARE
         if is_at_limit or visit.meter.at_s >= car.flowed_at_s + RAMP_S:
             car.measured_w = max(car.measured_w, power_w)
+
+
+def _with_loads(cars: Sequence[PlannedCar], loads: Sequence[CarLoad]) -> list[PlannedCar]:
+    """Give cars their loads, and return those that have one; the others do not wait."""
+    by_outlet = {each.outlet: each for each in loads}
+    for car in cars:
+        car.given_load = by_outlet.get(car.outlet)
+    return [car for car in cars if car.given_load is not None]

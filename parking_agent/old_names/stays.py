@@ -104,7 +104,10 @@ class ReleasedStay(msgspec.Struct, kw_only=True):
     def note_followed_out(self: Any, now_us: int) -> None:
         """Record that the camera has seen the car leave on another's opening."""
         self.note_gone()
-        self.may_have_left_us, self.is_presumed_gone, self.counted_within_us = now_us, True, 0
+        self.is_out = False
+        self.note_doubt(now_us)
+        self.note_presumed_gone()
+        self.counted_within_us = 0
 
     def note_counted(self: Any, *, first_us: int, unclear_us: int, slack_us: int) -> None:
         """Record that a car that may have left was one of some counted vehicles.

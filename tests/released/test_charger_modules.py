@@ -7,8 +7,12 @@ from types import SimpleNamespace
 import pytest
 from charger_agent.trade import ChargingTrade
 
+from charger_agent.agent import ChargerAgent
+from charger_agent.settings import SunSettings
 from tangleway.runtime import DevicePorts, ManualClock
+from tests.support.patience import beside
 from tests.support.town.shops import charger
+from tests.support.town.town import Town
 
 NAMES = {
     "agent": "ChargerAgent ChargerDeviceHost ChargerHousehold",
@@ -51,6 +55,29 @@ async def test_the_seller_has_its_released_members():
     trade.let_wait(frozenset({name}))
     assert trade.site.waiting == {name}
     await trade.close()
+
+
+async def test_the_agent_calls_the_overrides_of_a_subclass():
+    calls = set()
+
+    class OwnTrade(ChargingTrade):
+        @property
+        def cars(self):
+            calls.add("cars")
+            return super().cars
+
+        def defer_charging(self, outlets):
+            calls.add("defer_charging")
+            super().defer_charging(outlets)
+
+    town, settings = Town(speed=1), charger(sun=SunSettings(surplus_w=(5_000,) * 24))
+    async with town.runtime(settings, "charger") as runtime:
+        ports = DevicePorts(clock=runtime.clock, random=runtime.random, journal=runtime.journal)
+        trade = OwnTrade(settings, ports, account=runtime.key_pair.public_key)
+        async with beside(ChargerAgent(settings, runtime, trade).run()):
+            await town.clock.advance(10)
+
+    assert calls == {"cars", "defer_charging"}
 
 
 async def test_a_cable_that_was_pulled_in_vain_is_remembered_for_a_while():

@@ -298,7 +298,7 @@ class LongGap:
     ) -> None:
         self._clock = clock
         self._file = file
-        self._is_synchronised = lambda: not has_validators and synchronised()
+        self._is_synchronised: Callable[[], bool] = lambda: not has_validators and synchronised()
         self._is_doubted = not clock.is_confirmed and clock.now_us() - ledger_us > LONG_GAP_US
         if self._is_doubted and self._is_synchronised():
             self.confirm()
