@@ -24,6 +24,7 @@ import msgspec
 from ledger_core import TOKEN, KeyPair, UnavailableError
 from ledger_core.units import US_PER_S
 from tangleway.basics.locations import M_PER_DEGREE, Location, distance_m
+from tangleway.basics.quiet_log import log_quietly
 from tangleway.buying import KEY_DIGITS, CardBuyer, read_card, write_card
 from tangleway.lab.fakes import FakeSetup, find_fake
 from tangleway.runtime import SystemClock, end_tasks
@@ -83,6 +84,7 @@ class EmulatedStreet:
         Raises:
             UnavailableError: A seller does not start.
         """
+        log_quietly()
         async with AsyncExitStack() as stack:
             street = cls(Path(tempfile.mkdtemp(prefix="run-", dir=runs)), stack)
             stack.enter_context(patch.dict(os.environ, XDG_STATE_HOME=str(street.folder)))

@@ -1,31 +1,14 @@
 """What a library owes the program that calls it: no output, and no claim on its event loop."""
 
 import asyncio
-import logging
 from collections.abc import Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from typing import Any, TypeVar
 
-import structlog
+from tangleway.basics.quiet_log import log_quietly as log_quietly
 
 ResultT = TypeVar("ResultT")
-
-
-def log_quietly() -> None:
-    """Send the log to the `logging` logger `tangleway`, unless the program has set up structlog."""
-    if structlog.is_configured():
-        return
-    logger = logging.getLogger("tangleway")
-    for silenced in (logger, logging.getLogger("mqtt")):  # Else Python prints their warnings.
-        silenced.addHandler(logging.NullHandler())
-    structlog.configure(
-        processors=[
-            structlog.processors.format_exc_info,
-            structlog.processors.LogfmtRenderer(key_order=["event"]),
-        ],
-        logger_factory=lambda *_: logger,
-    )
 
 
 def beside_any_loop(work: Callable[[], ResultT], *, stop: Callable[[], object]) -> ResultT:

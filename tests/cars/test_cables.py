@@ -1,9 +1,15 @@
 """A car finds its own cable, and pays for no other."""
 
 import pytest
+from structlog.testing import capture_logs
 
+from ledger_core import TOKEN
 from tests.cars.road import AT_M, HOUR_PRICE, KWH_PRICE, trip
+from tests.support.processes.servers import free_port
+from tests.support.town.cars import car as simulated_car
 from tests.visits.virtual_time import HOUR, MINUTE, now, wait
+from vehicle_agent import Charge
+from vehicle_agent.agent import VehicleAgent
 
 TRIED_WH = 11_000 * 140 / HOUR
 """What a stranger gets until the proof has failed."""
@@ -161,3 +167,46 @@ async def test_a_site_that_is_too_dear_or_not_listed_gets_nothing(road, settings
     await wait(2 * MINUTE)
     (line,) = anna.lines
     assert (told in line, anna.spent) == (True, 0)
+
+
+@trip
+@pytest.mark.parametrize("is_plugged_first", [True, False])
+async def test_a_simulated_car_buys_its_own_cable_or_says_where_to_plug_in(road, is_plugged_first):
+    await road.site(outlets=2)
+    await road.town.grant("anna", TOKEN)
+    if is_plugged_first:
+        road.station.plug_in(1, 11_000)
+        await wait(20)
+
+    settings = simulated_car(itinerary=(Charge(energy_wh=100, budget=TOKEN),))
+    with capture_logs() as log:
+        async with road.town.runtime(settings, "vehicle") as runtime:
+            driving = road.beside(VehicleAgent(settings, runtime).run())
+            await wait(10)
+            for outlet in (2,) if is_plugged_first else (1, 2):
+                road.station.plug_in(outlet, 11_000)
+            await driving
+
+    assert (road.outlet(1).energy_wh >= 100, road.outlet(2).energy_wh) == (True, 0)
+    told = [each.get("state", each["event"]) for each in log if each.get("agent") == "anna"]
+    advice = "plug in at mill, outlet 1"
+    assert (advice in told[: told.index("held")]) is not is_plugged_first
+
+
+@trip
+async def test_a_source_that_is_ten_minutes_late_opens_no_barrier_but_charges(road):
+    await road.toll_gate()
+    await road.site()
+    anna = await road.car(
+        data={"source": "gpsd", "is_slow": True, "gpsd": f"127.0.0.1:{free_port()}"}
+    )
+    await anna.drive_to(AT_M["bridge"] - 2)
+    road.lanes["bridge"].show(anna.plate)
+    await wait(10)
+    await anna.drive_to(AT_M["mill"])
+    anna.report_nothing()
+    anna.plug(1)
+    await wait(10 * MINUTE)
+    anna.silent.clear()
+    await anna.until(anna.is_charging)
+    assert road.earned("bridge") == 0

@@ -21,6 +21,11 @@ GATHER_S = 0.1
 """How long the messages of one update may take to arrive. [s]"""
 
 
+class _Coordinates(msgspec.Struct):
+    latitude: float
+    longitude: float
+
+
 class MqttPosition:
     """Joins the messages of each update to one report."""
 
@@ -35,7 +40,17 @@ class MqttPosition:
         """Store the message for one of the `POSITION_KEYS`."""
         text = message.payload.decode("utf-8", "replace")
         is_parked = key == "speed" and not text  # A parked Tesla has no speed.
-        self._numbers[key] = 0.0 if is_parked else number_in(text)
+        self._store(key, 0.0 if is_parked else number_in(text), message)
+
+    def store_location(self, message: DeviceMessage) -> None:
+        """Store a message with latitude and longitude as JSON, as newer TeslaMates send it."""
+        with suppress(msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            found = msgspec.json.decode(message.payload, type=_Coordinates, strict=False)
+            self._store("latitude", found.latitude, message)
+            self._store("longitude", found.longitude, message)
+
+    def _store(self, key: str, number: float | None, message: DeviceMessage) -> None:
+        self._numbers[key] = number
         if not message.is_retained:
             self._is_position_live |= key in {"latitude", "longitude"}
             self._has_update.set()

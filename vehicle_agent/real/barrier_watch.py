@@ -18,9 +18,9 @@ from tangleway.runtime import Advert, Runtime
 from vehicle_agent.drivers import CarSignals, CarValue
 from vehicle_agent.real.listed_sellers import ListedSellers, list_entry
 from vehicle_agent.real.owner_lines import OwnerLines
-from vehicle_agent.real.parking import OPEN_AGAIN_S, CarParkVisit
+from vehicle_agent.real.parking import CarParkVisit
 from vehicle_agent.real.places import BarrierPlaces, StartTask
-from vehicle_agent.real.queueing import BarrierTurn
+from vehicle_agent.real.queueing import OPEN_AGAIN_S, BarrierTurn
 from vehicle_agent.real.tolls import COUNTS_AS_PAID_US
 
 BARRIER_M = 25.0
@@ -134,7 +134,7 @@ class BarrierWatch:
     def _needs_opening(self, approach: _Approach, *, since_us: int) -> bool:
         """Return whether a car that has faced a barrier since some time should ask it now."""
         signals = self._signals
-        is_parked = signals.read(CarValue.PLUGGED, within_s=signals.fresh_s)
+        is_parked = signals.last(CarValue.PLUGGED) and signals.plugged_us >= signals.moved_us
         if not (signals.is_fresh and signals.is_standing) or approach.turn.is_elsewhere:
             return False
         if approach.kind != "gate":

@@ -32,6 +32,7 @@ from tangleway.negotiation.messages import NO_BAY
 from tangleway.runtime import Deal
 from vehicle_agent.real.car_buyer import CarBuyer
 from vehicle_agent.real.owner_lines import OwnerLines
+from vehicle_agent.real.queueing import OPEN_AGAIN_S
 from vehicle_agent.real.spending import CarBudget
 
 HELD_TIMES_S = (4 * S_PER_HOUR, S_PER_HOUR, 15 * S_PER_MINUTE, S_PER_MINUTE)
@@ -45,9 +46,6 @@ ASK_INTERVAL_S = 5.0
 
 RENEWAL_INTERVAL_S = 60.0
 """How often a car tries again to make an agreement, or to pay for a promise. [real s]"""
-
-OPEN_AGAIN_S = 20.0
-"""A car that still stands so long after an opening did not get through. [real s]"""
 
 BLIND_OPENINGS = 6
 """How often a car without a position asks whether it still stands at the exit."""
@@ -96,6 +94,10 @@ class CarParkVisit:
         """The id by which the car park knows the stay; after the exit, it goes by the account."""
         return self.visit.stay.entry if self.visit.stay else UNKNOWN_STAY
 
+    def _has_just_opened(self, opened_us: int) -> bool:
+        """Return whether an opening still serves; a call and a report may ask for the same one."""
+        return self._clock.now_us() < opened_us + OPEN_AGAIN_S * US_PER_S
+
     def _with(self, **changes: object) -> PurchaseOrder:
         return msgspec.structs.replace(self._order, **changes)
 
@@ -112,6 +114,8 @@ class CarParkVisit:
             if self.visit.may_be_outside:
                 await self._await_end_of_agreement()
                 await self._renew()
+            if self.is_inside and self._has_just_opened(self.entry_opened_us):
+                return
             if self.is_inside:
                 order = self._with(time_s=S_PER_MINUTE, is_at_entry=True, car=car)
                 await self._buyer.ask_at_barrier(order, stay=self._stay)
@@ -159,7 +163,7 @@ class CarParkVisit:
             UnavailableError: The car park is offline.
         """
         async with self._lock:
-            if self._clock.now_us() > self.exit_opened_us + OPEN_AGAIN_S * US_PER_S:
+            if not self._has_just_opened(self.exit_opened_us):
                 await self._leave(car)
 
     async def _leave(self, car: CarDetails) -> None:
@@ -261,7 +265,7 @@ class CarParkVisit:
             await (self._renew() if self.is_inside else self._pay_promise())
         elif self.is_inside:
             await self._leave_if_seen()
-        elif self._blind_openings and now_us >= self.exit_opened_us + OPEN_AGAIN_S * US_PER_S:
+        elif self._blind_openings and not self._has_just_opened(self.exit_opened_us):
             further, self._blind_openings = self._blind_openings - 1, 0
             await self._leave_if_seen()
             self._blind_openings = further

@@ -17,6 +17,9 @@ PAUSES_S = (0.25, 0.25, 0.5, 1.0)
 """The pauses between a waiting car's requests; the last one repeats. Devices may see a car a moment
 after it has stopped. [real s]"""
 
+OPEN_AGAIN_S = 20.0
+"""A car that still stands so long after an opening did not get through. [real s]"""
+
 QUEUE_TIMEOUT_S = 300.0
 """How long a program's call waits in a queue. [real s]"""
 

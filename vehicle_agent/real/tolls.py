@@ -15,6 +15,7 @@ from tangleway.buying import OfferRefusedError, PurchaseOrder, Visit
 from tangleway.negotiation import CarDetails, Memory, Opening, Service
 from vehicle_agent.real.car_buyer import CarBuyer
 from vehicle_agent.real.owner_lines import OwnerLines
+from vehicle_agent.real.queueing import OPEN_AGAIN_S
 
 COUNTS_AS_PAID_US = 5 * S_PER_MINUTE * US_PER_S
 """How long an unreported toll counts: longer than a restart, and shorter than a round trip. [µs]"""
@@ -61,7 +62,9 @@ class TollRoad:
     async def open_again(self, car: CarDetails, *, may_pay: bool) -> bool:
         """Open the gate for a car that still stands there; return whether that has cost a toll."""
         async with self._lock:
-            return await self._open(car, may_pay=may_pay)
+            # A program's call may have opened the gate a moment ago.
+            is_due = self._clock.now_us() >= self.opened_us + OPEN_AGAIN_S * US_PER_S
+            return is_due and await self._open(car, may_pay=may_pay)
 
     async def close_visit(self) -> None:
         """Forget the saved toll, so that the next passage is paid again."""

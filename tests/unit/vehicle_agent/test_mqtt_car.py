@@ -12,6 +12,7 @@ from structlog.testing import capture_logs
 from tangleway.devices import DeviceMessage
 from tangleway.devices.device_link import matches
 from tangleway.runtime import ManualClock
+from tests.support.patience import beside
 from vehicle_agent.drivers import CarDataOptions, CarValue, MqttCar
 from vehicle_agent.drivers.readings import CarState, value_of
 
@@ -170,3 +171,36 @@ def test_an_owners_numbers_are_compared_by_value(text: str, charging: int | None
         "2.0": CarState.CHARGING,
     }
     assert value_of(text, CarValue.CHARGING, words) == charging
+
+
+@pytest.mark.parametrize(
+    ("options", "messages"),
+    [
+        (
+            {"source": "teslamate", "car_id": 2},
+            {"teslamate/cars/2/location": '{"latitude": 48.1, "longitude": 11.5}'},
+        ),
+        (
+            {"source": "home_assistant", "latitude": "a.car.latitude", "longitude": "b.east"},
+            {"homeassistant/a/car/latitude": "48.1", "homeassistant/b/east/state": "11.5"},
+        ),
+        ({"root": "car", "latitude": "n", "longitude": "e"}, {"car/n": "48,1", "car/e": "11.5"}),
+    ],
+)
+async def test_only_a_live_position_counts(options, messages) -> None:
+    broker = Broker(**options)
+    async with beside(broker.car._position.run()):
+        for is_retained, location in ((True, None), (False, (48.1, 11.5))):
+            for topic, text in messages.items():
+                broker.say(topic, text, is_retained=is_retained)
+            await broker.clock.advance(1)
+            await broker.clock.advance(1)
+            assert broker.car.location == location
+
+
+async def test_an_old_teslamate_tells_by_its_state_that_the_car_charges() -> None:
+    broker, seen = Broker(source="teslamate"), []
+    for key, text in (("state", "charging"), ("charging_state", "Stopped"), ("state", "charging")):
+        broker.say(f"teslamate/cars/1/{key}", text)
+        seen.append(broker.car.last(CarValue.CHARGING))
+    assert seen == [1, 0, 0]
