@@ -79,7 +79,9 @@ class ReleasedStay(msgspec.Struct, kw_only=True):
         is_counted = self.departure == "counted"
         return self.unseen_exit_billed_us + self.unclear_us if is_counted else now_us
 
-    def note_seen_entering(self) -> None:
+    # One release has accepted any arguments for these methods.
+
+    def note_seen_entering(self, *_values: object, **_named: object) -> None:
         """Record that a device has counted a vehicle for this stay."""
         self.was_seen_entering = True
 
@@ -89,19 +91,19 @@ class ReleasedStay(msgspec.Struct, kw_only=True):
         self.note_resumed()
         self.note_doubt_ended()
 
-    def note_pass_missed(self) -> None:
+    def note_pass_missed(self, *_values: object, **_named: object) -> None:
         """Record that the car has not come to the exit in time."""
         self.has_missed_exit = True
 
-    def note_opening_used(self) -> None:
+    def note_opening_used(self, *_values: object, **_named: object) -> None:
         """Record that a vehicle may have left on an opening for this stay."""
         self.may_have_passed = True
 
-    def note_unrecognised_exit(self, now_us: int) -> None:
+    def note_unrecognised_exit(self, now_us: int = 0, *_values: object, **_named: object) -> None:
         """Record that a vehicle has left without showing its plate."""
         self.unrecognised_exit_us = now_us
 
-    def note_followed_out(self: Any, now_us: int) -> None:
+    def note_followed_out(self: Any, now_us: int = 0, *_values: object, **_named: object) -> None:
         """Record that the camera has seen the car leave on another's opening."""
         self.note_gone()
         self.is_out = False
@@ -109,7 +111,14 @@ class ReleasedStay(msgspec.Struct, kw_only=True):
         self.note_presumed_gone()
         self.counted_within_us = 0
 
-    def note_counted(self: Any, *, first_us: int, unclear_us: int, slack_us: int) -> None:
+    def note_counted(
+        self: Any,
+        *_values: object,
+        first_us: int = 0,
+        unclear_us: int = 0,
+        slack_us: int = 0,
+        **_named: object,
+    ) -> None:
         """Record that a car that may have left was one of some counted vehicles.
 
         Args:
@@ -127,7 +136,9 @@ class ReleasedStay(msgspec.Struct, kw_only=True):
             self.note_said_left()
         self.counted_within_us = unclear_us
 
-    def note_seen_in_bay(self: Any, *, resumes: bool) -> None:
+    def note_seen_in_bay(
+        self: Any, *_values: object, resumes: bool = True, **_named: object
+    ) -> None:
         """Record that the car has never left its bay, so no opening was for it."""
         if not self.may_be_inside:
             self.said_left_us = self.left_us
