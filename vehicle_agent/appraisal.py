@@ -35,6 +35,9 @@ LATE_S = 900
 """Assumed delay of a car that leaves a car park. When offers are compared, their prices include
 this time. [story s]"""
 
+ESTIMATES = 5
+"""Number of rounds in which a mean power is estimated; each removes most of the error."""
+
 
 def expected_usage(
     terms: Terms, needs: Needs, *, overstay_s: int = 0, reserved_s: int = 0
@@ -101,7 +104,7 @@ def next_demand_w(battery: Battery, charge: Memory, *, speed: float) -> int:
     slice_wh = 1_000 * terms.slice_amount / price if price else math.inf
     left_wh = terms.limits.energy_wh_max - charge.bill.usage.energy_wh
     mean_w = min(demand_w, limit_w)
-    for _ in range(2):  # The energy until the next voucher depends on the mean, too.
+    for _ in range(ESTIMATES):  # The energy until the next voucher depends on the mean, too.
         second_wh = mean_w * speed / S_PER_HOUR  # In a real second.
         chunk_wh = max(slice_wh / 2, slice_wh - VOUCHER_S * second_wh)
         next_wh = int(min(chunk_wh, METER_LATEST_S * second_wh, left_wh, battery.missing_wh(100)))
@@ -109,7 +112,9 @@ def next_demand_w(battery: Battery, charge: Memory, *, speed: float) -> int:
             return demand_w
         time_s = battery.time_to_charge_s(next_wh, power_w_limit=limit_w)
         mean_w = round(next_wh * S_PER_HOUR / time_s)
-    return mean_w if mean_w < limit_w else demand_w
+        if mean_w >= limit_w:
+            return demand_w
+    return mean_w
 
 
 def stay_cost_max(stay: Memory, now: Instant, *, left_s: float, speed: float) -> int | None:

@@ -1,11 +1,14 @@
 """What a planner asks of a simulation first: load against limit, waits, and missing energy."""
 
 from collections.abc import Iterator
+from dataclasses import replace
 from statistics import mean
 
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 from scenarios.books.loads import QUARTER_S, QuarterLoad
-from scenarios.reporting.figures import Figure, chart_over_time, seconds
+from scenarios.reporting.axes import Axis, linear_axis
+from scenarios.reporting.charts import Chart
+from scenarios.reporting.figures import Figure, seconds, time_axis
 from scenarios.reporting.picture import Picture
 from scenarios.reporting.plots import W_PER_KW
 from scenarios.reporting.rows import MISSING_WH, WH_PER_KWH, Row, step_rows
@@ -42,7 +45,7 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
             "limit": [(x(each.quarter), each.limit_w / W_PER_KW) for each in shown],
         }
         highest_kw = max(kw for line in lines.values() for _, kw in line)
-        chart = chart_over_time("Load and limit", picture, highest_kw * 1.05)
+        chart = Chart("Load and limit", _day_axis(picture), linear_axis(highest_kw * 1.05))
         for look, line in lines.items():
             chart.steps([*line, (last_s, line[-1][1])], look=look, filled=look == "capacity")
         yield Figure(
@@ -51,6 +54,12 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
             chart.svg(),
             (("limit", "limit"), ("capacity", "load")),
         )
+
+
+def _day_axis(picture: Picture) -> Axis:
+    """Return the time axis with the time of day alone."""
+    axis = time_axis(picture)
+    return replace(axis, ticks=tuple((at, label.split("\n")[-1]) for at, label in axis.ticks))
 
 
 def _kw(load: QuarterLoad) -> float:

@@ -107,6 +107,13 @@ def test_outlets_go_to_cars_in_the_order_of_arrival(changes):
     assert column(run, "wait_h") == hours(*waits_in_order(visits, 2))
 
 
+def test_a_car_that_crashes_in_the_queue_keeps_its_place():
+    cars = [car(at_h, charge(5.5)) for at_h in (0, 0.02, 0.04)]
+    crash = {"kill": "car-01", "at_s": 400, "away_s": 60}
+    run = tw.simulate(town(*cars, charger=[site(slice_wh=2_000)], fault=[crash]))
+    assert column(run, "start_h") == hours(0, 0.25, 0.5)
+
+
 def test_bays_go_to_cars_in_the_order_of_arrival():
     visits = random_visits(7)
     park = {"name": "square", "place": "mill", "bays": 2}
