@@ -64,6 +64,8 @@ def _type(shape: shapes.Type, parts: list[type[msgspec.Struct]]) -> str:
             return " or ".join(_type(each, parts) for each in shape.types)
         case shapes.VarTupleType():
             return f"array of {_type(shape.item_type, parts)}"
+        case shapes.TupleType():
+            return f"[{', '.join(_type(each, parts) for each in shape.item_types)}]"
         case shapes.EnumType():
             return code(shape.cls)
         case shapes.StructType():
