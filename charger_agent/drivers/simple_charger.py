@@ -69,7 +69,8 @@ class ChargerReading(msgspec.Struct, frozen=True, kw_only=True):
     """Why the wallbox is out of order; empty if it works."""
 
     def __post_init__(self) -> None:
-        for name, value in (("power_w", self.power_w), ("energy_wh", self.energy_wh)):
+        for name in ("power_w", "energy_wh"):
+            value: object = getattr(self, name)
             if not isinstance(value, int | float) or not math.isfinite(value):
                 raise TypeError(f"{name} must be a number, not {value!r:.40}")
 

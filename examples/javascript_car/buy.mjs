@@ -40,7 +40,7 @@ async function main() {
   const dialogue = new Dialogue(card, advert);
 
   const buy = advert.role === "toll" ? payToll : buyCharge;
-  const { terms, transaction, meters, refund } = await buy(dialogue, ledger, order);
+  const { terms, transaction, meters } = await buy(dialogue, ledger, order);
 
   const receipt = writeReceipt(terms, {
     ledger: await ledger.proofOf(transaction),
@@ -48,8 +48,7 @@ async function main() {
     accept: dialogue.lastFrames.get("accept"),
     meters,
   });
-  console.log(describe(verifyReceipt(receipt, card.policy)));
-  if (refund) console.log(`the seller refunds ${refund / TOKEN} of that`);
+  console.log(describe(verifyReceipt(receipt, card.policy), card.currency));
 
   const path = `receipt-${hex(transaction).slice(0, 12)}.json`;
   writeFileSync(path, receipt);

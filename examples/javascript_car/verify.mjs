@@ -7,12 +7,12 @@ import { describe, verifyReceipt } from "./lib/receipt.mjs";
 async function main() {
   const [policyPath, ...paths] = process.argv.slice(2);
   check(paths.length, "usage: node verify.mjs CARD_OR_POLICY RECEIPT...");
-  const policy = readPolicy(policyPath);
+  const { policy, currency } = readPolicy(policyPath);
 
   for (const path of paths) {
     const text = readText(path);
     try {
-      console.log(`${path}: valid: ${describe(verifyReceipt(text, policy))}`);
+      console.log(`${path}: valid: ${describe(verifyReceipt(text, policy), currency)}`);
     } catch (error) {
       console.log(`${path}: invalid: ${error.message}`);
       process.exitCode = 1;

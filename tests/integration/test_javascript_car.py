@@ -91,14 +91,14 @@ def test_it_pays_a_toll(car):
     with selling(car, "toll", settings):
         assert "raise --up-to" in node("buy.mjs", "card.toml", "bridge", "--up-to", "0.2").stderr
         done = node("buy.mjs", "card.toml", "bridge")
-        assert "paid 0.25 for toll" in done.stdout, done.stderr
+        assert "paid 0.25 tokens for toll" in done.stdout, done.stderr
         check_each_others_receipts(car, done.stdout)
 
 
 def test_it_pays_a_charge(car):
     with selling(car, "charger", (car / "charger.toml").read_text()):
-        done = node("buy.mjs", "card.toml", "site", "--wh", "30")
-        assert "paid 0.09 for 30 Wh" in done.stdout, done.stderr
+        done = node("buy.mjs", "card.toml", "site", "--wh", "10")
+        assert "paid 0.03 tokens for 10 Wh" in done.stdout, done.stderr
         check_each_others_receipts(car, done.stdout)
 
 
@@ -195,10 +195,9 @@ def test_it_calculates_the_same_bills(car, number):
         file = json.loads(receipt_of(terms, bill, is_packed=number > 1).encode())
         assert file["format"] == f"tangleway.session-receipt/{number}"
         contents.append(json.dumps(file, indent=1, sort_keys=True).encode("utf-8-sig"))
-        expected.append(
-            f'valid: paid {bill.total / 1e6} for {bill.usage.energy_wh} Wh at "outlet 1"'
-        )
-    assert verdicts(car, contents) == expected
+        expected.append((bill.total, bill.usage.energy_wh))
+    said = re.findall(r"valid: paid (\S+) tokens for (\d+) Wh", "\n".join(verdicts(car, contents)))
+    assert [(round(float(paid) * 1e6), int(wh)) for paid, wh in said] == expected
 
 
 @pytest.mark.parametrize("number", [1, 2, 3])

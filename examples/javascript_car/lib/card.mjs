@@ -12,11 +12,11 @@ export function readCard(path) {
   return { ...addresses, ...keys, policy: parse(policy) };
 }
 
-/** Return the policy in a policy file, or on a card. */
+/** Return the `policy` in a policy file or on a card. Only a card names the `currency`. */
 export function readPolicy(path) {
   const table = readToml(path);
   check(table.log || table.policy, `${path} is neither a policy nor a card`);
-  return table.log ? table : parse(table.policy);
+  return { policy: table.log ? table : parse(table.policy), currency: table.currency };
 }
 
 /** Return the text of a file in UTF-8, without the byte order mark that some editors add. */

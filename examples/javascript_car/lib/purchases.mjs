@@ -1,7 +1,7 @@
 // The steps of a toll and of a charge: docs/formats/protocol.md.
 //
-// Both return the `terms`, the id of the closing `transaction`, the frames of the paid bill as
-// `meters`, and the `refund` that the seller has announced.
+// Both return the `terms`, the id of the closing `transaction`, and the frames of the paid bill as
+// `meters`.
 
 import { Bill } from "./bill.mjs";
 import { check, digestOf, same } from "./bytes.mjs";
@@ -15,7 +15,8 @@ export async function payToll(dialogue, ledger, order) {
   await dialogue.send({ performative: "start", transfer });
 
   const { transaction, credit } = await dialogue.expect("receipt");
-  return { terms, transaction, meters: [], refund: credit?.length ? terms.limits.amount_max : 0 };
+  check(!credit?.length, "the gate has not opened, and has refunded the toll: call its staff");
+  return { terms, transaction, meters: [] };
 }
 
 export async function buyCharge(dialogue, ledger, order) {
@@ -64,16 +65,14 @@ async function payBills(dialogue, card, { terms, hold }) {
 
   const bill = new Bill(terms);
   const meters = [];
-  let refund = 0;
   while (true) {
     const message = await dialogue.expect("meter", "receipt");
     if (message.performative === "receipt") {
       const isReleased = !message.amount;
-      return { terms, transaction: message.transaction, meters: isReleased ? [] : meters, refund };
+      return { terms, transaction: message.transaction, meters: isReleased ? [] : meters };
     }
 
     if (bill.extend(message)) meters.push(dialogue.lastFrames.get("meter"));
-    refund = bill.total - (message.earned ?? bill.total);
     await dialogue.send(voucherFor(bill, hold, card));
     if (wantsToStop && !message.final) {
       await dialogue.send({ performative: "stop", reason: "the driver has stopped the charge" });

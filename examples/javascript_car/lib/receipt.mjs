@@ -13,7 +13,7 @@ import { depositOf, scheduledElement, usageBetween } from "./tariff.mjs";
 const PAID_AT_ONCE = ["toll", "item"];
 const CLOSE_A_HOLD = [KIND.SETTLE, KIND.RELEASE, KIND.RECLAIM];
 
-/** Return the `terms`, the paid `chunks` and the `amount` that a receipt proves, or throw. */
+/** Return the `terms`, the paid `chunks`, their `amount` and the promised `refund`, or throw. */
 export function verifyReceipt(text, policy) {
   const receipt = readReceipt(text);
   const { record, hold } = verifyProof(receipt.ledger, policy);
@@ -21,7 +21,7 @@ export function verifyReceipt(text, policy) {
   checkPayment(terms, record, hold);
   if (record.kind !== KIND.SETTLE) {
     check(!receipt.meters.length, "there is a bill that nobody has settled");
-    return { terms, chunks: [], amount: record.amount };
+    return { terms, chunks: [], amount: record.amount, refund: 0 };
   }
 
   const billOf = receipt.acknowledgement?.length ? acknowledgedBill : meteredBill;
@@ -29,14 +29,17 @@ export function verifyReceipt(text, policy) {
   const total = chunks.reduce((sum, chunk) => sum + chunk.cost, 0);
   check(same(record.digest, digestOf(chunks)), "the buyer has signed another bill");
   check(record.amount === total, "the payment is not the total of the bill");
-  return { terms, chunks, amount: total };
+  const { earned = total } = readFrame(receipt.meters.at(-1)).body;
+  return { terms, chunks, amount: total, refund: Math.max(0, total - earned) };
 }
 
-/** Return the result of `verifyReceipt` as a line for people. */
-export function describe({ terms, chunks, amount }) {
+/** Return the result of `verifyReceipt` as a line for people, with the real cost first. */
+export function describe({ terms, chunks, amount, refund }, currency = "tokens") {
+  const money = (units) => `${(units / TOKEN).toFixed(6).replace(/0{1,4}$/, "")} ${currency}`;
   const energyWh = chunks.length && chunks.at(-1).end.energy_wh - chunks[0].start.energy_wh;
   const bought = terms.service === "charge" ? `${energyWh} Wh` : terms.service;
-  return `paid ${amount / TOKEN} for ${bought} at ${JSON.stringify(terms.place)}`;
+  const line = `paid ${money(amount - refund)} for ${bought} at ${JSON.stringify(terms.place)}`;
+  return refund ? `${line}; the seller returns an advance of ${money(refund)}` : line;
 }
 
 /** Return the terms that seller and buyer have both signed. */
