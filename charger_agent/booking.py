@@ -12,7 +12,7 @@ from tangleway.runtime import Runtime
 
 
 class BookedSupply:
-    """The planner's `Supply` at a site that books its capacity."""
+    """The planner's `SiteSupply` at a site that books its capacity."""
 
     def __init__(self, booking: BookingSettings, trade: ChargingTrade, runtime: Runtime) -> None:
         self._minimum_w, self._planner = booking.minimum_w, trade.planner

@@ -1,7 +1,7 @@
 """Decides which cars of a site wait. The allocation then shares the power among the others.
 
 A car waits for the low prices of its own tariff if its buyer has said when it must be ready. A site
-can add two more reasons, which the planner knows only by their interfaces: a `Supply` that the site
+can add two more reasons, which the planner knows only by their interfaces: a `SiteSupply` that it
 buys, such as booked capacity, and a `WaitingRule`, such as the sun.
 
 A car that has *started* is never paused again, because each pause may put it to sleep. Before that,
@@ -99,7 +99,7 @@ class PlannedCar:
         return CarLoad(power_w, left_wh, self.stays_until_s - now_s, self.outlet)
 
 
-class Supply(Protocol):
+class SiteSupply(Protocol):
     """What a site buys itself. All cars that stay long enough wait for its cheap hours."""
 
     def prices(self) -> Sequence[float]:
@@ -126,7 +126,7 @@ class Planner:
         self._starts_at_s: dict[str, float] = {}
         self._next_at_s = math.inf
         self._has_decided = asyncio.Event()
-        self.supply: Supply | None = None
+        self.supply: SiteSupply | None = None
         self.rule: WaitingRule | None = None
         self._has_overrides = False
 
@@ -165,9 +165,9 @@ class Planner:
         self._cars[visit.terms.dialogue] = car
         self._decide_if_needed()
 
-    def note_voucher(self, memory: Memory) -> None:
+    def end_proof(self, dialogue: bytes) -> None:
         """End the trial of a car whose buyer has proved its cable."""
-        if memory.is_cable_proved and (car := self._cars.get(memory.dialogue)):
+        if car := self._cars.get(dialogue):
             car.is_proving = False
 
     def remove(self, dialogue: bytes) -> None:

@@ -88,6 +88,8 @@ class ComingPrices:
             return {"price file": f"{name} cannot be read, so {holds}: {file.problem}"}
         if is_missing:
             return {"price file": f"{name} has no price for this hour, so {holds}: renew the file"}
+        if file.is_unit_guessed:
+            return {"price file": f"the unit of {name} is guessed: name it, as in Price (EUR/MWh)"}
         return {}
 
     def _calculate_prices(self, first: int, version: int) -> list[int]:

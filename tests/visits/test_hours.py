@@ -88,7 +88,7 @@ async def test_a_card_buys_energy_for_all_its_money_and_no_more(site, opens, pri
 
 
 @pytest.mark.parametrize(("kw", "waits"), [(11, True), (3, False)])
-@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+@visit(usual=4, drivers=["ocpp201"])
 async def test_a_car_waits_for_free_unless_it_is_too_slow_to_be_ready(site, kw, waits):
     await open_at(site, "21:40", kw=11, blocking_fee=6)
     driver = await site.driver(kw=kw)

@@ -2,6 +2,7 @@
 
 import asyncio
 import sys
+from functools import partial
 from pathlib import Path
 from typing import Annotated
 
@@ -124,11 +125,9 @@ def buy(
     folder = folder_of(paid_by)
     if left and inside:
         raise InputError("--inside takes back --left: give only one of them")
-    if left:
-        return _print_answer(asyncio.run(_say_left(paid_by, seller, folder)), json=json)
-    if inside:
-        answer = asyncio.run(_say_inside(paid_by, seller, folder, at_most=at_most))
-        return _print_answer(answer, json=json)
+    if left or inside:
+        say_it = _say_left if left else partial(_say_inside, at_most=at_most)
+        return _print_answer(asyncio.run(say_it(paid_by, seller, folder)), json=json)
     result, currency = asyncio.run(_buy(paid_by, order, folder, is_sure=yes, at_most=at_most))
     adopt_currency(currency)
     _print_result(result, receipt_of(paid_by, result), json=json)

@@ -71,6 +71,16 @@ async def test_a_file_that_is_unreadable_or_has_run_out_is_an_alert_until_it_is_
     assert not prices.faults
 
 
+@pytest.mark.parametrize("price", [84.1, 8.41])
+async def test_a_file_without_a_unit_is_an_alert_with_advice_that_a_site_can_follow(
+    tmp_path, price
+):
+    (path := tmp_path / "p.csv").write_text(f"Time,Price\n2027-01-15 18:00,{price}\n")
+    alert = site(prices_file=str(path), prices_plus=0)[0].faults["price file"]
+    assert "Price (EUR/MWh)" in alert
+    assert "--" not in alert
+
+
 async def test_a_visitor_keeps_the_prices_that_were_shown(tmp_path):
     prices, clock = site(**write(tmp_path / "p.csv", {"18:00": 900, "19:00": 10, "20:00": 20}))
     shown, shown_us = prices.tariff(load=0.5), clock.now_us()
