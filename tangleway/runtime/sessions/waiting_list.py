@@ -59,8 +59,6 @@ class WaitingList:
         self._waiters: dict[bytes, _Waiter] = {}  # By account, the first car first.
         self._changed = asyncio.Event()
         self._places = tuple(trade.queued_places)
-        for place in self._places:
-            place.on_change = self._follow_place
 
     def __len__(self) -> int:
         return len(self._waiters)
@@ -102,6 +100,9 @@ class WaitingList:
 
     async def run(self) -> None:
         """Call each car whose turn has come, until cancelled."""
+        await self._changed.wait()  # Many sellers never have a car that queues.
+        for place in self._places:
+            place.on_change = self._follow_place
         while True:
             await self._wait_for_change()
             await self._clock.sleep(CALL_PAUSE_S)
