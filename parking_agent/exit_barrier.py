@@ -18,7 +18,7 @@ ignored until its value changes."""
 
 
 @dataclass(kw_only=True)
-class Vehicle:
+class DetectedVehicle:
     """The vehicle that the sensor detects. Cars in a tight queue look like one vehicle."""
 
     waits_since_us: int
@@ -51,7 +51,7 @@ class ExitBarrier:
     pulse_us: int
     """How long the exit stays open. [µs]"""
 
-    vehicle: Vehicle | None = field(default=None, init=False)
+    vehicle: DetectedVehicle | None = field(default=None, init=False)
     closes_us: int = field(default=0, init=False)
     """The end of the latest opening time for a pass. [µs since 1970]"""
     opened_lane: str = field(default="", init=False)

@@ -103,7 +103,8 @@ class RealCar:
             await deal.give_up()
         self._start(self.buyer.settle(ending))
 
-        home = self._wish and PurchaseOrder(seller=self._wish.seller, place=self._wish.outlet)
+        wish = self._wish
+        home = PurchaseOrder(seller=wish.seller, place=wish.outlet) if wish else None
         self.charging = Charging(
             charge,
             self.signals,

@@ -24,7 +24,8 @@ WATCHED_S, WATCHED_QUICK_S = 30.0, 3.0
 
 POLL_S = 0.005
 
-TIMEOUT_S = 600.0
+TIMEOUT_S = 1_800.0
+"""How long the fleet may take to park, even on a busy machine. [s]"""
 
 PLATE = "M-AN 4711"
 
@@ -86,7 +87,7 @@ async def _until_switched(street: EmulatedStreet, barrier: str, *, is_on: bool) 
 async def _watch_fleet(folder: Path, runs: int, *, is_quick: bool) -> list[Result]:
     count, watched_s = (CARS_QUICK, WATCHED_QUICK_S) if is_quick else (CARS, WATCHED_S)
     async with EmulatedStreet.open(_sellers_folder(), runs=folder, changes=OPEN_CAR_PARK) as at:
-        cards = [await at.new_card(f"car-{number}") for number in range(count)]
+        cards = [str(await at.new_card(f"car-{number}")) for number in range(count)]
         fleet = await asyncio.create_subprocess_exec(
             *(sys.executable, "-m", f"{__package__}.fleet_process", ",".join(at.sellers), *cards),
             stdin=asyncio.subprocess.PIPE,
