@@ -20,12 +20,12 @@ from abc import abstractmethod
 
 import msgspec
 
-from charger_agent.drivers.amperes import meant_w
 from charger_agent.drivers.contract import (
     ChargerStatus,
     ConnectionState,
     DriverSetup,
     MeterValue,
+    meant_w,
 )
 from charger_agent.drivers.controlled_charger import FOREVER_S
 from charger_agent.drivers.mqtt_device import MqttDevice

@@ -19,7 +19,6 @@ from typing import Any
 
 import msgspec
 
-from charger_agent.drivers.amperes import meant_w
 from charger_agent.drivers.contract import (
     ChargerStatus,
     ConnectionState,
@@ -29,6 +28,7 @@ from charger_agent.drivers.contract import (
     FailSafe,
     LimitExpiry,
     MeterValue,
+    meant_w,
 )
 from charger_agent.drivers.controlled_charger import ControlledCharger, MeterReading
 from charger_agent.drivers.plausibility import COARSE_WH

@@ -2,18 +2,16 @@
 
 import sys
 
-from charger_agent.power import limit_watch, outlet_limits
-from charger_agent.power.limit_watch import LimitWatch
-from charger_agent.power.outlet_limits import PowerSharing
+from charger_agent.power import outlet_draw, outlet_limits
+from charger_agent.power.outlet_limits import LimitWatch, PowerSharing
 
 vars(outlet_limits).update(
     DIES_AFTER_S=outlet_limits.LIMIT_DURATION_MIN_S,
-    EXCEEDS_S=limit_watch.EXCEEDS_S,
-    IDLE_DRAW_W=limit_watch.IDLE_DRAW_W,
-    IGNORES_S=limit_watch.IGNORES_S,
+    EXCEEDS_S=outlet_draw.EXCEEDS_S,
+    IDLE_DRAW_W=outlet_draw.IDLE_DRAW_W,
+    IGNORES_S=outlet_draw.IGNORES_S,
     LOST_S=outlet_limits.SILENCE_MAX_S,
     STEP_WH=100,
-    TRIES_AGAIN_S=limit_watch.TRIES_AGAIN_S,
     UNHEARD_S=outlet_limits.FOLLOW_TIMEOUT_S,
 )
 

@@ -36,6 +36,7 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 import msgspec
+import structlog
 from structlog.typing import FilteringBoundLogger
 
 from charger_agent.drivers import (
@@ -46,16 +47,18 @@ from charger_agent.drivers import (
     cable_of,
     fail_safe_of,
     keeps_limits,
+    least_limit_w,
     metered_w_max,
     news_of,
     phases_of,
     runs_alone,
     shortest_limit_s,
+    unconfirmed_w,
+    whole_ampere_w,
 )
-from charger_agent.drivers.amperes import whole_ampere_w
-from charger_agent.drivers.station_outlet import STEP_DOWN_S, station_of
-from charger_agent.power.limit_watch import LimitWatch
+from charger_agent.power.outlet_draw import OutletDraw
 from charger_agent.power.wiring import Headroom, SharedLimit, SiteLimits
+from charger_agent.station_outlet import STEP_DOWN_S, OutletLoad, station_of
 from ledger_core import RefusedError
 from ledger_core.units import S_PER_HOUR
 from tangleway.runtime import (
@@ -110,6 +113,10 @@ LIMIT_NOTE = "limit/"
 FALL_SHARE = 2
 """Divisor for saving limits: a lower limit is saved only if it is at most the saved one divided by
 this number. A higher limit is always saved."""
+
+TRIES_AGAIN_S = 3_600.0
+"""If a device has ignored its power limits, it is only switched on and off for this long. After
+that, it gets limits again. [story s]"""
 
 
 class LimitDuration(NamedTuple):
@@ -199,6 +206,99 @@ class _Share:
         return self.never_expires and now_s >= max(self.expires_at_s, self.unanswered_until_s)
 
 
+class LimitWatch:
+    """Knows which outlets follow their limits, and which are only switched on and off.
+
+    Args:
+        ratings_w: The rated power of the outlets. [W]
+        clock: The clock for story time (simulated time).
+    """
+
+    def __init__(
+        self,
+        drivers: Mapping[str, ChargerDriver],
+        ratings_w: Mapping[str, int],
+        *,
+        clock: Clock,
+        log: FilteringBoundLogger | None = None,
+    ) -> None:
+        self._drivers = drivers
+        self._ratings_w = ratings_w
+        self._clock = clock
+        self._log = log or structlog.get_logger()
+        self.draws: dict[str, OutletDraw] = {}
+        """The outlets whose meters are watched; one is removed if its values no longer count."""
+        self._ignore_until_s: dict[str, float] = {}
+
+    def check_power(
+        self,
+        name: str,
+        power_w: int,
+        *,
+        limit_w: int | None,
+        energy_wh: int = 0,
+        at_s: float,
+        current_a: float | None = None,
+    ) -> bool:
+        """Compare a meter value with its limit; return whether an excess has begun or ended.
+
+        Args:
+            limit_w: The power that the outlet may use; None if it is switched off. [W]
+            energy_wh: The energy register. [Wh]
+            at_s: When the power was measured. [story s]
+            current_a: The current of the busiest phase, if it is measured. [A]
+        """
+        value = OutletLoad(at_s, power_w, energy_wh, current_a)
+        if name not in self.draws:
+            rated_w = self._ratings_w.get(name)
+            self.draws[name] = OutletDraw(
+                self._drivers[name], value, rated_w=rated_w, clock=self._clock
+            )
+        return self.draws[name].add(value, limit_w)
+
+    def unconfirmed_w(self, name: str) -> int:
+        """Return the power that may flow at an outlet despite its newest limit. [W]"""
+        power_w = unconfirmed_w(self._drivers[name])
+        if (draw := self.draws.get(name)) is None:
+            return power_w
+        rated_w = self._ratings_w.get(name, 0) if draw.is_on and self.ignores_limits(name) else 0
+        return max(power_w, rated_w, draw.exceeding_w)
+
+    def may_be_on(self, name: str, power_w: int) -> bool:
+        """Return whether an outlet's device can keep a limit while it is on. [W]"""
+        if self.ignores_limits(name) or not keeps_limits(self._drivers[name]):
+            return power_w >= self._ratings_w[name]
+        return power_w >= least_limit_w(self._drivers[name])
+
+    @property
+    def switched(self) -> dict[str, bool]:
+        """For each outlet whose device cannot limit power, whether it is switched on."""
+        states = {name: self.is_switched_on(name) for name in self._drivers}
+        return {name: is_on for name, is_on in states.items() if is_on is not None}
+
+    def is_switched_on(self, name: str) -> bool | None:
+        """Return whether an outlet that cannot limit power is on; None if it can limit power."""
+        if keeps_limits(self._drivers[name]) and not self.ignores_limits(name):
+            return None
+        return self.unconfirmed_w(name) > 0
+
+    def ignores_limits(self, name: str) -> bool:
+        """Return whether an outlet was stopped as an offender within `TRIES_AGAIN_S`."""
+        until_s = self._ignore_until_s.get(name)
+        return until_s is not None and self._clock.story_s() < until_s
+
+    def distrust(self, name: str) -> None:
+        """Treat an offender's device as one that can only be switched, for `TRIES_AGAIN_S`."""
+        self._log.warning(
+            "a charger ignores its power limit, so for an hour it is only switched on and off:"
+            " check which other program controls it",
+            outlet=name,
+            power_w=self.draws[name].value.power_w,
+            limit_w=self.draws[name].limit_w,
+        )
+        self._ignore_until_s[name] = self._clock.story_s() + TRIES_AGAIN_S
+
+
 class PowerSharing:
     """Sends the power limits to the outlets of one site.
 
@@ -242,7 +342,7 @@ class PowerSharing:
         self._limits = limits or SiteLimits(
             power=SharedLimit(power_w=site_power_w, outlets=tuple(drivers))
         )
-        self._room = Headroom(self._limits, {})
+        self._room: Headroom | None = None  # None while the site carries all ratings at once
 
         self._valid_for_s = valid_for_s
         self._durations: dict[str, LimitDuration] = {}
@@ -386,7 +486,9 @@ class PowerSharing:
     def headroom(self) -> Headroom:
         """Return a copy of what no outlet reserves."""
         self._update_reservations()
-        return Headroom(self._limits, self._room.counted_w)
+        return Headroom(
+            self._limits, {name: each.reserved_w for name, each in self._shares.items()}
+        )
 
     def forget_limit(self, name: str) -> None:
         """Let a station's next car get its limit, even if that equals the last car's."""
@@ -418,6 +520,7 @@ class PowerSharing:
         *,
         site_power_w: int | None = None,
         limits: SiteLimits | None = None,
+        has_room: bool = False,
     ) -> None:
         """Store the new share of each outlet; the devices get their limits in the background.
 
@@ -426,6 +529,7 @@ class PowerSharing:
             site_power_w: The new power for all outlets together, if it has changed. [W]
             limits: The new limits that outlets share, if the wiring's limits or the cars' phases
                 have changed.
+            has_room: Whether all outlets fit with their ratings, so that no limit has to wait.
         """
         limits = limits or self._limits
         if site_power_w is not None:
@@ -433,7 +537,8 @@ class PowerSharing:
         if limits != self._limits:
             if limits.power.power_w < self._limits.power.power_w:
                 self._start_task(self._update_later())
-            self._limits, self._room = limits, Headroom(limits, self._room.counted_w)
+            self._limits, self._room = limits, None
+        self._room = None if has_room else self._room or self.headroom()
 
         for name, power_w in allotments_w.items():
             share = self._shares[name]
@@ -541,10 +646,9 @@ class PowerSharing:
         share.unconfirmed_w = self.limit_watch.unconfirmed_w(name)
         device_w = max(share.device_limit_w(now_s), share.unconfirmed_w)
         share.lasting_w = max(device_w, share.fallback_w)
-        fading_w = self.limit_watch.fading_w(name)
+        fading_w = draw.fading_w if (draw := self.limit_watch.draws.get(name)) else 0
         if (reserved_w := max(share.lasting_w, fading_w)) != share.reserved_w:
-            share.reserved_w = reserved_w
-            self._room.count(name, reserved_w)
+            self._reserve(name, reserved_w)
 
         if max(share.unconfirmed_w, fading_w) > share.planned_w:  # These are polled.
             check_at_s = now_s + UNCONFIRMED_S * self._clock.speed
@@ -553,6 +657,11 @@ class PowerSharing:
             self._watch_blocked_power(name, now_s)
         elif not share.planned_w and share.sending is None:
             self.faults.pop(name, None)
+
+    def _reserve(self, name: str, power_w: int) -> None:
+        self._shares[name].reserved_w = power_w
+        if self._room is not None:
+            self._room.count(name, power_w)
 
     def _stepped_down_w(self, name: str, limit_w: int) -> int:
         """Return what is left of a limit after `STEP_DOWN_S`. [W]"""
@@ -573,7 +682,8 @@ class PowerSharing:
 
     def _sendable_w(self, name: str) -> int:
         """Return the limit that an outlet may have now, without taking power from others. [W]"""
-        share, highest_w = self._shares[name], self._room.highest_w(name)
+        share = self._shares[name]
+        highest_w = share.planned_w if self._room is None else self._room.highest_w(name)
         if share.planned_w <= highest_w or not phases_of(self._drivers[name]):
             return min(share.planned_w, highest_w)
         # A current rises in one step, so that no limit lies between 0 and 6 A.
@@ -619,8 +729,7 @@ class PowerSharing:
         """Send a device its limit, and reserve the power that it may now use. [W]"""
         share = self._shares[name]
         if power_w > share.reserved_w:
-            self._room.count(name, power_w)
-            share.reserved_w = power_w
+            self._reserve(name, power_w)
         share.pending_w, share.pending_since_s = power_w, self._clock.story_s()
         share.sending = asyncio.create_task(self._send_limit(name, power_w))
         self._sending.add(share.sending)
@@ -649,7 +758,8 @@ class PowerSharing:
             self.faults.pop(name, None)
             self._silent_since_s.pop(name, None)
             share.confirmed_w, share.sent_at_s = power_w, sent_at_s
-            self.limit_watch.record_limit(name, max(power_w, share.fallback_w))
+            if draw := self.limit_watch.draws.get(name):
+                draw.record_limit(max(power_w, share.fallback_w))
             share.expires_at_s = self._clock.story_s() + valid_for_s
             share.unanswered_w, share.unanswered_until_s = 0, 0.0
             if is_counted:  # An earlier release may have saved one.

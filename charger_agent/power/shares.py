@@ -70,7 +70,8 @@ class PowerClaim:
     @property
     def start_w(self) -> int:
         """The limit that the car needs for a turn or a try. [W]"""
-        return min(self.most_w, self.least_w or PHASES * LEAST_PHASE_W * self.is_resting)
+        try_w = PHASES * LEAST_PHASE_W if self.is_resting else 0
+        return min(self.most_w, self.least_w or try_w)
 
     @property
     def wish_w(self) -> int:
@@ -82,7 +83,9 @@ class PowerClaim:
         """Return the highest limit up to a power with which the car charges, or 0. [W]"""
         if power_w >= self.most_w:
             return self.most_w
-        return max(self.start_w, power_w - power_w % self.step_w) * (power_w >= self.start_w)
+        if power_w < self.start_w:
+            return 0
+        return max(self.start_w, power_w - power_w % self.step_w)
 
     def grant(self, limit_w: int, now_s: float) -> None:
         """Record the share that the car has got. [W]"""

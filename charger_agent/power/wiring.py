@@ -24,7 +24,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Literal
 
-from charger_agent.drivers.amperes import meant_w
+from charger_agent.drivers import meant_w
 from ledger_core.units import ceil_div
 
 WIRES = "RST"

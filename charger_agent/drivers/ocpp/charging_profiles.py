@@ -11,7 +11,7 @@ behind would otherwise wait for its start, and give no power.
 import math
 from typing import Any, NamedTuple
 
-from charger_agent.drivers.amperes import meant_w
+from charger_agent.drivers.contract import meant_w
 from charger_agent.drivers.ocpp.payloads import Payload, format_time
 from ledger_core.units import US_PER_S
 

@@ -10,8 +10,7 @@ from collections import deque
 from dataclasses import dataclass, replace
 
 from charger_agent.drivers.agent_ports import DriverClock
-from charger_agent.drivers.amperes import VOLTAGE_V
-from charger_agent.drivers.contract import DIRECT_CURRENT_W
+from charger_agent.drivers.contract import DIRECT_CURRENT_W, VOLTAGE_V
 from charger_agent.drivers.ocpp.payloads import Register, Sample, sum_registers
 from charger_agent.drivers.plausibility import (
     COARSE_WH,
@@ -19,8 +18,8 @@ from charger_agent.drivers.plausibility import (
     PlausibleRegister,
     metered_w_max,
 )
-from charger_agent.drivers.station_outlet import OutletLoad
 from charger_agent.errors import DriverImplausibleError
+from charger_agent.station_outlet import OutletLoad
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.negotiation import SignedValue
 

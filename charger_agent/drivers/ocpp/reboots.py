@@ -25,8 +25,6 @@ def check_rebooted(station: Station, connector: Connector) -> None:
     Raises:
         DriverSilentError: The station is not ready yet.
     """
-    if not connector.rebooted_at_us:
-        return
     connection, now_us = station.connection, station.clock.now_us()
     waited_s = (now_us - max(connector.rebooted_at_us, station.booted_at_us)) / US_PER_S
     has_booted = station.booted_at_us > connector.meter.began_at_us

@@ -19,8 +19,8 @@ from charger_agent.drivers.ocpp.connector import Connector, StationTransaction
 from charger_agent.drivers.ocpp.power_limits import StationLimits
 from charger_agent.drivers.ocpp.self_starts import SWITCH_OFF
 from charger_agent.drivers.ocpp.wire import StationConnection
-from charger_agent.drivers.station_outlet import UnsoldEnergy
 from charger_agent.errors import StartRefusedError
+from charger_agent.station_outlet import UnsoldEnergy
 from tangleway.runtime import DriverRefusedError, DriverSilentError
 
 END_BY_ITSELF_S = 3.0

@@ -34,7 +34,7 @@ from charger_agent import (
     session_token,
     signed_meter_of,
 )
-from charger_agent.drivers import budget_of
+from charger_agent.drivers import budget_of, meant_w
 from tangleway.lab.driver_suite.bench_clocks import WireClock
 
 TOKEN = session_token(bytes(16))
@@ -210,7 +210,7 @@ def assert_about(
     energy_wh: float, *, power_w: int, story_s: float, driver: ChargerDriver | None = None
 ) -> None:
     """Fail unless the energy is about what this power delivers in this time."""
-    expected_wh = power_w * story_s / 3_600
+    expected_wh = meant_w(power_w) * story_s / 3_600
     least_wh = least_w(power_w, driver) * story_s / 3_600
     assert least_wh - _step_wh(driver) <= energy_wh <= expected_wh + _step_wh(driver), (
         f"{energy_wh:.0f} Wh in {story_s:.0f} s, where {power_w} W make {expected_wh:.0f} Wh"
@@ -247,7 +247,9 @@ class ChargerDriverSuite:
         demand_w, limit_w = (int(rig.power_w_max * share) for share in (demand_share, limit_share))
         await rig.charge(demand_w, limit_w=limit_w)
         power_w = min(demand_w, limit_w, rig.power_w_max)
-        assert least_w(power_w, rig.driver) <= (await rig.driver.meter()).power_w <= power_w
+        assert (
+            least_w(power_w, rig.driver) <= (await rig.driver.meter()).power_w <= meant_w(power_w)
+        )
         assert_about(await rig.energy_wh_in(300), power_w=power_w, story_s=300, driver=rig.driver)
         status = await rig.driver.status()
         assert (status.connection, status.enabled) == (ConnectionState.CHARGING, True)

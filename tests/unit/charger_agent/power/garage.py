@@ -12,10 +12,10 @@ import math
 import random
 from datetime import UTC, datetime
 
-from charger_agent.drivers.station_outlet import STEP_DOWN_S
-from charger_agent.power.limit_watch import HOLD_S
+from charger_agent.power.outlet_draw import HOLD_S
 from charger_agent.power.shares import CHARGED_WH, RESTS_AFTER_S, TRY_S, PowerClaim, allocate
 from charger_agent.power.wiring import SharedLimit, SiteLimits
+from charger_agent.station_outlet import STEP_DOWN_S
 
 HOUR, DAY, AMPERE_W = 3600, 86_400, 690
 KINDS = [(3, 16)] * 10 + [(3, 32)] * 3 + [(1, 32)] * 3 + [(1, 16)] * 3 + [(2, 16)]

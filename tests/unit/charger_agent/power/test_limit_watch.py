@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from charger_agent import OutletSettings
 from charger_agent.drivers import ChargerStatus, ConnectionState, MeterValue
 from charger_agent.drivers.simulated import SimulatedCharger
-from charger_agent.power.limit_watch import EXCEEDS_S, IGNORES_S
+from charger_agent.power.outlet_draw import EXCEEDS_S, IGNORES_S
 from charger_agent.sale.outlet_watch import WATCH_S
 from tangleway.capacity import MeterSettings
 from tangleway.runtime import DeliveryOverError, end_tasks

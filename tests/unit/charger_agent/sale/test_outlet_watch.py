@@ -366,7 +366,7 @@ def test_a_fast_story_has_no_real_devices() -> None:
     ("driver", "name", "verdict", "text"),
     [
         ("Obedient", "fallback", CheckVerdict.WARNING, "and unpaid energy is not limited (up to"),
-        ("Careful", "fallback", CheckVerdict.OK, "a limit expires by time, then the device stops"),
+        ("Careful", "fallback", CheckVerdict.SKIPPED, "by its driver, a limit expires by time"),
         ("Careful", "at_risk", CheckVerdict.OK, "up to 918 Wh"),
     ],
 )

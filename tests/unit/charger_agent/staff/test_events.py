@@ -5,6 +5,7 @@ from functools import partial
 import pytest
 
 from charger_agent.staff import STARTED, SiteEvent, SiteEventKind, events, site_report
+from charger_agent.staff.wording import event_words
 from tangleway.runtime import SqlJournal
 
 pytestmark = pytest.mark.heavy
@@ -45,6 +46,16 @@ async def test_a_restless_outlet_displaces_neither_commands_nor_other_outlets(lo
     kept = await log.read(partial(events.latest_events, count=1_000))
 
     assert [each.code for each in kept] == ["close", "free", *["faulted"] * 10]
+
+
+async def test_energy_without_a_sale_stays_on_the_list_of_a_busy_site(log):
+    log.add(event(0, "unsold", "77", energy_wh=18_400))
+    for minute in range(20):
+        log.add(event(minute + 1, "state", "free"))
+
+    first, *_ = await log.read(partial(events.latest_events, count=10))
+
+    assert event_words(first) == ("unsold", "18.40 kWh without a sale, transaction 77")
 
 
 async def test_an_attempt_that_is_reported_again_is_stored_once(log):

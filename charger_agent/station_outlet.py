@@ -7,8 +7,6 @@ owner's own back end, whose power the site limits with `set_limit`, like that of
 from collections import deque
 from typing import NamedTuple, Protocol, cast
 
-from charger_agent.drivers.contract import ChargerDriver
-
 STEP_DOWN_S = 1_800.0
 """Where power can be short, a station lowers a limit to 6 A unless it is renewed within this time.
 So a dead station does not keep its share all night. [story s]"""
@@ -70,6 +68,6 @@ class StationOutlet(Protocol):
         """End the outlet's transaction in the background. A sale can start another one."""
 
 
-def station_of(driver: ChargerDriver) -> StationOutlet | None:
+def station_of(driver: object) -> StationOutlet | None:
     """Return a driver as a station's outlet, or None if it is not one."""
     return cast("StationOutlet", driver) if hasattr(driver, "limits_guests") else None

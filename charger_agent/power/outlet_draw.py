@@ -1,0 +1,156 @@
+"""Compares what outlets draw with their limits: a confirmed limit is no proof.
+
+An outlet counts as the larger of its limit and its *load*, with or without a sale. The load is the
+lowest limit that allows what the meter shows on the busiest phase. So a lower limit frees power
+only when a meter value agrees.
+
+An outlet *exceeds* its limit if its load stays above it although its car has had time to follow. If
+that lasts, it is an *offender*, which is stopped when it does harm: see `backstop`.
+"""
+
+import math
+
+from charger_agent.drivers import (
+    VOLTAGE_V,
+    ChargerDriver,
+    MeterJudge,
+    budget_of,
+    cable_of,
+    meant_w,
+    metered_w_max,
+    phases_of,
+    whole_ampere_w,
+)
+from charger_agent.power.wiring import PHASES
+from charger_agent.station_outlet import OutletLoad
+from tangleway.runtime import Clock
+
+IDLE_DRAW_W = 500
+"""How much power above its limit an outlet may always draw, because charger and car need some power
+even when idle. [W]"""
+
+CURRENT_ERROR, CURRENT_ERROR_A = 0.02, 0.6
+"""How far a measured current may be above a limit in amperes: a part of it, and some more. [A]"""
+
+HOLD_S = 5.0
+"""How long a limit still counts after a lower one: a car has this long to follow (IEC 61851), and
+may have started since its last meter value. [story s]"""
+
+EXCEEDS_S = 15.0
+"""How long after a lower limit a meter may still show the earlier one: some stations pass a limit
+on 10 s late. [story s]"""
+
+IGNORES_S = 45.0
+"""How long an outlet exceeds its limit until it is an offender. [story s]"""
+
+VALUE_AGE_MAX_S = 180.0
+"""How long a meter value counts if no other one follows. [story s]"""
+
+
+class OutletDraw:
+    """The latest meter value of an outlet, and its recent limits. [W, Wh, story s]"""
+
+    def __init__(
+        self, driver: ChargerDriver, first: OutletLoad, *, rated_w: int | None, clock: Clock
+    ) -> None:
+        self._driver = driver
+        self._rated_w = rated_w
+        self._clock = clock
+
+        self.value = first
+        self.is_on = False
+        self.limit_w = 0
+        self._earlier: list[tuple[int, float]] = []  # higher limits from before, each with its end
+        self._load_w = 0
+        self._last_within = first
+        self._above_since_s = math.inf
+        self._is_excess_proved = False
+
+    def add(self, value: OutletLoad, limit_w: int | None) -> bool:
+        """Compare a value with its limit, None if off; return whether an excess begins or ends."""
+        self.record_limit(limit_w or 0)
+        self.value, self.is_on, self._load_w = value, limit_w is not None, self._load_of(value)
+
+        was_proved, self._is_excess_proved = self._is_excess_proved, False
+        if self._is_above(self._limit_since_w(value.at_s - EXCEEDS_S)):
+            self._above_since_s = min(self._above_since_s, self._clock.story_s())
+            # An outlet that is off counts no energy, so its register cannot confirm the excess.
+            is_certain = value.current_a is not None or not self.is_on
+            self._is_excess_proved = is_certain or self._does_register_agree()
+        else:
+            self._last_within, self._above_since_s = value, math.inf
+        return self._is_excess_proved != was_proved
+
+    def record_limit(self, limit_w: int) -> None:
+        """Record the limit that applies from now on."""
+        if limit_w < self.limit_w:
+            now_s = self._clock.story_s()
+            recent = (each for each in self._earlier if each[1] > now_s - VALUE_AGE_MAX_S)
+            self._earlier = [*recent, (self.limit_w, now_s)]
+        self.limit_w = limit_w
+
+    @property
+    def load_w(self) -> int:
+        """The load. Unless the outlet exceeds its limit, it is about to follow that."""
+        return self._load_w if self._exceeds else min(self._load_w, self.limit_w)
+
+    @property
+    def exceeding_w(self) -> int:
+        """A load that exceeds the limit, in whole amperes because of its ripple; otherwise 0."""
+        return math.ceil(self._load_w / self._ampere_w) * self._ampere_w if self._exceeds else 0
+
+    @property
+    def fading_w(self) -> int:
+        """What the car may still draw while it follows a lower limit; otherwise 0."""
+        if not self._earlier or cable_of(self._driver) is not None:
+            return 0  # A simulated car follows at once.
+        now_s = self._clock.story_s()
+        believed_until_s = min(self.value.at_s + VALUE_AGE_MAX_S, self._above_since_s + EXCEEDS_S)
+        load_w = self._load_w if now_s < believed_until_s and self._is_above(self.limit_w) else 0
+        fading_w = max(load_w, self._limit_since_w(now_s - HOLD_S))
+        return fading_w if fading_w > self.limit_w else 0
+
+    @property
+    def is_offender(self) -> bool:
+        return self._exceeds and self._clock.story_s() >= self._above_since_s + IGNORES_S
+
+    @property
+    def _exceeds(self) -> bool:
+        return self._is_excess_proved and self._clock.story_s() < self.value.at_s + VALUE_AGE_MAX_S
+
+    @property
+    def _ampere_w(self) -> int:
+        return VOLTAGE_V * (phases_of(self._driver) or PHASES)
+
+    def _limit_since_w(self, since_s: float) -> int:
+        """Return the highest limit that has applied since a time."""
+        return max([self.limit_w, *(w for w, ended_s in self._earlier if ended_s > since_s)])
+
+    def _load_of(self, value: OutletLoad) -> int:
+        """Return a value's load; without a current, for the fewest phases that the limit allows."""
+        phases = phases_of(self._driver)
+        if value.current_a is not None and phases:
+            return round(value.current_a * self._ampere_w)
+        allowed_w = metered_w_max(self._limit_since_w(value.at_s - HOLD_S))
+        guesses_w = (value.power_w * phases // used for used in range(1, phases))
+        load_w = next((each for each in guesses_w if each <= allowed_w), value.power_w)
+        return min(load_w, meant_w(self._rated_w or load_w))
+
+    def _is_above(self, limit_w: int) -> bool:
+        if self._load_w <= limit_w or self.value.power_w <= IDLE_DRAW_W:
+            return False
+        if self.value.current_a is not None and whole_ampere_w(self._driver):
+            return self._load_w > limit_w * (1 + CURRENT_ERROR) + CURRENT_ERROR_A * self._ampere_w
+        return self._load_w > metered_w_max(limit_w) + IDLE_DRAW_W
+
+    def _does_register_agree(self) -> bool:
+        """Return whether the energy register also shows that the limit was exceeded.
+
+        The reported power is not enough: some meters report it in a wrong unit. Others report none,
+        so it is calculated from the last steps of the energy register.
+        """
+        before, step_wh = self._last_within, budget_of(self._driver).meter_step_wh
+        if (excess_s := self.value.at_s - before.at_s) < HOLD_S:
+            return False
+        judge = MeterJudge(metered_w_max(self.limit_w) + IDLE_DRAW_W, coarse_wh=step_wh)
+        return bool(judge.objection(before.energy_wh, self.value.energy_wh, within_s=excess_s))
