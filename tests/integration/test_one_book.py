@@ -143,16 +143,22 @@ def test_a_lost_book_stops_the_start_and_a_rebuilt_one_replaces_no_backup(
     set_clock(after_the_recording(released))
     owner.start()
     issued = until_documents(owner, 5)
-    owner.stop()
     owner.do("backup -o ../backup")
 
     (owner.folder / BOOK).unlink()
+    owner.do(f"site refund {issued[-1].content.number} --reason test")
+    wait_for(lambda: "a receipt cannot be issued" in owner.attempt("site show").stdout, "an alert")
+    owner.stop()
     assert re.search(r"tangleway restore.*touch .*issued.db.gone", refusal(owner, "site run", 2))
     assert BOOK in refusal(owner, "backup -o ../backup", 6)
+    assert BOOK in refusal(owner, "sessions export", 2)
 
     (owner.folder / f"{BOOK}.gone").touch()
+    owner.edit('percentage = "19"', 'percentage = "7"')
     owner.start()
-    assert all(each.series or each in issued for each in until_documents(owner, 5))
+    for each in until_documents(owner, 6):
+        assert each.series or each in issued
+        assert each.tax_rates == issued[0].tax_rates
     owner.stop()
     assert "lacks receipts" in refusal(owner, "backup -o ../backup", 4)
 

@@ -15,12 +15,17 @@ WORDS = {
     "first name": r"(first|given|fore).?name|vorname|pr[eé]nom|voornaam|f[oö]rna[mv]n|^imi[eę]$"
     r"|^first$",
     "last name": r"(last|family|sur).?name|(nach|familien|zu)name|nom de famille|achternaam"
-    r"|efterna[mv]n|^nazwisko$|^apellido|^cognome$|^last$",
+    r"|efterna[mv]n|^nazwisko$|apellido|^cognome$|^last$",
     "badge": r"badge|rfid|card(?!.?holder)|\b(id.?)?tag|uid|karte(?!ninhaber)|carte|kaart|ausweis"
-    r"|chip|transponder",
+    r"|chip|transponder|fob|laadpas|tarjeta|tessera",
     "name": r"name|naam|na[mv]n|nazwisko|\bnom(e|bre)?\b|member|mitglied|holder|inhaber",
 }
 """The order matters: "Group name" and "Member card" are no names."""
+
+OTHER_LIMIT = re.compile(r"kwh|da(y|ily)|week|year|annual|tages|woche|jahr")
+"""Matches the heading of a limit that is not money for a month."""
+
+BADGE_LIKE = re.compile(r"(VID:)?([0-9A-F][: ]?){7,}", re.IGNORECASE)
 
 NUMBER = re.compile(r"number|nummer|\b(no|id)\b|nr\b|#|since|seit")
 """Matches headings such as "Member no.", which are the last choice for a name."""
@@ -34,35 +39,56 @@ UNRELATED = re.compile(
 
 def is_heading(row: Sequence[str]) -> bool:
     """Return whether a first row is a heading in any language: it has no cell like a badge."""
-    unnamed = (each for each in map(str.lower, row) if not re.search(WORDS["limit"], each))
-    return not any(re.search(r"^[0-9a-f]{8,}$|[0-9].*[0-9]", each) for each in unnamed)
+    words = re.compile(r"[g-z].*\s|\s.*[g-z]")  # A number among words, as in "Fee 2027".
+    others = (each for each in map(str.lower, row) if not words.search(each))
+    return not any(re.search(r"^[0-9a-f]{8,}$|[0-9].*[0-9]", each) for each in others)
 
 
-def column_places(heading: Sequence[str]) -> dict[str, list[int]]:
-    """Return the columns of each field in `USUAL_ORDER` that a file has. A name may have two."""
-    named = _named_places([each.lower().replace("_", " ") for each in heading])
+def column_places(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> dict[str, list[int]]:
+    """Return the columns of each field in `USUAL_ORDER` that a file has.
+
+    A name may be in two columns, and a member's badges in several.
+    """
+    titles = [each.lower().replace("_", " ") for each in heading]
+    with_ids = {at for row in rows for at, cell in enumerate(row) if BADGE_LIKE.fullmatch(cell)}
+    named = _named_places(titles, with_ids)
     first, last, name = (named.pop(each, None) for each in ("first name", "last name", "name"))
     # Beside only one of its two parts, "name" is the other one.
     parts = (name if first is None else first, name if last is None else last)
     places = {field: [place] for field, place in named.items()}
     if names := [each for each in dict.fromkeys(parts) if each is not None]:
         places["name"] = names
+    if "badge" in places:  # Such as "Badge 2" beside "Badge".
+        stems = [re.sub(r"[\W\d]", "", each) for each in titles]
+        places["badge"] = [at for at, each in enumerate(stems) if each == stems[named["badge"]]]
     if {"name", "badge"} <= places.keys():
         return places
 
     used = {place for each in places.values() for place in each}
-    free = (each for each in range(len(USUAL_ORDER) + len(used)) if each not in used)
-    return {field: places.get(field) or [next(free)] for field in USUAL_ORDER}
+    used |= {at for at, title in enumerate(titles) if at not in with_ids and NUMBER.search(title)}
+    free = [each for each in range(len(USUAL_ORDER) + len(used)) if each not in used]
+    ids = [at for at, title in enumerate(titles) if at in with_ids and not UNRELATED.search(title)]
+    if names and ids and ids[0] != free[0]:  # The columns are not in the usual order.
+        return places | {"badge": ids[:1]}
+    return {field: places.get(field) or [free.pop(0)] for field in USUAL_ORDER}
 
 
-def _named_places(heading: Sequence[str]) -> dict[str, int]:
+def _named_places(titles: Sequence[str], with_ids: set[int]) -> dict[str, int]:
+    """Return the best column for each key of `WORDS` that a title matches."""
     places: dict[str, int] = {}
     for field, words in WORDS.items():
-        found = [
-            (not re.fullmatch(words, cell), bool(NUMBER.search(cell)), field not in cell, place)
-            for place, cell in enumerate(heading)
-            if place not in places.values() and re.search(words, cell)
-        ]
-        if found:
-            places[field] = min(found)[-1]
+        ranks = {
+            place: (
+                field == "badge" and place in with_ids,
+                bool(re.fullmatch(words, title)),
+                not NUMBER.search(title),
+                field in title,
+            )
+            for place, title in enumerate(titles)
+            if place not in places.values()
+            and re.search(words, title)
+            and not (field == "limit" and OTHER_LIMIT.search(title))
+        }
+        if ranks:
+            places[field] = max(ranks, key=ranks.__getitem__)
     return places

@@ -29,8 +29,8 @@ FILE_SIZE_MAX = 5_000_000
 NAME_LENGTH_MAX = 100
 """[characters]"""
 
-GROUP_LIKE = re.compile(r"[^\W\d][\w -]*")
-"""Matches a cell that could name a price group."""
+GROUP_LIKE = re.compile(r"[^\W\d][\w -]*|\d+ ?%")
+"""Matches a cell that could stand for a price group."""
 
 ROUNDED_NUMBER = re.compile(r"\d([.,]\d+)?E\+\d+", re.IGNORECASE)
 """Matches what a spreadsheet makes of a long id without letters."""
@@ -109,13 +109,12 @@ def read_members(text: str, currency: Currency) -> MemberList:
         csv.Error: The text is not a table.
     """
     heading, table = _heading_and_rows(text)
-    places = column_places(heading)
+    places = column_places(heading, list(table.values()))
     problems = list(_unread_columns(heading, list(table.values()), currency))
 
     by_badge, rows = dict[str, ListedMember](), dict[ListedMember, int]()
     by_name: dict[str, ListedMember] = {}
-    for number, row in table.items():
-        cells = {field: _joined(row, places.get(field, [])) for field in USUAL_ORDER}
+    for number, cells in _entries(table, places):
         try:
             member, badge = _member(cells, currency), _badge(cells["badge"])
             if (first := by_name.get(member.name)) is not None:
@@ -153,6 +152,17 @@ def _heading_and_rows(text: str) -> tuple[list[str], dict[int, list[str]]]:
     return [], dict(filled)
 
 
+def _entries(
+    table: dict[int, list[str]], places: dict[str, list[int]]
+) -> Iterator[tuple[int, dict[str, str]]]:
+    """Yield the number and the fields of each row, once for each of its badges."""
+    for number, row in table.items():
+        cells = {field: _joined(row, places.get(field, [])) for field in USUAL_ORDER}
+        badges = [badge for each in places["badge"] if (badge := _joined(row, [each]))]
+        for badge in badges or [""]:
+            yield number, cells | {"badge": badge}
+
+
 def _joined(row: Sequence[str], places: Sequence[int]) -> str:
     return " ".join(row[each] for each in places if each < len(row)).strip()
 
@@ -161,7 +171,7 @@ def _unread_columns(
     heading: Sequence[str], rows: Sequence[Sequence[str]], currency: Currency
 ) -> Iterator[str]:
     """Yield a sentence for each unknown column that could hold the missing limits or groups."""
-    places = column_places(heading)
+    places = column_places(heading, rows)
     used = {place for each in places.values() for place in each}
     for place in range(max(map(len, rows), default=0)):
         title = _joined(heading, [place])[:NAME_LENGTH_MAX]

@@ -10,15 +10,19 @@ from contextlib import suppress
 from pathlib import Path
 
 from ledger_core import TanglewayError
-from tangleway.records import RecordSettings
+from tangleway.records import RecordSettings, TaxSettings
 from tangleway.runtime.accounts.receipt_book import ReceiptBook
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.journal.journal import Journal
+from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.runtime.journal.reader import JournalReader
 from tangleway.runtime.missing_files import refuse_unless_gone, remove_marker
 
 BOOK_NOTE = "book of receipts/folder"
 """Journal key of the book's folder, relative to the journal's."""
+
+TAXES_NOTE = "book of receipts/taxes"
+"""Journal key of a copy of the book's tax periods, in case the book is lost."""
 
 FIRST_START_NOTE = "book of receipts/since"
 """Journal key of the first start with a book. Backups recognise a rebuilt journal by it."""
@@ -86,11 +90,13 @@ async def open_book(
 
     def prepare() -> str:
         join_books(book, noted=noted_books([file]), folders=[receipts], now_us=now_us)
-        book.note_start(seller, now_us=now_us)
+        book.note_start(seller, now_us=now_us, earlier=earlier)
         return os.path.relpath(book.file.parent, file.parent)
 
-    now_us = clock.now_us()
+    periods = JournalNotes(journal, TAXES_NOTE, list[tuple[int, tuple[TaxSettings, ...]]])
+    now_us, earlier = clock.now_us(), await periods.get("") or []
     folder = await asyncio.to_thread(prepare)
+    await periods.set("", list(await asyncio.to_thread(book.tax_periods)))
     await journal.note(BOOK_NOTE, os.fsencode(folder))
     if not await journal.notes(FIRST_START_NOTE):
         await journal.note(FIRST_START_NOTE, b"%d" % now_us)

@@ -12,7 +12,6 @@ first change.
 """
 
 import datetime as dt
-import secrets
 import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -119,8 +118,7 @@ class _TaxRow(_Row, table=True):
 
     __tablename__ = "tax_period"
 
-    position: int = Field(primary_key=True)
-    since_us: int
+    since_us: int = Field(primary_key=True)
     taxes: str
     """A JSON list, as in the settings."""
 
@@ -141,9 +139,11 @@ def taxes_at(periods: TaxPeriods, at_us: int) -> tuple[TaxSettings, ...] | None:
 
 
 def _new_prefix(now_us: int) -> str:
-    """Return the prefix for a series, such as `R261229KQX`."""
+    """Return the prefix for a series, such as `R261229KQX`: the day, and the microsecond."""
     today = dt.datetime.fromtimestamp(now_us / US_PER_S, dt.UTC)
-    return f"R{today:%y%m%d}" + "".join(secrets.choice(SERIES_LETTERS) for _ in range(3))
+    base = len(SERIES_LETTERS)
+    letters = (SERIES_LETTERS[now_us // base**place % base] for place in range(3))
+    return f"R{today:%y%m%d}{''.join(letters)}"
 
 
 class ReceiptBook:
@@ -227,16 +227,25 @@ class ReceiptBook:
             file.execute(insert(_SERIES).values(prefix=prefix, since_us=since_us))
         return prefix
 
-    def note_start(self, seller: RecordSettings | None, *, now_us: int) -> None:
-        """Create the book if it is new, and record that a seller's taxes apply from now on."""
+    def note_start(
+        self, seller: RecordSettings | None, *, now_us: int, earlier: TaxPeriods = ()
+    ) -> None:
+        """Create the book if it is new, and record that a seller's taxes apply from now on.
+
+        Args:
+            earlier: The periods that the program knows, which a restored book may lack.
+        """
+        periods = dict(earlier) | dict(self.tax_periods())
+        latest_us = max(periods, default=0)
+        if seller is not None and seller.taxes != periods.get(latest_us):
+            periods[max(now_us, latest_us + 1)] = seller.taxes
         with self._transaction(may_write=True) as file:
-            latest = select(_TAXES.c.taxes).order_by(_TAXES.c.position.desc()).limit(1)
-            taxes = msgspec.json.encode(seller.taxes).decode() if seller else ""
-            if taxes and taxes != file.execute(latest).scalar():
-                file.execute(insert(_TAXES).values(since_us=now_us, taxes=taxes))
+            for since_us, taxes in periods.items():
+                row = {"since_us": since_us, "taxes": msgspec.json.encode(taxes).decode()}
+                file.execute(insert(_TAXES).prefix_with("OR IGNORE").values(row))
 
     def tax_periods(self) -> TaxPeriods:
-        rows = sorted(self._rows(_TAXES, "position", "since_us", "taxes"))
+        rows = sorted(self._rows(_TAXES, "since_us", "taxes"))
         decode = msgspec.json.Decoder(tuple[TaxSettings, ...]).decode
         return [(row.since_us, decode(row.taxes)) for row in rows]
 

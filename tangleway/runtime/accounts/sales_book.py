@@ -74,6 +74,8 @@ class SalesBook:
         self._receipts = receipts
         self._sales: dict[str, _Sum] = {}
         self._refunds: dict[str, _Sum] = {}
+        self.receipt_fault = ""
+        """Why a receipt cannot be issued now, for staff; empty if nothing is wrong."""
         self.on_refund: Callable[[Memory], None] = lambda _: None
         """Called with each sale whose refund the journal has saved."""
 

@@ -61,7 +61,6 @@ class AccountReceipts:
         """The payments without a receipt, by their buyer and stay, and by their dialogue."""
         self._is_due, self._knows_stays = asyncio.Event(), asyncio.Event()
         self._one_at_a_time = asyncio.Lock()
-        self._logged = ""
 
     async def open(self) -> None:
         """Open the book; see `open_book`."""
@@ -101,14 +100,16 @@ class AccountReceipts:
         self._due = dict.fromkeys(await asyncio.to_thread(self._maybe_incomplete)) | self._due
         while True:
             self._is_due.clear()
-            await self._issue_due()
+            self._report(await self._issue_due())
             if not (self._due or self._unissued):
                 await self._is_due.wait()
             with suppress(TimeoutError):
                 async with self._runtime.clock.timeout(RETRY_S):
                     await self._is_due.wait()
 
-    async def _issue_due(self) -> None:
+    async def _issue_due(self) -> str:
+        """Issue all documents that are due; return the last problem, if there was one."""
+        problem = ""
         for dialogue in list(self._due):
             del self._due[dialogue]
             try:
@@ -116,7 +117,7 @@ class AccountReceipts:
                     await self._complete(dialogue)
             except TanglewayError as error:
                 self._due[dialogue] = None
-                self._warn_once(error)
+                problem = str(error)
         self._knows_stays.set()
 
         async with self._one_at_a_time:
@@ -125,7 +126,8 @@ class AccountReceipts:
                     try:
                         await self._issue(key)
                     except TanglewayError as error:
-                        self._warn_once(error)
+                        problem = str(error)
+        return problem
 
     def _maybe_incomplete(self) -> list[str]:
         """Return the sales of earlier starts without a receipt or with a refund, oldest first."""
@@ -244,7 +246,8 @@ class AccountReceipts:
             time_zone=self._seller.time_zone if self._seller else "",
         )
 
-    def _warn_once(self, error: TanglewayError) -> None:
-        if str(error) != self._logged:
-            self._logged = str(error)
-            self._runtime.log.warning("cannot issue a receipt now", reason=str(error))
+    def _report(self, problem: str) -> None:
+        sales, fault = self._runtime.sales, problem and f"a receipt cannot be issued: {problem}"
+        if problem and fault != sales.receipt_fault:
+            self._runtime.log.warning("cannot issue a receipt now", reason=problem)
+        sales.receipt_fault = fault

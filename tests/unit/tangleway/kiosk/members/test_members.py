@@ -76,6 +76,9 @@ def test_a_bad_row_is_named_and_the_others_work(row, problem):
         ("Deckel", "50,00", "column 'Deckel' is not understood, so nobody has a limit"),
         ("Sparte;Limit", "staff;", "column 'Sparte' is not understood, so nobody has a group"),
         ("", "50", "column 3 is not understood, so nobody has a limit"),
+        ("Max 2027", "50", "column 'Max 2027' is not understood, so nobody has a limit"),
+        ("Limit kWh", "50", "column 'Limit kWh' is not understood, so nobody has a limit"),
+        ("Discount", "50%", "column 'Discount' is not understood, so nobody has a group"),
         ("Desk;Limit", "7;", ""),
         ("Contact;Phone;City;Empty", "anna@club.example;012345;Ulm;", ""),
     ],
@@ -103,6 +106,19 @@ def test_another_spelling_of_a_badge_matches_or_names_the_likely_member(one, oth
 
         assert bool(found.with_badge(read)) == is_same
         assert (found.likely_owner(read), found.likely_owner("9F00C1D2")) == ("Anna", "")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "Nr;Voornaam;Achternaam;Sleutel\n1;Eva;Kern;04AABB01",
+        "Name;Phone;Key\nEva Kern;01711234567;04AABB01",
+        "Name;Mitgliedsausweis;Ladekarte\nEva Kern;17;04AABB01",
+        "Name;Badge 1;Badge 2\nEva Kern;04AABB02;04AABB01",
+    ],
+)
+def test_badges_are_found_among_other_numbers(text):
+    assert read_members(text, EURO).with_badge("04AABB01") == ListedMember("Eva Kern", "", None)
 
 
 def test_any_names_come_back_as_they_were_written():
