@@ -7,7 +7,7 @@ and the exit opens (`is_passing`). A second opening takes the same steps after t
 If no device has seen a car go, its stay can resume: see `parking_agent.staff_list`.
 """
 
-from parking_agent.old_names.stays import ReleasedStay, doubt_in
+from parking_agent.old_names.stays import ReleasedStay
 
 
 class StayWhereabouts(ReleasedStay, kw_only=True):
@@ -45,11 +45,6 @@ class StayWhereabouts(ReleasedStay, kw_only=True):
     """When the car has left, if only its driver says so; otherwise None. [µs since 1970]"""
     is_word_unconfirmed: bool = False
     """Whether staff should check that, because the exit has not opened for this stay."""
-
-    def __post_init__(self) -> None:
-        for name, value in doubt_in(self.place).items():
-            setattr(self, name, value)
-        self.place = None
 
     @property
     def has_left(self) -> bool:

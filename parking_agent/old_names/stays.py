@@ -10,6 +10,8 @@ from typing import Any, Self
 import msgspec
 from msgspec.structs import replace
 
+from parking_agent.old_names.places import ReleasedPlace, move, place_of
+
 DOUBTFUL_PLACES = frozenset({"InDoubt", "PresumedGone", "SaidLeft"})
 
 
@@ -26,10 +28,19 @@ def doubt_in(place: object) -> dict[str, object]:
     return {"may_have_left_us": place["at_us"], "is_presumed_gone": place["type"] == "PresumedGone"}
 
 
-class ReleasedStay(msgspec.Struct, kw_only=True):
+class _GivenPlace(msgspec.Struct, kw_only=True):
+    """Receives the `place` of an old journal or of a constructor's caller. It is saved as None."""
+
+    place: Any = None
+
+
+_GIVEN_PLACE = vars(_GivenPlace)["place"]
+"""That field's slot, which the property `ReleasedStay.place` hides."""
+
+
+class ReleasedStay(_GivenPlace, kw_only=True):
     """The members of `ParkedCar` that only programs of earlier releases use."""
 
-    place: object = None
     was_seen_entering: bool = False
     may_have_passed: bool = False
     has_missed_exit: bool = False
@@ -40,6 +51,23 @@ class ReleasedStay(msgspec.Struct, kw_only=True):
     """The `unclear_us` of a car that devices have counted; None if they have not. [µs]"""
 
     excludes = ()
+
+    def __post_init__(self) -> None:
+        given = _GIVEN_PLACE.__get__(self)
+        _GIVEN_PLACE.__set__(self, None)
+        self.place = given
+
+    @property
+    def place(self) -> Any:
+        """Where the car is, as a `ReleasedPlace`."""
+        return place_of(self)
+
+    @place.setter
+    def place(self, place: Any) -> None:
+        if isinstance(place, ReleasedPlace):
+            move(self, place)
+        for name, value in doubt_in(place).items():
+            setattr(self, name, value)
 
     @property
     def unseen_exit_us(self: Any) -> Any:
@@ -71,8 +99,10 @@ class ReleasedStay(msgspec.Struct, kw_only=True):
         return bool(self.may_have_passed and left_us is not None and left_us <= self.left_us)
 
     def moved_to(self, place: object) -> Self:
-        """Return a copy."""
-        return replace(self, place=place)
+        """Return a copy whose car is in another place."""
+        copy = replace(self)
+        copy.place = place
+        return copy
 
     def owes_until_us(self, now_us: int) -> int:
         """Return up to when the car's debt counts: until it must be gone."""

@@ -1,5 +1,6 @@
 """The `note_*` methods of `ParkedCar` have the effect that they had in a1c7b6cc."""
 
+import msgspec
 import pytest
 
 from parking_agent import ParkedCar
@@ -49,6 +50,17 @@ def test_a_car_that_was_let_out_is_seen_in_its_bay(car, resumes):
 
     assert (car.may_be_inside, car.left_us, car.unseen_exit_us) == (True, 0, 7)
     assert car.is_presumed_gone is resumes
+
+
+def test_a_copy_moves_to_a_place_that_the_car_has_had(car):
+    inside = car.place
+    car.note_followed_out(now_us=6)
+    assert (car.place.at_us, car.place.departure) == (6, "counted")
+
+    back = car.moved_to(inside)
+    assert (back.is_out, back.unseen_exit_us, car.is_out) == (False, None, True)
+    assert back.moved_to(car.place).owes_until_us(100) == 6
+    assert msgspec.to_builtins(car)["place"] is None
 
 
 def test_a_second_entry_ends_a_doubt(car):
