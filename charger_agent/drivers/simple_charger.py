@@ -10,6 +10,7 @@ import json
 import math
 import traceback
 import urllib.request
+from abc import abstractmethod
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
@@ -82,7 +83,7 @@ class SimpleCharger(ControlledCharger):
     in a thread. An `OSError` means that the wallbox is offline.
 
     Raises:
-        UnknownDriverError: The subclass lacks a method, or declares an impossible value.
+        UnknownDriverError: The subclass declares an impossible value.
     """
 
     phases = 3
@@ -116,13 +117,13 @@ class SimpleCharger(ControlledCharger):
 
     # --- what a subclass writes
 
+    @abstractmethod
     def read(self) -> ChargerReading | Awaitable[ChargerReading]:
         """Return the wallbox's state and its meter."""
-        raise NotImplementedError
 
+    @abstractmethod
     def set_current(self, amperes: int) -> Awaitable[None] | None:
         """Allow a current of at least 6 A on each phase, or switch the power off for 0."""
-        raise NotImplementedError
 
     # --- the driver's interface
 
@@ -251,9 +252,6 @@ class SimpleCharger(ControlledCharger):
             ) from error
 
     def _mistake_in_class(self) -> str:
-        for name in ("read", "set_current"):
-            if getattr(type(self), name) is getattr(SimpleCharger, name):
-                return f"it has no method {name}: add it"
         if self.phases not in (1, 2, 3):
             return f"phases is {self.phases!r}: declare 1, 2 or 3"
         if self.meter_step_wh not in range(1, COARSE_WH + 1):

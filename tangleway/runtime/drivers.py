@@ -81,6 +81,7 @@ def find_driver(name: str, *, known: Mapping[str, str], calls: Sequence[str]) ->
     if not isinstance(found, type):
         return f"{attribute} is not a class"
     missing = [call for call in calls if not hasattr(found, call)]
+    missing += sorted(getattr(found, "__abstractmethods__", ()))
     return f"{attribute} lacks {', '.join(missing)}" if missing else found
 
 

@@ -9,6 +9,7 @@ from charger_agent import (
     DriverSilentError,
     SimpleCharger,
     UnknownDriverError,
+    load_driver,
 )
 from charger_agent.commissioning import Checkup
 from scenarios.simulation.clock import SimulatedClock
@@ -73,12 +74,15 @@ async def test_a_missed_stop_is_repeated():
     await box.close()
 
 
-@pytest.mark.parametrize(
-    "members", [{"phases": "3"}, {"meter_step_wh": 1_000}, {"read": SimpleCharger.read}]
-)
+@pytest.mark.parametrize("members", [{"phases": "3"}, {"meter_step_wh": 1_000}])
 def test_a_wrong_declaration_is_named(members):
     with pytest.raises(UnknownDriverError, match=next(iter(members))):
         box_with(**members)
+
+
+def test_a_missing_method_is_named():
+    with pytest.raises(UnknownDriverError, match="lacks read, set_current"):
+        load_driver("charger_agent:SimpleCharger")
 
 
 @pytest.mark.parametrize(
