@@ -145,8 +145,7 @@ def new(
     answers = {key: value.strip() for key, value in given.items() if value is not None}
     draft = _Draft(_site_name(folder), driver=driver, is_emulated=emulated, answers=answers)
     draft.place(folder, join=join, location=location)
-    is_asked = sys.stdin.isatty() and not yes
-    if is_asked:
+    if is_asked := sys.stdin.isatty() and not yes:
         draft.ask()
     _write_folder(folder, draft, own_file=own_file)
     _say_next_steps(folder, draft, own_file=own_file, is_asked=is_asked)
