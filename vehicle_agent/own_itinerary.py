@@ -25,7 +25,7 @@ INSTANT_STEPS_MAX = 100
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class CarState:
+class VehicleState:
     """What an itinerary function knows of its car."""
 
     name: str
@@ -68,7 +68,7 @@ class OwnItinerary:
         if skipped:
             await self._clock.sleep_story(AFTER_FAILURE_S)
         settings, car, now_s = self._settings, self._car, round(self._clock.story_s(), 3)
-        state = CarState(
+        state = VehicleState(
             name=settings.name,
             step=index,
             hour=now_s / S_PER_HOUR,
@@ -96,7 +96,7 @@ class OwnItinerary:
                 " that take no time: give a drive a later depart_s to wait, or return None to end"
             )
 
-    def _as_step(self, answer: object, state: CarState) -> Step:
+    def _as_step(self, answer: object, state: VehicleState) -> Step:
         """Read a step as in a story. A time of day is its next occurrence, from this minute on."""
         if not isinstance(answer, Mapping):
             raise TypeError(

@@ -45,7 +45,8 @@ class OwnRanks:
         except InputError as error:
             raise InputError(f"sharing: {error}") from error
         self._log = log
-        self._last_error = ""
+        self.fault = ""
+        """Why the function has failed at its latest call; empty if it has not."""
         self._ranks: dict[str, int] = {}
         self._sales: set[bytes] = set()
         self.until_s = -math.inf
@@ -65,10 +66,12 @@ class OwnRanks:
             keys = {car.outlet: _sort_key(self._function(car)) for car in cars}
         except Exception as error:  # noqa: BLE001 (others wrote the function)
             failure = str(report_failure("the sharing function", error))
-            if failure != self._last_error:
-                self._last_error = failure
+            if failure != self.fault:
+                self.fault = failure
                 self._log.error("cars share the power equally", reason=failure)
             return {car.outlet: 0 for car in cars}
+        if cars:
+            self.fault = ""
         ranks = {key: rank for rank, key in enumerate(sorted(set(keys.values())))}
         return {outlet: ranks[key] for outlet, key in keys.items()}
 

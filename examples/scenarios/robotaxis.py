@@ -8,7 +8,7 @@ town = tw.read_story(Path(__file__).with_name("town.toml"))
 places = [place["name"] for place in town["place"]]
 
 
-def next_step(car: tw.CarState) -> dict[str, object] | None:
+def next_step(car: tw.VehicleState) -> dict[str, object] | None:
     """Return what a taxi does next."""
     if car.hour >= 12:
         return None

@@ -10,7 +10,7 @@ import tangleway as tw
 town = tw.read_story(Path(__file__).with_name("town.toml"))
 site = town["charger"][0] | {"outlets": 6}
 town["charger"] = [site]
-town["vehicle"][0]["itinerary"][1]["leaves_s"] = "12:00"
+town["vehicle"][0]["itinerary"][1]["leaves_s"] = "12:00"  # plus each car's own delay
 
 missing = {}
 for kw in (7, 11, 15, 22, 30, 44):

@@ -41,6 +41,18 @@ async def test_a_silent_car_keeps_an_outlet_only_for_its_turn(town):
         assert (await strangers.offered(key(2), QUEUES)).offer is not None
 
 
+async def test_a_car_that_only_asks_for_offers_loses_its_turn(town):
+    async with street(town, SITE) as (_, _, strangers):
+        await free_outlet_behind(town, strangers, [1, 2])
+        offers = []
+        for _ in range(12):
+            await strangers.offered(key(1), QUEUES)
+            offers.append((await strangers.offered(key(2), QUEUES)).offer)
+            await town.clock.sleep(1)
+    assert offers[0] is None
+    assert offers[-1] is not None
+
+
 async def test_a_cable_gets_its_outlet_although_others_wait(town):
     async with street(town, SITE) as (shop, _, strangers):
         await free_outlet_behind(town, strangers, [1])

@@ -145,6 +145,11 @@ def test_a_slow_charge_keeps_its_outlet_until_it_is_complete(agreed_s):
     assert len(run.sales) == (4 if agreed_s else 2)
 
 
+def test_a_car_that_comes_after_its_departure_says_so():
+    run = tw.simulate(town(car(0, charge(5), charge(5, leaves_s=60))))
+    assert "came after its departure" in run.steps[1]["reason"]
+
+
 def test_the_page_begins_with_what_the_drivers_got(tmp_path):
     late, unserved = charge(22, by_s="00:30"), charge(5, leaves_s="20 min")
     run = tw.simulate(town(car(0, late), car(0.1, unserved), car(0.5, charge(2, by_s="2 h"))))

@@ -21,4 +21,5 @@ async def test_a_function_ranks_real_cars(site, rule, amperes):
         await arrive(site, outlet)
     await wait(MINUTE)
     assert fuse.amperes == amperes
+    assert ("sharing" in fuse.alerts) == all(amperes)
     fuse.check()

@@ -83,6 +83,9 @@ class WaitingList:
             self._waiters.pop(memory.partner, None)
         else:
             until_s = physics_s(self._clock) + (SILENT_S if memory.ended else OFFER_S)
+            earlier = self._waiters.get(memory.partner)
+            if earlier and not earlier.memory.ended and not memory.ended:
+                until_s = earlier.until_s  # A further offer does not lengthen a turn.
             self._waiters[memory.partner] = _Waiter(
                 memory=memory,
                 call=memory.call,
