@@ -25,10 +25,11 @@ class NodeAddress(NamedTuple):
         """Return the node that has taken over, if a program has followed it here; else this one."""
         from tangleway.node.operators import NetworkFollower
 
-        if self.policy_file is None or not self.policy_file.exists():
+        try:
+            follower = NetworkFollower(self.policy_file) if self.policy_file else None
+        except InputError:  # A backup must also work with a missing or damaged policy.
             return self
-        follower = NetworkFollower(self.policy_file)
-        if follower.successor is None:
+        if follower is None or follower.successor is None:
             return self
         return self._replace(endpoint=follower.successor.node, key=follower.policy.log.public_key)
 

@@ -18,6 +18,7 @@ from ledger_core import InputError
 from tangleway.basics.private_files import write_new_private
 from tangleway.buying import SOLD_BY, SellerAwayError, find_sellers, read_card
 from tangleway.cli.lines import remark, say
+from tangleway.cli.wallet.node import node_of_card
 from tangleway.negotiation import SERVICES
 from tangleway.runtime import Advert, run_until_first_done
 from tangleway.scripting.vehicle import Vehicle
@@ -78,7 +79,8 @@ def write_car_file(
         raise InputError(f"{file} exists: edit it, or name another file")
 
     try:
-        online = asyncio.run(find_sellers(read_card(card)))
+        paid_by = read_card(card)
+        online = asyncio.run(find_sellers(paid_by, policy_file=node_of_card(paid_by).policy_file))
     except SellerAwayError as error:
         if not all("@" in each for each in sellers):
             raise

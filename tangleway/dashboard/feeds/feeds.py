@@ -66,25 +66,30 @@ class Feeds:
     """Observes all sources during an `async with` block."""
 
     def __init__(self, targets: Targets, *, tell: Tell, clock: Clock) -> None:
-        self._ledger = None
-        self._runs = []
+        self._targets, self._report, self._clock = targets, tell, clock
+        self._ledger: LedgerFeed | None = None
+        self._tasks: list[asyncio.Task[None]] = []
+
+    async def __aenter__(self) -> Self:
+        """Connect to the sources.
+
+        Raises:
+            InputError: The policy is invalid.
+        """
+        targets, tell, clock, runs = self._targets, self._report, self._clock, []
         policy_file = targets.ledger.policy_file if targets.ledger else None
         follower = NetworkFollower(policy_file) if policy_file else None
         if targets.ledger is not None:
             self._ledger = LedgerFeed(targets.ledger, tell=tell, clock=clock, follower=follower)
-            self._runs.append(self._ledger.run)
+            runs.append(self._ledger.run)
         if targets.broker is not None:
             agents = AgentFeed(
                 targets.broker, tell=tell, clock=clock, follower=follower, owner=targets.owner
             )
-            self._runs.append(agents.run)
+            runs.append(agents.run)
         if targets.run is not None:
-            self._runs.append(RunFeed(*targets.run, tell=tell, clock=clock).run)
-        self._tasks: list[asyncio.Task[None]] = []
-
-    async def __aenter__(self) -> Self:
-        """Connect to the sources."""
-        self._tasks = [asyncio.create_task(run()) for run in self._runs]
+            runs.append(RunFeed(*targets.run, tell=tell, clock=clock).run)
+        self._tasks = [asyncio.create_task(run()) for run in runs]
         return self
 
     async def __aexit__(self, *_: object) -> None:

@@ -94,6 +94,8 @@ class Watcher:
         self._connection: NodeConnection | None = None
         self._subscriptions: set[Subscription] = set()
         self._has_timed_out = False
+        self.silence_advice = ""
+        """A further sentence for the error if the node has never answered."""
         self.busy_is_refusal = True
         """Whether the error for a busy node can also be caught as a `RequestRefusedError`, as in
         earlier versions. Agents must not confuse the two: to them, a refusal says what is on the
@@ -303,8 +305,11 @@ class Watcher:
             reply, further = await self._connection.ask(make, frames, timeout_s=self._timeout_s)
         except NodeOverloadedError as error:
             raise self._busy_error() from error
-        except NodeSilentError:
+        except NodeSilentError as error:
             self._has_timed_out = True
+            if self.silence_advice and not self.connections:
+                advised = f"{error} {self.silence_advice}"
+                raise NodeSilentError(advised, retry_after_s=RETRY_AFTER_S) from error
             raise
         self._has_timed_out = False
 

@@ -33,6 +33,10 @@ from tangleway.node.protocol import OPERATORS_MAX, OperatorAddress
 
 SAVED_NETWORK = "network.json"
 
+NO_SUCCESSOR_KNOWN = (
+    "If another operator has taken over, get its invitation; a card needs tangleway ledger renew."
+)
+
 CONNECT_S = 0.5
 """How long a starting device leaves its own node before it asks the other operators. [s]"""
 
@@ -126,6 +130,8 @@ class NetworkFollower:
     async def leading(self, *clients: Watcher) -> AsyncIterator[None]:
         """Keep open clients at the current node during a block. The first one asks the node."""
         self._clients = list(clients)
+        if self.policy.validators and not any(each.changes for each in self._operators):
+            clients[0].silence_advice = NO_SUCCESSOR_KNOWN
         if self._followed:
             self._move_clients()
         works = _keep_asking(clients[0], self._learn_from), self._ask_operators()
@@ -176,7 +182,8 @@ class NetworkFollower:
         added = followed[len(self._followed) :]
         self.policy, self._followed = policy, followed
         self.ordering = operators[0] if operators else found_at or self.ordering
-        self._operators = joined_operators(self._operators, operators)
+        chosen_by_quorum = operators if found_at else ()  # They find room even in a full list.
+        self._operators = joined_operators(chosen_by_quorum, self._operators, operators)
         if operators or added:
             self._save(added)
         if added:

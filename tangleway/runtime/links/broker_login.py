@@ -7,7 +7,7 @@ from amqtt.plugins.base import BaseAuthPlugin
 from amqtt.session import Session
 
 
-class PasswordCheck(BaseAuthPlugin):
+class PasswordCheck(BaseAuthPlugin):  # type: ignore[misc]  # amqtt has no types
     """Admits the clients that have the password; all clients if it is empty."""
 
     @dataclass
