@@ -28,14 +28,19 @@ def check_rebooted(station: Station, connector: Connector) -> None:
     connection, now_us = station.connection, station.clock.now_us()
     waited_s = (now_us - max(connector.rebooted_at_us, station.booted_at_us)) / US_PER_S
     has_booted = station.booted_at_us > connector.meter.began_at_us
-    is_ready = has_booted and waited_s >= STATE_REPORT_S and station.provisioning.is_done
+    off_s = (connection.connected_at_us - connection.heard_before_us) / US_PER_S
+    if has_booted and off_s > OFF_MAX_S:
+        connector.set_ended(StopReason.FAULT)
+        return
+
+    has_reported = waited_s * station.clock.speed >= STATE_REPORT_S
+    is_ready = has_booted and has_reported and station.provisioning.is_done
     is_known = connector.connection is not ConnectionState.FAULTED
     if not (is_ready and is_known) and waited_s < BOOT_S:
         raise DriverSilentError(f"station {station.identity!r} is restarting: wait a minute")
 
     connector.rebooted_at_us = 0
-    off_s = (connection.connected_at_us - connection.heard_before_us) / US_PER_S
     if connector.connection is ConnectionState.AVAILABLE:
         connector.set_ended(StopReason.CABLE)
-    elif not connector.has_cable or (has_booted and off_s > OFF_MAX_S):
+    elif not connector.has_cable:
         connector.set_ended(StopReason.FAULT)

@@ -124,9 +124,7 @@ def new(
     """
     if (folder / SITE_FILE).exists() or folder.is_file():
         raise InputError(f"{folder} has a site or is a file: name a new folder")
-    own_file = None if driver in OCPP_PORTS else driver_file(folder, driver)
-    if own_file and (emulated or station or phases):
-        raise InputError("--phases, --emulated and --station are for OCPP stations: leave them out")
+    own_file = _own_file(folder, driver, has_ocpp_options=bool(emulated or station or phases))
     given = {
         "operator": operator,
         "postal_address": postal_address,
@@ -149,6 +147,14 @@ def new(
         draft.ask()
     _write_folder(folder, draft, own_file=own_file)
     _say_next_steps(folder, draft, own_file=own_file, is_asked=is_asked)
+
+
+def _own_file(folder: Path, driver: str, *, has_ocpp_options: bool) -> Path | None:
+    """Return the file for the owner's own driver; None for OCPP stations."""
+    own_file = None if driver in OCPP_PORTS else driver_file(folder, driver)
+    if own_file and has_ocpp_options:
+        raise InputError("--phases, --emulated and --station are for OCPP stations: leave them out")
+    return own_file
 
 
 def _say_next_steps(
