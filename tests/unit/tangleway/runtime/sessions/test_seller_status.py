@@ -25,7 +25,9 @@ def status_of(told: list[dict[str, Any]], **settings: object) -> SellerStatus:
         clock_offset=SimpleNamespace(fault="the clock is wrong: set it"),
         discovery=SimpleNamespace(trouble="another program uses this name: end it"),
         ledger=SimpleNamespace(trouble="nothing listens there"),
-        telemetry=SimpleNamespace(publish=lambda _kind, **fields: told.append(fields)),
+        telemetry=SimpleNamespace(
+            publish=lambda _kind, **fields: told.append(fields), repeats_status=True
+        ),
     )
     trade: Any = SimpleNamespace(
         status={"outlets": {"1": "faulted", "2": "free"}, "faults": {"1": "no call: see to it"}}
