@@ -124,3 +124,19 @@ async def test_whoever_charges_without_a_sale_counts_once(building_w: int | None
     await site.run(3 * WATCH_S * SPEED, car)
     await end_tasks(watching)
     assert site.trade.powers_w["a"] == (0 if meter is None else SITE_W)
+
+
+class Hosting(SimulatedCharger):
+    """A driver that limits its guests itself."""
+
+    guest_w = 0
+
+    def watch_room(self, room_w) -> None:
+        self.room_w = room_w
+
+
+async def test_a_guest_host_is_told_what_the_sales_leave() -> None:
+    site = Site(outlets=(outlet("a"), outlet("b", Hosting)), site_power_w=SITE_W)
+    await site.trade.open()
+    await site.charge(1, 15_000)
+    assert site.trade.drivers["b"].room_w() == 7_000
