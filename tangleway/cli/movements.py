@@ -189,10 +189,10 @@ def _of_documents(
         began=min(parts[0].began, days.local(receipt.dated_us)),
         ended=days.local(receipt.dated_us),
     )
-    yield whole._replace(document=receipt, stated=(0, total))
     if extra:
         other = DEBT if any(each.debt for each in parts) else DIFFERENCE
         yield whole._replace(sale=whole.sale._replace(paid=extra), other=other)
+    yield whole._replace(document=receipt, stated=(0, total))
 
     refunds = [each.refund for each in sales if each.refund]
     credited = documents[-1].refunded

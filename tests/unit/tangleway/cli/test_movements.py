@@ -48,7 +48,7 @@ def lines(table, *columns):
 def test_a_strangers_debt_has_its_own_row_and_is_on_no_bill(tmp_path):
     tables = accounts(tmp_path)
 
-    assert lines(tables.sales_table(), "kind", "EUR") == ["sale 1.26", "debt 3.21"]
+    assert lines(tables.sales_table(), "kind", "EUR") == ["debt 3.21", "sale 1.26"]
     assert lines(tables.totals_table("member"), "month", "to bill") == ["2027-03 1.26"]
     assert lines(tables.totals_table("month"), "month", "EUR", "VAT 19 %") == [
         "2027-03 1.26 0.20",
