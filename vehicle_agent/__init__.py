@@ -10,8 +10,8 @@ The three agent packages have the same structure:
 - *its policy*: `BuyingPolicy` with `choose` and `counter_offer`: pure functions of offers and
   needs;
 - *its settings*: `VehicleSettings`;
-- *its agent*: `vehicle_agent.agent`, the only part that waits, sends and saves; everything else is
-  computed from arguments, story time included.
+- *its agent*: `vehicle_agent.agent` runs the car, and `trip` takes its steps. They wait, send and
+  save; device, needs and policy only compute from their arguments, story time included.
 
 Battery and movement are simulated in story time. A real car has no itinerary:
 `vehicle_agent.drivers` reads its signals, and `vehicle_agent.real` buys by them.

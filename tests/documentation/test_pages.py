@@ -118,7 +118,7 @@ def runnable(command: str) -> list[str] | None:
     if words[0] in {"python3", "pip"}:  # What they do is not up to this project.
         return ["true"]
     if words[0] == "python":  # A script that `tangleway example` has copied.
-        return ["test", "-f", f"examples/scenarios/{words[1]}"]
+        return ["true" if any(ROOT.glob(f"examples/*/{words[1]}")) else "false"]
     if words[:3] == ["uvx", "--from", "git+ADDRESS"]:
         return runnable(" ".join(words[3:]))
     if words[0].endswith(".sh"):
