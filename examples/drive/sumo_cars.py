@@ -45,7 +45,7 @@ async def main():
                 elif plugged is None:
                     street.plug_in(OUTLET)
                     plugged = plate
-                elif street.charged_wh(OUTLET) >= 10:
+                elif street.charged_wh(OUTLET) >= 15:
                     street.unplug(OUTLET)
                     sumo.resume(plate)
                     plugged = None

@@ -5,10 +5,13 @@ from collections.abc import Callable
 from ledger_core import format_cost
 from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.basics.visible_text import visible
-from tangleway.buying import Visit
+from tangleway.buying import Ending, Visit
 from tangleway.negotiation import Service
 
 WH_PER_KWH = 1_000
+
+USUAL_ENDS = frozenset({Ending.CAR_GONE, Ending.STOPPED})
+"""The ends of a charge that need no explanation."""
 
 REMEMBERED_LINES_MAX = 100
 
@@ -55,5 +58,8 @@ class OwnerLines:
         line = f"Paid {format_cost(visit.cost)} for {goods} at {latest.partner_name}"
         if latest.issued is not None:
             line += f" (receipt {latest.issued.number})"
-        has_reason = latest.service is Service.CHARGE and latest.reason
-        self.tell(f"{line}: {latest.reason}." if has_reason else f"{line}.")
+        if latest.service is Service.CHARGE and len(visit.agreements) > 1:
+            line += ", in all"  # Each earlier agreement has had its line.
+        if latest.service is Service.CHARGE and latest.reason and visit.ending not in USUAL_ENDS:
+            line += f": {latest.reason}"
+        self.tell(f"{line}.")
