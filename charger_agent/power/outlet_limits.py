@@ -56,6 +56,7 @@ from charger_agent.drivers import (
     unconfirmed_w,
     whole_ampere_w,
 )
+from charger_agent.old_names.lone_sharing import shares_around_w
 from charger_agent.power.outlet_draw import OutletDraw
 from charger_agent.power.wiring import Headroom, SharedLimit, SiteLimits
 from charger_agent.station_outlet import STEP_DOWN_S, OutletLoad, station_of
@@ -229,6 +230,8 @@ class LimitWatch:
         self.draws: dict[str, OutletDraw] = {}
         """The outlets whose meters are watched; one is removed if its values no longer count."""
         self._ignore_until_s: dict[str, float] = {}
+        self.distrusts_offenders = True
+        """Whether each offender is distrusted, even if it does no harm."""
 
     def check_power(
         self,
@@ -254,7 +257,12 @@ class LimitWatch:
             self.draws[name] = OutletDraw(
                 self._drivers[name], value, rated_w=rated_w, clock=self._clock
             )
-        return self.draws[name].add(value, limit_w)
+        draw = self.draws[name]
+        has_changed = draw.add(value, limit_w)
+        is_unmarked = self.distrusts_offenders and not self.ignores_limits(name)
+        if is_unmarked and draw.is_on and draw.is_offender:
+            self.distrust(name)
+        return has_changed
 
     def unconfirmed_w(self, name: str) -> int:
         """Return the power that may flow at an outlet despite its newest limit. [W]"""
@@ -315,7 +323,8 @@ class PowerSharing:
         notes: The journal for the sent limits, which is read after a crash.
         lasts_s: Returns how long a given power stays available to all outlets together; None if it
             always does. [W, story s]
-        on_stuck: Called when `stuck_w` has changed between two plans.
+        on_stuck: Called when `stuck_w` has changed between two plans. Its caller deals with stuck
+            outlets and offenders; with None, the others are simply lowered.
     """
 
     def __init__(
@@ -331,13 +340,14 @@ class PowerSharing:
         log: FilteringBoundLogger | None = None,
         notes: DriverNotes | None = None,
         lasts_s: Callable[[int], float] | None = None,
-        on_stuck: Callable[[], None] = lambda: None,
+        on_stuck: Callable[[], None] | None = None,
     ) -> None:
         self._drivers = drivers
         self._clock = clock
         self._lasts_s = lasts_s
         self._notes = notes or MemoryNotes()
         self._on_stuck = on_stuck
+        self._asked_w: dict[str, int] = {}  # the plan as given, if there is no `on_stuck`
 
         self._limits = limits or SiteLimits(
             power=SharedLimit(power_w=site_power_w, outlets=tuple(drivers))
@@ -349,6 +359,7 @@ class PowerSharing:
         self._ratings_w = ratings_w or {}
         self.limit_watch = LimitWatch(drivers, self._ratings_w, clock=clock, log=log)
         """Whether the outlets keep their limits."""
+        self.limit_watch.distrusts_offenders = on_stuck is None
         self._shares = {
             name: _Share(DeviceCallQueue(clock, log), fallback_w=(fallbacks_w or {}).get(name, 0))
             for name in drivers
@@ -546,6 +557,9 @@ class PowerSharing:
                 news_of(self._drivers[name]).set()  # Its sale may have to switch or renew.
             share.planned_w = power_w
         self._send_changed_limits()
+        if self._on_stuck is None:
+            self._asked_w.update(allotments_w)
+            self._lower_around_stuck()
 
     async def begin(self, name: str) -> None:
         """Send an outlet its limit before its power is switched on.
@@ -600,8 +614,24 @@ class PowerSharing:
     def _update(self) -> None:
         before_w = self.stuck_w
         self._send_changed_limits()
-        if self.stuck_w != before_w:
+        if self._on_stuck is None:
+            self._lower_around_stuck()
+        elif self.stuck_w != before_w:
             self._on_stuck()
+
+    def _lower_around_stuck(self) -> None:
+        is_lowered = any(self._shares[name].planned_w != w for name, w in self._asked_w.items())
+        if is_lowered or not self.headroom().carries({}):
+            shares = self._shares
+            idle_w = {
+                n: it.fallback_w
+                for n, it in shares.items()
+                if it.fallback_w > self._asked_w.get(n, 0)
+            }
+            shares_w = shares_around_w(self._asked_w, idle_w | self.stuck_w, self._limits)
+            for name, share_w in shares_w.items():
+                shares[name].planned_w = share_w
+            self._send_changed_limits()
 
     def _send_changed_limits(self) -> None:
         """Send changed limits to all devices, first lower ones, then higher ones."""

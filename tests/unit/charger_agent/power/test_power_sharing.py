@@ -10,9 +10,10 @@ import pytest
 
 from charger_agent import DriverFaultedError, SharedLimit, fair_shares
 from charger_agent.drivers import DriverNotes, MemoryNotes
-from charger_agent.power.outlet_limits import FOLLOW_TIMEOUT_S, PowerSharing
+from charger_agent.power.outlet_limits import FOLLOW_TIMEOUT_S, LimitWatch, PowerSharing
 from charger_agent.site import SiteLimits, share_power
 from tangleway.runtime import ManualClock, settle
+from tests.support.story_clock import BenchClock
 
 
 async def share(sharing: PowerSharing, allotments_w: Mapping[str, int], *names: str) -> None:
@@ -285,8 +286,8 @@ async def test_whatever_fails_the_site_is_never_overloaded(seed: int) -> None:
     await street.sharing.close()
 
 
-async def test_a_device_that_misses_a_sudden_fall_is_stuck() -> None:
-    """The next plan must leave it its power, until its limit has died."""
+async def test_a_sudden_fall_is_kept_whoever_is_dead() -> None:
+    """Others make room for a device that does not answer, until its limit has died."""
     street = Street(8)
     await street.fill(8)
     street.devices["003"].answer_s = 1_000.0
@@ -297,11 +298,13 @@ async def test_a_device_that_misses_a_sudden_fall_is_stuck() -> None:
     assert {street.devices[name].limit_w for name in street.names} == {6_250, 12_500}
     await street.clock.advance(FOLLOW_TIMEOUT_S)
     await street.clock.advance(0.3)
-    assert street.sharing.stuck_w == {"003": 12_500}
+    assert street.devices["007"].limit_w == (50_000 - 12_500) // 7
+    street.site_power_w = 50_000
+    street.check()
     for _ in range(3):
         await street.clock.advance(7)
         await street.lasts(street.sharing.renew("000"))
-    assert street.sharing.stuck_w == {}
+    assert street.devices["000"].limit_w == 6_250
 
 
 async def test_limits_on_the_way_are_kept_on_the_devices() -> None:
@@ -389,3 +392,14 @@ async def test_no_limit_outlives_what_is_booked() -> None:
     await site.clock.advance(55)
     await site.share(a=20_000)
     assert site.devices["a"].valid_for_s == 10
+
+
+def test_a_watch_used_alone_switches_an_outlet_that_ignores_its_limit() -> None:
+    clock = BenchClock()
+    watch = LimitWatch({"a": Device("a", [])}, {"a": 22_000}, clock=clock)
+    for _ in range(12):
+        at_s = clock.story_s()
+        watch.check_power("a", 21_600, limit_w=5_000, energy_wh=int(6 * at_s), at_s=at_s)
+        clock.advance(5)
+    assert (watch.switched, watch.unconfirmed_w("a")) == ({"a": True}, 22_080)
+    assert not watch.may_be_on("a", 5_000)

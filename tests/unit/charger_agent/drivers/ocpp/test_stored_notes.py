@@ -1,8 +1,10 @@
 """Notes that the first release has kept about stations are read as they were written."""
 
 import msgspec
+from structlog import get_logger
 
 from charger_agent import MemoryNotes
+from charger_agent.drivers.ocpp.learned_quirks import LearnedQuirksStore
 from charger_agent.drivers.ocpp.v16.transaction_book import TransactionBook
 from charger_agent.drivers.ocpp.v201.transaction_events import OpenTransactions
 from tangleway.runtime import SystemClock
@@ -59,3 +61,12 @@ async def test_messages_for_a_back_end():
             NUMBER,
             True,
         )
+
+
+async def test_a_station_that_may_only_have_refused_tenths_gets_limits_again():
+    notes = MemoryNotes()
+    for is_proved in (False, True):
+        before, after = (LearnedQuirksStore("CP1", notes=notes, log=get_logger()) for _ in range(2))
+        await before.learn(takes_no_limits=True, refuses_whole_amperes=is_proved)
+        await after.load("")
+        assert after.known.takes_no_limits is is_proved
