@@ -1,10 +1,14 @@
 """The pages about a town's network, followed word by word from an empty folder."""
 
 import json
+import os
 import re
 import shutil
 import signal
+import subprocess
+import sys
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
@@ -23,6 +27,34 @@ def town(tmp_path, monkeypatch):
     owners = TownOwners()
     yield owners
     owners.stop()
+
+
+CAR = """
+import asyncio, sys
+import tangleway as tw
+
+async def drive():
+    async with tw.Vehicle.open(card="carl.toml") as car:
+        while gate := (await asyncio.to_thread(sys.stdin.readline)).strip():
+            await car.toll(gate)
+            print("passed", gate, flush=True)
+
+asyncio.run(drive())
+"""
+
+
+@contextmanager
+def running_car():
+    """Run Carl's car during a block, and yield a function that lets it pass a gate."""
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    environment = os.environ | {"XDG_STATE_HOME": str(Path("carl").absolute())}
+    with subprocess.Popen([sys.executable, "-c", CAR], env=environment, text=True, **pipes) as car:
+
+        def pass_gate(name):
+            print(name, file=car.stdin, flush=True)
+            assert f"passed {name}\n" in car.stdout
+
+        yield pass_gate
 
 
 def sellers_in(status):
@@ -44,9 +76,10 @@ def check_receipts(town, count, *policies):
 
 
 def wait_for_devices(operator):
-    """Wait until the site, its kiosk, the gate and the dashboard have followed an operator."""
+    """Wait until site, kiosk, gate, Carl's car and dashboard have followed an operator."""
     began_s = time.monotonic()
     files = [Path(each, "network.json") for each in ("mill", "mill/data/kiosk", "bridge")]
+    files.append(next(Path("carl").rglob("network.json")))
 
     def have_followed():
         saved = {json.loads(file.read_text())["ordering"]["name"] for file in files}
@@ -68,8 +101,24 @@ def test_all_devices_follow_two_takeovers(town):
     found_the_town(town)
     town.stop("harbour")
     a_validator_joins(town)
-    city_takes_over(town)
-    energy_takes_over(town)
+    town.type("ledger card street 5 -o carl.toml")
+    with running_car() as pass_gate:
+        pass_gate("bridge")
+        city_takes_over(town)
+        pass_gate("tunnel")
+        energy_takes_over(town)
+        pass_gate("bridge")
+
+    # Without the port for changes, restarted devices have only what they saved.
+    town.stop("street-3", "tunnel")
+    node = Path("street-3/node.toml")
+    node.write_text(re.sub(r"changes = .*", "", node.read_text()))
+    town.type("ledger run street-3 &")
+    town.type("toll --name tunnel --join street-2/invitation.toml &")
+    with running_car() as pass_gate:
+        pass_gate("tunnel")
+    assert town.facts("wallet show --key-file tunnel/toll.key")["balance"] == 1_500_000
+    assert town.facts("status mill/invitation.toml")["ledger"]["ordered_by"] == "energy"
 
 
 def test_a_car_pays_three_owners_who_each_see_their_own_business(town):
@@ -109,7 +158,6 @@ def city_takes_over(town):
 
     town.type("toll --name tunnel --price 0.5 --join street-2/invitation.toml &")
     town.type("buy tunnel --yes --card anna.toml")
-    town.stop("tunnel")
 
 
 def energy_takes_over(town):
