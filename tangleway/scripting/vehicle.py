@@ -5,7 +5,7 @@ import datetime as dt
 import math
 import os
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Self
@@ -152,11 +152,14 @@ class Vehicle:
         places = self._car.places
         with self._telling_failure(seller):
             park = places.car_park(await self._find(seller, Service.PARK))
-            if park.visit.entry:  # The car may be inside already, or may have missed its opening.
-                with suppress(RefusedError):
-                    await places.complete(park.enter(self._car.new_turn().details()))
-            else:
-                await self._car.new_turn().take(lambda car: places.complete(park.enter(car)))
+            has_stay = bool(park.visit.entry)  # The car is inside, or has missed its opening.
+            turn = self._car.new_turn(has_stay=has_stay)
+            try:
+                await turn.take(lambda car: places.complete(park.enter(car)))
+            except RefusedError as error:
+                if not has_stay:
+                    raise
+                return replace(await bought_in(park.visit, self._runtime), reason=str(error))
         return await bought_in(park.visit, self._runtime)
 
     async def leave(self, seller: str) -> Bought | None:
@@ -194,7 +197,7 @@ class Vehicle:
             visit = await self._car.charging.order(
                 PurchaseOrder(
                     seller=site,
-                    place=str(outlet),
+                    place=str(outlet or ""),
                     energy_wh=energy_wh,
                     at_most=limit,
                     ready_by_us=ready_by_us,
@@ -257,6 +260,8 @@ class Vehicle:
         until: Watch | None = None,
     ) -> Bought:
         """Buy an item, for up to 20 by default; or anything else, as `tangleway.buy` does."""
+        if self._car.places.has_met_gate(seller):  # Reports may have paid this toll already.
+            return await self.toll(seller, at_most=at_most)
         order = PurchaseOrder(
             seller=self._listed_as(seller),
             place=str(outlet or bay or item),
@@ -336,8 +341,18 @@ def _read_settings(file: File | None, given: dict[str, object]) -> CarSettings:
         table |= msgspec.json.decode(msgspec.json.encode(given))
     except TypeError as error:
         raise InputError(f"settings must be texts, numbers, lists or dicts: {error}") from error
+    # In other settings, a whole number is millionths. Here it means the same as in `at_most`.
+    for limits in (table, table.get("purse")):
+        if isinstance(limits, dict):
+            limits.update(
+                {key: str(limits[key]) for key in limits if _is_whole_sum(key, limits[key])}
+            )
     # A variable such as TANGLEWAY_CARD would apply to all cars of the process.
     return from_table(table, CarSettings, path=Path(file or "Vehicle.open"), environment={})
+
+
+def _is_whole_sum(key: str, value: object) -> bool:
+    return key.endswith("_max") and type(value) is int
 
 
 def _number(name: str, value: float | None, most: float = math.inf) -> float | None:

@@ -250,3 +250,34 @@ async def test_only_a_real_drive_ends_the_stay_of_a_car_that_has_slipped_out(roa
     await anna.drive_to(3_000)
     await wait(MINUTE)
     assert 0.05 < anna.spent == pytest.approx(road.earned("square"))
+
+
+@trip
+@pytest.mark.parametrize(("stranger_after_s", "exits"), [(30, 1), (3, 2)])
+async def test_a_car_in_a_bay_beside_the_exit_still_gets_out(road, stranger_after_s, exits):
+    await road.car_park(has_camera=False)
+    anna, lane = await road.car(), road.lanes["exit"]
+    await anna.pass_barrier("entry", behind_m=100)
+    await wait(stranger_after_s)
+    lane.show(STRANGER)
+    await wait(4)
+    lane.show(None)
+    await wait(17 * MINUTE)
+    await anna.pass_barrier("exit")
+    assert lane.openings == exits
+
+
+@trip
+@pytest.mark.parametrize(("has_camera", "before_m"), [(True, 8), (False, 18)])
+async def test_a_car_that_rolls_on_between_two_reports_pays_once(road, has_camera, before_m):
+    await road.toll_gate(has_camera=has_camera)
+    anna, lane = await road.car(), road.lanes["bridge"]
+    await anna.drive_to(AT_M["bridge"] - before_m)
+    await wait(70)
+    anna.at_m = AT_M["bridge"] - 2
+    lane.show(anna.plate)
+    await anna.until(lambda: lane.openings, 10)
+    anna.at_m += before_m
+    lane.show(STRANGER)
+    await wait(100)
+    assert anna.spent == TOLL

@@ -210,3 +210,13 @@ async def test_a_source_that_is_ten_minutes_late_opens_no_barrier_but_charges(ro
     anna.silent.clear()
     await anna.until(anna.is_charging)
     assert road.earned("bridge") == 0
+
+
+@trip
+async def test_a_parked_car_need_not_repeat_that_it_has_enough(road):
+    await road.site()
+    anna = await at_site(road)
+    anna.agent.report(charge_percent=90)
+    anna.plug(1)
+    await wait(25 * MINUTE)
+    assert anna.spent == 0

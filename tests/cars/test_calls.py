@@ -46,14 +46,15 @@ async def test_a_whole_trip_by_calls_alone(road, settings):
 
 
 @trip
-async def test_a_call_beside_reports_buys_nothing_twice(road):
+@pytest.mark.parametrize("call", ["toll", "buy"])
+async def test_a_call_beside_reports_buys_nothing_twice(road, call):
     await road.toll_gate(has_camera=False)
     await road.site()
     anna = await road.car()
     await anna.drive_to(AT_M["bridge"] - 2)
     road.lanes["bridge"].show(anna.plate)
     await wait(3)
-    assert (await anna.agent.toll("bridge")).paid == TOLL
+    assert (await getattr(anna.agent, call)("bridge")).paid == TOLL
     await wait(3)
     await anna.drive_to(AT_M["mill"])
     assert anna.spent == TOLL
@@ -145,3 +146,15 @@ async def test_a_call_that_makes_no_sense_buys_nothing(road):
             anna.agent.report(**wrong)
     anna.agent.report(latitude=math.nan, longitude=math.nan)
     assert anna.spent == 0
+
+
+@trip
+async def test_a_call_before_the_cable_waits_for_it(road):
+    await road.site()
+    road.station.plug_in(1, 11_000)
+    anna = await silent_car(road, purse={"daily_spend_max": 40})
+    await wait(MINUTE)
+    charging = road.beside(anna.agent.charge("mill", energy="50 Wh"))
+    await wait(15)
+    anna.plug(2)
+    assert (await charging).place == "2"

@@ -35,8 +35,8 @@ BEYOND_M = 10.0
 AWAY_M = 60.0
 """The distance at which an approach ends. [m]"""
 
-OUTSIDE_M = 1_000.0
-"""A car that drives so far from a car park is not inside. [m]"""
+OUTSIDE_M = 500.0
+"""A car that drives so far from all barriers of a car park is not inside. [m]"""
 
 TOLLS_MAX = 2
 """How often a standing car pays a gate that cannot recognise it. One that moves up pays once more,
@@ -106,7 +106,8 @@ class BarrierWatch:
             key = (advert.public_key, barrier.kind)
             is_sold = SOLD_BY.get(advert.role) is SOLD_AT[barrier.kind]
             if is_sold and key not in self._tasks and self._faces(barrier):
-                turn = BarrierTurn(self._places.checksum, self._signals, self._clock)
+                checksum, is_exit = self._places.checksum, barrier.kind == "exit"
+                turn = BarrierTurn(checksum, self._signals, self._clock, has_stay=is_exit)
                 approach = _Approach(advert=advert, kind=barrier.kind, turn=turn)
                 self._tasks[key] = self._start(self._approach(approach))
 
@@ -116,7 +117,7 @@ class BarrierWatch:
             gate.opened_us = 0
 
         asks_us, faces_since_us = 0, self._clock.now_us()
-        while self._is_near(approach):
+        while not self._is_through(approach) and self._is_near(approach):
             now_us = self._clock.now_us()
             if not any(map(self._faces, approach.barriers)):
                 faces_since_us = now_us
@@ -127,6 +128,8 @@ class BarrierWatch:
             await self._signals.changed(within_s=max(asks_us - now_us, 0) / US_PER_S or RETRY_S)
 
         self._lines.allow_repeats()
+        if approach.kind == "exit" and self._is_through(approach):
+            self._places.car_park(approach.seller).is_seen_out = True
         if gate and gate.opened_us:
             gate.opened_us = 0
             await gate.close_visit()
@@ -135,7 +138,12 @@ class BarrierWatch:
         """Return whether a car that has faced a barrier since some time should ask it now."""
         signals = self._signals
         is_parked = signals.last(CarValue.PLUGGED) and signals.plugged_us >= signals.moved_us
-        if not (signals.is_fresh and signals.is_standing) or approach.turn.is_elsewhere:
+        if not (signals.is_fresh and signals.is_standing):
+            return False
+        # A camera lets no other car use the request. That of an exit needs no request at all.
+        is_known = approach.advert.details.get("reads_plates") and self._places.checksum is not None
+        asks_on = is_known and approach.kind != "exit" and not self._opened_us(approach)
+        if approach.turn.is_elsewhere and not asks_on:
             return False
         if approach.kind != "gate":
             park = self._places.car_park(approach.seller)
@@ -178,8 +186,9 @@ class BarrierWatch:
     async def _open(self, approach: _Approach) -> None:
         opened_us = self._opened_us(approach)
         has_moved_up = self._signals.moved_us > opened_us
-        # A recognised car that has moved on is through: the plate at the barrier is the next car's.
-        car = approach.turn.details(may_be_misread=not (approach.was_recognised and has_moved_up))
+        # An exit forgets the plate at its second opening, so a car that is held up there insists.
+        is_held_up = approach.kind == "exit" and not has_moved_up
+        car = approach.turn.details(may_be_misread=is_held_up or not approach.was_recognised)
 
         if approach.kind == "entry":
             await self._places.car_park(approach.seller).enter(car)
@@ -195,7 +204,8 @@ class BarrierWatch:
 
     def _note_if_outside(self, advert: Advert) -> None:
         park, key = self._places.car_parks.get(list_entry(advert)), (advert.public_key, "outside")
-        is_far = OUTSIDE_M < self._signals.distance_m(advert.location) < math.inf
+        distances_m = (self._signals.distance_m(each.location) for each in advert.barriers)
+        is_far = min(distances_m, default=0) > OUTSIDE_M
         if park is not None and park.visit.has_begun and is_far and key not in self._tasks:
             self._tasks[key] = self._start(self._end_stay(park))
 
@@ -221,6 +231,13 @@ class BarrierWatch:
             return False
         angle = math.radians(heading_to(barrier.location, location) - heading)
         return self._signals.distance_m(barrier.location) * math.cos(angle) > BEYOND_M
+
+    def _is_through(self, approach: _Approach) -> bool:
+        """Return whether the car drives away behind a barrier that has opened for it."""
+        signals = self._signals
+        nearest = min(approach.barriers, key=lambda each: signals.distance_m(each.location))
+        is_away = not signals.is_standing and signals.distance_m(nearest.location) > BARRIER_M
+        return is_away and self._is_beyond(nearest) and self._opened_us(approach) > 0
 
     def _is_near(self, approach: _Approach) -> bool:
         distance_m = min(self._signals.distance_m(each.location) for each in approach.barriers)

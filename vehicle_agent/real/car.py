@@ -124,6 +124,7 @@ class RealCar:
             self._runtime.clock,
             to_percent=settings.to_percent,
             capacity_wh=settings.capacity_wh,
+            ages_while_parked=wish is not None,
         )
         limits: tuple[object, ...] = (settings.kwh_price_max, settings.purse)
         if wish is not None:
@@ -156,9 +157,11 @@ class RealCar:
         task.add_done_callback(self._tasks.discard)
         return task
 
-    def new_turn(self) -> BarrierTurn:
+    def new_turn(self, *, has_stay: bool = False) -> BarrierTurn:
         """Return the wait at a barrier for which a program asks."""
-        return BarrierTurn(self.places.checksum, self.signals, self._runtime.clock)
+        return BarrierTurn(
+            self.places.checksum, self.signals, self._runtime.clock, has_stay=has_stay
+        )
 
     def sites(self) -> list[Advert]:
         """Return the charging sites that are online, the nearest first."""

@@ -178,7 +178,9 @@ def _allowed_for(offer: PricedOffer, budget: CarBudget) -> int:
             f" {format_cost(budget.purse.toll_max)}"
         )
     if price > left:
-        raise OverLimitError(f"the purse's limits leave only {format_cost(left)} for now")
+        raise OverLimitError(
+            f"the purse's limits leave only {format_cost(left)}; money on hold counts"
+        )
     if terms.service is Service.ITEM and offer.order.at_most is None:
         return min(left, ITEM_MAX)
     return min(left, offer.order.at_most or left)

@@ -34,6 +34,10 @@ short again. [real s]"""
 CABLE_TIMEOUT_S = 60.0
 """How long a program's order waits for a cable. [real s]"""
 
+NEW_CABLE_S = 30.0
+"""How long such an order waits for a new cable, before it considers one that is minutes old: the
+call may come first, or the charger may be late. [real s]"""
+
 STOP_TIMEOUT_S = 10.0
 """How long a cancelled order waits for its payment. [real s]"""
 
@@ -156,6 +160,9 @@ class Charging:
             raise RefusedError("the charge was ended: unplug the cable to begin another one")
         if (missing_wh := self._cable.energy.missing_wh()) == 0:
             raise RefusedError("the car has enough energy")
+
+        if missing_wh is None and self._home is None:  # A larger hold would block other purchases.
+            missing_wh = self._cable.energy.capacity_wh
 
         # The site knows whether this cable has an unfinished order.
         wanted = outlet or PurchaseOrder(seller="")
@@ -335,12 +342,15 @@ class Charging:
 
     async def _buy_found_cable(self, order: PurchaseOrder) -> None:
         until_us = self._clock.now_us() + CABLE_TIMEOUT_S * US_PER_S
+        older_from_us = self._clock.now_us() + NEW_CABLE_S * US_PER_S
         while True:
             await self._clock.sleep(SITE_DELAY_S)
             self._note_new_cable()
             if not self._signals.last(CarValue.PLUGGED) and not self._search.found:
                 self._search.plugged_us = self._clock.now_us()  # The call is the only report.
                 self._search.without_cable_us = self._signals.unplugged_us
+                if self._clock.now_us() < older_from_us:
+                    self._search.failures = min(self._search.failures, 1)
             try:
                 offer = await self._find_cable(order, [order.seller])
                 return await self._cable.buy(offer, needs_proof=self._can_prove(offer))

@@ -73,6 +73,8 @@ class CarParkVisit:
         self._renews_us = 0
         self._blind_openings = 0
         self.visit = buyer.new_visit(order)
+        self.is_seen_out = True
+        """False from an exit that the car has asked for by its position, until it is behind it."""
         self.entry_opened_us = self.exit_opened_us = 0
         """When each barrier has last opened; 0 if not in this run. [µs since the Unix epoch]"""
 
@@ -181,6 +183,7 @@ class CarParkVisit:
                 was_inside = True
         self.exit_opened_us = self._clock.now_us()
         if was_inside:
+            self.is_seen_out = not car.is_at_barrier or self._was_ended_at_exit
             await self._record_exit()
 
     async def _check_first_at_exit(self, car: CarDetails) -> None:
@@ -194,7 +197,10 @@ class CarParkVisit:
                 raise
 
     async def _pay_way_out(self, offer: PricedOffer) -> None:
-        if offer.terms.place == NO_BAY and not self.visit.entry:
+        # If another car has taken this one's exit long ago, only a lost ticket gets it out.
+        is_at_exit = offer.order.car is not None and offer.order.car.is_at_barrier
+        is_inside = self.visit.entry or (is_at_exit and not self.is_seen_out)
+        if offer.terms.place == NO_BAY and not is_inside:
             await self._buyer.decline(offer, "the car wants no lost ticket")
             raise OfferRefusedError("this card has no stay there: pay with the ticket, or by phone")
         if not await self._buyer.reaches_ledger():

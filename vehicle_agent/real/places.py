@@ -62,6 +62,10 @@ class BarrierPlaces:
             self._gates[seller] = TollRoad(self._order(seller), buyer, self._lines)
         return self._gates[seller]
 
+    def has_met_gate(self, seller: str) -> bool:
+        """Return whether a seller, with or without its key, is a gate that the car has asked."""
+        return any(seller in {each, each.partition("@")[0]} for each in self._gates)
+
     def car_park(self, seller: str) -> CarParkVisit:
         """Return the car's side of a car park."""
         if seller not in self.car_parks:

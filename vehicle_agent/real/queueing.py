@@ -1,5 +1,6 @@
 """A car's wait for its turn at one barrier."""
 
+import math
 from collections.abc import Awaitable, Callable
 from typing import TypeVar
 
@@ -11,11 +12,23 @@ from vehicle_agent.drivers import CarSignals
 
 MISREAD_S = 60.0
 """If a camera sees another plate for so long while the car does not move, it has probably misread
-this car's. If a sensor sees no car for so long, the car stands somewhere else. [real s]"""
+this car's. [real s]"""
+
+EMPTY_S = 60.0
+"""If a sensor sees no car for so long, the car stands somewhere else. [real s]"""
+
+EMPTY_INSIDE_S = 10.0
+"""The same for a car that has a stay, and may well be in a bay near the barrier. [real s]"""
+
+ROLLED_M = 10.0
+"""A car that is so far from where it was refused has rolled on between two reports. [m]"""
 
 PAUSES_S = (0.25, 0.25, 0.5, 1.0)
 """The pauses between a waiting car's requests; the last one repeats. Devices may see a car a moment
 after it has stopped. [real s]"""
+
+BESIDE_PAUSE_S = 5.0
+"""The pause of a car that stands beside an empty lane. [real s]"""
 
 OPEN_AGAIN_S = 20.0
 """A car that still stands so long after an opening did not get through. [real s]"""
@@ -34,9 +47,14 @@ class BarrierTurn:
 
     Args:
         checksum: That of the car's plate; None if it is unknown.
+        has_stay: Whether the car may be inside the car park whose barrier this is.
     """
 
-    def __init__(self, checksum: int | None, signals: CarSignals, clock: Clock) -> None:
+    def __init__(
+        self, checksum: int | None, signals: CarSignals, clock: Clock, *, has_stay: bool = False
+    ) -> None:
+        self._empty_s = EMPTY_INSIDE_S if has_stay else EMPTY_S
+        self._refused_at = signals.location
         self._checksum, self._signals, self._clock = checksum, signals, clock
         self._cause: Cause | None = None
         self._since_us = 0
@@ -44,13 +62,17 @@ class BarrierTurn:
 
     def details(self, *, may_be_misread: bool = True) -> CarDetails:
         """Return what to add to the next request."""
-        is_misread = may_be_misread and self._has_lasted(Cause.IN_USE)
+        is_misread = may_be_misread and self._has_lasted(Cause.IN_USE, MISREAD_S)
         return CarDetails(is_at_barrier=True, plate_checksum=None if is_misread else self._checksum)
 
     @property
     def is_elsewhere(self) -> bool:
         """Whether the lane has stayed empty, so that the car only parks beside it."""
-        return self._has_lasted(Cause.NO_CAR_AT_BARRIER)
+        return self._has_lasted(Cause.NO_CAR_AT_BARRIER, self._empty_s) and not self._has_rolled
+
+    @property
+    def _has_rolled(self) -> bool:
+        return ROLLED_M < self._signals.distance_m(self._refused_at) < math.inf
 
     @property
     def is_long(self) -> bool:
@@ -61,9 +83,12 @@ class BarrierTurn:
         """Record a refusal; return how long to wait, or None if waiting does not help. [s]"""
         if (cause := cause_of(error)) not in WAITING:
             return None
-        if cause is not self._cause:
+        if cause is not self._cause or (cause is Cause.NO_CAR_AT_BARRIER and self._has_rolled):
+            self._refused_at = self._signals.location
             self._cause, self._since_us, self._refusals = cause, self._clock.now_us(), 0
         self._refusals += 1
+        if self.is_elsewhere:
+            return BESIDE_PAUSE_S
         return PAUSES_S[min(self._refusals, len(PAUSES_S)) - 1]
 
     async def take(self, ask: Callable[[CarDetails], Awaitable[ResultT]]) -> ResultT:
@@ -78,6 +103,6 @@ class BarrierTurn:
                     raise
             await self._clock.sleep(pause_s)
 
-    def _has_lasted(self, cause: Cause) -> bool:
+    def _has_lasted(self, cause: Cause, time_s: float) -> bool:
         since_us = max(self._since_us, self._signals.moved_us)
-        return cause is self._cause and self._clock.now_us() >= since_us + MISREAD_S * US_PER_S
+        return cause is self._cause and self._clock.now_us() >= since_us + time_s * US_PER_S

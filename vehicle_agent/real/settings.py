@@ -37,7 +37,7 @@ class CarSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     ready_by: Annotated[str, msgspec.Meta(pattern=r"^([01]?\d|2[0-3]):[0-5]\d\Z")] | None = None
     """When a car that charges by itself must be ready, such as "07:00", by this machine's clock. It
     then waits for low prices, at every site that has them."""
-    capacity_wh: Annotated[int, msgspec.Meta(gt=0)] = BatteryModel().capacity_wh
+    capacity_wh: Annotated[int, msgspec.Meta(ge=1_000)] = BatteryModel().capacity_wh
     """The battery's capacity, from which the missing energy follows. [Wh]"""
     kwh_price_max: Amount | None = None
     """The highest price for a kWh; None for any. [base units]"""
