@@ -186,6 +186,7 @@ def _of_documents(
             quantity=sum(each.quantity for each in sales),
             stay_s=sum(each.stay_s for each in sales),
         ),
+        debt=parts[0].debt,
         began=min(parts[0].began, days.local(receipt.dated_us)),
         ended=days.local(receipt.dated_us),
     )

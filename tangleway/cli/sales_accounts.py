@@ -237,6 +237,8 @@ def _prices(each: Movement) -> tuple[Cell, Cell, Cell]:
     if terms is None or not each.is_sale:
         return Decimal(0), Decimal(0), Decimal(0)
     fee = 0 if about.paid_at_once else terms.tariff.price(ElementKind.FLAT)
+    if each.document and each.document.site:  # A kiosk's debt has its own row.
+        fee = max(0, fee - each.debt)
     price = terms.tariff.price(about.priced_by)
     minimum = terms.tariff.minimum if each.sale.minimum is None else each.sale.minimum
     return (
