@@ -11,7 +11,7 @@ from tests.conformance.ocpp_rig import OcppRig, on_ocpp_bench
 class TestOcpp16(ChargerDriverSuite):
     """The driver of OCPP 1.6J, limits in amperes and in watts."""
 
-    @pytest.fixture(params=[(0, "A"), (2_760, "W")], ids=["safe", "with-fallback"])
+    @pytest.fixture(params=[(0, "A"), (4_140, "W")], ids=["safe", "with-fallback"])
     async def rig(self, request: pytest.FixtureRequest) -> AsyncIterator[ChargerRig]:
         """Return an open driver without and with a fallback."""
         fallback_w, unit = request.param
@@ -31,7 +31,7 @@ class TestOcpp201(ChargerDriverSuite):
     """The driver of OCPP 2.0.1, whatever its transactions begin and end with."""
 
     @pytest.fixture(
-        params=[(0, "A", "PowerPathClosed"), (2_760, "W", "EVConnected")],
+        params=[(0, "A", "PowerPathClosed"), (4_140, "W", "EVConnected")],
         ids=["safe", "with-fallback-and-cable"],
     )
     async def rig(self, request: pytest.FixtureRequest) -> AsyncIterator[ChargerRig]:
