@@ -13,7 +13,6 @@ from typing import Self
 import msgspec
 
 from ledger_core import TOKEN, InputError, RefusedError, UnavailableError
-from tangleway.basics.connections import allow_many_files
 from tangleway.basics.time_of_day import next_time_us
 from tangleway.buying import SOLD_BY, OfferRefusedError, PurchaseOrder, read_card
 from tangleway.negotiation import SERVICES, CarDetails, ElementKind, Service
@@ -29,7 +28,7 @@ from tangleway.scripting.checkout import (
 )
 from tangleway.settings import from_table, read_table
 from vehicle_agent.drivers import CarValue
-from vehicle_agent.real import CarBuyer, CarSettings, RealCar, list_entry
+from vehicle_agent.real import CarBuyer, CarSettings, RealCar, files_for_car, list_entry
 
 SITES_ASKED_MAX = 16
 
@@ -86,13 +85,13 @@ class Vehicle:
             settings: Keys of that file, such as `card`, `plate` and `sellers`. They override it.
         """
         log_quietly()
-        allow_many_files()
         own = _read_settings(file, settings)
         card = read_card(own.card)
-        async with CarBuyer.open(card, folder=folder_of(card)) as buyer:
-            car = RealCar(own, buyer, tell=tell or buyer.runtime.log.info)
-            async with car.running():
-                yield cls(car)
+        with files_for_car():
+            async with CarBuyer.open(card, folder=folder_of(card)) as buyer:
+                car = RealCar(own, buyer, tell=tell or buyer.runtime.log.info)
+                async with car.running():
+                    yield cls(car)
 
     def report(
         self,

@@ -1,6 +1,7 @@
 """A program buys by calls, with or without reports, and across crashes."""
 
 import math
+from unittest.mock import patch
 
 import pytest
 
@@ -9,6 +10,7 @@ from ledger_core import InputError, RefusedError
 from tangleway.runtime import end_tasks
 from tests.cars.road import AT_M, TOLL, entry_of, trip
 from tests.visits.virtual_time import MINUTE, wait, wait_until
+from vehicle_agent.real import files_for_car
 
 
 async def silent_car(road, **settings):
@@ -158,3 +160,11 @@ async def test_a_call_before_the_cable_waits_for_it(road):
     await wait(15)
     anna.plug(2)
     assert (await charging).place == "2"
+
+
+@trip
+async def test_a_car_is_refused_before_the_process_runs_out_of_files(road):
+    with patch("vehicle_agent.real.file_limit.allowed_files", return_value=128):
+        await road.car()
+        with pytest.raises(InputError, match="only 128 files, too few for car number 2: raise"):
+            files_for_car().__enter__()
