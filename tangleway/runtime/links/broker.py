@@ -94,7 +94,7 @@ def pass_over_slow_clients(loop: asyncio.AbstractEventLoop, context: dict[str, A
 class _BrokerThread(threading.Thread):
     """A thread that runs a broker until it is stopped."""
 
-    def __init__(self, wanted_port: int, password: str | None) -> None:
+    def __init__(self, wanted_port: int, password: str | None = None) -> None:
         super().__init__(name="broker", daemon=True)
         self.port: Future[int] = Future()
         self._wanted_port, self._password = wanted_port, password
