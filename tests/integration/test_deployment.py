@@ -34,7 +34,7 @@ def test_units_are_sound(tmp_path: Path) -> None:
     for path in units:
         text = path.read_text("utf-8")
         (tmp_path / path.name).write_text(text.replace(PLACED, str(COMMAND)))
-    assert len(units) == 4
+    assert len(units) == 5
     done = subprocess.run(
         [program, "verify", *(tmp_path / path.name for path in units)],
         capture_output=True,
