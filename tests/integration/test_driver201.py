@@ -69,6 +69,7 @@ async def test_a_back_end_judges_its_own_customers() -> None:
             )
             assert "another back end" in (await charger.status()).fault
             await charger._station.provisioning.wait_until_done()
+            await charger.set_limit(11_000, valid_for_s=86_400)
             await theirs.diary.until(lambda: kinds(theirs).count("Updated") > 1)
             assert station.connectors[1].outlet.power_w == charger.unconfirmed_w == 11_000
             station.unplug(1)
