@@ -492,7 +492,9 @@ def _connect(
     mqtt: str, publisher: NodeAddress | None
 ) -> AbstractAsyncContextManager[BrokerLink | ZmqSubscriber]:
     """Connect to a publisher, or to a broker if none is named."""
-    return _connect_to_broker(mqtt) if publisher is None else _connect_to_publisher(*publisher)
+    if publisher is None:
+        return _connect_to_broker(mqtt)
+    return _connect_to_publisher(publisher.endpoint, publisher.key)
 
 
 @asynccontextmanager
