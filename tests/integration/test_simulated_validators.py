@@ -125,12 +125,18 @@ def test_wrong_days_and_old_copies_cost_nothing(town: Story, seed: int) -> None:
 
 
 @pytest.mark.heavy
+@pytest.mark.parametrize("parents", ["final", "any"])
 def test_seconds_that_nobody_has_signed_cost_no_seller(
-    town: Story, monkeypatch: pytest.MonkeyPatch
+    town: Story, monkeypatch: pytest.MonkeyPatch, parents: str
 ) -> None:
-    """All validators are cut off, and 20 s are lost with a disk: cars pay when they start again."""
-    cuts = [Trouble(at_s=14.0, kind="cut", whom=each.name, lasts_s=24.0) for each in town.validator]
-    lost = Trouble(at_s=14.05, kind="old copy", whom=NODE, lasts_s=2.0)
+    """All validators are cut off, and 20 s are lost with a disk: cars pay when they start again.
+
+    Only if the node offers any parents, as released ones do, must some payments be signed again.
+    """
+    if parents == "any":
+        monkeypatch.setattr("tangleway.node.server.node.FinalTips", lambda state, _: state.tips)
+    cuts = [Trouble(at_s=17.0, kind="cut", whom=each.name, lasts_s=24.0) for each in town.validator]
+    lost = Trouble(at_s=17.05, kind="old copy", whom=NODE, lasts_s=2.0)
     monkeypatch.setattr("scenarios.simulation.play._all_troubles", lambda _: [*cuts, lost])
     until_done, found = World.until_done, list[ReceiptNote]()
 
@@ -150,7 +156,7 @@ def test_seconds_that_nobody_has_signed_cost_no_seller(
     outcome = simulate(msgspec.structs.replace(town, trouble=TroubleTable()), 8)
     assert not failures(outcome), "\n".join(outcome.told)
     states = {each.state for each in found}
-    assert states == {ReceiptState.KEPT, ReceiptState.GONE}
+    assert states == {ReceiptState.KEPT} | ({ReceiptState.GONE} if parents == "any" else set())
     assert all("so it was repeated" in each.reason for each in found if each.reason)
 
 
