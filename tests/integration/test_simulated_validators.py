@@ -125,18 +125,19 @@ def test_wrong_days_and_old_copies_cost_nothing(town: Story, seed: int) -> None:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("parents", ["final", "any"])
+@pytest.mark.parametrize(("parents", "at_s"), [("final", 9.0), ("final", 17.0), ("any", 17.0)])
 def test_seconds_that_nobody_has_signed_cost_no_seller(
-    town: Story, monkeypatch: pytest.MonkeyPatch, parents: str
+    town: Story, monkeypatch: pytest.MonkeyPatch, parents: str, at_s: float
 ) -> None:
     """All validators are cut off, and 20 s are lost with a disk: cars pay when they start again.
 
     Only if the node offers any parents, as released ones do, must some payments be signed again.
+    After the earlier loss, a car park settles before the car has submitted its hold again.
     """
     if parents == "any":
         monkeypatch.setattr("tangleway.node.server.node.FinalTips", lambda state, _: state.tips)
-    cuts = [Trouble(at_s=17.0, kind="cut", whom=each.name, lasts_s=24.0) for each in town.validator]
-    lost = Trouble(at_s=17.05, kind="old copy", whom=NODE, lasts_s=2.0)
+    cuts = [Trouble(at_s=at_s, kind="cut", whom=each.name, lasts_s=24.0) for each in town.validator]
+    lost = Trouble(at_s=at_s + 0.05, kind="old copy", whom=NODE, lasts_s=2.0)
     monkeypatch.setattr("scenarios.simulation.play._all_troubles", lambda _: [*cuts, lost])
     until_done, found = World.until_done, list[ReceiptNote]()
 

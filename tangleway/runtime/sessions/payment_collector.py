@@ -25,6 +25,7 @@ from tangleway.negotiation import (
     check_hold,
 )
 from tangleway.negotiation.messages import IssuedReceipt
+from tangleway.runtime.clock import physics_s
 from tangleway.runtime.debts import DebtEntry, DebtKind
 from tangleway.runtime.errors import (
     ReceiptUnwritableError,
@@ -33,6 +34,7 @@ from tangleway.runtime.journal.notes import JournalNotes
 from tangleway.runtime.ledger import KnownParents, LedgerChecks, SubmissionOutcome, TransactionLike
 from tangleway.runtime.runtime import Runtime
 from tangleway.runtime.sessions.customers import Blocklist
+from tangleway.runtime.sessions.payment_recovery import OTHERS_S
 from tangleway.runtime.sessions.session import (
     Session,
 )
@@ -84,6 +86,7 @@ class PaymentCollector:
         self._checks = LedgerChecks(runtime.ledger, runtime.wallet, runtime.clock)
         self._collect = collect or self._checks.collect
         self._earlier_vouchers = JournalNotes(runtime.journal, EARLIER_VOUCHER_NOTE, bool)
+        self._lost_hold_until_s: float | None = None
         self._parents = KnownParents(runtime.ledger)
         if self._memory.voucher:  # from before a restart
             self._parents.remember(self._memory.voucher)
@@ -155,8 +158,19 @@ class PaymentCollector:
         is_early = outcome.verdict is Verdict.NOT_YET_VALID
         if is_early and self._runtime.clock.now_us() < self._memory.hold_until_us:
             raise UnavailableError("the node's clock is behind: ask its operator to set it")
+        if outcome.verdict is Verdict.UNKNOWN_HOLD and await self._may_hold_return():
+            raise UnavailableError("the node has lost the hold; the buyer may submit it again")
         await self._runtime.debts.close(debt)
         return outcome
+
+    async def _may_hold_return(self) -> bool:
+        """Return whether to wait for a hold that was not final at a restore or a takeover."""
+        runtime, memory = self._runtime, self._memory
+        if not runtime.proofs.policy.quorum or runtime.clock.now_us() >= memory.hold_until_us:
+            return False
+        now_s = physics_s(runtime.clock)
+        self._lost_hold_until_s = self._lost_hold_until_s or now_s + OTHERS_S
+        return now_s < self._lost_hold_until_s and not await self._checks.is_pruned(memory.hold)
 
     async def _pass_on_result(self, outcome: SubmissionOutcome) -> None:
         """Pass the result of a submitted record to the dialogue."""
