@@ -59,7 +59,8 @@ def worked(path: Path, lines: int) -> tuple[int, int]:
         told = [process.stdout.readline() for _ in range(lines)]
         process.send_signal(signal.SIGKILL)
         told += process.stdout.readlines()
-    size, first = told[-1].split()
+    whole = [line for line in told if line.endswith("\n")]  # The kill may cut a line short.
+    size, first = whole[-1].split()
     return int(size), int(first)
 
 
