@@ -85,9 +85,9 @@ class AccountTables:
         return sum(each.is_sale for each in self._movements)
 
     @property
-    def unbilled_count(self) -> int:
-        """The number of members' sales and refunds that wait for their documents."""
-        return sum(not each.document and _is_worth_a_cent(each) for each in self._on_account())
+    def unbilled(self) -> list[Movement]:
+        """The members' sales and refunds that wait for their documents."""
+        return [each for each in self._on_account() if not each.document and _is_worth_a_cent(each)]
 
     def _on_account(self) -> list[Movement]:
         return [each for each in self._movements if self._member_of(each) and not each.other]
