@@ -1,6 +1,7 @@
 """A driver of 2.0.1 over its fake: after a restart of the agent, and beside another back end."""
 
 import asyncio
+from contextlib import AsyncExitStack
 
 from charger_agent import DriverNotes, MemoryNotes, load_driver, session_token
 from charger_agent.drivers.ocpp.charger import OcppCharger
@@ -55,9 +56,10 @@ async def test_a_transaction_that_stands_still_is_ended_after_a_restart() -> Non
 async def test_a_back_end_judges_its_own_customers() -> None:
     """Its card charges while the outlet is not ours to sell; one that it blocks is stopped."""
     url = f"ws://127.0.0.1:{free_port()}/ocpp"
-    async with central("ocpp2.0.1") as theirs:
+    async with central("ocpp2.0.1") as theirs, AsyncExitStack() as stack:
         charger = driver(url, MemoryNotes(), forward=theirs.url)
         await charger.open()
+        stack.push_async_callback(charger.close)
         async with fake_station("ocpp2.0.1", url) as station:
             await theirs.diary.heard("BootNotification")
             station.plug_in(1, 11_000)
@@ -84,7 +86,6 @@ async def test_a_back_end_judges_its_own_customers() -> None:
             await theirs.diary.heard("Authorize", 2)
             assert station.connectors[1].transaction is None
             assert not charger._connector.back_end_transaction
-        await charger.close()
 
 
 def kinds(office: Central) -> list[str]:
