@@ -57,7 +57,7 @@ class ReleasedStay(_GivenPlace, kw_only=True):
         _GIVEN_PLACE.__set__(self, None)
         self.place = given
 
-    @property
+    @property  # type: ignore[misc]  # It hides the field on purpose.
     def place(self) -> Any:
         """Where the car is, as a `ReleasedPlace`."""
         return place_of(self)

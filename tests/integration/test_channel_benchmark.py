@@ -1,6 +1,5 @@
 """The benchmark of data channels, with a load that any machine carries."""
 
-
 import pytest
 
 from tangleway.lab.benchmarks import channels
