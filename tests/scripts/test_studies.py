@@ -218,7 +218,7 @@ def test_a_function_ranks_the_cars_within_the_limit(rule, charged_h):
 
 def test_a_wrong_rank_ends_the_simulation():
     with pytest.raises(TypeError, match="a rank must be a number"):
-        tw.simulate(town(car(0, charge(1)), charger=[site(sharing=lambda car: None)]))
+        tw.simulate(town(car(0, charge(1)), charger=[site(kw=11, sharing=lambda car: None)]))
 
 
 def test_computed_numbers_and_street_graphs_are_accepted(tmp_path):
