@@ -1,10 +1,7 @@
 """The old name of `charger_agent.power.outlet_limits`, with the names that releases had there."""
 
 import sys
-from collections.abc import Mapping
 
-from charger_agent.drivers import GuestHost
-from charger_agent.old_names.guest_hosts import room_w
 from charger_agent.power import outlet_draw, outlet_limits
 from charger_agent.power.outlet_limits import LimitWatch, PowerSharing
 
@@ -26,12 +23,5 @@ for _class, _old, _new in (
     (PowerSharing, "remember", "restore_limits"),
 ):
     setattr(_class, _old, getattr(_class, _new))
-
-
-def _room_w(self: PowerSharing, name: str, hosts: Mapping[str, GuestHost]) -> int:
-    return room_w(self.headroom, name, hosts)
-
-
-PowerSharing.room_w = _room_w  # type: ignore[attr-defined]  # Only releases had it.
 
 sys.modules[__name__] = outlet_limits

@@ -42,6 +42,7 @@ from structlog.typing import FilteringBoundLogger
 from charger_agent.drivers import (
     ChargerDriver,
     DriverNotes,
+    GuestHost,
     LimitExpiry,
     MemoryNotes,
     cable_of,
@@ -56,6 +57,7 @@ from charger_agent.drivers import (
     unconfirmed_w,
     whole_ampere_w,
 )
+from charger_agent.old_names import guest_hosts
 from charger_agent.old_names.lone_sharing import shares_around_w
 from charger_agent.power.outlet_draw import OutletDraw
 from charger_agent.power.wiring import Headroom, SharedLimit, SiteLimits
@@ -500,6 +502,10 @@ class PowerSharing:
         return Headroom(
             self._limits, {name: each.reserved_w for name, each in self._shares.items()}
         )
+
+    def room_w(self, name: str, hosts: Mapping[str, GuestHost]) -> int:
+        """Return what the others leave for the guest of a driver that limits it itself. [W]"""
+        return guest_hosts.room_w(self.headroom, name, hosts)
 
     def forget_limit(self, name: str) -> None:
         """Let a station's next car get its limit, even if that equals the last car's."""

@@ -133,6 +133,7 @@ class Site:
         self,
         *,
         kw=22,
+        phases=3,
         outlets=1,
         every_s=0,
         answers=True,
@@ -163,11 +164,12 @@ class Site:
         await self._prepare_kiosk(settings.name, **kiosk)
         url = f"ws://127.0.0.1:{free_port()}/ocpp"
         own = {"station": "CP1", "listen": url, "kiosk": str(desk_socket(self.kiosk))}
+        own |= {"forward": forward, "phases": phases}
         posts = tuple(
             changed(
                 each,
                 power_w_max=round(kw * 1000),
-                options=each.options | own | {"connector": number, "forward": forward},
+                options=each.options | own | {"connector": number},
             )
             for number, each in enumerate(settings.outlets[:outlets], 1)
         )
@@ -189,7 +191,7 @@ class Site:
                 return {"status": "NotImplemented"}
 
         options = {"connectors": str(outlets), "sample_s": str(every_s or 60)}
-        options["unit"] = "A" if kw <= 22 else "W"
+        options |= {"unit": "A" if kw <= 22 else "W", "phases": str(phases)}
         self.station = Station(
             fake_setup(url, clock=self.clock, power_w=round(kw * 1000), options=options)
         )

@@ -175,7 +175,7 @@ async def test_a_truck_gets_all_that_its_money_buys(site):
 
 @visit(usual=4, drivers=["ocpp201"])
 async def test_a_household_socket_sells_although_a_battery_would_take_a_week(site):
-    await site.charger(kw=1.4)
+    await site.charger(kw=1.4, phases=1)
     driver = await site.driver(kw=2)
     await driver.start()
     await wait(3 * MINUTE)
