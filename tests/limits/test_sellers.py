@@ -232,10 +232,14 @@ async def test_silent_connections_at_the_port_for_stations(flood, monkeypatch) -
     lower(monkeypatch, listener, "STATION_HANDSHAKES", 40)
     monkeypatch.setattr(listener, "HANDSHAKE_S", 1_000)
     over = asyncio.Event()
+
+    async def choose_dialect(_):
+        return OCPP16
+
     stations = [
         SimpleNamespace(
             identity=name,
-            choose_dialect=lambda _: asyncio.sleep(0, OCPP16),
+            choose_dialect=choose_dialect,
             passwords=(),
             serve=lambda _: over.wait(),
         )
