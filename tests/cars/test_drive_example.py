@@ -2,6 +2,7 @@
 
 import os
 import shlex
+import shutil
 import subprocess
 import sys
 import zipfile
@@ -23,7 +24,8 @@ def test_one_command_ends_with_three_receipts(tmp_path):
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout.splitlines()
 
-    run(ROOT / ".uv/bin/uv", "build", "--wheel", "--out-dir", tmp_path, ROOT)
+    uv = shutil.which("uv") or ROOT / ".uv/bin/uv"  # as in the Makefile
+    run(uv, "build", "--wheel", "--out-dir", tmp_path, ROOT)
     with zipfile.ZipFile(next(tmp_path.glob("*.whl"))) as wheel:
         wheel.extractall(tmp_path / "installed")
     environment["PYTHONPATH"] = str(tmp_path / "installed")
