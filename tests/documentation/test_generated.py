@@ -10,9 +10,9 @@ from tests.support.manual_pages import ROOT
 from tests.support.project import PACKAGES
 
 README_FIGURES = {
-    "node.json": {"node.throughput": "100,000 signed", "node.singly": "12,400 singly"},
-    "site.json": {"site.processor_s": "2.64 s"},
-    "toll.json": {"toll.p50_ms": "15.5 ms"},
+    "node.json": {"node.throughput": "43,900 signed", "node.singly": "5,260 singly"},
+    "site.json": {"site.processor_s": "2.83 s"},
+    "cars.json": {"cars.gate_ms": "143 ms"},
 }
 """README's figures by the document and the name that they come from."""
 
