@@ -8,6 +8,7 @@ DOCS = Path(__file__).parent
 
 SECTIONS = {
     "start": "Start",
+    "cars": "Cars",
     "charging": "Charging",
     "visitors": "Visitors",
     "parking": "Parking",

@@ -64,7 +64,9 @@ def test_money_is_shown_in_tokens(tmp_path: Path, capsys: Output) -> None:
     assert run_command([*words, str(weak), "--json"]) == 0
     said = capsys.readouterr()
     prices = [
-        each.get("text") for each in json.loads(said.out)["settings"] if "price" in each["key"]
+        each.get("text")
+        for each in json.loads(said.out)["settings"]
+        if each["key"].endswith(".price")
     ]
     assert prices == ["0.40 tokens/kWh"]
     assert said.err == (
