@@ -7,7 +7,7 @@ from charger_agent.power.energy_prices import DayAheadPrices
 from charger_agent.power.forecast import QUARTERS_AHEAD
 from charger_agent.sale.trade import ChargingTrade
 from tangleway.capacity import QUARTERS_A_DAY
-from tangleway.grid import BookingSettings, CapacityBuyer
+from tangleway.extras.grid import BookingSettings, CapacityBuyer
 from tangleway.runtime import Runtime
 
 

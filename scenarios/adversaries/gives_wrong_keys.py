@@ -8,7 +8,7 @@ import sys
 from functools import partial
 
 from scenarios.town.sensor import Sensor, StreetSensorSettings
-from tangleway.channels import PUBLISHER_ROLE, Publisher, SliceKey
+from tangleway.extras.channels import PUBLISHER_ROLE, Publisher, SliceKey
 from tangleway.runtime import AgentKind
 
 

@@ -9,7 +9,7 @@ import sys
 
 from scenarios.adversaries.many_keys import KEYS, fund_runtimes
 from scenarios.town.reader import READER_ROLE, DataReader
-from tangleway.channels import ReaderSettings
+from tangleway.extras.channels import ReaderSettings
 from tangleway.runtime import AgentKind, Runtime
 
 PURCHASES = 2

@@ -8,7 +8,7 @@ import sys
 from scenarios.adversaries.stops_paying import TightWallet
 from scenarios.adversaries.tampering import with_wallet
 from scenarios.town.reader import READER_ROLE, DataReader
-from tangleway.channels import ReaderSettings
+from tangleway.extras.channels import ReaderSettings
 from tangleway.runtime import AgentKind, Runtime
 
 

@@ -9,8 +9,8 @@ import sys
 import msgspec
 
 from tangleway.buying import trip_purse
+from tangleway.extras.till import TILL_ROLE, TokenPurse
 from tangleway.runtime import AgentKind, Connection, Runtime
-from tangleway.till import TILL_ROLE, TokenPurse
 from vehicle_agent import VehicleSettings
 
 TOKENS = 12

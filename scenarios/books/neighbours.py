@@ -27,18 +27,18 @@ from scenarios.books.evidence import RunEvidence, Side
 from scenarios.books.invariants import Finding, counted, finding_of
 from scenarios.story.document import Story
 from scenarios.town.street import DAY, StreetTable, net_use_wh
-from tangleway.community.bills import MemberBill, MonthBills, month_bills
-from tangleway.community.checks import bill_fault, meters_of, parse_bill
-from tangleway.community.meter_files import KnownMeters, read_meter_file
-from tangleway.community.months import QUARTER_S, QUARTERS_A_DAY, BillingMonth
-from tangleway.community.readings import MonthReadings
-from tangleway.community.settings import (
+from tangleway.extras.community.bills import MemberBill, MonthBills, month_bills
+from tangleway.extras.community.checks import bill_fault, meters_of, parse_bill
+from tangleway.extras.community.meter_files import KnownMeters, read_meter_file
+from tangleway.extras.community.months import QUARTER_S, QUARTERS_A_DAY, BillingMonth
+from tangleway.extras.community.readings import MonthReadings
+from tangleway.extras.community.settings import (
     CommunityMember,
     CommunitySettings,
     Direction,
     MeterFileOptions,
 )
-from tangleway.community.shares import Quarters, kwh_text
+from tangleway.extras.community.shares import Quarters, kwh_text
 from tangleway.negotiation import Role
 
 NOON = QUARTERS_A_DAY // 2

@@ -11,7 +11,7 @@ from scenarios.reporting.figures import Figure, chart_over_time, seconds
 from scenarios.reporting.picture import Picture
 from scenarios.story.document import Story
 from scenarios.town.street import net_use_wh
-from tangleway.community.months import QUARTER_S
+from tangleway.extras.community.months import QUARTER_S
 
 KW_PER_WH = 4 / 1000
 """The average power of a quarter hour with one Wh. [kW]"""

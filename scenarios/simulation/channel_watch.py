@@ -30,7 +30,7 @@ from scenarios.books.invariants import Finding, finding_of
 from scenarios.simulation.agent_process import AgentProcess
 from scenarios.simulation.broker import SimulatedBroker, SimulatedLink
 from scenarios.story.programs import READER, SENSOR, VEHICLE
-from tangleway.channels import (
+from tangleway.extras.channels import (
     Channel,
     ChannelSettings,
     ChannelTopic,

@@ -28,7 +28,7 @@ from scenarios.simulation.site_devices import SiteDevices
 from scenarios.story.document import Story
 from scenarios.story.programs import CHARGER, FEEDER, STATION
 from scenarios.town.grid import StationSettings
-from tangleway.grid import FeederAgent, FeederSettings
+from tangleway.extras.grid import FeederAgent, FeederSettings
 from tangleway.runtime import Clock
 
 LOOK_EVERY_S = 0.25

@@ -35,9 +35,10 @@ from ledger_core.units import US_PER_S
 from parking_agent import Bay
 from parking_agent.trade import ParkingTrade
 from tangleway.capacity import CapacityInterval, CapacitySource, ImportCapacity
-from tangleway.channels.readers import Reader
-from tangleway.channels.trade import DataTrade
-from tangleway.grid import CapacityTrade, Feeder
+from tangleway.extras.channels.readers import Reader
+from tangleway.extras.channels.trade import DataTrade
+from tangleway.extras.grid import CapacityTrade, Feeder
+from tangleway.extras.till import SpentTokens
 from tangleway.negotiation import (
     BOOKED_W_MAX,
     Command,
@@ -62,7 +63,6 @@ from tangleway.node.validator import LedgerJudge
 from tangleway.runtime import Wallet
 from tangleway.runtime.sessions import credit_notes
 from tangleway.runtime.sessions.customers import CustomerAccounts
-from tangleway.till import SpentTokens
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -42,8 +42,8 @@ def _program(module: str) -> AgentProgram:
 CHARGER = _program("charger_agent.__main__")
 CAR_PARK = _program("parking_agent.__main__")
 TOLL_GATE = _program("parking_agent.toll")
-TILL = _program("tangleway.till.__main__")
-FEEDER = _program("tangleway.grid.__main__")
+TILL = _program("tangleway.extras.till.__main__")
+FEEDER = _program("tangleway.extras.grid.__main__")
 VEHICLE = _program("vehicle_agent.__main__")
 CAR_WITH_WISH = replace(VEHICLE, ends_by_itself=False)
 """A car without an itinerary: it charges whenever it is plugged in."""

@@ -1,6 +1,6 @@
 """A subscriber that buys a sensor's measurements, such as a city that maps its air quality."""
 
-from tangleway.channels import ChannelRefusedError, ReaderAgent, ReaderSettings
+from tangleway.extras.channels import ChannelRefusedError, ReaderAgent, ReaderSettings
 from tangleway.runtime import Runtime
 
 READER_ROLE = "reader"

@@ -3,7 +3,7 @@
 import sys
 
 from scenarios.town.reader import READER_ROLE, DataReader
-from tangleway.channels import ReaderSettings
+from tangleway.extras.channels import ReaderSettings
 from tangleway.runtime import AgentKind
 
 KIND = AgentKind(

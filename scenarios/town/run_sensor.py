@@ -3,7 +3,7 @@
 import sys
 
 from scenarios.town.sensor import Sensor, StreetSensorSettings
-from tangleway.channels import PUBLISHER_ROLE
+from tangleway.extras.channels import PUBLISHER_ROLE
 from tangleway.runtime import AgentKind
 
 KIND = AgentKind(role=PUBLISHER_ROLE, settings_type=StreetSensorSettings, agent_type=Sensor)

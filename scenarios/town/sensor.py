@@ -11,7 +11,7 @@ from typing import Annotated
 
 import msgspec
 
-from tangleway.channels import (
+from tangleway.extras.channels import (
     BAYS,
     BayCount,
     ChannelSettings,

@@ -12,8 +12,8 @@ from typing import Annotated
 import msgspec
 import numpy as np
 
-from tangleway.community.months import QUARTERS_A_DAY
-from tangleway.community.shares import Quarters
+from tangleway.extras.community.months import QUARTERS_A_DAY
+from tangleway.extras.community.shares import Quarters
 from tangleway.runtime import Name
 from tangleway.settings import MONEY
 

@@ -10,6 +10,8 @@ Stories support every seller at a fixed place that is listed here, with a table 
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from tangleway.basics.add_ons import ADD_ONS
+
 
 class AgentCommand(NamedTuple):
     """One program, as the command line lists it."""
@@ -50,12 +52,12 @@ AGENT_PROGRAMS: Mapping[str, AgentCommand] = {
         "vehicle.toml",
     ),
     "till": AgentCommand(
-        "tangleway.till.__main__",
+        ADD_ONS["till"]["program"],
         "Run a till: it sells trip tokens, so that trips are hard to follow.",
         "till.toml",
     ),
     "feeder": AgentCommand(
-        "tangleway.grid.__main__",
+        ADD_ONS["grid"]["program"],
         "Run a feeder: it sells grid capacity by quarter hours.",
         "feeder.toml",
     ),

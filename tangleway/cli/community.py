@@ -10,16 +10,16 @@ from typer import Argument, Option
 from ledger_core import CheckFailedError, Currency
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.options import Json
-from tangleway.community.bills import MemberBill, MonthBills
-from tangleway.community.checks import bill_fault, meters_of, parse_bill
-from tangleway.community.errors import CommunityError
-from tangleway.community.folder import MonthFolder, read_content, read_files
-from tangleway.community.meter_files import Source
-from tangleway.community.months import BillingMonth
-from tangleway.community.readings import MonthReadings
-from tangleway.community.settings import MeterFileOptions
-from tangleway.community.shares import kwh_text
-from tangleway.community.texts import conditions_text, fingerprint, month_lines, source_line
+from tangleway.extras.community.bills import MemberBill, MonthBills
+from tangleway.extras.community.checks import bill_fault, meters_of, parse_bill
+from tangleway.extras.community.errors import CommunityError
+from tangleway.extras.community.folder import MonthFolder, read_content, read_files
+from tangleway.extras.community.meter_files import Source
+from tangleway.extras.community.months import BillingMonth
+from tangleway.extras.community.readings import MonthReadings
+from tangleway.extras.community.settings import MeterFileOptions
+from tangleway.extras.community.shares import kwh_text
+from tangleway.extras.community.texts import conditions_text, fingerprint, month_lines, source_line
 
 SUMMARY_FIELDS = (
     *("member", "number", "bought_milli_wh", "sold_milli_wh", "cost", "credit", "billed_before"),

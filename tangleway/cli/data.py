@@ -27,7 +27,11 @@ from ledger_core import (
     UnavailableError,
 )
 from ledger_core.units import US_PER_S
-from tangleway.channels import (
+from tangleway.cli.addresses import NodeAddress, check_broker_address, node_address
+from tangleway.cli.check_output import log_to_stderr, read_trusted_policy
+from tangleway.cli.lines import remark, say, say_json
+from tangleway.cli.options import Config
+from tangleway.extras.channels import (
     AccessLog,
     Channel,
     ChannelError,
@@ -48,10 +52,6 @@ from tangleway.channels import (
     ways_to_readers,
     witnessed,
 )
-from tangleway.cli.addresses import NodeAddress, check_broker_address, node_address
-from tangleway.cli.check_output import log_to_stderr, read_trusted_policy
-from tangleway.cli.lines import remark, say, say_json
-from tangleway.cli.options import Config
 from tangleway.negotiation import State
 from tangleway.node import LedgerClient
 from tangleway.runtime import (

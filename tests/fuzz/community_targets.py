@@ -2,13 +2,13 @@
 
 import msgspec
 
-from tangleway.community.bills import month_bills
-from tangleway.community.checks import parse_bill
-from tangleway.community.meter_files import KnownMeters, read_meter_file
-from tangleway.community.months import BillingMonth
-from tangleway.community.readings import MonthReadings
-from tangleway.community.settings import CommunitySettings, Direction, MeterFileOptions
-from tangleway.community.usual_surplus import UsualSurplus
+from tangleway.extras.community.bills import month_bills
+from tangleway.extras.community.checks import parse_bill
+from tangleway.extras.community.meter_files import KnownMeters, read_meter_file
+from tangleway.extras.community.months import BillingMonth
+from tangleway.extras.community.readings import MonthReadings
+from tangleway.extras.community.settings import CommunitySettings, Direction, MeterFileOptions
+from tangleway.extras.community.usual_surplus import UsualSurplus
 from tests.fuzz.target import Target
 
 __all__ = ["community_targets"]

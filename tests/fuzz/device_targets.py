@@ -13,8 +13,10 @@ from ledger_core.engines.lanes.curve import decode
 from parking_agent.drivers.mqtt_sensor import time_of
 from parking_agent.drivers.sensing import meaning_of, value_at
 from parking_agent.plates import Plate
-from tangleway.channels import Channel
-from tangleway.channels.frames import (
+from tangleway.dashboard.drawing.query import parse as parse_query
+from tangleway.devices import fields_of
+from tangleway.extras.channels import Channel
+from tangleway.extras.channels.frames import (
     KeyReader,
     ReadersKey,
     SealedMessage,
@@ -24,12 +26,10 @@ from tangleway.channels.frames import (
     seal_message,
     split_messages,
 )
-from tangleway.dashboard.drawing.query import parse as parse_query
-from tangleway.devices import fields_of
+from tangleway.extras.till.blind_signatures import BITS, PublicKey as TillKey
 from tangleway.records.past import read_prices, read_sessions
 from tangleway.settings.quantities import UNITS, quantity
 from tangleway.settings.texts import text_of, unfenced
-from tangleway.till.blind_signatures import BITS, PublicKey as TillKey
 from tests.fuzz.target import Target
 from tests.support.ledger.operators import KEY_CHANGE
 

@@ -9,10 +9,10 @@ import pytest
 
 from ledger_core import TOKEN
 from tangleway.cli.command import run_command
+from tangleway.extras.till import TokenPurse
 from tangleway.node import LedgerClient
 from tangleway.runtime import SystemClock, embedded_broker, open_runtime
 from tangleway.settings import load
-from tangleway.till import TokenPurse
 from tangleway.wallet.funding import Grant, fund
 from tests.integration.funded_agents import CAR, settings
 from tests.support.processes.forked_process import template
@@ -26,7 +26,7 @@ async def test_all_tokens_become_money(tmp_path: Path, capsys: pytest.CaptureFix
         async with embedded_broker() as broker:
             till = settings(tmp_path, "till", 'value = "0.05"\n', node=node, broker=broker)
             car = settings(tmp_path, "car", CAR, node=node, broker=broker)
-            running = template().fork("tangleway.till", "--config", str(till), errors=errors)
+            running = template().fork("tangleway.extras.till", "--config", str(till), errors=errors)
             try:
                 async with open_runtime(load(car, VehicleSettings), role="vehicle") as runtime:
                     async with LedgerClient(node.endpoint, node_key=node.node_key) as client:

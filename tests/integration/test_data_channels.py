@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from ledger_core import KeyPair, Policy, log_key
-from tangleway.channels import (
+from tangleway.extras.channels import (
     Channel,
     Commitments,
     EvidenceFile,

@@ -6,8 +6,8 @@ The other side is `@cloudflare/blindrsa-ts` from npm, see `tests/foreign/tokens.
 import json
 import subprocess
 
-from tangleway.till.blind_signatures import Draft, SecretKey
-from tangleway.till.messages import TEXT
+from tangleway.extras.till.blind_signatures import Draft, SecretKey
+from tangleway.extras.till.messages import TEXT
 from tests.support.processes.foreign_station import FOLDER, foreign_package
 
 

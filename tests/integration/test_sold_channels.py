@@ -8,7 +8,7 @@ import pytest
 
 from ledger_core import KeyPair, Policy, log_key
 from scenarios.adversaries.gives_wrong_keys import KeepsKeys
-from tangleway.channels import (
+from tangleway.extras.channels import (
     MESSAGES_PER_SLICE,
     PUBLISHER_ROLE,
     Channel,

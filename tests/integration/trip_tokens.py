@@ -71,7 +71,7 @@ async def measure(folder: Path, node: LiveNode, *, trips: int) -> tuple[list[flo
         till = settings(folder, "till", TILL, node=node, broker=broker)
         car = settings(folder, "car", CAR, node=node, broker=broker)
         with (folder / "errors").open("w") as errors:
-            running = template().fork("tangleway.till", "--config", str(till), errors=errors)
+            running = template().fork("tangleway.extras.till", "--config", str(till), errors=errors)
         try:
             async with open_runtime(load(car, VehicleSettings), role="vehicle") as runtime:
                 async with LedgerClient(node.endpoint, node_key=node.node_key) as client:

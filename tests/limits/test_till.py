@@ -9,12 +9,12 @@ import pytest
 from ledger_core import transfer
 from tangleway.basics import limits
 from tangleway.basics.turns import QueueFullError
-from tangleway.till import till as tills
-from tangleway.till.blind_signatures import SecretKey
-from tangleway.till.errors import ForgedTokenError
-from tangleway.till.key_epochs import change_for, issue_at
-from tangleway.till.messages import Purchase, Redemption, digest_of
-from tangleway.till.purse import _read_token
+from tangleway.extras.till import till as tills
+from tangleway.extras.till.blind_signatures import SecretKey
+from tangleway.extras.till.errors import ForgedTokenError
+from tangleway.extras.till.key_epochs import change_for, issue_at
+from tangleway.extras.till.messages import Purchase, Redemption, digest_of
+from tangleway.extras.till.purse import _read_token
 from tests.limits.repeating import key, repeated
 from tests.support.town.memory_ledger import NETWORK
 from tests.support.town.till import VALUE, bare_token, open_till, payment_for, purse, trip

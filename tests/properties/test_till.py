@@ -15,10 +15,10 @@ import msgspec
 import pytest
 
 from ledger_core import RefusedError, UnavailableError
+from tangleway.extras.till.key_epochs import issue_at
+from tangleway.extras.till.messages import Purchase, Redemption, Signed, Token
+from tangleway.extras.till.till import TillAgent
 from tangleway.runtime import MemoryJournal
-from tangleway.till.key_epochs import issue_at
-from tangleway.till.messages import Purchase, Redemption, Signed, Token
-from tangleway.till.till import TillAgent
 from tests.support.town.till import (
     CrashError,
     ask,

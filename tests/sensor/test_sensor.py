@@ -9,8 +9,8 @@ import pytest
 from nacl import bindings
 from nacl.signing import SigningKey
 
-from tangleway.channels import Channel, EvidenceFile, Subscriber
 from tangleway.cli.command import run_command
+from tangleway.extras.channels import Channel, EvidenceFile, Subscriber
 from tests.sensor.micropython import measure, run_micropython
 
 pytestmark = pytest.mark.heavy

@@ -4,7 +4,13 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
 
-from tangleway.grid import FEEDER_ROLE, CapacityPricing, FeederAgent, FeederSettings, FeederSite
+from tangleway.extras.grid import (
+    FEEDER_ROLE,
+    CapacityPricing,
+    FeederAgent,
+    FeederSettings,
+    FeederSite,
+)
 from tangleway.negotiation import Booking, Needs, Service
 from tangleway.runtime import ClockSettings, Deal, MemoryLink
 from tests.support.patience import beside

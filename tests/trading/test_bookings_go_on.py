@@ -4,7 +4,7 @@ from unittest import mock
 
 import pytest
 
-from tangleway.grid import granted
+from tangleway.extras.grid import granted
 from tangleway.negotiation import Needs, Service, State
 from tangleway.runtime import ClockSettings, Deal
 from tests.support.town.shopper import shopper

@@ -13,6 +13,11 @@ from tangleway.dashboard.model import Model, advance, new_model, take
 from tangleway.dashboard.model.debts import OVERDUE_S, REPORT_VALID_US
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
+from tangleway.extras.till.key_epochs import issue_at
+from tangleway.extras.till.messages import Purchase, Redemption, Signed, Token, request_id_of
+from tangleway.extras.till.purse import HELD_NOTE
+from tangleway.extras.till.sold_tokens import TokenSale, notes_of_sale
+from tangleway.extras.till.spent_tokens import SpentTokens
 from tangleway.negotiation import Service
 from tangleway.node import Answer, RequestRefusedError
 from tangleway.runtime import (
@@ -27,11 +32,6 @@ from tangleway.runtime import (
 )
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.sessions.receipts import ReceiptFetcher
-from tangleway.till.key_epochs import issue_at
-from tangleway.till.messages import Purchase, Redemption, Signed, Token, request_id_of
-from tangleway.till.purse import HELD_NOTE
-from tangleway.till.sold_tokens import TokenSale, notes_of_sale
-from tangleway.till.spent_tokens import SpentTokens
 from tests.support.dashboard.heard import at, model_of, news
 from tests.support.dashboard.page_text import lines_of, text
 from tests.support.town.deals import paid

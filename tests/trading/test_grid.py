@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from tangleway.capacity import ImportCapacity, OperatorSettings
-from tangleway.grid import QUARTER_S, BookingSettings, CapacityBuyer, granted
-from tangleway.grid.agent import CREDIT_NOTE
+from tangleway.extras.grid import QUARTER_S, BookingSettings, CapacityBuyer, granted
+from tangleway.extras.grid.agent import CREDIT_NOTE
 from tangleway.negotiation import State
 from tangleway.runtime import (
     AgentSettings,

@@ -9,11 +9,11 @@ import pytest
 
 from ledger_core import InputError, Kind, UnavailableError
 from tangleway.buying import TripAccounts, trip_purse
+from tangleway.extras.till.key_epochs import change_for
+from tangleway.extras.till.purse import HELD_NOTE, TokenPurse
+from tangleway.extras.till.reserves import till_reserves
+from tangleway.extras.till.till import TILL_ROLE, TillAgent
 from tangleway.runtime import MemoryJournal
-from tangleway.till.key_epochs import change_for
-from tangleway.till.purse import HELD_NOTE, TokenPurse
-from tangleway.till.reserves import till_reserves
-from tangleway.till.till import TILL_ROLE, TillAgent
 from tests.support.patience import beside
 from tests.support.town.cars import car
 from tests.support.town.errands import CHARGE, PARK, SHOPS

@@ -13,12 +13,9 @@ import msgspec
 import pytest
 
 from ledger_core import InputError, Records, RefusedError, transfer
-from tangleway.node import Transaction
-from tangleway.runtime import MemoryJournal
-from tangleway.runtime.debts import DEBT_NOTE
-from tangleway.till.blind_signatures import SecretKey
-from tangleway.till.key_epochs import issue_at
-from tangleway.till.messages import (
+from tangleway.extras.till.blind_signatures import SecretKey
+from tangleway.extras.till.key_epochs import issue_at
+from tangleway.extras.till.messages import (
     Answer,
     Paid,
     Purchase,
@@ -28,8 +25,11 @@ from tangleway.till.messages import (
     Token,
     digest_of,
 )
-from tangleway.till.purse import HELD_NOTE, TokenPurse
-from tangleway.till.till import QUESTIONS_PER_CONNECTION, TILL_ROLE, TillAgent
+from tangleway.extras.till.purse import HELD_NOTE, TokenPurse
+from tangleway.extras.till.till import QUESTIONS_PER_CONNECTION, TILL_ROLE, TillAgent
+from tangleway.node import Transaction
+from tangleway.runtime import MemoryJournal
+from tangleway.runtime.debts import DEBT_NOTE
 from tests.support.town.cars import car
 from tests.support.town.memory_ledger import NETWORK
 from tests.support.town.till import (

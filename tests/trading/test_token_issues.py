@@ -4,11 +4,11 @@ import msgspec
 import pytest
 
 from tangleway.buying import TripAccounts
-from tangleway.till.blind_signatures import Draft, SecretKey
-from tangleway.till.key_epochs import DAYS, GOOD_FOR, RENEWED_AFTER
-from tangleway.till.messages import TEXT, Purchase, digest_of, request_id_of
-from tangleway.till.purse import ASKED_NOTE, HELD_NOTE, TILL_NOTE, TokenPurse
-from tangleway.till.spent_tokens import VALUE_NOTE
+from tangleway.extras.till.blind_signatures import Draft, SecretKey
+from tangleway.extras.till.key_epochs import DAYS, GOOD_FOR, RENEWED_AFTER
+from tangleway.extras.till.messages import TEXT, Purchase, digest_of, request_id_of
+from tangleway.extras.till.purse import ASKED_NOTE, HELD_NOTE, TILL_NOTE, TokenPurse
+from tangleway.extras.till.spent_tokens import VALUE_NOTE
 from tests.support.town.till import VALUE, open_till, purse, trip
 from tests.support.town.town import GRANT, Town, key_of
 

@@ -7,7 +7,12 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import TOKEN, InputError
-from scenarios.replay import (
+from scenarios.reporting import check_report_file
+from tangleway.capacity import QUARTERS_A_DAY
+from tangleway.cli.lines import remark, say, say_json
+from tangleway.cli.network_currency import provisional_amount
+from tangleway.cli.options import Json
+from tangleway.extras.replay import (
     PastSite,
     in_currency,
     replay as play,
@@ -16,11 +21,6 @@ from scenarios.replay import (
     with_tariff,
     write_replay,
 )
-from scenarios.reporting import check_report_file
-from tangleway.capacity import QUARTERS_A_DAY
-from tangleway.cli.lines import remark, say, say_json
-from tangleway.cli.network_currency import provisional_amount
-from tangleway.cli.options import Json
 from tangleway.records.past import (
     COLUMN_NAMES,
     DateOrder,

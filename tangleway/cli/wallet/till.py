@@ -13,8 +13,8 @@ from tangleway.cli.lines import say, say_json
 from tangleway.cli.network_currency import adopt_currency
 from tangleway.cli.options import Json
 from tangleway.cli.wallet.commands import NodeEndpoint, NodeKey
+from tangleway.extras.till import TillReserves, till_reserves
 from tangleway.node import LedgerClient
-from tangleway.till import TillReserves, till_reserves
 
 verbs = typer.Typer(rich_markup_mode=None)
 

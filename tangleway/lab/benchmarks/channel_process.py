@@ -17,7 +17,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 import msgspec
 
 from ledger_core import KeyPair
-from tangleway.channels import Channel, Publisher, Reader, Subscriber
+from tangleway.extras.channels import Channel, Publisher, Reader, Subscriber
 from tangleway.lab.benchmarks.channel_tape import Tape
 from tangleway.lab.benchmarks.channel_traffic import ChannelTraffic, TrafficHeard
 from tangleway.runtime import (

@@ -10,7 +10,7 @@ from parking_agent.drivers.loading import CAMERAS, DRIVERS as BARRIERS, SENSORS
 from tangleway.capacity.drivers import METERS, OPERATORS
 from tangleway.cli.processes import settings_class
 from tangleway.cli.site.site_file import SiteKeys
-from tangleway.community.settings import CommunitySettings
+from tangleway.extras.community.settings import CommunitySettings
 from tangleway.kiosk import KioskSettings
 from tangleway.records import RecordSettings
 from tangleway.runtime import AgentSettings

@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from tangleway.channels import DataTrade, Publisher, Subscriber
-from tangleway.channels.trade import MESSAGES_PER_SLICE
+from tangleway.extras.channels import DataTrade, Publisher, Subscriber
+from tangleway.extras.channels.trade import MESSAGES_PER_SLICE
 from tangleway.negotiation import Service
 from tangleway.runtime import AgentSettings, MemoryLink, SellerSessions
 from tests.support.town.town import LEDGER, Town, key_of

@@ -9,12 +9,12 @@ import msgspec
 
 from ledger_core import Records, RefusedError, transfer
 from ledger_core.units import US_PER_DAY
+from tangleway.extras.till.blind_signatures import SALT_SIZE, _encode
+from tangleway.extras.till.key_epochs import DAYS, change_for
+from tangleway.extras.till.messages import TEXT, Answer, Purchase, Redemption, digest_of
+from tangleway.extras.till.purse import CHANGE_NOTE, HELD_NOTE, TokenPurse
+from tangleway.extras.till.till import TILL_ROLE, TillAgent, TillSettings
 from tangleway.runtime import MemoryJournal, Runtime
-from tangleway.till.blind_signatures import SALT_SIZE, _encode
-from tangleway.till.key_epochs import DAYS, change_for
-from tangleway.till.messages import TEXT, Answer, Purchase, Redemption, digest_of
-from tangleway.till.purse import CHANGE_NOTE, HELD_NOTE, TokenPurse
-from tangleway.till.till import TILL_ROLE, TillAgent, TillSettings
 from tests.support.patience import beside
 from tests.support.town.cars import car
 from tests.support.town.memory_ledger import NETWORK

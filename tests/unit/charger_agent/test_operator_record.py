@@ -13,8 +13,8 @@ from charger_agent.operator_record import OperatorRecord
 from charger_agent.sale.trade import ChargingTrade
 from ledger_core import KeyPair
 from tangleway.capacity import OperatorLink, OperatorSettings
-from tangleway.channels import Channel, Commitments, read_evidence, verify_evidence
-from tangleway.channels.frames import SealedMessage, SliceKey, open_message
+from tangleway.extras.channels import Channel, Commitments, read_evidence, verify_evidence
+from tangleway.extras.channels.frames import SealedMessage, SliceKey, open_message
 from tangleway.node import LedgerClient
 from tangleway.runtime import DevicePorts, ManualClock, end_tasks, pass_turns
 from tests.support.patience import until

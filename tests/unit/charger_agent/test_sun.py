@@ -19,8 +19,8 @@ from scenarios.reporting.page import page_of
 from scenarios.simulation.play import simulate
 from scenarios.story.loading import find_story, load_story
 from tangleway.capacity import QuarterClock
-from tangleway.community.months import BillingMonth
-from tangleway.community.usual_surplus import UsualSurplus
+from tangleway.extras.community.months import BillingMonth
+from tangleway.extras.community.usual_surplus import UsualSurplus
 from tangleway.negotiation import Cfp, Limits, Needs, Service
 from tangleway.runtime import ClockSettings, SteadyTime
 from tests.support.town.shops import charger, tariff

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tangleway.community.settings import CommunitySettings
+from tangleway.extras.community.settings import CommunitySettings
 from tangleway.records import RecordSettings
 from tangleway.settings import SettingsError, doubts, load
 

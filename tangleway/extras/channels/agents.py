@@ -1,0 +1,311 @@
+"""The agents of a data channel whose messages are sold: its publisher, and its buyers."""
+
+import sys
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import AsyncExitStack
+from pathlib import Path
+from types import MappingProxyType
+from typing import Annotated
+
+import msgspec
+
+from ledger_core import currency_in_use
+from tangleway.extras.channels.errors import ChannelRefusedError
+from tangleway.extras.channels.evidence import EvidenceFile
+from tangleway.extras.channels.frames import Channel
+from tangleway.extras.channels.publisher import Publisher, SliceNumbers
+from tangleway.extras.channels.publishing import publish_each, ways_to_readers, witnessed
+from tangleway.extras.channels.readers import AccessLog
+from tangleway.extras.channels.reading import read_and_pay
+from tangleway.extras.channels.sources import messages_from
+from tangleway.extras.channels.subscriber import ChannelMessage
+from tangleway.extras.channels.trade import MESSAGES_PER_SLICE, DataTrade
+from tangleway.negotiation import Asked, ElementKind, Memory, Needs, Service
+from tangleway.node import LedgerClient
+from tangleway.runtime import (
+    AgentSettings,
+    BuyerSessions,
+    PublishLink,
+    Runtime,
+    SubscribeLink,
+    reclaim_lost_holds,
+    run_agents,
+    run_until_first_done,
+    sell,
+)
+from tangleway.settings import FilePath
+
+PUBLISHER_ROLE = "publisher"
+"""The role of publishers in topics."""
+
+NOTHING: Mapping[str, object] = MappingProxyType({})
+"""Default for `details`: the advert has no additional details."""
+
+SLICES_PER_START_MAX = 1 << 32
+"""Maximum number of segments between two starts of a publisher. Each start raises the next
+segment's number by at least this much, so that no number is used twice."""
+
+SLICES_NOTE = "slices/first"
+"""Journal key for the number of the first segment after the latest start."""
+
+LEAVE_S = 3.0
+"""How long a publisher that is being stopped waits for the ledger to record its last segments.
+[real s]"""
+
+SEEK_S = 10.0
+"""How long to search for a publisher: longer than the interval at which adverts are repeated.
+[s]"""
+
+
+class ChannelSettings(AgentSettings, kw_only=True, frozen=True, forbid_unknown_fields=True):
+    """The settings of an agent that sells a channel's messages.
+
+    The agent's name is also the channel's.
+    """
+
+    price: Asked
+    """Price of a thousand messages. [base units]"""
+    about: str = ""
+    """The channel's description."""
+    topic: str | None = None
+    """Topic on the broker from which messages are taken; None: lines of standard input."""
+    publish: Annotated[str, msgspec.Meta(pattern=r"^tcp://")] | None = None
+    """Address to which buyers connect to receive the messages; None if a broker delivers them."""
+    position_m: tuple[float, float] = (0.0, 0.0)
+    """Position of the machine. [m]"""
+
+
+class ReaderSettings(AgentSettings, kw_only=True, frozen=True, forbid_unknown_fields=True):
+    """The settings of a buyer of messages."""
+
+    channel: str
+    """The channel: its public name and key, from the publisher."""
+    messages: Annotated[int, msgspec.Meta(ge=1, le=1_000_000_000)] = 1_000
+    """Number of messages to buy."""
+    lasts_s: Annotated[int, msgspec.Meta(ge=1, le=7 * 86_400)] = 86_400
+    """Maximum duration of the purchase. After this time, the money on hold is free again, even if
+    the publisher has disappeared. [story s]"""
+    price_max: Asked | None = None
+    """Highest price of a thousand messages; None: unlimited. [base units]"""
+    keep: FilePath | None = None
+    """File in which to save evidence of the received messages."""
+
+
+Messages = Callable[[SubscribeLink], AsyncIterator[bytes]]
+"""A function that yields the messages to publish. Its argument is a broker connection, from which
+it may read them."""
+
+
+async def slice_numbers(runtime: Runtime) -> SliceNumbers:
+    """Return a counter for an agent's segments that starts above all numbers used before.
+
+    The first number is at least the current time, because the journal may be an old copy. It is
+    also above the number in the journal, because the clock may have been ahead.
+
+    Args:
+        runtime: The agent's connections, journal and clock.
+    """
+    journal = runtime.journal
+    earlier = int((await journal.notes(SLICES_NOTE)).get(SLICES_NOTE, b"0"))
+    first = max(
+        runtime.clock.now_us(),
+        runtime.boot * SLICES_PER_START_MAX,
+        earlier + SLICES_PER_START_MAX,
+    )
+    await journal.note(SLICES_NOTE, str(first).encode())
+    return SliceNumbers(first=first)
+
+
+class PublisherAgent:
+    """Publishes a channel, and sells its messages.
+
+    Args:
+        settings: The channel's settings.
+        runtime: The agent's connections, journal and clock.
+        messages: The source of messages; None for the source in the settings.
+        details: Additional details for its advert, as JSON values.
+    """
+
+    publisher_type = Publisher
+    """The class that publishes the messages."""
+
+    def __init__(
+        self,
+        settings: ChannelSettings,
+        runtime: Runtime,
+        *,
+        messages: Messages | None = None,
+        details: Mapping[str, object] = NOTHING,
+    ) -> None:
+        self._settings = settings
+        self._runtime = runtime
+        self._messages = messages
+        self._details = details
+        self.trade = DataTrade(
+            price=settings.price,
+            clock=runtime.clock,
+            account=runtime.key_pair.public_key,
+            outage_s=settings.ledger.outage_s,
+        )
+        """Manages the sales."""
+
+    async def run(self) -> None:
+        """Publish and sell until the source ends, or until cancelled."""
+        settings, runtime = self._settings, self._runtime
+        async with AsyncExitStack() as stack:
+            connections = await stack.enter_async_context(
+                ways_to_readers(
+                    # With its own kind of links, as in simulations, an agent has no sockets.
+                    settings.publish if runtime.new_link is None else None,
+                    runtime.key_pair,
+                    broker=runtime.further_link,
+                    hears_broker=settings.topic is not None or self._messages is not None,
+                )
+            )
+            publisher = self._new_publisher(connections.carrier, await slice_numbers(runtime))
+            self.trade.channel = settings.name
+            channel_key = publisher.channel.encode()
+            runtime.log.info("publishing", channel=channel_key)
+
+            speaker = connections.speaker
+            address = {} if speaker is None else {"publish": speaker.endpoint}
+            selling = sell(
+                runtime,
+                self.trade,
+                service=Service.DATA,
+                position_m=settings.position_m,
+                details={**self._details, "channel": channel_key, **address},
+            )
+            if self._messages is not None and connections.link is not None:
+                messages = self._messages(connections.link)
+            else:
+                messages = messages_from(settings.topic, connections.link, speaker=speaker)
+
+            if isinstance(runtime.ledger, LedgerClient):
+                await stack.enter_async_context(
+                    witnessed(
+                        publisher,
+                        runtime.ledger,
+                        key_pair=runtime.key_pair,
+                        link=connections.carrier,
+                        clock=runtime.clock,
+                        leave_s=LEAVE_S,
+                        told=lambda reason: runtime.log.warning(
+                            "the ledger has not recorded the latest data yet", reason=reason
+                        ),
+                    )
+                )
+            async with publisher:
+                await run_until_first_done(selling, self._publish_all(publisher, messages))
+
+    def _new_publisher(self, carrier: PublishLink, numbers: SliceNumbers) -> Publisher:
+        settings, runtime = self._settings, self._runtime
+        name, folder = settings.name, runtime.folder
+        return self.publisher_type(
+            name,
+            network=settings.network,
+            key_pair=runtime.key_pair,
+            link=carrier,
+            clock=runtime.clock,
+            readers=self.trade.readers,
+            numbers=numbers,
+            access=AccessLog(None if folder is None else folder / f"{name}.access.jsonl"),
+            messages_max=MESSAGES_PER_SLICE,
+            about=settings.about,
+        )
+
+    async def _publish_all(self, publisher: Publisher, messages: AsyncIterator[bytes]) -> None:
+        """Publish and sell all messages of a source."""
+        await publish_each(
+            messages,
+            lambda content: self.trade.publish(publisher, content),
+            left_out=lambda reason: self._runtime.log.warning("message skipped", reason=reason),
+        )
+
+
+class ReaderAgent:
+    """Buys messages of a channel.
+
+    Args:
+        settings: What to buy.
+        runtime: The agent's connections, journal and clock.
+        heard: Receives each message.
+    """
+
+    def __init__(
+        self,
+        settings: ReaderSettings,
+        runtime: Runtime,
+        heard: Callable[[ChannelMessage], None],
+    ) -> None:
+        self._settings = settings
+        self._runtime = runtime
+        self._on_message = heard
+
+    async def run(self) -> Memory:
+        """Buy and read messages until all have arrived; return the final state of the purchase.
+
+        If a crash has interrupted an earlier purchase, that purchase is completed first, and its
+        messages are counted.
+
+        Raises:
+            ChannelRefusedError: Nobody sells the messages, or only above the price limit.
+        """
+        async with BuyerSessions.open(self._runtime) as sessions:  # all dialogues end there
+            outcome = await self._buy(sessions)
+        if isinstance(outcome, str):
+            raise ChannelRefusedError(outcome)
+        return outcome
+
+    async def _buy(self, sessions: BuyerSessions) -> Memory | str:
+        """Return the final state of the purchase, or the reason why nothing was bought."""
+        settings, runtime = self._settings, self._runtime
+        channel = Channel.parse(settings.channel)
+
+        # Purchases that a crash has interrupted come first.
+        sessions.goes_on = True
+        interrupted = await sessions.resume()
+        for deal in interrupted:  # Their messages since the crash have not been read.
+            await deal.stop("the buyer has restarted")
+        resumed = [await deal.result() for deal in interrupted]
+        await reclaim_lost_holds(runtime)
+        missing = settings.messages - sum(memory.bill.usage.messages for memory in resumed)
+        if missing <= 0:  # They were enough.
+            return resumed[-1]
+
+        adverts = [
+            advert
+            for advert in await runtime.discovery.find(PUBLISHER_ROLE, SEEK_S, service=Service.DATA)
+            if advert.public_key == channel.publisher and advert.agent == channel.name
+        ]
+        needs = Needs(messages=missing, time_s=settings.lasts_s)
+        offers = await sessions.call(Service.DATA, needs, adverts)
+        if not offers:
+            reason = sessions.refusals.get(channel.name, "no seller is online")
+            return f"no messages of {channel.name} were bought: {reason}"
+
+        # There is only one, because name and key belong to a single publisher.
+        ((advert, deal),) = offers
+        price = deal.terms.tariff.price(ElementKind.MESSAGES)
+        if settings.price_max is not None and price > settings.price_max:
+            await deal.reject("it costs more than this reader's limit")
+            asked, limit = f"{price} base units", str(settings.price_max)
+            if currency := currency_in_use():
+                asked, limit = map(currency.format_price, (price, settings.price_max))
+            return f"a thousand messages of {channel.name} cost {asked}, but price_max is {limit}"
+
+        evidence = None if settings.keep is None else EvidenceFile(Path(settings.keep))
+        return await read_and_pay(runtime, advert, deal, heard=self._on_message, keep=evidence)
+
+
+def sell_messages(arguments: list[str] | None = None) -> int:
+    """Publish the channels whose settings files are named on the command line.
+
+    Returns:
+        The exit code.
+    """
+    return run_agents(arguments, ChannelSettings, PublisherAgent, role=PUBLISHER_ROLE)
+
+
+if __name__ == "__main__":
+    sys.exit(sell_messages())

@@ -1,0 +1,41 @@
+"""The topics of a channel: six under `tangleway/1/<network>/data/<channel>/`.
+
+```
+advert    retained    what the channel offers, and its public key
+readers   retained    the key shared by all permitted subscribers, encrypted for each
+keys      retained    the key of the current segment, encrypted with the shared key
+message   live        one message
+slice     live        the publisher's signed record at the end of a segment
+receipt   live        the ledger's proof that it contains the segments
+```
+"""
+
+from enum import StrEnum
+
+from tangleway.extras.channels.frames import Channel
+from tangleway.runtime import Address
+
+_ROLE = "data"
+"""The part of a channel's topics that follows the network. In an agent's topics, this part is the
+agent's role."""
+
+
+class ChannelTopic(StrEnum):
+    """The kinds of topics; each value is the last level of the topic."""
+
+    ADVERT = "advert"
+    READERS = "readers"
+    KEYS = "keys"
+    MESSAGE = "message"
+    SLICE = "slice"
+    RECEIPT = "receipt"
+
+
+def topic_of(channel: Channel, said: ChannelTopic) -> str:
+    """Return a topic of a channel."""
+    return Address(channel.network, _ROLE, channel.name).topic(said)
+
+
+def topics_of_adverts(network: str) -> str:
+    """Return the filter that matches the adverts of all channels of a network."""
+    return Address(network, _ROLE, "+").topic(ChannelTopic.ADVERT)

@@ -1,0 +1,41 @@
+"""Keeps the import paths that the extras had in earlier releases, such as `tangleway.till`."""
+
+import sys
+from importlib import import_module
+from importlib.abc import Loader
+from importlib.machinery import ModuleSpec
+from importlib.util import find_spec
+from types import ModuleType
+
+
+def redirect(old: str) -> None:
+    """Make an old package, and each module in it, another name of the one in the extras.
+
+    Without the finder, Python would load each module a second time, with classes of its own.
+    """
+    new = f"tangleway.extras.{old.rpartition('.')[2]}"
+    sys.modules[old] = import_module(new)
+    sys.meta_path.insert(0, _OldModules(old, new))
+
+
+class _OldModules(Loader):
+    """Finds and loads the modules of one old package."""
+
+    def __init__(self, old: str, new: str) -> None:
+        self._old, self._new = old, new
+
+    def find_spec(self, name: str, path: object, target: object = None) -> ModuleSpec | None:
+        if not name.startswith(f"{self._old}.") or not (spec := find_spec(self._new_name(name))):
+            return None
+        return ModuleSpec(name, self, origin=spec.origin)
+
+    def exec_module(self, module: ModuleType) -> None:
+        sys.modules[module.__name__] = import_module(self._new_name(module.__name__))
+
+    def get_code(self, name: str) -> object:
+        """Return a module's code, for `python -m`."""
+        new = self._new_name(name)
+        return find_spec(new).loader.get_code(new)  # type: ignore[union-attr]
+
+    def _new_name(self, name: str) -> str:
+        return self._new + name.removeprefix(self._old)

@@ -1,0 +1,291 @@
+"""A web page for the owner of a site. It shows the results that other strategies would have had."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import UTC, datetime
+from pathlib import Path
+
+from ledger_core.units import S_PER_HOUR
+from scenarios.books.result import write_file
+from scenarios.reporting import STYLE, Axis, Chart, linear_axis, safe
+from tangleway.extras.replay.balance import (
+    balance_of,
+    best_strategy,
+    gain_of,
+    knows_payments,
+    month_peaks_kw,
+    peaks_verdict,
+    verdict,
+)
+from tangleway.extras.replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite, WayOutcome
+from tangleway.extras.replay.summary import missed_percent
+from tangleway.extras.replay.ways import ALONE, AT_ONCE, BOOKED, FAIR, PlayedPast
+
+GUARD = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'"
+"""Content security policy of the page: it may load and run nothing."""
+
+LOOKS = {AT_ONCE: "once", FAIR: "fair", ALONE: "alone", BOOKED: "booked"}
+"""The CSS class of each strategy, which defines its colour and line style."""
+
+COLOURS = """
+.once{color:var(--quiet)}.fair{color:var(--charge)}
+.alone{color:var(--bad)}.booked{color:var(--toll)}
+.line.once{stroke-dasharray:2 3}.line.alone{stroke-dasharray:6 3}.line.fair{stroke-dasharray:10 3}
+.key i.once,.key i.fair,.key i.alone,.key i.booked{height:4px;vertical-align:4px;width:18px}
+td small{display:inline-block;width:24ch;line-height:1.35}.plots{margin-top:28px}
+"""
+
+ABOUT = {
+    AT_ONCE: "Each car charges at full power as soon as it is plugged in. This is what happened.",
+    FAIR: "The same, but all cars share the power of the connection.",
+    ALONE: "Each car uses the cheapest hours of its stay, whatever other cars do.",
+    BOOKED: "Each car books capacity in the cheapest hours that are not full.",
+}
+"""Explanations of the strategies."""
+
+W_PER_KW = 1000
+WH_PER_KWH = 1000
+LEFT_OUT_MANY = 20
+"""The page shows a warning at the top if more than one in this many sessions could not be
+replayed."""
+
+
+def write_replay(path: Path, played: PlayedPast) -> None:
+    """Write the page atomically.
+
+    Args:
+        path: The file; `scenarios.reporting.check_report_file` tells whether it can be written.
+        played: The replayed past.
+
+    Raises:
+        ResultFileError: The file system refuses it.
+    """
+    write_file(path, replay_page(played).encode())
+
+
+def replay_page(played: PlayedPast) -> str:
+    """Return the page, a whole HTML document."""
+    parts = (
+        _main_results(played),
+        _strategies_table(played),
+        '<div class="plots">',
+        _busiest_week_figure(played),
+        _usual_day_figure(played),
+        "</div>",
+        _months_table(played),
+        _sources_text(played),
+    )
+    return (
+        '<!doctype html>\n<html lang="en"><head><meta charset="utf-8">'
+        '<meta name="viewport" content="width=device-width, initial-scale=1">'
+        f'<meta http-equiv="Content-Security-Policy" content="{GUARD}">'
+        f"<title>A charging site's past, played again</title><style>{STYLE}{COLOURS}</style></head>"
+        f"<body><main>{''.join(parts)}</main></body></html>\n"
+    )
+
+
+def _main_results(played: PlayedPast) -> str:
+    """Return the main results as text."""
+    site = played.site
+    energy_kwh = sum(session.energy_wh for session in site.sessions) / WH_PER_KWH
+    since, until = (_day_text(site, at) for at in (0, site.quarters - 1))
+    left_out = sum(site.past.left_out.values())
+    warning = (
+        f'<p class="verdict bad"><b>{left_out:,} rows of the file are left out</b>, and'
+        f" {len(site.sessions):,} are played: see <a href=#rests>why</a>.</p>"
+        if left_out * LEFT_OUT_MANY > len(site.sessions)
+        else ""
+    )
+    mood = "good" if gain_of(played, best_strategy(played)) >= 0 else "bad"
+    return (
+        "<header><h1>Your charging site's past, played again</h1>"
+        f"<p>{len(site.sessions):,} sessions from {since} to {until}, {energy_kwh:,.0f} kWh,"
+        f" behind a connection of {site.limit_w / W_PER_KW:g} kW.</p>"
+        f'<div class="verdict {mood}"><b>{safe(verdict(played))}</b>'
+        f" {safe(peaks_verdict(played))}</div>{warning}</header>"
+    )
+
+
+def _strategies_table(played: PlayedPast) -> str:
+    """Return a table that compares all strategies, money first."""
+    heads = ["Energy costs", "Highest load", "Above the limit", "Energy missed"]
+    if played.peak_price:
+        heads.insert(1, "Peaks cost")
+    if knows_payments(played):
+        heads = ["Remains", "Drivers pay", *heads]
+    titles = "".join(f'<th class="number">{title}</th>' for title in heads)
+    rows = "".join(
+        f'<tr><td><b class="{LOOKS[name]}">{name}</b><br><small class="quiet">{ABOUT[name]}</small>'
+        f"</td>{_number_cells(_strategy_cells(played, name))}</tr>"
+        for name in played.outcomes
+    )
+    return (
+        f'<div class="wide"><table><tr><th>Strategy</th>{titles}</tr>{rows}</table></div>'
+        f"<p>Strategies that exceed the limit at any time need a connection of more than"
+        f" {played.site.limit_w / W_PER_KW:g} kW.</p>"
+    )
+
+
+def _strategy_cells(played: PlayedPast, strategy: str) -> Iterable[str]:
+    outcome, balance = played.outcomes[strategy], balance_of(played, strategy).rounded
+    if knows_payments(played):
+        yield f"<b>{_money_text(played, balance.remains)}</b>"
+        yield _money_text(played, balance.paid)
+    yield _money_text(played, balance.energy)
+    if played.peak_price:
+        yield _money_text(played, balance.peaks)
+    yield _power_text(outcome.highest_w)
+    over = f"{outcome.over_s / S_PER_HOUR:,.0f} h"
+    yield f'<span class="sign bad">{over}</span>' if outcome.over_s else over
+    yield f"{missed_percent(outcome):.2f} %"
+
+
+def _money_text(played: PlayedPast, amount: float) -> str:
+    return f"{amount:,.0f} {safe(played.prices.currency)}"
+
+
+def _number_cells(cells: Iterable[str]) -> str:
+    return "".join(f'<td class="number">{cell}</td>' for cell in cells)
+
+
+def _busiest_week_figure(played: PlayedPast) -> str:
+    """Draw each strategy's load in the week in which the past load was highest."""
+    site, once = played.site, played.outcomes[AT_ONCE].quarters_wh
+    busiest = max(range(len(once)), key=once.__getitem__)
+    midnight = busiest - site.shown_quarter(busiest) % QUARTERS_A_DAY
+    first = max(0, midnight - 3 * QUARTERS_A_DAY)
+    last = min(len(once), first + 7 * QUARTERS_A_DAY)
+
+    marks = [at for at in range(first, last) if site.shown_quarter(at) % QUARTERS_A_DAY == 0]
+    ticks = tuple((float(at - first), _day_text(site, at, short=True)) for at in marks)
+    axis = Axis(0.0, float(last - first), ticks)
+    loads = {
+        strategy: _loads_kw(outcome, first, last) for strategy, outcome in played.outcomes.items()
+    }
+
+    title = f"The week around {_day_text(site, busiest)}, load in kW"
+    caption = "The highest load of the past is in the middle. Each value covers a quarter hour."
+    return _figure_html(title, caption, _load_chart(title, axis, loads, limit_w=site.limit_w))
+
+
+def _usual_day_figure(played: PlayedPast) -> str:
+    """Draw the mean load by time of day."""
+    shown = [played.site.shown_quarter(at) % QUARTERS_A_DAY for at in range(played.site.quarters)]
+    loads = {}
+    for strategy, outcome in played.outcomes.items():
+        sums = [0.0] * QUARTERS_A_DAY
+        for quarter, energy_wh in zip(shown, outcome.quarters_wh, strict=True):
+            sums[quarter] += energy_wh
+        days = len(outcome.quarters_wh) / QUARTERS_A_DAY
+        loads[strategy] = [energy / days * S_PER_HOUR / QUARTER_S / W_PER_KW for energy in sums]
+
+    ticks = tuple((float(hour * 4), f"{hour:02}:00") for hour in range(0, 25, 6))
+    title = "A usual day, mean load in kW"
+    caption = "Cars that wait for cheap hours all charge at the same time, at night."
+    return _figure_html(
+        title, caption, _load_chart(title, Axis(0.0, float(QUARTERS_A_DAY), ticks), loads)
+    )
+
+
+def _load_chart(
+    title: str, axis: Axis, loads: Mapping[str, Sequence[float]], *, limit_w: int | None = None
+) -> str:
+    limit_kw = 0.0 if limit_w is None else limit_w / W_PER_KW
+    highest = max(limit_kw, *(max(values, default=0.0) for values in loads.values()))
+    chart = Chart(title, axis, linear_axis(highest))
+    for strategy, values in loads.items():
+        chart.steps([(float(at), value) for at, value in enumerate(values)], look=LOOKS[strategy])
+    if limit_w is not None:
+        chart.rule(limit_kw, f"limit {limit_kw:g} kW")
+    return chart.svg()
+
+
+def _figure_html(title: str, caption: str, svg: str) -> str:
+    key = "".join(f'<li><i class="{look}"></i>{strategy}</li>' for strategy, look in LOOKS.items())
+    return (
+        f'<figure><h3>{title}</h3><ul class="key">{key}</ul>{svg}'
+        f"<figcaption>{caption}</figcaption></figure>"
+    )
+
+
+def _months_table(played: PlayedPast) -> str:
+    """Return a table with the energy costs and the highest power of each month.
+
+    The power is the average of a quarter hour: many grid fees depend on its highest value.
+    """
+    best = best_strategy(played)
+    strategies = (AT_ONCE, best if best != AT_ONCE else BOOKED)
+    peaks = [month_peaks_kw(played.site, played.outcomes[strategy]) for strategy in strategies]
+
+    heads = "".join(
+        f'<th class="number">{title}, {strategy}</th>'
+        for title in ("Highest quarter hour", "Energy costs")
+        for strategy in strategies
+    )
+    rows = "".join(
+        f"<tr><td>{month}</td>"
+        + _number_cells(
+            [
+                *(f"{peaks_kw[month]:,.1f} kW" for peaks_kw in peaks),
+                *(
+                    _money_text(played, _energy_cost(played, strategy, (first, last)))
+                    for strategy in strategies
+                ),
+            ]
+        )
+        + "</tr>"
+        for month, (first, last) in played.site.months.items()
+    )
+
+    return (
+        "<h2>Month by month</h2><p>Many grid operators charge for a month's highest quarter hour."
+        "</p>"
+        f'<div class="wide"><table><tr><th>Month</th>{heads}</tr>{rows}</table></div>'
+    )
+
+
+def _energy_cost(played: PlayedPast, strategy: str, quarters: tuple[int, int]) -> float:
+    """Return the cost of the energy in some quarter hours."""
+    drawn = played.outcomes[strategy].quarters_wh[slice(*quarters)]
+    prices = played.per_kwh[slice(*quarters)]
+    return sum(wh * price for wh, price in zip(drawn, prices, strict=True)) / WH_PER_KWH
+
+
+def _sources_text(played: PlayedPast) -> str:
+    """Return the sources and assumptions behind the numbers on the page."""
+    past = played.site.past
+    left_out = [f"{number:,} sessions {name}" for name, number in past.left_out.items()]
+    notes = [*past.notes, *played.prices.notes]
+    columns = ", ".join(
+        f"{content.replace('_', ' ')} from <code>{safe(title)}</code>"
+        for content, title in past.columns.items()
+    )
+    return (
+        '<h2 id="rests">What this rests on</h2><p>Each car comes and leaves when it did, and wants'
+        " what it has charged. Cars that plan know when they will leave. Each driver pays for a"
+        " kilowatt-hour what he did. Prices are those of energy alone, without taxes and grid"
+        f" fees.</p><p>Read: {columns}.</p>"
+        + _list_html("Left out are", left_out)
+        + _list_html("Please check", notes)
+    )
+
+
+def _list_html(title: str, items: Iterable[str]) -> str:
+    listed = "".join(f"<li>{safe(item)}</li>" for item in items)
+    return f"<p>{title}</p><ul>{listed}</ul>" if listed else ""
+
+
+def _loads_kw(outcome: WayOutcome, first: int, last: int) -> list[float]:
+    return [
+        energy_wh * S_PER_HOUR / QUARTER_S / W_PER_KW
+        for energy_wh in outcome.quarters_wh[first:last]
+    ]
+
+
+def _power_text(power_w: int) -> str:
+    return f"{power_w / W_PER_KW:,.1f} kW"
+
+
+def _day_text(site: PastSite, at: int, *, short: bool = False) -> str:
+    """Return the local day of a quarter hour."""
+    day = datetime.fromtimestamp(site.shown_quarter(at) * QUARTER_S, UTC)
+    return f"{day.day} {day:%b}" if short else f"{day.day} {day:%B %Y}"

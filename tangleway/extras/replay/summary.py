@@ -1,0 +1,92 @@
+"""The result of a replay as a few lines, and as a document."""
+
+from textwrap import wrap
+from typing import Any
+
+from ledger_core.units import S_PER_HOUR
+from tangleway.basics.text_table import table_lines
+from tangleway.extras.replay.balance import (
+    balance_of,
+    best_strategy,
+    gain_of,
+    knows_payments,
+    peaks_verdict,
+    verdict,
+)
+from tangleway.extras.replay.playing import QUARTER_S, WayOutcome
+from tangleway.extras.replay.ways import PlayedPast
+
+SCHEMA = "tangleway.replay/1"
+"""Name and version of the document's format."""
+
+WH_PER_KWH = 1000
+W_PER_KW = 1000
+PERCENT = 100
+
+WIDTH = 96
+"""Maximum width of a line; most terminals show at least this. [characters]"""
+
+
+def summary_lines(played: PlayedPast) -> list[str]:
+    """Return a table with a line for each strategy, and the best one below it."""
+    heads = ("", "highest load", "above limit", "energy missed", "energy costs")
+    rows: list[tuple[str, ...]] = [heads]
+    rows += [(strategy, *_strategy_cells(outcome)) for strategy, outcome in played.outcomes.items()]
+    if knows_payments(played):
+        balances = [balance_of(played, strategy).rounded for strategy in played.outcomes]
+        money = [("drivers pay", "remains")]
+        money += [(f"{balance.paid:,.0f}", f"{balance.remains:,.0f}") for balance in balances]
+        rows = [(*row, *cells) for row, cells in zip(rows, money, strict=True)]
+    sentences = [
+        line
+        for sentence in (verdict(played), peaks_verdict(played))
+        for line in wrap(sentence, WIDTH)
+    ]
+    return [*table_lines(rows, numbers=rows[0][1:]), "", *sentences]
+
+
+def summary_document(played: PlayedPast) -> dict[str, Any]:
+    """Return the summary as data, for programs."""
+    past = played.site.past
+    has_paid = any(session.paid is not None for session in past.sessions)
+    return {
+        "schema": SCHEMA,
+        "sessions": len(past.sessions),
+        "left_out": past.left_out,
+        "notes": [*past.notes, *played.prices.notes],
+        "energy_wh": round(sum(session.energy_wh for session in past.sessions)),
+        "limit_w": played.site.limit_w,
+        "currency": played.prices.currency,
+        "paid_currency": past.currency or played.prices.currency,
+        "best_way": best_strategy(played),
+        "ways": [
+            {
+                "way": strategy,
+                "highest_w": outcome.highest_w,
+                "highest_quarter_w": round(max(outcome.quarters_wh) * S_PER_HOUR / QUARTER_S),
+                "above_limit_s": round(outcome.over_s),
+                "delivered_wh": round(outcome.delivered_wh),
+                "missed_wh": round(outcome.missed_wh),
+                "cars_short": outcome.short,
+                "energy_cost": round(outcome.cost, 2),
+                "peaks_cost": round(balance_of(played, strategy).peaks, 2),
+                "paid": round(outcome.paid, 2) if has_paid else None,
+                "gain": round(gain_of(played, strategy), 2),
+            }
+            for strategy, outcome in played.outcomes.items()
+        ],
+    }
+
+
+def _strategy_cells(outcome: WayOutcome) -> tuple[str, ...]:
+    return (
+        f"{outcome.highest_w / W_PER_KW:,.1f} kW",
+        f"{outcome.over_s / S_PER_HOUR:,.0f} h",
+        f"{missed_percent(outcome):.2f} %",
+        f"{outcome.cost:,.0f}",
+    )
+
+
+def missed_percent(outcome: WayOutcome) -> float:
+    """Return the share of the cars' energy that is missing. [%]"""
+    return PERCENT * outcome.missed_wh / (outcome.delivered_wh + outcome.missed_wh)

@@ -1,0 +1,52 @@
+"""What a publisher sends is numbered once, and what it republishes has a limit."""
+
+import asyncio
+
+import pytest
+
+from tangleway.extras.channels import Channel, ChannelError
+from tangleway.extras.channels.agents import slice_numbers
+from tangleway.extras.channels.sources import WAITING_MAX, messages_from
+from tangleway.runtime import AgentSettings, ManualClock, MemoryBroker, MemoryJournal, MemoryLink
+from tests.support.town.town import LEDGER, Town, key_of
+
+SENSOR = AgentSettings(name="sensor", network="town", key_file="unused", ledger=LEDGER)
+
+
+@pytest.mark.parametrize("is_restored", [False, True], ids=["its clock was ahead", "its journal"])
+async def test_no_slice_number_is_used_twice(*, is_restored: bool) -> None:
+    """Readers would take it for a publisher that changes what it has signed."""
+    town = Town()
+    began_us = town.clock.now_us()
+    await town.clock.advance(86_400)
+
+    async def first_number() -> int:
+        async with town.runtime(SENSOR, "publisher") as runtime:
+            return (await slice_numbers(runtime)).take()
+
+    before = await first_number()
+    if is_restored:
+        town.journals["sensor"] = MemoryJournal()
+        await town.clock.advance(1)
+    else:
+        town.clock = ManualClock(now_us=began_us)
+    assert await first_number() > before
+
+
+@pytest.mark.parametrize("name", ["air#", "#", "air+", "air/town", "a\0"])
+def test_a_channel_has_a_name_that_brokers_take(name: str) -> None:
+    """A subscription to another one would end the reader's link."""
+    with pytest.raises(ChannelError, match="choose another one"):
+        Channel("town", name, key_of("sensor").public_key)
+
+
+async def test_a_busy_topic_fills_no_memory() -> None:
+    """While nobody publishes them, the oldest messages are dropped."""
+    async with MemoryLink(MemoryBroker()) as link:
+        messages = messages_from("home/air", link)
+        first = asyncio.ensure_future(anext(messages))
+        await asyncio.sleep(0)
+        for number in range(2 * WAITING_MAX):
+            link.tell("home/air", b"%d" % number)
+        left = [await first, *[await anext(messages) for _ in range(WAITING_MAX - 1)]]
+    assert left == [b"%d" % number for number in range(WAITING_MAX, 2 * WAITING_MAX)]

@@ -1,0 +1,149 @@
+"""Bad input and bad luck: each is named once and left out, and the channel goes on."""
+
+import asyncio
+import resource
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from tangleway.extras.channels import (
+    ChannelError,
+    EvidenceFile,
+    MessageTooLargeError,
+    SliceKey,
+    SliceNumbers,
+    read_evidence,
+    verify_evidence,
+)
+from tangleway.extras.channels.frames import joined_messages, seal_message
+from tangleway.runtime import MemoryBroker, MemoryLink
+from tests.unit.tangleway.extras.channels.channel_bench import (
+    CHANNEL,
+    CITY,
+    STRANGER,
+    TOWN,
+    Ear,
+    only,
+    publisher,
+)
+
+MESSAGE = "tangleway/1/berlin/data/air/message"
+
+
+@contextmanager
+def no_room_behind(size: int) -> Iterator[None]:
+    """Let no file grow beyond a size, as on a full disk. [bytes]"""
+    usual = resource.getrlimit(resource.RLIMIT_FSIZE)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (size, usual[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, usual)
+
+
+@pytest.mark.parametrize(
+    ("kind", "words"),
+    [
+        ("altered", "cannot be decrypted with the key of its slice"),
+        ("foreign", "cannot be decrypted with the key of its slice"),
+        ("repeated", "arrived twice"),
+        ("late", "arrived after its slice was signed"),
+        ("cut short", "a frame of messages is incomplete"),
+    ],
+)
+async def test_it_is_named_once_and_left_out(kind: str, words: str) -> None:
+    """Whatever strangers say on the broker, the publisher's messages are read, each once."""
+    async with MemoryLink(MemoryBroker()) as link:
+        ear = Ear(link, CITY)
+        async with publisher(link, readers=only(CITY), messages_max=2) as channel:
+            genuine = channel.publish(b"1")
+            await asyncio.sleep(0)
+            foreign = SliceKey.draw(CHANNEL, genuine.slice, STRANGER)
+            frames = {
+                "altered": joined_messages([genuine._replace(data=genuine.data[:-1] + b"?")]),
+                "foreign": joined_messages([seal_message(CHANNEL, foreign, b"lies", place=1)]),
+                "repeated": joined_messages([genuine]),
+                "late": joined_messages([genuine]),
+                "cut short": joined_messages([genuine])[:-1],
+            }
+            if kind == "altered":  # at a place where nothing was heard yet
+                changed = genuine.data[:11] + b"\1" + genuine.data[12:]
+                frames[kind] = joined_messages([genuine._replace(data=changed)])
+            if kind == "late":
+                channel.publish(b"2")
+            for _ in range(3):
+                link.tell(MESSAGE, frames[kind])
+            if kind != "late":
+                channel.publish(b"2")
+            channel.publish(b"3")
+    assert ear.contents == [b"1", b"2", b"3"]
+    (told,) = ear.told
+    assert words in told
+
+
+async def test_what_is_too_large_is_named_to_its_publisher() -> None:
+    """The channel goes on with the next message, and its slice is whole."""
+    async with MemoryLink(MemoryBroker()) as link:
+        ear = Ear(link)
+        async with publisher(link) as channel:
+            channel.publish(b"1")
+            with pytest.raises(MessageTooLargeError, match="keep it under 32768"):
+                channel.publish(bytes(32_769))
+            channel.publish(b"2")
+    assert (ear.contents, ear.told) == ([b"1", b"2"], [])
+
+
+async def test_a_readers_full_disk_loses_no_key(tmp_path: Path) -> None:
+    """What proves the messages waits until there is room, and is whole then."""
+    kept = tmp_path / "air.jsonl"
+    async with MemoryLink(MemoryBroker()) as link:
+        file = EvidenceFile(kept)
+        ear = Ear(link, CITY, keep=file)
+        async with publisher(link, readers=only(CITY), messages_max=1) as channel:
+            channel.publish(b"0")
+            with no_room_behind(kept.stat().st_size + 100):
+                for number in (1, 2, 3):
+                    channel.publish(b"%d" % number)
+                with pytest.raises(ChannelError, match="free some space"):
+                    file.finish()
+            channel.publish(b"4")
+    assert ear.contents == [b"0", b"1", b"2", b"3", b"4"]
+    (told,) = ear.told
+    assert "free some space" in told
+    found = verify_evidence(CHANNEL, read_evidence(kept))
+    assert (found.messages, found.slices, found.faults) == (5, 5, [])
+
+
+async def test_a_publishers_full_disk_begins_no_slice(tmp_path: Path) -> None:
+    """A message is refused where its slice can not be noted; with room, the next one goes out."""
+    async with MemoryLink(MemoryBroker()) as link:
+        ear = Ear(link)
+        numbers = SliceNumbers(tmp_path / "air.next")
+        async with publisher(link, numbers=numbers, messages_max=1) as channel:
+            channel.publish(b"1")
+            with no_room_behind(0), pytest.raises(ChannelError, match="free some space"):
+                channel.publish(b"2")
+            channel.publish(b"3")
+    assert (ear.contents, ear.told) == ([b"1", b"3"], [])
+
+
+async def test_a_lost_broker_loses_no_key() -> None:
+    """Who has a key reads on with it when the broker is back, and is given those that follow."""
+    broker = MemoryBroker()
+    async with MemoryLink(broker) as ours, MemoryLink(broker) as theirs:
+        ear = Ear(theirs, CITY)
+        async with publisher(ours, readers=only(CITY), messages_max=4) as channel:
+            channel.publish(b"1")
+            await asyncio.sleep(0)
+            theirs.lose()
+            ours.lose()
+            channel.publish(b"lost")
+            await asyncio.sleep(0)
+            ours.find_again()
+            theirs.find_again()
+            for content in (b"3", b"4", b"5"):
+                channel.publish(content)
+    assert (ear.contents, ear.told) == ([b"1", b"3", b"4", b"5"], [])
+    assert channel.channel.publisher == TOWN.public_key

@@ -1,0 +1,155 @@
+"""Messages that are sold, in a town in memory: who pays reads, and nobody else."""
+
+import asyncio
+
+import pytest
+
+from tangleway.extras.channels.trade import MESSAGES_PER_SLICE, SLICES_OPEN
+from tangleway.negotiation import Needs, Service, State
+from tests.support.town.shopper import shopper
+from tests.support.town.sold_channel import PER_MESSAGE, reading, selling
+from tests.support.town.town import GRANT, Town
+
+
+async def buy(town: Town, heard: list[bytes], name: str, *, count: int, pays: bool = True) -> State:
+    """Buy messages as they come; return how it has ended. Who does not pay signs once."""
+    async with shopper(town, name) as buyer:
+        adverts = await buyer.runtime.discovery.find("publisher", within_s=5)
+        ((_, deal),) = await buyer.desk.call(Service.DATA, Needs(messages=count), adverts)
+        assert await deal.accept()
+        deal.heard(0)
+        if not pays:
+            sign, left = deal._dialogue.voucher_signed, [1]
+            deal._dialogue.voucher_signed = lambda *signed: (
+                sign(*signed) if left and left.pop() else []
+            )
+        assert await deal.begin(0)
+        async for _ in deal.progress():
+            deal.heard(len(heard))
+        return (await deal.result()).state
+
+
+@pytest.mark.heavy
+async def test_who_pays_reads_and_nobody_else() -> None:
+    """Two buyers get what they pay for, to the message; a stranger gets nothing."""
+    town = await Town.of("anna", "ben", speed=1)
+    async with selling(town) as (publisher, _):
+        channel = publisher.channel
+        async with (
+            reading(town, channel, "anna") as annas,
+            reading(town, channel, "ben") as bens,
+            reading(town, channel, "eve") as eves,
+        ):
+
+            async def both() -> list[State]:
+                return await asyncio.gather(
+                    buy(town, annas, "anna", count=100), buy(town, bens, "ben", count=200)
+                )
+
+            assert await town.play(both()) == [State.SETTLED, State.SETTLED]
+            assert eves == []
+            for name, heard, count in (("anna", annas, 100), ("ben", bens, 200)):
+                (entry,) = await town.entries(name)
+                paid = GRANT - town.balance(name)
+                assert entry.quantity == paid // PER_MESSAGE
+                assert count <= entry.quantity <= count + 2 * MESSAGES_PER_SLICE
+                assert abs(len(heard) - entry.quantity) <= MESSAGES_PER_SLICE
+
+
+def unpaid(town: Town, name: str, heard: list[bytes]) -> int:
+    """Return how many messages somebody has read and not paid."""
+    return len(heard) - (GRANT - town.balance(name)) // PER_MESSAGE
+
+
+async def test_who_does_not_pay_gets_one_slice() -> None:
+    """Without a voucher there is no further key: the publisher risks what was agreed."""
+    town = await Town.of("eve", speed=1)
+    async with (
+        selling(town) as (publisher, _),
+        reading(town, publisher.channel, "eve") as heard,
+    ):
+        await town.play(buy(town, heard, "eve", count=500, pays=False))
+        assert heard
+        assert unpaid(town, "eve", heard) <= SLICES_OPEN * MESSAGES_PER_SLICE
+
+
+@pytest.mark.parametrize("pays", [True, False])
+async def test_a_publisher_that_stalls_risks_no_more(pays: bool) -> None:
+    """It says hundreds of messages before a voucher can come; its keys end where agreed."""
+    town, most = Town(speed=1), SLICES_OPEN * MESSAGES_PER_SLICE
+    await town.grant("eve")
+    async with (
+        selling(town) as (publisher, trade),
+        reading(town, publisher.channel, "eve") as heard,
+    ):
+
+        async def stall() -> None:
+            while not heard:
+                await town.clock.sleep(0.1)
+            for _ in range(10 * most):
+                trade.publish(publisher, b"at once")
+
+        stalling = asyncio.create_task(stall())
+        state = await town.play(buy(town, heard, "eve", count=300, pays=pays))
+        await stalling
+    assert b"at once" in heard
+    assert unpaid(town, "eve", heard) <= most
+    assert (state is State.SETTLED, len(heard) >= 300) == (True, pays)
+
+
+@pytest.mark.parametrize(("times", "count", "pause_s"), [(6, 20, 5), (2, 200, 42)])
+async def test_one_account_reads_no_more_for_nothing_by_calling_again(
+    times: int, count: int, pause_s: int
+) -> None:
+    """What it has read and not paid counts over all its agreements, also those side by side."""
+    town = await Town.of("eve", speed=1)
+    async with (
+        selling(town) as (publisher, _),
+        reading(town, publisher.channel, "eve") as heard,
+    ):
+
+        async def read_on() -> None:
+            async with asyncio.TaskGroup() as group:
+                for _ in range(times):
+                    group.create_task(buy(town, heard, "eve", count=count, pays=False))
+                    await town.clock.sleep(pause_s)
+
+        await town.play(read_on(), limit_s=900)
+        assert unpaid(town, "eve", heard) <= SLICES_OPEN * MESSAGES_PER_SLICE
+
+
+async def test_who_leaves_reads_no_further() -> None:
+    """The key that an account has got ends with its agreement, however short that was."""
+    town = await Town.of("eve", speed=1)
+    async with (
+        selling(town) as (publisher, _),
+        reading(town, publisher.channel, "eve") as heard,
+    ):
+
+        async def buy_little() -> None:
+            for _ in range(5):
+                await buy(town, heard, "eve", count=1)
+                await town.clock.sleep(3)
+
+        await town.play(buy_little(), limit_s=900)
+    assert len(heard) * PER_MESSAGE <= GRANT - town.balance("eve")
+
+
+async def test_who_buys_one_message_reads_one() -> None:
+    """Its slice ends with the last message that was agreed: new keys read no more for it."""
+    town = await Town.of("eve", speed=1)
+    async with (
+        selling(town) as (publisher, trade),
+        reading(town, publisher.channel, "eve") as heard,
+    ):
+
+        async def burst() -> None:
+            while not heard:
+                await town.clock.sleep(0.1)
+            for _ in range(MESSAGES_PER_SLICE):
+                trade.publish(publisher, b"at once")
+
+        bursting = asyncio.create_task(burst())
+        await town.play(buy(town, heard, "eve", count=1))
+        await bursting
+    assert len(heard) == 1

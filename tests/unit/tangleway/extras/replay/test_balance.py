@@ -1,0 +1,75 @@
+"""What remains for the owner of a street whose cars were played again."""
+
+import msgspec
+import pytest
+
+from tangleway.extras.replay import (
+    PastSite,
+    PlayedPast,
+    best_strategy,
+    gain_of,
+    replay,
+    replay_page,
+    summary_document,
+    summary_lines,
+    with_tariff,
+)
+from tangleway.extras.replay.ways import AT_ONCE, BOOKED
+from tests.unit.tangleway.extras.replay.evenings import LIMIT_W, street
+
+
+def played(*, price: float | None = 0.35, currency: str = "EUR", peaks: float = 0.0) -> PlayedPast:
+    """Play a street whose drivers pay a price for a kilowatt-hour, or nobody knows what."""
+    past, prices = street(1)
+    if price is not None:
+        past = with_tariff(past, price, currency=currency)
+    site = PastSite(past, limit_w=LIMIT_W, power_w=11_000)
+    return replay(site, prices, peak_price=peaks)
+
+
+def test_the_gain_is_what_the_owner_has_of_it() -> None:
+    """Drivers pay what they paid, so that only cheaper energy is a gain."""
+    street = played()
+    outcomes = street.outcomes
+    kwh = sum(each.energy_wh for each in street.site.sessions) / 1000
+    assert outcomes[AT_ONCE].paid == pytest.approx(0.35 * kwh)
+    assert outcomes[BOOKED].paid == pytest.approx(0.35 * kwh)
+    assert best_strategy(street) == BOOKED
+    saved = outcomes[AT_ONCE].cost - outcomes[BOOKED].cost
+    assert gain_of(street, BOOKED) == pytest.approx(saved)
+    [sentence] = [each for each in summary_lines(street) if each.startswith("You gain")]
+    assert sentence.startswith(f"You gain {saved:.0f} EUR in ")
+    assert f"You gain {saved:.0f} EUR in " in replay_page(street)
+
+
+def test_peaks_can_take_the_gain() -> None:
+    """What the grid operator charges for a month's highest quarter hour counts."""
+    document = summary_document(played(peaks=100.0))
+    ways = {each["way"]: each for each in document["ways"]}
+    assert ways[BOOKED]["peaks_cost"] == pytest.approx(100 * LIMIT_W / 1000, rel=0.01)
+    assert ways[BOOKED]["gain"] > summary_document(played())["ways"][3]["gain"]
+
+
+@pytest.mark.parametrize(("price", "currency"), [(None, "EUR"), (3.5, "NOK")])
+def test_what_drivers_pay_is_never_made_up(price: float | None, currency: str) -> None:
+    """Nor are two currencies added."""
+    street = played(price=price, currency=currency)
+    told = "\n".join(summary_lines(street))
+    assert "drivers pay  " not in told
+    assert "energy costs" in told
+    words = (
+        "The payments of drivers are unknown"
+        if price is None
+        else "Drivers paid in NOK: set its value"
+    )
+    assert words in " ".join(told.split())
+    assert words in replay_page(street)
+
+
+def test_rows_that_are_left_out_are_told_on_top() -> None:
+    """Where they are many."""
+    street = played()
+    assert "left out</b>" not in replay_page(street)
+    past = msgspec.structs.replace(street.site.past, left_out={"that are listed twice": 90})
+    street.site.past = past
+    assert "90 rows of the file are left out</b>" in replay_page(street)

@@ -1,0 +1,99 @@
+"""A street of cars, charged in four ways: what each must keep, and how far it is from the best."""
+
+import time
+
+import numpy as np
+import pytest
+from scipy.optimize import linprog
+from scipy.sparse import coo_array
+
+from tangleway.extras.replay import PastSite, PlayedPast, replay
+from tangleway.extras.replay.playing import QUARTER_S, quarters_of
+from tangleway.extras.replay.ways import ALONE, AT_ONCE, BOOKED, FAIR
+from tests.unit.tangleway.extras.replay.evenings import LIMIT_W, street
+
+
+def played(seed: int) -> PlayedPast:
+    """Play a street again."""
+    past, prices = street(seed)
+    return replay(PastSite(past, limit_w=LIMIT_W, power_w=11_000), prices)
+
+
+def least_cost(street: PlayedPast) -> float:
+    """Return what a linear program pays that knows every car from the beginning."""
+    site, costs, rows, columns, hours = street.site, [], [], [], []
+    cars = len(site.sessions)
+    upper = []
+    for car, session in enumerate(site.sessions):
+        for quarter, there_h in quarters_of(session.start_s, session.end_s):
+            at = quarter - site.first_quarter
+            rows += [car, cars + at]
+            columns += [len(costs)] * 2
+            hours += [-1.0, 1.0]
+            costs.append(street.per_kwh[at] / 1000)
+            upper.append(site.power_w(session) * there_h)
+    matrix = coo_array((hours, (rows, columns)), shape=(cars + site.quarters, len(costs)))
+    wanted = [-each.energy_wh for each in site.sessions]
+    room = [LIMIT_W * QUARTER_S / 3600] * site.quarters
+    bounds = np.column_stack([np.zeros(len(upper)), upper])
+    found = linprog(costs, A_ub=matrix.tocsr(), b_ub=[*wanted, *room], bounds=bounds)
+    assert found.success, found.message
+    return float(found.fun)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_what_each_way_keeps(seed: int) -> None:
+    """Limits hold to the watt, no energy is lost, and who books pays close to the least."""
+    street = played(seed)
+    wanted_wh = sum(each.energy_wh for each in street.site.sessions)
+    for way, outcome in street.outcomes.items():
+        assert outcome.delivered_wh + outcome.missed_wh == pytest.approx(wanted_wh)
+        assert sum(outcome.quarters_wh) == pytest.approx(outcome.delivered_wh, abs=2 * 120)
+        if way in {FAIR, BOOKED}:
+            assert outcome.highest_w <= LIMIT_W
+            assert outcome.over_s == 0
+    once, alone, booked = (street.outcomes[way] for way in (AT_ONCE, ALONE, BOOKED))
+    assert alone.highest_w > once.highest_w > LIMIT_W
+    assert alone.cost <= booked.cost < once.cost
+    assert booked.missed_wh < 1
+    assert booked.cost <= 1.03 * least_cost(street)
+
+
+def test_who_shares_nothing_is_summed_up() -> None:
+    """Each car by itself comes to the same as all together at a connection that carries all."""
+    past, prices = street(7)
+    site = PastSite(past, limit_w=1_000_000, power_w=11_000)
+    outcomes = replay(site, prices).outcomes
+    for alone, together in ((AT_ONCE, FAIR), (ALONE, BOOKED)):
+        one, other = outcomes[alone], outcomes[together]
+        assert one.highest_w == other.highest_w
+        assert one.cost == pytest.approx(other.cost, rel=1e-4)
+
+
+def test_homes_and_firms_come_first() -> None:
+    """Cars share what is left, and what all use together stays below the limit."""
+    past, prices = street(3)
+    others_w = (10_000, 15_000, 20_000, 25_000)
+    site = PastSite(past, limit_w=LIMIT_W + 25_000, power_w=11_000, others_w=others_w)
+    outcomes = replay(site, prices).outcomes
+    for way in (FAIR, BOOKED):
+        assert outcomes[way].highest_w <= LIMIT_W + 25_000
+        loads_w = [wh * 3600 / QUARTER_S for wh in outcomes[way].quarters_wh]
+        together = zip(loads_w, site.others_w, strict=True)
+        assert max(load_w + other_w for load_w, other_w in together) <= LIMIT_W + 25_000 + 1
+    without = replay(PastSite(past, limit_w=LIMIT_W, power_w=11_000), prices).outcomes
+    assert outcomes[AT_ONCE].cost == pytest.approx(without[AT_ONCE].cost)
+    assert outcomes[AT_ONCE].highest_w >= without[AT_ONCE].highest_w + 10_000
+
+
+@pytest.mark.heavy
+def test_time_grows_with_the_sessions_alone() -> None:
+    """Four times as many cars behind four times the power take four times as long."""
+    took_s = []
+    for cars in (150, 600):
+        past, prices = street(5, cars=cars, days=10)
+        site = PastSite(past, limit_w=1_000 * cars, power_w=11_000)
+        began_s = time.process_time()
+        replay(site, prices)
+        took_s.append(time.process_time() - began_s)
+    assert took_s[1] < 8 * took_s[0]
