@@ -6,7 +6,7 @@ Read `sale.trade` first: it leads through one charge. The parts are:
 - `sale` offers an outlet, delivers and meters; `visit` is the state of one sale;
 - `policy` has the prices and the slices of energy, as pure functions;
 - `site` has the outlets; `power` calculates their shares and sends these as limits,
-  and `sun` lets cars wait for solar power;
+  and plans which cars wait;
 - `drivers` has one interface for chargers, a simulated one, and drivers for real ones;
 - `staff` and `commissioning` serve `tangleway site` and `tangleway doctor charger`;
 - `old_names` only serves programs of earlier releases.

@@ -23,3 +23,4 @@ MOVED = dict.fromkeys(("TripAccounts", "trip_purse"), "tangleway.buying")
 """Names that are now in another package; programs may still import them from here."""
 
 __getattr__, __dir__, __all__ = attach_stub(__name__, __file__, moved=MOVED)
+__path__.append(f"{__path__[0]}/old_names")

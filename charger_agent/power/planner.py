@@ -22,7 +22,7 @@ from charger_agent.site import PHASES
 from charger_agent.visit import FLOWS_W, CarIdentity, ChargingVisit
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 from tangleway.capacity import QUARTER_S, QUARTERS_A_DAY, QuarterClock
-from tangleway.negotiation import Cfp, Memory
+from tangleway.negotiation import Cfp, Memory, Needs
 from tangleway.runtime import Clock
 
 PLAN_EVERY_S = 300.0
@@ -114,6 +114,13 @@ class WaitingRule(Protocol):
 
     def decide(self, cars: Sequence[PlannedCar]) -> Mapping[str, bool]:
         """Return whether each car that the rule is for goes on waiting, by outlet."""
+
+
+class WaitingHours(Protocol):
+    """The hours for which a `WaitingRule` lets cars wait, at a lower price."""
+
+    def would_wait(self, needs: Needs, *, outlet_w: int) -> bool:
+        """Return whether a car that asks for an offer can wait for them."""
 
 
 class Planner:

@@ -14,7 +14,8 @@ from pathlib import Path
 from urllib.error import HTTPError
 
 from ledger_core import ZERO, Kind, Records, TanglewayError, UnavailableError, log_key
-from tangleway.cli.program_files import ItemKind, OwnedProgram, is_journal_in_use, is_ledger_in_use
+from tangleway.cli.in_use import is_journal_in_use, is_ledger_in_use
+from tangleway.cli.program_files import ItemKind, OwnedProgram
 from tangleway.node import LedgerClient, Transaction
 from tangleway.node.audit import open_log
 from tangleway.node.store import has_ledger

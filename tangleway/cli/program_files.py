@@ -15,7 +15,6 @@ from pathlib import Path
 import msgspec
 
 from ledger_core import InputError, TanglewayError
-from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.cli import site_folder as site
 from tangleway.cli.network_folder import AGENTS, TREASURY, KnownNetwork, node_in
 from tangleway.cli.site.layout import SiteLayout, whole_site
@@ -182,16 +181,6 @@ def _has_run(program: OwnedProgram) -> bool:
     # A kiosk creates its key at the first start, and a node a note beside its key.
     ending = "" if program.verb == "kiosk" else ".data"
     return any(Path(f"{key}{ending}").exists() for key in program.paths(ItemKind.KEY))
-
-
-def is_journal_in_use(journal: Path) -> bool:
-    """Return whether a program on this machine has a journal open."""
-    return any(map(_is_locked, journal.parent.glob(f"{journal.name}.*.lock")))
-
-
-def is_ledger_in_use(data: Path) -> bool:
-    """Return whether a node or validator on this machine runs on a data directory."""
-    return _is_locked(data / "lock")
 
 
 def has_had_key(key_file: Path, key: bytes) -> bool:
@@ -418,14 +407,3 @@ def _is_toml(file: Path) -> bool:
     except InputError:
         return False
     return True
-
-
-def _is_locked(file: Path) -> bool:
-    try:
-        if file.exists():
-            ProcessLock(file).close()
-    except LockHeldError:
-        return True
-    except OSError:
-        pass  # Another user's program cannot be checked in this way.
-    return False

@@ -7,6 +7,12 @@ from importlib.machinery import ModuleSpec
 from importlib.util import find_spec
 from types import ModuleType
 
+MOVED = {
+    "tangleway.grid.charging_plan": "vehicle_agent.charging_plan",
+    "tangleway.grid.quarters": "tangleway.capacity.quarters",
+}
+"""Modules that are now in the core."""
+
 
 def redirect(old: str) -> None:
     """Make an old package, and each module in it, another name of the one in the extras.
@@ -38,4 +44,4 @@ class _OldModules(Loader):
         return find_spec(new).loader.get_code(new)  # type: ignore[union-attr]
 
     def _new_name(self, name: str) -> str:
-        return self._new + name.removeprefix(self._old)
+        return MOVED.get(name, self._new + name.removeprefix(self._old))

@@ -9,6 +9,7 @@ from unittest import mock
 
 import msgspec
 
+from tangleway.extras.channels.bay_data import BayData
 from tangleway.negotiation import Element, ElementKind, Service, State, Tariff, Usage
 from tangleway.negotiation.bill import LOSSES_PERCENT
 from tangleway.runtime import BuyerSessions, MemoryJournal
@@ -19,11 +20,11 @@ from tests.support.town.cars import MILL, ROADS, SQUARE, car
 from tests.support.town.shopper import shopper
 from tests.support.town.town import Town, key_of
 from vehicle_agent import SpendingLimits, bargaining
-from vehicle_agent.bay_data import BayData, BayDataLimits
 from vehicle_agent.budget import Expenses
 from vehicle_agent.needs import Charge, Drive, Leave, Park
 from vehicle_agent.progress import NOTE, Progress
 from vehicle_agent.released_notes import OWED_STAY_NOTE, OwedStay
+from vehicle_agent.settings import BayDataLimits
 from vehicle_agent.tries import ENOUGH_PERCENT
 
 PRICE = 400

@@ -19,11 +19,11 @@ from charger_agent import (
 )
 from ledger_core import CheckFailedError, InputError, UnavailableError
 from scenarios import story_files
+from tangleway.cli.in_use import is_journal_in_use
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, settings_currency
 from tangleway.cli.options import Config, Json
 from tangleway.cli.processes import find_modules_here
-from tangleway.cli.program_files import is_journal_in_use
 from tangleway.cli.site.emulation import emulated_stations
 from tangleway.cli.site.finding import find_layout, find_site
 from tangleway.cli.site.layout import whole_site

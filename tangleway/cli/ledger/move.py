@@ -35,6 +35,7 @@ from tangleway.buying import read_card
 from tangleway.cli import site_folder as site
 from tangleway.cli.backup_folder import copy_file, copy_journal
 from tangleway.cli.check_output import log_to_stderr
+from tangleway.cli.in_use import is_ledger_in_use
 from tangleway.cli.ledger.card import new_card
 from tangleway.cli.ledger.credit import NetworkFolder
 from tangleway.cli.ledger.new import (
@@ -57,7 +58,6 @@ from tangleway.cli.network_folder import (
     KnownNetwork,
     write_agents,
 )
-from tangleway.cli.program_files import is_ledger_in_use
 from tangleway.cli.site.layout import whole_site
 from tangleway.cli.treasury_keys import owners_treasury_keys
 from tangleway.node import (

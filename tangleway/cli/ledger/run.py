@@ -11,13 +11,13 @@ from typer import Argument
 
 from ledger_core import InputError, UnavailableError
 from tangleway.basics.private_files import FOLDER_MODE
+from tangleway.cli.in_use import is_ledger_in_use
 from tangleway.cli.ledger.operators import OwnBroker, node_folder, with_broker, write_invitation
 from tangleway.cli.lines import say
 from tangleway.cli.linux_only import check_system
 from tangleway.cli.local_ledger import node_part
 from tangleway.cli.network_folder import AGENTS, POLICY, write_broker
 from tangleway.cli.part_runner import PartRunner, tell
-from tangleway.cli.program_files import is_ledger_in_use
 from tangleway.cli.site_folder import NODE_SETTINGS
 from tangleway.node import NodeSettings
 from tangleway.node.cosigning import read_changes, save_change

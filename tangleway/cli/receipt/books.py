@@ -12,6 +12,7 @@ from pathlib import Path
 import msgspec
 
 from ledger_core import InputError
+from tangleway.basics.add_ons import load_add_on
 from tangleway.cli.site.finding import find_site
 from tangleway.cli.site.layout import RECORDS, site_file_at, whole_site
 from tangleway.cli.site_folder import JOURNAL, RECEIPTS
@@ -98,8 +99,6 @@ def members_near(paths: Iterable[Path | None]) -> dict[str, str]:
     Raises:
         InputError: There is no kiosk.
     """
-    from tangleway.kiosk.members.charge_table import members_by_dialogue
-
     folders = {each.parent.resolve() for path in filter(None, paths) for each in _kiosks_of(path)}
     journals = [each / JOURNAL for each in sorted(folders) if (each / JOURNAL).is_file()]
     if not journals:
@@ -107,6 +106,7 @@ def members_near(paths: Iterable[Path | None]) -> dict[str, str]:
             "--by member needs the site's kiosk: name the site's settings file with --data, and set"
             " kiosk_socket in it"
         )
+    members_by_dialogue = load_add_on("kiosk", "members").members_by_dialogue
     return {key: name for each in journals for key, name in members_by_dialogue(each).items()}
 
 

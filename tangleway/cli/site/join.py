@@ -8,9 +8,9 @@ from typer import Argument
 
 from ledger_core import Currency, InputError, UnavailableError
 from tangleway.basics.whole_files import write_whole
+from tangleway.cli.in_use import is_journal_in_use
 from tangleway.cli.joining import listen_line, network_tables, read_invitation, write_membership
 from tangleway.cli.lines import say
-from tangleway.cli.program_files import is_journal_in_use
 from tangleway.cli.site.finding import find_layout
 from tangleway.cli.site_folder import JOURNAL
 from tangleway.node.operators import Invitation

@@ -13,6 +13,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import AmountError, Currency, KeyPair, currency_in_use, format_money
+from tangleway.basics.add_ons import ADD_ONS
 from tangleway.buying import PrepaidCard, read_card
 from tangleway.cli.addresses import NodeAddress, node_address, public_key as public_key_of
 from tangleway.cli.lazy_verbs import lazy_group
@@ -110,7 +111,10 @@ verbs = typer.Typer(
                 "Return a car's anonymous trip tokens to its own account.",
             ),
             "purchases": ("wallet.purchases", "List a car's purchases and their sellers."),
-            "till": ("wallet.till", "Check that a till can pay out all trip tokens it has sold."),
+            "till": (
+                ADD_ONS["till"]["commands"],
+                "Check that a till can pay out all trip tokens it has sold.",
+            ),
         }
     ),
     rich_markup_mode=None,

@@ -13,10 +13,9 @@ From the files to the bills:
 - `shares` divides the surplus, and `bills` prices it;
 - `folder` reads a community's folder and issues the bills, in the words of `texts`;
 - `checks` lets a member recompute a bill;
-- `usual_surplus` tells charging sites when the street has surplus.
+- `usual_surplus` tells charging sites when the street has surplus, and `sun` lets cars wait for it.
 
-The command, charging sites and stories import these modules, whose contents may change. Other
-programs use `tangleway community bills --json`.
+The contents of these modules may change. Other programs use `tangleway community bills --json`.
 """
 
 __all__ = [

@@ -7,10 +7,6 @@ from .buyer import (
     CapacityBuyer as CapacityBuyer,
     granted as granted,
 )
-from .charging_plan import (
-    Quarter as Quarter,
-    plan_charging as plan_charging,
-)
 from .feeder import (
     Feeder as Feeder,
 )

@@ -9,23 +9,19 @@ import asyncio
 import contextlib
 import math
 from collections.abc import Callable, Sequence
-from typing import Annotated
 
-import msgspec
-
+from charger_agent.settings import BookingSettings as BookingSettings
 from ledger_core import currency_in_use
 from ledger_core.units import ceil_div
 from tangleway.capacity import CapacityInterval, CapacitySource, ImportCapacity, QuarterClock
-from tangleway.negotiation import BOOKED_W_MAX, Asked, Booking, ElementKind, Memory, Needs, Service
+from tangleway.negotiation import BOOKED_W_MAX, Booking, ElementKind, Memory, Needs, Service
 from tangleway.runtime import (
     BuyerSessions,
     Deal,
-    Name,
     Runtime,
     reclaim_lost_holds,
     right_clock,
 )
-from tangleway.settings import FilePath
 
 SEARCH_TIMEOUT_S = 10.0
 """How long to search for a feeder: longer than the time between its adverts. [s]"""
@@ -57,23 +53,6 @@ DRIFT_SHARE = 1_000
 one second earlier for every 1,000 seconds since the start of the delivery."""
 
 FEEDER_ROLE = "feeder"
-
-
-class BookingSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The settings for booking capacity."""
-
-    feeder: Name
-    """Name of the feeder's agent."""
-    minimum_w: Annotated[int, msgspec.Meta(ge=0, le=1_000_000_000)]
-    """Power that the site may use without a booking. [W]"""
-    price_max: Asked | None = None
-    """Highest price of a kW for an hour; None means unlimited. [base units]"""
-    interruptible: bool = False
-    """Whether to book cheaper capacity. If the feeder has too little power, it reduces this
-    capacity first."""
-    prices_file: FilePath | None = None
-    """File with the day-ahead prices of energy, which is replaced each day. With it, cars that stay
-    long charge in cheap hours."""
 
 
 def granted(memory: Memory) -> tuple[int, float]:

@@ -16,8 +16,8 @@ from tests.support.town.town import GRANT
 from tests.support.town.villains import living
 from vehicle_agent import Charge, Drive, Leave, Park
 from vehicle_agent.bargaining import SELLERS_ASKED_MAX
-from vehicle_agent.bay_data import BayDataLimits
 from vehicle_agent.errors import LockedInError
+from vehicle_agent.settings import BayDataLimits
 from vehicle_agent.trip import STANDSTILL_S
 
 

@@ -17,7 +17,7 @@ power after waiting; it is not asked to wait again.
 
 import datetime as dt
 import math
-from collections.abc import Sequence
+from collections.abc import Coroutine, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -25,6 +25,7 @@ from charger_agent.policy import UNNAMED_POWER_W
 from charger_agent.power.allocation import SitePower
 from charger_agent.power.forecast import CarLoad
 from charger_agent.power.planner import PlannedCar
+from charger_agent.sale.trade import ChargingTrade
 from charger_agent.settings import ChargerSettings, SunSettings
 from charger_agent.visit import FLOWS_W
 from ledger_core import InputError
@@ -50,6 +51,16 @@ READING_S = 3.0
 
 SLEEPER_NOTE = "sleeper/"
 """Prefix of the journal keys for sleepers. The buyer's account follows it."""
+
+
+def join_site(
+    settings: ChargerSettings, trade: ChargingTrade, runtime: Runtime
+) -> Coroutine[None, None, None]:
+    """Give a site's planner the rule for the sun, and return the task that finds sleepers."""
+    assert settings.sun is not None
+    hours = SunHours(settings, settings.sun, runtime)
+    trade.planner.rule = sun = SunWaiting(trade.power, hours, runtime)
+    return sun.watch_sleepers()
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,12 +9,12 @@ from unittest.mock import Mock
 
 import structlog
 
-from charger_agent.operator_record import OperatorRecord
 from charger_agent.sale.trade import ChargingTrade
 from ledger_core import KeyPair
 from tangleway.capacity import OperatorLink, OperatorSettings
 from tangleway.extras.channels import Channel, Commitments, read_evidence, verify_evidence
 from tangleway.extras.channels.frames import SealedMessage, SliceKey, open_message
+from tangleway.extras.channels.operator_record import OperatorRecord
 from tangleway.node import LedgerClient
 from tangleway.runtime import DevicePorts, ManualClock, end_tasks, pass_turns
 from tests.support.patience import until

@@ -21,7 +21,7 @@ from tangleway.extras.channels import (
 from tangleway.negotiation import Needs, Service, Terms, Usage
 from tangleway.runtime import Advert, BuyerSessions, Deal, Runtime, end_tasks
 from vehicle_agent.budget import Expenses
-from vehicle_agent.needs import Amount
+from vehicle_agent.settings import BayDataLimits
 
 SEEK_S = 5.0
 """How long a car waits for the adverts of data sellers. [real s]"""
@@ -42,16 +42,6 @@ COUNTS_PRICED = 1_000
 COUNTS_HELD_MAX = 100
 """Maximum number of messages that a hold may cover. It is more than the car buys, because
 publishers sell messages in groups."""
-
-
-class BayDataLimits(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The limits for buying data about free bays."""
-
-    price_max: Amount
-    """The highest price for a thousand messages. [base units]"""
-    free_min: int = 2
-    """The car only drives to a car park with at least this many free bays, because other cars are
-    on their way, too."""
 
 
 class BayData:

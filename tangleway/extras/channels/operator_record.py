@@ -7,12 +7,14 @@ quarter hour with a limit. The site signs all of this, and commits it to the led
 """
 
 import contextlib
+from collections.abc import Coroutine
 from datetime import UTC, datetime
 from pathlib import Path
 
 import msgspec
 
 from charger_agent.sale.trade import ChargingTrade
+from charger_agent.settings import ChargerSettings
 from ledger_core.units import US_PER_S
 from tangleway.capacity import CapacitySource, OperatorLink, QuarterClock
 from tangleway.extras.channels import (
@@ -39,6 +41,16 @@ MEASURE_EVERY_S = 2.0
 
 CHANNEL = "operator"
 """The name of the channel."""
+
+
+def join_site(
+    settings: ChargerSettings, trade: ChargingTrade, runtime: Runtime
+) -> Coroutine[None, None, None]:
+    """Return the task that writes a site's file."""
+    assert runtime.folder is not None
+    assert trade.power.operator is not None
+    path = runtime.folder / f"{settings.name}.operator.jsonl"
+    return OperatorRecord(trade, trade.power.operator, runtime, path=path).run()
 
 
 class OperatorSaid(msgspec.Struct, frozen=True, kw_only=True, tag="said"):

@@ -1,14 +1,24 @@
 """Buys grid capacity for what a site's planner has planned, and tells it prices and shortages."""
 
-from collections.abc import Sequence
+from collections.abc import Coroutine, Sequence
 from pathlib import Path
 
 from charger_agent.power.energy_prices import DayAheadPrices
 from charger_agent.power.forecast import QUARTERS_AHEAD
 from charger_agent.sale.trade import ChargingTrade
+from charger_agent.settings import BookingSettings, ChargerSettings
 from tangleway.capacity import QUARTERS_A_DAY
-from tangleway.extras.grid import BookingSettings, CapacityBuyer
+from tangleway.extras.grid.buyer import CapacityBuyer
 from tangleway.runtime import Runtime
+
+
+def join_site(
+    settings: ChargerSettings, trade: ChargingTrade, runtime: Runtime
+) -> Coroutine[None, None, None]:
+    """Become the supply of a site's planner, and return the task that books capacity."""
+    assert settings.booking is not None
+    trade.planner.supply = booked = BookedSupply(settings.booking, trade, runtime)
+    return booked.buyer.run()
 
 
 class BookedSupply:

@@ -14,12 +14,12 @@ from charger_agent.power.forecast import CarLoad
 from charger_agent.power.planner import Planner
 from charger_agent.settings import SunSettings
 from charger_agent.site import Outlet, Site
-from charger_agent.sun import SunHours, SunWaiting, SurplusAhead, is_patient
 from scenarios.reporting.page import page_of
 from scenarios.simulation.play import simulate
 from scenarios.story.loading import find_story, load_story
 from tangleway.capacity import QuarterClock
 from tangleway.extras.community.months import BillingMonth
+from tangleway.extras.community.sun import SunHours, SunWaiting, SurplusAhead, is_patient
 from tangleway.extras.community.usual_surplus import UsualSurplus
 from tangleway.negotiation import Cfp, Limits, Needs, Service
 from tangleway.runtime import ClockSettings, SteadyTime
