@@ -1,8 +1,8 @@
 """Requests for which a car park opens a barrier without a payment.
 
 A car may owe nothing, need a second opening, or leave on a promise. Such a request looks like one
-for an offer, so `serve_at_barrier` sees each request first. What it does not serve goes to `quote`
-(`parking_agent.parking_offers`), which moves no barrier.
+for an offer, so `serve_at_barrier` sees each request first. What it does not serve goes to
+`offer_or_refuse` (`parking_agent.parking_offers`), which moves no barrier.
 """
 
 from functools import cached_property
@@ -10,7 +10,16 @@ from functools import cached_property
 from parking_agent.first_car import NOT_FIRST, FirstCarCheck
 from parking_agent.parking_offers import ParkingOffers
 from parking_agent.stays import PAID_LATER, ParkedCar
-from tangleway.negotiation import PAY_LATER, UNKNOWN_STAY, Cfp, Memory, Opening, Service, Terms
+from tangleway.negotiation import (
+    UNKNOWN_STAY,
+    Cfp,
+    Deferral,
+    Memory,
+    Opening,
+    Refusal,
+    Service,
+    Terms,
+)
 
 
 class BarrierRequests(ParkingOffers):
@@ -19,7 +28,7 @@ class BarrierRequests(ParkingOffers):
     defers_payment = True
 
     def serve_at_barrier(self, memory: Memory, call: Cfp) -> Opening | None:
-        """Open a barrier for a car that need not pay; None if the request is for `quote`."""
+        """Open a barrier for a car that need not pay; None if the request is for an offer."""
         if call.service is not Service.PARK:
             return None
         if call.needs.is_at_entry:
@@ -30,7 +39,7 @@ class BarrierRequests(ParkingOffers):
 
     def _let_out_if_paid(self, memory: Memory, call: Cfp) -> Opening | None:
         parked = self._identify_car(memory, call)
-        if isinstance(parked, str):
+        if not isinstance(parked, ParkedCar):
             return None
 
         # A buyer that wants to keep its promise names the stay, and gets an offer.
@@ -78,14 +87,14 @@ class BarrierRequests(ParkingOffers):
 
     # Promises.
 
-    def defer(self, terms: Terms) -> str:
+    def grant_deferral(self, terms: Terms) -> Deferral | None:
         """Let out a car that has signed for its debt; it pays when the node is online again.
 
         The payer is known, because it is the account of a recorded stay. It cannot promise again
         before it has paid, except for the same stay, if its car has lost the pass and is inside.
         """
         if terms.dialogue not in self._quoted_debts:
-            return ""
+            return None
         parked, debt = self._quoted_debts[terms.dialogue]
         is_open = parked.exit_by_us or parked.has_left or terms.is_paid_later
         if not (parked.promised and is_open):
@@ -93,7 +102,7 @@ class BarrierRequests(ParkingOffers):
             others = (other for other in self._stays.promises if other is not parked)
             has_promised = any(other.car == parked.car for other in others)
             if not is_known or has_promised or self._why_outdated(terms):
-                return ""
+                return None
             self._resume_if_presumed_gone(parked)
             parked.promised = debt.amount
             parked.promised_us = debt.paid_until_us - parked.paid_until_us
@@ -104,7 +113,7 @@ class BarrierRequests(ParkingOffers):
                 owed=debt.amount,
             )
             self._way_out.let_out_soon(parked)
-        return PAY_LATER
+        return Deferral()
 
     def _await_promising_car(self, memory: Memory, call: Cfp) -> Opening | None:
         """Answer that a promise can still open the exit, and keep that true for a kiosk's car.
@@ -126,26 +135,26 @@ class BarrierRequests(ParkingOffers):
 
     # Cars that ask by their position.
 
-    async def why_not_at_barrier(self, call: Cfp) -> str:
+    async def why_not_at_barrier(self, call: Cfp) -> Refusal | None:
         """Refuse a car while its lane is empty, or another car is first."""
         car = call.car
         assert car is not None, "only such requests are checked"
         if call.stay is None or call.needs.is_at_entry:
             return await self._first_at_entry.refusal(car, has_paid=call.stay is not None)
         if call.needs.time_s > 0:
-            return ""
+            return None
 
         refusal = await self._first_at_exit.refusal(car, has_paid=True)
         parked = self._stays.find(call.stay)
         if parked is not None and self._is_seen_at_exit(parked):
-            return ""
+            return None
         if car.is_at_barrier or car.plate_checksum is None:
             return refusal
 
         # The car does not know where it is. A checksum counts only if its plate is not recorded.
         checksums = [each.checksum for each in self._exit_cameras.sightings()]
         lacks_plate = parked is None or parked.plate is None
-        return "" if lacks_plate and car.plate_checksum in checksums else NOT_FIRST
+        return None if lacks_plate and car.plate_checksum in checksums else NOT_FIRST
 
     def _is_seen_at_exit(self, parked: ParkedCar) -> bool:
         """Return whether a camera at the exit sees the plate of this stay, and of no other."""

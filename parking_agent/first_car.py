@@ -11,12 +11,12 @@ from ledger_core.units import US_PER_S
 from parking_agent.barriers import vehicle_seen
 from parking_agent.cameras import Cameras, Sighting
 from parking_agent.drivers import GateDriver
-from tangleway.negotiation import CarDetails, Cause, CodedReason
+from tangleway.negotiation import CarDetails, Cause, Refusal
 from tangleway.runtime import Clock
 
-LANE_IS_EMPTY = CodedReason("the barrier sees no car: drive up to it", Cause.NO_CAR_AT_BARRIER)
+LANE_IS_EMPTY = Refusal("the barrier sees no car: drive up to it", Cause.NO_CAR_AT_BARRIER)
 
-NOT_FIRST = CodedReason("your car is not the first at the barrier: wait", Cause.IN_USE)
+NOT_FIRST = Refusal("your car is not the first at the barrier: wait", Cause.IN_USE)
 
 SENSOR_TIMEOUT_S = 0.25
 """How long a request waits for the sensor; all other buyers wait, too. [real s]"""
@@ -46,22 +46,22 @@ class FirstCarCheck:
         self._is_empty = False
         self._read_us = 0
 
-    async def refusal(self, car: CarDetails, *, has_paid: bool) -> str:
-        """Return why a car is not served now; empty if it may be the first one."""
+    async def refusal(self, car: CarDetails, *, has_paid: bool) -> Refusal | None:
+        """Return why a car is not served now; None if it may be the first one."""
         await self._read_sensor()
         if not car.is_at_barrier:
-            return ""
+            return None
         if self._is_empty and not self._cameras.ignores_sensors:
             return LANE_IS_EMPTY
         if not self._cameras.are_working:
-            return ""
+            return None
 
         sightings = self._cameras.sightings() or [Sighting()]
         if car.plate_checksum is not None:
             may_be_first = any(each.checksum == car.plate_checksum for each in sightings)
         else:
             may_be_first = has_paid or not all(map(self._was_just_served, sightings))
-        return "" if may_be_first else NOT_FIRST
+        return None if may_be_first else NOT_FIRST
 
     def _was_just_served(self, sighting: Sighting) -> bool:
         is_recent = self._now_us() < sighting.since_us + SERVED_WAITS_S * US_PER_S

@@ -10,9 +10,9 @@ camera knows, and is an unknown exit otherwise (`parking_agent.staff_list`).
 """
 
 from parking_agent.stays import LostTicket, ParkedCar
-from tangleway.negotiation import Cause, CodedReason
+from tangleway.negotiation import Cause, Refusal
 
-NO_CAR_AT_EXIT = CodedReason(
+NO_CAR_AT_EXIT = Refusal(
     "no car is at the exit that has yet to pay: drive up to the barrier", Cause.NO_CAR_AT_BARRIER
 )
 """The refusal of a lost ticket."""

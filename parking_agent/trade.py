@@ -112,7 +112,7 @@ class ParkingTrade(BarrierRequests):
             # The agreement continues a stay, and has not begun to count time.
             self._quoted_debts[memory.dialogue] = (inside, self._debt(inside))
         elif parked is None or not parked.is_in:
-            self.reserve(terms)  # The car has not entered yet.
+            self.reserve_or_refuse(terms)  # The car has not entered yet.
         elif memory.dialogue not in parked.credited:
             # This dialogue was counting the car's time.
             self._visits[memory.dialogue] = self._resume_visit(parked, memory, terms)
@@ -209,7 +209,7 @@ class ParkingTrade(BarrierRequests):
         self._memories[memory.dialogue] = memory
         if memory.dialogue in self._quoted_debts:
             if refusal := self._why_outdated(memory.terms):  # Now, it still costs no fee.
-                raise PassbackError(refusal)
+                raise PassbackError(refusal.coded_reason)
             return
         if memory.terms.place == NO_BAY:
             raise PassbackError(
@@ -299,7 +299,7 @@ class ParkingTrade(BarrierRequests):
         """Let a new dialogue take over the billing of a car that has entered, and return it."""
         parked, debt = self._quoted_debts[terms.dialogue]
         if refusal := self._why_outdated(terms):
-            raise DeliveryOverError(refusal, why=StopReason.LOCAL)
+            raise DeliveryOverError(refusal.coded_reason, why=StopReason.LOCAL)
 
         if not terms.is_paid_later:
             self._resume_if_presumed_gone(parked)

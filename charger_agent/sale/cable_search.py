@@ -3,18 +3,18 @@
 from collections.abc import Iterable
 
 from charger_agent.site import Outlet
-from tangleway.negotiation import CarDetails, Cause, CodedReason
+from tangleway.negotiation import CarDetails, Cause, Refusal
 from tangleway.runtime import PlaceAccess, PlaceState
 
 GUESSED_W_MAX = 23_000
 """The strongest outlet at which a car may try one of several cables: 22 kW, however it is rounded.
 At a fast charger, two minutes for a stranger would cost too much. [W]"""
 
-NO_CABLE = CodedReason(
+NO_CABLE = Refusal(
     "no free cable was plugged in at that time: plug in again, or name the outlet", Cause.NO_CABLE
 )
 
-SEVERAL_CABLES = CodedReason(
+SEVERAL_CABLES = Refusal(
     "several cables were plugged in at that time: plug in again, or name the outlet",
     Cause.OTHER_CAR_CAME,
 )
@@ -22,7 +22,7 @@ SEVERAL_CABLES = CodedReason(
 
 def find_cable(
     car: CarDetails, buyer: bytes, *, outlets: Iterable[Outlet], places: PlaceAccess
-) -> Outlet | str:
+) -> Outlet | Refusal:
     """Return the outlet with the newest unsold cable of a car's time span, or a refusal."""
     assert car.plugged_s is not None, "the car searches"
     shortest_s, longest_s = car.plugged_s

@@ -373,7 +373,7 @@ MISTAKES: tuple[tuple[str, type | ModuleType, object, Callable[..., object]], ..
     ("ignores_limits", CapacityTrade, CapacityTrade.free_w, _unlimited_free_w),
     ("books_twice", Feeder, Feeder.room_w, _room_ignoring_bookings),
     ("forgets_minimum", ImportCapacity, ImportCapacity.schedule, _keep_no_minimum),
-    ("forgets_payments", ParkingTrade, ParkingTrade.quote, _forget_payments_and_quote),
+    ("forgets_payments", ParkingTrade, ParkingTrade.offer_or_refuse, _forget_payments_and_quote),
     ("doubles_capacity", ImportCapacity, ImportCapacity.power_w, _draw_double),
     ("forgets_silence", ImportCapacity, ImportCapacity.schedule, _keep_first_limit),
     ("forgets_tokens", SpentTokens, SpentTokens.check_unspent, _skip_unspent_check),

@@ -6,7 +6,7 @@ Each purchase is one *dialogue* between a buyer and a seller. The modules:
 
 - **messages**: `messages` (one struct for each performative, and the signed envelope around it);
 - **the agreement**: `services` (a description of each), `terms` with a `tariff`, and `rates`
-  (tariffs that depend on the time of day);
+  (tariffs that depend on the time of day); a seller's other answers are in `results`;
 - **the delivery**: `bill` (meter readings, when to trust them, and the chunks of a bill);
 - **the risk**: `exposure` (how much a buyer pays in advance, and a seller delivers unpaid);
 - **the payment**: `vouchers` (checks whether a signed record matches the agreement, and proves a

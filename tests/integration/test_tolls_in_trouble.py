@@ -144,7 +144,7 @@ async def test_a_gate_that_keeps_no_book_is_robbed(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The planted fault: without the book every thief passes."""
-    monkeypatch.setattr(TrustBook, "trust", lambda *_: "")
+    monkeypatch.setattr(TrustBook, "trust_or_refuse", lambda *_: None)
     cut_off(town, {"gate"}, until_s=60)
     thieves = [driver(name) for name in ("anna", "ben", "carla")]
     await live(town, (trusting(), "toll"), *thieves, behaviour="double_spends")

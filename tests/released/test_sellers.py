@@ -5,10 +5,10 @@ from types import SimpleNamespace
 
 import pytest
 from charger_agent.trade import ChargingTrade
+from tangleway.channels import DataTrade
 
 from parking_agent.trade import ParkingTrade
-from tangleway.channels import DataTrade
-from tangleway.negotiation import Service, State
+from tangleway.negotiation import Deferral, Refusal, Service, State
 from tangleway.runtime import (
     BaseSeller,
     DeliveryState,
@@ -158,4 +158,30 @@ async def test_a_car_park_asks_the_methods_of_its_subclass(monkeypatch):
 def test_our_sellers_answer_without_a_detour():
     ports = DevicePorts(clock=ManualClock(), random=random.Random(0))
     seller = as_base_seller(ChargingTrade(shops.charger(), ports, account=bytes(32)))
-    assert not vars(seller).keys() & {"seen_car", "delivery_state"}
+    assert not vars(seller).keys() & {"seen_car", "delivery_state", "offer_or_refuse"}
+
+
+@pytest.mark.parametrize(
+    ("sentence", "refusal", "deferral"),
+    [("", None, None), ("later", Refusal("later"), Deferral("later"))],
+)
+def test_a_sentence_refuses_trust_but_grants_a_deferral(sentence, refusal, deferral):
+    members = {"trust": lambda *_: sentence, "defer": lambda *_: sentence, "closed": print}
+    subclass = type("Own", (DataTrade,), members)(price=1, clock=ManualClock(), account=bytes(32))
+    for seller in map(as_base_seller, (subclass, SimpleNamespace(patience_s=2.0, **members))):
+        assert seller.defers_payment
+        assert (seller.trust_or_refuse(None), seller.grant_deferral(None)) == (refusal, deferral)
+
+
+def test_a_new_subclass_builds_on_a_released_one():
+    class Released(DataTrade):
+        def trust(self, memory):
+            return super().trust(memory) + " today"
+
+    class New(Released):
+        def trust_or_refuse(self, memory):
+            return Refusal(super().trust_or_refuse(memory).reason + ": wait")
+
+    seller = as_base_seller(New(price=1, clock=ManualClock(), account=bytes(32)))
+    assert seller.trust(None) == "this gate trusts nobody today: wait"
+    assert seller.trust_or_refuse(None) == Refusal(seller.trust(None))

@@ -27,6 +27,7 @@ from tangleway.negotiation import (
     Memory,
     Needs,
     Reading,
+    Refusal,
     Service,
     State,
     StopReason,
@@ -101,8 +102,9 @@ class DataTrade(BaseSeller):
     """The sales of a channel.
 
     It has two callers. The publishing side calls `publish` for each message, and `readers` at the
-    start of each segment. The seller's dialogues call `quote`, `reserve`, `arrived` and `deliver`;
-    then `read` for each bill, and `pause` while a voucher is missing; at last `end` and `free`.
+    start of each segment. The seller's sales call `offer_or_refuse`, `reserve_or_refuse`, `arrived`
+    and `deliver`; then `read` for each bill, and `pause` while a voucher is missing; at last
+    `end` and `free`.
 
     Args:
         price: Price of a thousand messages. [base units]
@@ -201,11 +203,13 @@ class DataTrade(BaseSeller):
         """Give no further keys."""
         self._subscriptions.clear()
 
-    def quote(self, memory: Memory, call: Cfp, counter: Counter | None) -> Terms | str:
+    def offer_or_refuse(
+        self, memory: Memory, call: Cfp, counter: Counter | None
+    ) -> Terms | Refusal:
         """Return terms for the requested number of messages, at the channel's price."""
         if call.service is not Service.DATA:
-            return f"this channel does not sell {call.service}"
-        return self._offers.terms(
+            return Refusal(f"this channel does not sell {call.service}")
+        return self._offers.offer_or_refuse(
             memory,
             call.needs,
             counter,
@@ -215,18 +219,18 @@ class DataTrade(BaseSeller):
             slice_of=_slice_amount,
         )
 
-    def reserve(self, terms: Terms) -> str:
+    def reserve_or_refuse(self, terms: Terms) -> Refusal | None:
         """Accept a buyer; the number of buyers is unlimited."""
         if terms.dialogue not in self._subscriptions:
             name = f"{terms.buyer.hex()[:8]}…"
             buyer = Reader(name=name, key=terms.buyer.hex(), purpose="bought")
             self._subscriptions[terms.dialogue] = _Subscription(buyer, terms)
-        return ""
+        return None
 
     def restore(self, memory: Memory) -> None:
         """Continue to serve a buyer whose dialogue was interrupted by a restart."""
         if memory.terms is not None:
-            self.reserve(memory.terms)
+            self.reserve_or_refuse(memory.terms)
             subscription = self._subscriptions[memory.dialogue]
             subscription.memory, subscription.is_opened = memory, memory.first is not None
             if memory.latest is not None:

@@ -9,8 +9,9 @@ is free until the credit is used up.
 moment before its start (see `CapacityBuyer`), so both sides need no common clock. The same
 capacity is never granted twice, because the feeder first waits until all leases on it have expired.
 
-The seller's sessions call `quote`, `reserve`, `deliver`, then `read` repeatedly, and at last `end`
-and `free`. Each `read` counts the capacity under the previous lease, and grants the next one.
+The seller's sales call `offer_or_refuse`, `reserve_or_refuse`, `deliver`, then `read` repeatedly,
+and at last `end` and `free`. Each `read` counts the capacity under the previous lease, and grants
+the next one.
 """
 
 import math
@@ -33,6 +34,7 @@ from tangleway.negotiation import (
     Memory,
     Needs,
     Reading,
+    Refusal,
     Service,
     State,
     StopReason,
@@ -200,20 +202,22 @@ class CapacityTrade(BaseSeller):
     async def close(self) -> None:
         """Grant no more leases; existing ones expire."""
 
-    def quote(self, memory: Memory, call: Cfp, counter: Counter | None) -> Terms | str:
+    def offer_or_refuse(
+        self, memory: Memory, call: Cfp, counter: Counter | None
+    ) -> Terms | Refusal:
         """Return terms for the available part of a request."""
         if call.service is not Service.CAPACITY:
-            return f"this feeder does not sell {call.service}"
+            return Refusal(f"this feeder does not sell {call.service}")
         if memory.partner not in self._sites:
-            return "this feeder only sells capacity to sites connected to it"
+            return Refusal("this feeder only sells capacity to sites connected to it")
         site = self._sites[memory.partner]
         wanted = call.needs.capacity
         if not isinstance(wanted, Booking):
-            return "name the capacity that you need, by quarter hours"
+            return Refusal("name the capacity that you need, by quarter hours")
         guaranteed_w = self._settings.sites[site].minimum_w
         expected_w = call.needs.guaranteed_w or 0
         if expected_w > guaranteed_w:
-            return (
+            return Refusal(
                 f"you expect {expected_w} W without a booking, but only {guaranteed_w} W are"
                 " reserved for you: set the same minimum_w in both settings files"
             )
@@ -221,7 +225,7 @@ class CapacityTrade(BaseSeller):
         self._apply_limit()
         possible = self.feeder.possible(wanted, now=self.quarters.now(), site=site)
         if possible is None:
-            return "no capacity is left in these quarter hours"
+            return Refusal("no capacity is left in these quarter hours")
 
         tariff = booking_tariff(self._settings.pricing, possible, begins=self.quarters.begins)
 
@@ -230,7 +234,7 @@ class CapacityTrade(BaseSeller):
         ) -> Limits | None:
             return self._sale_limits(possible, tariff, amount_cap=amount_cap)
 
-        return self._offers.terms(
+        return self._offers.offer_or_refuse(
             memory,
             call.needs,
             counter,
@@ -261,13 +265,13 @@ class CapacityTrade(BaseSeller):
         worth = tariff.price(ElementKind.CAPACITY) * slice_wh // WH_PER_KWH
         return min(limits.amount_max, max(1, worth))
 
-    def reserve(self, terms: Terms) -> str:
-        """Book the agreed capacity; return the reason if that fails, otherwise an empty text."""
+    def reserve_or_refuse(self, terms: Terms) -> Refusal | None:
+        """Book the agreed capacity, or return a refusal."""
         booking = terms.limits.capacity
         assert booking, "capacity is sold"
         site = self._sites.get(terms.buyer, "")
         if not self.feeder.book(terms.dialogue, booking, now=self.quarters.now(), site=site):
-            return "another site has just booked this capacity"
+            return Refusal("another site has just booked this capacity")
         now_s = self._clock.story_s()
         self._customers.setdefault(
             terms.dialogue,
@@ -279,12 +283,11 @@ class CapacityTrade(BaseSeller):
                 counted_s=now_s,
             ),
         )
-        return ""
+        return None
 
     def restore(self, memory: Memory) -> None:
         """Continue a booking after a restart, if its capacity is still available."""
-        # `reserve` returns the reason for a refusal, so a true value means that it has failed.
-        if memory.terms is None or self.reserve(memory.terms) or memory.latest is None:
+        if memory.terms is None or self.reserve_or_refuse(memory.terms) or memory.latest is None:
             return
         customer = self._customers[memory.dialogue]
         latest = memory.latest

@@ -3,8 +3,9 @@
 from functools import partial
 from typing import Any
 
-from tangleway.negotiation import Cfp, Counter, Memory, Reading, Terms
+from tangleway.negotiation import Cfp, Counter, Memory, Reading, Refusal, Terms
 from tangleway.runtime.old_names.protocols import OPTIONAL, SellerBackend
+from tangleway.runtime.old_names.results import connect_replaced_methods, value_or_refusal
 from tangleway.runtime.sessions.trade import BaseSeller, DeliveryState, SeenCar
 
 _USUAL = ("open", "close", "reserve", "restore", "arrived", "pause", "end", "free")
@@ -30,6 +31,7 @@ def as_base_seller(trade: BaseSeller | SellerBackend) -> BaseSeller:
     """Return a seller itself, or an adapter if it was written against a release."""
     if not isinstance(trade, BaseSeller):
         return _ReleasedSeller(trade)
+    connect_replaced_methods(trade)
     for flag, hook in _FLAGS.items():  # A program may have added one to a seller of ours.
         if getattr(type(trade), hook) is not getattr(BaseSeller, hook):
             setattr(trade, flag, True)
@@ -74,8 +76,10 @@ class _ReleasedSeller(BaseSeller):
     def _pass_on(self, name: str) -> None:
         setattr(self, name, lambda *args, **kwargs: getattr(self._trade, name)(*args, **kwargs))
 
-    def quote(self, memory: Memory, call: Cfp, counter: Counter | None) -> Terms | str:
-        return self._trade.quote(memory, call, counter)
+    def offer_or_refuse(
+        self, memory: Memory, call: Cfp, counter: Counter | None
+    ) -> Terms | Refusal:
+        return value_or_refusal(self._trade.quote(memory, call, counter))
 
     async def deliver(self, terms: Terms, demand_w: int) -> None:
         await self._trade.deliver(terms, demand_w)

@@ -27,10 +27,18 @@ from enum import Enum, auto
 import msgspec
 
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.negotiation import Cause, CodedReason, PlaceTakenReason, Tariff, Usage, cause_of
+from tangleway.negotiation import (
+    Cause,
+    PlaceTakenReason,
+    Refusal,
+    Tariff,
+    Usage,
+    cause_of,
+)
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.errors import PlaceTakenError
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
+from tangleway.runtime.old_names.results import with_released_method
 from tangleway.runtime.places.places import PlaceState, PlaceT, ServicePlace
 
 PRESENT_KEPT_S = 30
@@ -91,6 +99,7 @@ class _AbsentBuyer:
     """Since when its place had waited for the car; infinite if the car had come. [real s]"""
 
 
+@with_released_method("choices")
 class PlaceAccess:
     """The records of a site's places, with the rules for who may reserve and use them.
 
@@ -134,10 +143,10 @@ class PlaceAccess:
         elif not has_car and self.has_car(place.name):
             await self._save(place.name, None)
 
-    def choices(
+    def choose_or_refuse(
         self, buyer: bytes, name: str, places: Iterable[PlaceT]
-    ) -> tuple[Sequence[PlaceT], ...] | str:
-        """Return the places that may be sold to a buyer, or the reason why there are none.
+    ) -> tuple[Sequence[PlaceT], ...] | Refusal:
+        """Return the places that may be sold to a buyer, or a refusal.
 
         Args:
             buyer: The account that asks.
@@ -155,12 +164,12 @@ class PlaceAccess:
             if place.name == name:
                 return self._why_for_others(place, buyer) or self._why_not_free(place) or ([place],)
         kind = site_places[0].kind if site_places else "place"
-        return CodedReason(f"there is no {kind} {name!r} here", Cause.NO_SUCH_PLACE)
+        return Refusal(f"there is no {kind} {name!r} here", Cause.NO_SUCH_PLACE)
 
     def _choices_among(
         self, buyer: bytes, places: Sequence[PlaceT]
-    ) -> tuple[Sequence[PlaceT], ...] | str:
-        """Return `choices` for a buyer that names no place."""
+    ) -> tuple[Sequence[PlaceT], ...] | Refusal:
+        """Return the choices for a buyer that names no place."""
         is_absent, is_only_place = self._is_absent(buyer), len(places) == 1
         allowed = [place for place in places if self.is_open_to(place, buyer)]
         if is_absent:  # See `LEFT_S`.
@@ -174,10 +183,10 @@ class PlaceAccess:
             return groups
 
         if is_absent:
-            return self._texts.left
-        if is_only_place:
-            return self._why_for_others(places[0], buyer)
-        return CodedReason(
+            return Refusal.of(self._texts.left)
+        if is_only_place and (refusal := self._why_for_others(places[0], buyer)):
+            return refusal
+        return Refusal(
             f"every {places[0].kind} has a car: name the one where yours is", Cause.IN_USE
         )
 
@@ -248,25 +257,25 @@ class PlaceAccess:
         car = self._cars.get(name)
         return car is not None and car.payer == buyer.hex()
 
-    def _why_not_free(self, place: ServicePlace) -> str:
-        """Return why a place is sold to nobody now; empty if it is free."""
+    def _why_not_free(self, place: ServicePlace) -> Refusal | None:
+        """Return why a place is sold to nobody now; None if it is free."""
         if place.state is PlaceState.FREE or self.yields(place):
-            return ""
-        return place.refusal(place.fault and f": {place.fault}")
+            return None
+        return Refusal.of(place.refusal(place.fault and f": {place.fault}"))
 
-    def _why_for_others(self, place: ServicePlace, buyer: bytes) -> str:
-        """Return why a place is only sold to other accounts; empty if it is not."""
+    def _why_for_others(self, place: ServicePlace, buyer: bytes) -> Refusal | None:
+        """Return why a place is only sold to other accounts; None if it is not."""
         title = f"{place.kind} {place.name!r}"
         if not self.admits(place.name, buyer):
-            return CodedReason(f"{title} is reserved for other accounts", Cause.RESERVED)
+            return Refusal(f"{title} is reserved for other accounts", Cause.RESERVED)
         if self._car_at(place.name, buyer) is not _Car.CLAIMED:
-            return ""
+            return None
 
         served = f"the car at {title} was served for another account: {self._texts.served}"
         if (until_us := self._cars[place.name].claimed_until_us) is not None:
             minutes = math.ceil((until_us - self._clock.now_us()) / US_PER_S / S_PER_MINUTE)
             served += f", or wait {max(1, minutes)} min"
-        return PlaceTakenReason(served, cause_of(self._texts.served) or Cause.IN_USE)
+        return Refusal(served, cause_of(self._texts.served) or Cause.IN_USE, is_place_taken=True)
 
     # The records.
 

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Self
 
 from tangleway.basics.limits import WAITING_CARS
-from tangleway.negotiation import OFFER_S, Cause, Cfp, CodedReason, Memory, Terms
+from tangleway.negotiation import OFFER_S, Cause, Cfp, Memory, Refusal, Terms
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.links import Listener
 from tangleway.runtime.places.places import PlaceState, ServicePlace
@@ -26,7 +26,7 @@ from tangleway.runtime.sessions.trade import BaseSeller
 FULL = frozenset({Cause.IN_USE, Cause.FULL, Cause.OUT_OF_ORDER})
 """The causes of refusals after which a car stays on the list: no place is free and works."""
 
-OTHERS_FIRST = CodedReason("other cars have waited longer", Cause.IN_USE)
+OTHERS_FIRST = Refusal("other cars have waited longer", Cause.IN_USE)
 
 CALL_S = 2.0
 """How long a car that is called has to ask again. [real s]"""
@@ -150,7 +150,7 @@ class WaitingList:
 
     def _has_offer_for(self, waiter: _Waiter) -> bool:
         with contextlib.suppress(ValueError, OverflowError):
-            terms = self._trade.quote(waiter.memory, waiter.call, None)
+            terms = self._trade.offer_or_refuse(waiter.memory, waiter.call, None)
             return isinstance(terms, Terms) and not self._has_car(terms)
         return False
 

@@ -189,7 +189,7 @@ async def test_hard_passback_sells_only_to_known_cars() -> None:
     await park.trade.open()
     await park.parks(ANNA)
     await park.arrives(UNREAD)
-    assert price(park) == NO_CAR_AT_EXIT  # The camera may still read it.
+    assert price(park) == NO_CAR_AT_EXIT.reason  # The camera may still read it.
     await park.waits(READ_S + 1)
     assert price(park) == NOT_ENTERED
 

@@ -26,6 +26,7 @@ from tangleway.negotiation import (
     Limits,
     Memory,
     Needs,
+    Refusal,
     Role,
     Service,
     State,
@@ -155,7 +156,7 @@ def passage(
 
 def trusted(book: TrustBook, memory: Memory) -> Memory:
     """Take a payment on trust."""
-    assert book.trust(memory) == ""
+    assert book.trust_or_refuse(memory) is None
     memory.on_trust = True
     return memory
 
@@ -174,9 +175,11 @@ def test_the_bound_of_one_account_and_of_all() -> None:
     book = TrustBook(BOUND)
     first = trusted(book, passage(ANNA, 1))
     trusted(book, passage(ANNA, 2))
-    assert book.trust(passage(ANNA, 3)) == "one account may owe at most 0.0002"
+    assert book.trust_or_refuse(passage(ANNA, 3)) == Refusal("one account may owe at most 0.0002")
     trusted(book, passage(BEN, 1))
-    assert book.trust(passage(CARLA, 1)) == "all accounts together may owe at most 0.00035"
+    assert book.trust_or_refuse(passage(CARLA, 1)) == Refusal(
+        "all accounts together may owe at most 0.00035"
+    )
     assert book.exposure == 300
     ended(book, first, State.SETTLED)
     assert (book.exposure, book.lost) == (200, 0)
@@ -189,7 +192,9 @@ def test_the_same_number_twice_is_no_payment() -> None:
     trusted(book, passage(ANNA, 5))
     other = passage(ANNA, 5)
     other.dialogue = b"other" + bytes(11)
-    assert book.trust(other) == "it has signed another payment with the same number"
+    assert book.trust_or_refuse(other) == Refusal(
+        "it has signed another payment with the same number"
+    )
     assert book.exposure == FEE
 
 
@@ -198,7 +203,9 @@ def test_a_loss_counts_until_it_is_made_good() -> None:
     book = TrustBook(BOUND)
     ended(book, trusted(book, passage(ANNA, 1)), State.UNPAID)
     assert (book.exposure, book.lost, book.owed_by(ANNA.public_key)) == (FEE, FEE, FEE)
-    assert book.trust(passage(ANNA, 2)) == "it owes 0.0001 for an earlier passage"
+    assert book.trust_or_refuse(passage(ANNA, 2)) == Refusal(
+        "it owes 0.0001 for an earlier passage"
+    )
     good = passage(ANNA, 3, state=State.SETTLED, arrears=FEE)
     assert arrears_in(good) == FEE
     book.close(good)
