@@ -7,9 +7,10 @@ from itertools import pairwise
 import msgspec
 
 from scenarios.story.document import Story
-from scenarios.story.programs import TILL, VEHICLE
+from scenarios.story.programs import VEHICLE
 from scenarios.story.roster import road_map, roster
 from tangleway.dashboard import Streets
+from tangleway.extra_settings.till import TILL_ROLE
 
 STILL_M = 2.0
 """Movements below this distance are ignored. [m]"""
@@ -68,7 +69,9 @@ def city_of(story: Story) -> PlayedCity:
     signs = (
         ShopSign(name=agent.name, kind=agent.kind.name, at_m=tuple(agent.own["position_m"]))
         for agent in roster(story)
-        if agent.kind not in (VEHICLE, TILL) and agent.own.get("position_m") is not None
+        if agent.kind != VEHICLE
+        and agent.kind.name != TILL_ROLE
+        and agent.own.get("position_m") is not None
     )
     return PlayedCity(
         places={place.name: place.position_m for place in roads.places},

@@ -12,9 +12,9 @@ from scenarios.reporting.playback import SCRIPT_DIGEST, playback
 from scenarios.reporting.plots import feeder_figures, figures
 from scenarios.reporting.style import STYLE
 from scenarios.reporting.summary import earnings_table, privacy, sentences
-from scenarios.reporting.sunshine import sun_figures
 from scenarios.reporting.tables import failed_sessions, findings_table, sessions_table, sign
 from scenarios.reporting.words import safe
+from tangleway.basics.add_ons import load_add_on
 from tangleway.basics.command_name import command_name
 from tangleway.dashboard.headless import count
 
@@ -51,7 +51,9 @@ def page_of(picture: Picture) -> str:
 def _summary(picture: Picture) -> str:
     """Return the title and the main results; a failed check comes first."""
     about = f"<p>{safe(picture.about)}</p>" if picture.about else ""
-    grid_figures = (*feeder_figures(picture), *sun_figures(picture))
+    grid_figures = [*feeder_figures(picture)]
+    if picture.surplus_wh:
+        grid_figures.append(load_add_on("community", "chart").sun_figure(picture))
     grid = "".join(_figure_html(figure, look="full") for figure in grid_figures)
     study = answers(picture)
     if loads := "".join(map(_figure_html, load_figures(picture))):

@@ -7,7 +7,7 @@ renaming one causes an error here.
 `Plant` has a switch for each bug, and `MISTAKES` lists the replacements that a switch activates. A
 replacement receives the call's first argument (usually `self`), then the original method, then the
 remaining arguments. Two switches have no replacement, because simulated storage reads them itself:
-`forgets_sync` and `signs_before_sync`.
+`forgets_sync` and `signs_before_sync`. An extra has its own `MISTAKES`, in its `story/bugs.py`.
 """
 
 import inspect
@@ -34,13 +34,9 @@ from ledger_core import (
 from ledger_core.units import US_PER_S
 from parking_agent import Bay
 from parking_agent.trade import ParkingTrade
+from tangleway.basics.add_ons import ADD_ONS, load_add_on
 from tangleway.capacity import CapacityInterval, CapacitySource, ImportCapacity
-from tangleway.extras.channels.readers import Reader
-from tangleway.extras.channels.trade import DataTrade
-from tangleway.extras.grid import CapacityTrade, Feeder
-from tangleway.extras.till import SpentTokens
 from tangleway.negotiation import (
-    BOOKED_W_MAX,
     Command,
     Dialogue,
     Envelope,
@@ -140,8 +136,13 @@ class Plant:
 @contextmanager
 def planted(plant: Plant) -> Iterator[None]:
     """Activate the deliberate bugs during a `with` block."""
+    mistakes = [*MISTAKES]
+    for add_on, parts in ADD_ONS.items():
+        if "bugs" in parts and plant != Plant():
+            mistakes += load_add_on(add_on, "bugs").MISTAKES
+
     with ExitStack() as stack:
-        for name, owner, method, mistake in MISTAKES:
+        for name, owner, method, mistake in mistakes:
             if getattr(plant, name):
                 stack.enter_context(_replace_method(owner, method, mistake))
         yield
@@ -229,20 +230,6 @@ def _occupy_nothing(*_: object) -> None:
     return
 
 
-def _shares_ignoring_limit(
-    self: Feeder, _shares_w: object, quarter: int, **_others: object
-) -> dict[bytes, int]:
-    return {dialogue: booking.power_w(quarter) for dialogue, booking in self.bookings.items()}
-
-
-def _unlimited_free_w(*_: object) -> int:
-    return BOOKED_W_MAX
-
-
-def _room_ignoring_bookings(self: Feeder, _room_w: object, quarter: int, **_others: object) -> int:
-    return max(0, self.limit_w - self.others_w(quarter) - self.minimum_w)
-
-
 def _keep_no_minimum(
     self: ImportCapacity,
     schedule: Callable[..., object],
@@ -278,31 +265,12 @@ def _keep_first_limit(
     schedule(self, source, (CapacityInterval(power_w=first.power_w),), **guaranteed)
 
 
-async def _skip_unspent_check(*_: object) -> None:
-    return
-
-
-def _leave_epochs_as_sent(_self: SpentTokens, _with_epochs: object, tokens: object) -> object:
-    return tokens
-
-
-async def _claim_known_payment(*_: object) -> bool:
-    return True
-
-
 async def _find_no_refund(*_: object, **_options: object) -> None:
     return
 
 
 def _trust_everybody(*offer: Terms) -> Terms:
     return offer[-1]  # The terms are the last argument of the replaced method.
-
-
-def _let_all_read(self: DataTrade, _readers: object, _now_us: int) -> tuple[Reader, ...]:
-    self._served = tuple(self._subscriptions.values())
-    return tuple(
-        {subscription.buyer.key: subscription.buyer for subscription in self._served}.values()
-    )
 
 
 def _find_no_uneven_wire(*_: object) -> str:
@@ -369,19 +337,12 @@ MISTAKES: tuple[tuple[str, type | ModuleType, object, Callable[..., object]], ..
     ("believes_copies", OldCopyGuard, OldCopyGuard.may_continue, _accept_copy_at_once),
     ("keeps_shut", ParkingTrade, ParkingTrade.free, _keep_exit_shut),
     ("forgets_bays", Bay, Bay.occupy, _occupy_nothing),
-    ("ignores_limits", Feeder, Feeder.shares_w, _shares_ignoring_limit),
-    ("ignores_limits", CapacityTrade, CapacityTrade.free_w, _unlimited_free_w),
-    ("books_twice", Feeder, Feeder.room_w, _room_ignoring_bookings),
     ("forgets_minimum", ImportCapacity, ImportCapacity.schedule, _keep_no_minimum),
     ("forgets_payments", ParkingTrade, ParkingTrade.offer_or_refuse, _forget_payments_and_quote),
     ("doubles_capacity", ImportCapacity, ImportCapacity.power_w, _draw_double),
     ("forgets_silence", ImportCapacity, ImportCapacity.schedule, _keep_first_limit),
-    ("forgets_tokens", SpentTokens, SpentTokens.check_unspent, _skip_unspent_check),
-    ("takes_twins", SpentTokens, SpentTokens.with_epochs, _leave_epochs_as_sent),
-    ("trusts_old_journal", SpentTokens, SpentTokens.has_payment, _claim_known_payment),
     ("forgets_refunds", credit_notes, credit_notes.earlier_credit_note, _find_no_refund),
     ("forgets_debts", CustomerAccounts, CustomerAccounts.terms, _trust_everybody),
-    ("gives_all_keys", DataTrade, DataTrade.readers, _let_all_read),
     ("forgets_phases", SiteLimits, SiteLimits.uneven_wires, _find_no_uneven_wire),
     ("trusts_switches", outlet_limits, keeps_limits, _always_keeps_limits),
     ("trusts_switches", outlet_limits, unconfirmed_w, _assume_no_power),

@@ -1,7 +1,8 @@
 """The behaviours of agents in a story: honest, or one of the ways to cheat.
 
-Each way to cheat has a module in `scenarios.adversaries`, which changes an honest agent in one
-point. The product does not use these modules. In a story, the key `behaviour` selects one.
+Each way to cheat has a module in `scenarios.adversaries`, or in the folder `story` of the extra
+that it attacks. It changes an honest agent in one point. The product does not use these modules. In
+a story, the key `behaviour` selects one.
 """
 
 from dataclasses import dataclass
@@ -9,6 +10,7 @@ from typing import Annotated
 
 import msgspec
 
+from tangleway.basics.add_ons import ADD_ONS
 from tangleway.runtime import AgentSettings
 
 HONEST = "honest"
@@ -47,10 +49,14 @@ class Behaviour:
     """A description of what the agent does."""
     costs: str
     """The most that an honest partner can lose because of this behaviour, as text."""
+    add_on: str = ""
+    """The add-on that has its module; empty for the core."""
 
     @property
     def module(self) -> str:
         """The module that implements the behaviour."""
+        if self.add_on:
+            return ADD_ONS[self.add_on][self.name]
         return f"scenarios.adversaries.{self.name}"
 
 
@@ -94,6 +100,7 @@ BEHAVIOURS = {
         ),
         Behaviour(
             name="robs_till",
+            add_on="till",
             kind=VEHICLE_KIND,
             about="a car that returns its trip tokens twice, for many accounts",
             costs=NOTHING,
@@ -130,18 +137,21 @@ BEHAVIOURS = {
         ),
         Behaviour(
             name="gives_wrong_keys",
+            add_on="channels",
             kind=PUBLISHER_KIND,
             about="a sensor that sells keys which decrypt no message",
             costs=SLICE,
         ),
         Behaviour(
             name="reads_unpaid",
+            add_on="channels",
             kind=READER_KIND,
             about="a reader of data that signs two vouchers and continues reading",
             costs=SLICE,
         ),
         Behaviour(
             name="reads_on_many_keys",
+            add_on="channels",
             kind=READER_KIND,
             about="a reader of data that buys under many keys and hardly pays",
             costs="one slice for each key that has paid for one",

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 
 from ledger_core import SUPPLY_MAX
+from scenarios.story.actor_settings import StreetTable
 from scenarios.story.member_tables import (
     OTHER_TABLES,
     CarParkTable,
@@ -29,7 +30,6 @@ from scenarios.story.member_tables import (
 )
 from scenarios.story.programs import AgentProgram
 from scenarios.story.trust_tables import VALIDATORS_MAX, FaultTable, PolicyTable, ValidatorTable
-from scenarios.town.street import StreetTable
 from tangleway.negotiation import Service, State
 from tangleway.runtime import Name
 from tangleway.settings import MONEY, CurrencyCode

@@ -1,4 +1,4 @@
-"""The programs that run a story's agents: the product's own, and some only for stories."""
+"""The programs that run a story's agents; those of an add-on are in its own `roster`."""
 
 from dataclasses import dataclass, replace
 from importlib import import_module
@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 
 from scenarios.story.behaviours import BEHAVIOURS, MEDDLES
+from tangleway.basics.add_ons import ADD_ONS
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
-from tangleway.kiosk import KioskSettings
 from tangleway.runtime import AgentKind
 
 
@@ -34,34 +34,30 @@ def kind_of(module: str) -> AgentKind[Any]:
     return kind
 
 
-def _program(module: str) -> AgentProgram:
+def program_of(module: str) -> AgentProgram:
+    """Return the program of a module that defines a `KIND`."""
     kind = kind_of(module)
     return AgentProgram(kind.role, module, kind.settings_type, kind.ends_by_itself)
 
 
-CHARGER = _program("charger_agent.__main__")
-CAR_PARK = _program("parking_agent.__main__")
-TOLL_GATE = _program("parking_agent.toll")
-TILL = _program("tangleway.extras.till.__main__")
-FEEDER = _program("tangleway.extras.grid.__main__")
-VEHICLE = _program("vehicle_agent.__main__")
+CHARGER = program_of("charger_agent.__main__")
+CAR_PARK = program_of("parking_agent.__main__")
+TOLL_GATE = program_of("parking_agent.toll")
+VEHICLE = program_of("vehicle_agent.__main__")
 CAR_WITH_WISH = replace(VEHICLE, ends_by_itself=False)
 """A car without an itinerary: it charges whenever it is plugged in."""
-SENSOR = _program("scenarios.town.run_sensor")
-STATION = _program("scenarios.town.run_station")
-CONTROL_ROOM = _program("scenarios.town.run_control_room")
-READER = _program("scenarios.town.run_reader")
-VISITORS = _program("scenarios.town.run_visitors")
-KIOSK = AgentProgram("kiosk", "tangleway", KioskSettings, verbs=("kiosk", "run"))
-STRANGER = _program(BEHAVIOURS[MEDDLES].module)
+STRANGER = program_of(BEHAVIOURS[MEDDLES].module)
+
+_ADD_ON_PROGRAMS = {parts.get("program") for parts in ADD_ONS.values()}
+_NAMED_PROGRAMS = {each.module for each in (CHARGER, CAR_PARK, TOLL_GATE, VEHICLE)}
 
 OTHER_SELLERS = (
-    _program("scenarios.town.shop"),
+    program_of("scenarios.story.shop"),
     *(
-        program
-        for program in (_program(each.module) for each in AGENT_PROGRAMS.values())
-        if program not in {CHARGER, CAR_PARK, TOLL_GATE, TILL, FEEDER, VEHICLE}
+        program_of(each.module)
+        for each in AGENT_PROGRAMS.values()
+        if each.module not in _NAMED_PROGRAMS | _ADD_ON_PROGRAMS
     ),
 )
-"""The programs of sellers at fixed places that have no constant above. A story only adds a position
-to their settings."""
+"""The programs of the core's sellers at fixed places that have no constant above. A story only adds
+a position to their settings."""

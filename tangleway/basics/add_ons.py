@@ -13,25 +13,43 @@ ADD_ONS: Mapping[str, Mapping[str, str]] = {
         "commands": "tangleway.extras.till.commands",
         "vehicle": "tangleway.extras.till.purse",
         "program": "tangleway.extras.till.__main__",
+        "roster": "tangleway.extras.till.story.roster",
+        "watch": "tangleway.extras.till.story.watch",
+        "bugs": "tangleway.extras.till.story.bugs",
+        "robs_till": "tangleway.extras.till.story.robs_till",
     },
     "channels": {
         "commands": "tangleway.extras.channels.commands",
         "charger": "tangleway.extras.channels.operator_record",
         "vehicle": "tangleway.extras.channels.bay_data",
+        "roster": "tangleway.extras.channels.story.roster",
+        "watch": "tangleway.extras.channels.story.watch",
+        "bugs": "tangleway.extras.channels.story.bugs",
+        "gives_wrong_keys": "tangleway.extras.channels.story.gives_wrong_keys",
+        "reads_unpaid": "tangleway.extras.channels.story.reads_unpaid",
+        "reads_on_many_keys": "tangleway.extras.channels.story.reads_on_many_keys",
     },
     "grid": {
         "charger": "tangleway.extras.grid.booking",
         "program": "tangleway.extras.grid.__main__",
+        "feeder": "tangleway.extras.grid.feeder",
+        "roster": "tangleway.extras.grid.story.roster",
+        "watch": "tangleway.extras.grid.story.watch",
+        "bugs": "tangleway.extras.grid.story.bugs",
     },
     "community": {
         "commands": "tangleway.extras.community.commands",
         "charger": "tangleway.extras.community.sun",
+        "checks": "tangleway.extras.community.story.checks",
+        "chart": "tangleway.extras.community.story.sunshine",
     },
     "replay": {
         "commands": "tangleway.extras.replay.commands",
     },
     "kiosk": {
         "members": "tangleway.kiosk.members.charge_table",
+        "roster": "tangleway.kiosk.story.roster",
+        "checks": "tangleway.kiosk.story.checks",
     },
 }
 """For each add-on, the modules of its parts:
@@ -40,8 +58,16 @@ ADD_ONS: Mapping[str, Mapping[str, str]] = {
 - `program` runs its own agent, and has the agent's `KIND`;
 - `charger` has `join_site`, which returns a task that runs beside a site's sales;
 - `vehicle` has what a car uses on its trips;
-- `story` has its actors and checks for stories;
-- `members` finds the member behind a sale, for exports.
+- `members` finds the member behind a sale, for exports;
+- `feeder` has the class that `FeederSettings.new_feeder` creates.
+
+The parts for stories are in its folder `story`:
+
+- `roster` converts its tables in a story file to agents;
+- `checks` judges a finished run, and `watch` a simulation;
+- `bugs` has the deliberate `MISTAKES` that `watch` must find;
+- `chart` draws a figure of the report;
+- the name of a `behaviour`, such as `robs_till`, stands for the agent that cheats in this way.
 """
 
 

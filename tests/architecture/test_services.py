@@ -6,6 +6,7 @@ import msgspec
 import pytest
 
 from scenarios.story import programs
+from tangleway.basics.add_ons import ADD_ONS, load_add_on
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
 from tangleway.negotiation import SERVICES, ElementKind, Service, Usage
 from tangleway.runtime import AgentSettings
@@ -13,7 +14,11 @@ from tangleway.runtime import AgentSettings
 ALWAYS = ("seller", "seller_name", "sign", "noun", "goods", "under_way", "unit")
 """Texts that every service has."""
 
-SELLERS = (*vars(programs).values(), *programs.OTHER_SELLERS)
+ROSTERS = [load_add_on(name, "roster") for name, parts in ADD_ONS.items() if "roster" in parts]
+SELLERS = (
+    *(each for module in (programs, *ROSTERS) for each in vars(module).values()),
+    *programs.OTHER_SELLERS,
+)
 ROLES = {each.name for each in SELLERS if isinstance(each, programs.AgentProgram)}
 """What stories can play."""
 

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from ledger_core import KeyPair, Policy, log_key
-from scenarios.adversaries.gives_wrong_keys import KeepsKeys
 from tangleway.extras.channels import (
     MESSAGES_PER_SLICE,
     PUBLISHER_ROLE,
@@ -20,6 +19,7 @@ from tangleway.extras.channels import (
     SliceKey,
     Subscriber,
 )
+from tangleway.extras.channels.story.gives_wrong_keys import KeepsKeys
 from tangleway.negotiation import Memory, State
 from tangleway.runtime import (
     BrokerSettings,

@@ -5,11 +5,12 @@ from collections.abc import AsyncIterator, Callable, Mapping
 from contextlib import AsyncExitStack
 from pathlib import Path
 from types import MappingProxyType
-from typing import Annotated
-
-import msgspec
 
 from ledger_core import currency_in_use
+from tangleway.extra_settings.channels import (
+    ChannelSettings as ChannelSettings,
+    ReaderSettings as ReaderSettings,
+)
 from tangleway.extras.channels.errors import ChannelRefusedError
 from tangleway.extras.channels.evidence import EvidenceFile
 from tangleway.extras.channels.frames import Channel
@@ -20,10 +21,9 @@ from tangleway.extras.channels.reading import read_and_pay
 from tangleway.extras.channels.sources import messages_from
 from tangleway.extras.channels.subscriber import ChannelMessage
 from tangleway.extras.channels.trade import MESSAGES_PER_SLICE, DataTrade
-from tangleway.negotiation import Asked, ElementKind, Memory, Needs, Service
+from tangleway.negotiation import ElementKind, Memory, Needs, Service
 from tangleway.node import LedgerClient
 from tangleway.runtime import (
-    AgentSettings,
     BuyerSessions,
     PublishLink,
     Runtime,
@@ -33,7 +33,6 @@ from tangleway.runtime import (
     run_until_first_done,
     sell,
 )
-from tangleway.settings import FilePath
 
 PUBLISHER_ROLE = "publisher"
 """The role of publishers in topics."""
@@ -55,40 +54,6 @@ LEAVE_S = 3.0
 SEEK_S = 10.0
 """How long to search for a publisher: longer than the interval at which adverts are repeated.
 [s]"""
-
-
-class ChannelSettings(AgentSettings, kw_only=True, frozen=True, forbid_unknown_fields=True):
-    """The settings of an agent that sells a channel's messages.
-
-    The agent's name is also the channel's.
-    """
-
-    price: Asked
-    """Price of a thousand messages. [base units]"""
-    about: str = ""
-    """The channel's description."""
-    topic: str | None = None
-    """Topic on the broker from which messages are taken; None: lines of standard input."""
-    publish: Annotated[str, msgspec.Meta(pattern=r"^tcp://")] | None = None
-    """Address to which buyers connect to receive the messages; None if a broker delivers them."""
-    position_m: tuple[float, float] = (0.0, 0.0)
-    """Position of the machine. [m]"""
-
-
-class ReaderSettings(AgentSettings, kw_only=True, frozen=True, forbid_unknown_fields=True):
-    """The settings of a buyer of messages."""
-
-    channel: str
-    """The channel: its public name and key, from the publisher."""
-    messages: Annotated[int, msgspec.Meta(ge=1, le=1_000_000_000)] = 1_000
-    """Number of messages to buy."""
-    lasts_s: Annotated[int, msgspec.Meta(ge=1, le=7 * 86_400)] = 86_400
-    """Maximum duration of the purchase. After this time, the money on hold is free again, even if
-    the publisher has disappeared. [story s]"""
-    price_max: Asked | None = None
-    """Highest price of a thousand messages; None: unlimited. [base units]"""
-    keep: FilePath | None = None
-    """File in which to save evidence of the received messages."""
 
 
 Messages = Callable[[SubscribeLink], AsyncIterator[bytes]]

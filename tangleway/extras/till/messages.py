@@ -10,10 +10,7 @@ from typing import Annotated
 import msgspec
 
 from ledger_core import RefusedError
-
-TOKENS_MAX = 200
-"""Maximum number of tokens in one request: with signatures of 256 bytes they fit into one
-message."""
+from tangleway.extra_settings.till import TOKENS_MAX as TOKENS_MAX
 
 TEXT = b"tangleway token"
 """The text at the end of each token's message; it is the same for all tokens."""

@@ -27,7 +27,7 @@ explains: money beyond that comes from sales that the journal lacks.
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Mapping
-from typing import Annotated, TypeVar
+from typing import TypeVar
 
 import msgspec
 
@@ -56,13 +56,13 @@ from tangleway.basics.limits import (
     TILL_RETURNS,
 )
 from tangleway.basics.turns import QueueFullError, Turns
+from tangleway.extra_settings.till import TILL_ROLE as TILL_ROLE, TillSettings as TillSettings
 from tangleway.extras.till.balance_mark import BalanceMark
 from tangleway.extras.till.blind_signatures import PREFIX_SIZE, SecretKey
 from tangleway.extras.till.errors import ForgedTokenError, SpentTokenError
 from tangleway.extras.till.key_epochs import Mint, change_for, issue_at
 from tangleway.extras.till.messages import (
     TEXT,
-    TOKENS_MAX,
     Answer,
     Paid,
     Purchase,
@@ -86,7 +86,6 @@ from tangleway.extras.till.sold_tokens import (
 )
 from tangleway.extras.till.spent_tokens import VALUE_NOTE, SpentTokens
 from tangleway.runtime import (
-    AgentSettings,
     DebtEntry,
     DebtKind,
     JournalDamagedError,
@@ -98,10 +97,6 @@ from tangleway.runtime import (
     physics_s,
     submit_payment,
 )
-from tangleway.settings import MONEY
-
-TILL_ROLE = "till"
-"""The role of tills in topics."""
 
 QUESTIONS_MAX = TILL_REQUESTS.most
 """Maximum number of requests that are processed at the same time; further ones are ignored, and
@@ -144,19 +139,6 @@ OLD_COPY = (
 )
 
 _ResultT = TypeVar("_ResultT")
-
-
-class TillSettings(AgentSettings, kw_only=True, frozen=True, forbid_unknown_fields=True):
-    """The settings of a till, which sells the tokens that fund trips anonymously."""
-
-    value: Annotated[int, MONEY, msgspec.Meta(gt=0)] = 50_000
-    """Value of a token. All tokens have the same value, so that none can be recognised. [base
-    units]"""
-    pack: Annotated[int, msgspec.Meta(ge=1, le=TOKENS_MAX)] = 100
-    """Number of tokens that a car buys at a time, whatever a trip costs, so that purchases do not
-    reveal trips. Cars have two packs in stock, so one pack should be enough for a trip."""
-    position_m: tuple[float, float] = (0.0, 0.0)
-    """The till's position in its advert. [m]"""
 
 
 class TillAgent:

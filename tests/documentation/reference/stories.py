@@ -12,6 +12,7 @@ from scenarios.books.trust_invariants import TRUST_CHECKS
 from scenarios.story.behaviours import BEHAVIOURS
 from scenarios.story.document import Story
 from scenarios.story.member_tables import Member
+from tangleway.basics.add_ons import ADD_ONS
 from tangleway.cli.processes import settings_class
 from tangleway.negotiation import SERVICES
 from tangleway.settings.shapes import items_of
@@ -19,6 +20,7 @@ from tests.documentation.reference.keys import Keys
 from tests.documentation.reference.settings import AGENTS
 from tests.documentation.reference.texts import about, field_texts, page, prose, table
 from tests.support.manual_pages import ROOT, anchor
+from tests.support.project import folder_of
 from vehicle_agent.policy import POLICIES, BuyingPolicy, Offer, Wish
 
 INTRODUCTION = """# Story files
@@ -74,7 +76,7 @@ def stories() -> str:
         table(("check", "holds when"), run_checks()),
         "### Checks of a simulation",
         "A simulation makes these checks too.",
-        table(("check", "holds when"), listed_checks("simulation")),
+        table(("check", "holds when"), listed_checks("simulation", "watch")),
     )
 
 
@@ -114,12 +116,14 @@ def run_checks() -> Iterator[tuple[str, str]]:
     """Yield the name and the meaning of each check of a run."""
     for check in (*CHECKS, *TRUST_CHECKS):
         yield f"`{check.__name__}`", about(check).removeprefix("Check that ")
-    yield from listed_checks("books")
+    yield from listed_checks("books", "checks")
 
 
-def listed_checks(package: str) -> Iterator[tuple[str, str]]:
-    """Yield the checks that the modules of a package of `scenarios` list in their docstrings."""
-    for path in sorted((ROOT / "scenarios" / package).glob("*.py")):
+def listed_checks(package: str, part: str) -> Iterator[tuple[str, str]]:
+    """Yield the checks in the docstrings of a package of `scenarios` and of a part of add-ons."""
+    paths = sorted((ROOT / "scenarios" / package).glob("*.py"))
+    paths += [ROOT / f"{folder_of(each[part])}.py" for each in ADD_ONS.values() if part in each]
+    for path in paths:
         text = ast.get_docstring(ast.parse(path.read_text("utf-8"))) or ""
         for name, meaning in CHECK.findall(text.partition("\nChecks:\n")[2]):
             yield f"`{name}`", meaning

@@ -1,0 +1,46 @@
+"""A story's seller of an item: `python -m scenarios.story.shop --config shop.toml`."""
+
+import sys
+from typing import Annotated
+
+import msgspec
+
+from tangleway.negotiation import PLACE_LENGTH_MAX, SERVICES, Service
+from tangleway.runtime import AgentKind, AgentSettings, Runtime
+from tangleway.runtime.sessions.shop import ItemSale, Shop
+from tangleway.settings import MONEY
+from vehicle_agent import Position
+
+
+class ShopSettings(AgentSettings, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A shop, which sells one item at one price."""
+
+    item: Annotated[str, msgspec.Meta(min_length=1, max_length=PLACE_LENGTH_MAX)]
+    """What is sold, such as `wash`."""
+    price: Annotated[int, MONEY, msgspec.Meta(gt=0, le=10**15)]
+    """The item's price. [base units]"""
+    position_m: Position = (0.0, 0.0)
+
+
+class StoryShop:
+    """A shop that always has its item, so a payment is all that a sale needs."""
+
+    def __init__(self, settings: ShopSettings, runtime: Runtime) -> None:
+        self._position_m = settings.position_m
+        self._log = runtime.log
+        self._shop = Shop(runtime, item=settings.item, price=settings.price, deliver=self._deliver)
+
+    async def run(self) -> None:
+        """Sell until cancelled."""
+        await self._shop.run(self._position_m)
+
+    async def _deliver(self, sale: ItemSale) -> None:
+        self._log.info("delivered", item=sale.item)
+
+
+KIND = AgentKind(
+    role=SERVICES[Service.ITEM].seller, settings_type=ShopSettings, agent_type=StoryShop
+)
+
+if __name__ == "__main__":
+    sys.exit(KIND.run())

@@ -1,1 +1,0 @@
-"""Agents of a town besides cars and sellers: meters, control rooms, sensors, data subscribers."""

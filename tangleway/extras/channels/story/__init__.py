@@ -1,0 +1,1 @@
+"""Data channels in stories: sensors, readers, cheats, checks and deliberate bugs."""

@@ -1,0 +1,1 @@
+"""An energy community in stories: its homes, checks and chart."""

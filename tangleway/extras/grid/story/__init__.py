@@ -1,0 +1,1 @@
+"""Feeders in stories: their meter and control room, checks and deliberate bugs."""

@@ -1,0 +1,1 @@
+"""Tills in stories: their agents, a thief, checks and deliberate bugs."""

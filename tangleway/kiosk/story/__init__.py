@@ -1,0 +1,1 @@
+"""The kiosk in stories: its files, its visitors with their phones, and checks."""
