@@ -4,8 +4,9 @@ from pathlib import PurePath
 
 import pytest
 
+from tangleway.basics.add_ons import ADD_ONS
 from tests.architecture.ambient import ambient
-from tests.support.project import ROOT, sources
+from tests.support.project import ROOT, folder_of, sources
 
 SIMULATED = (
     "ledger_core",
@@ -17,6 +18,14 @@ SIMULATED = (
     "tangleway.lab.fakes",
 )
 """The packages that run alike live and simulated."""
+
+IN_AGENTS = [
+    ROOT / f"{folder_of(module)}.py"
+    for parts in ADD_ONS.values()
+    for part, module in parts.items()
+    if part in {"charger", "vehicle"}
+]
+"""The extras' modules that run inside these packages' agents."""
 
 ALLOWED = {
     "tangleway/runtime/clock.py": "the clock itself",
@@ -30,7 +39,7 @@ def test_time_and_chance_are_arguments() -> None:
     """No simulated package asks the machine for the time or for chance."""
     findings = [
         str(finding)
-        for path in sources(*SIMULATED)
+        for path in (*sources(*SIMULATED), *IN_AGENTS)
         for finding in ambient(path.relative_to(ROOT), path.read_text("utf-8"))
         if finding.path not in ALLOWED
     ]

@@ -15,6 +15,7 @@ ROOT = Path(__file__).resolve().parents[2]
 FOLDERS = (
     "*",
     "tangleway/*",
+    *(f"tangleway/extras/{name}" for name in ("till", "channels", "grid", "community")),
     "tangleway/node/client",
     "charger_agent/drivers",
     "parking_agent/drivers",

@@ -1,0 +1,67 @@
+"""The core works if no process can import the extras, the kiosk or the lab."""
+
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+
+from tests.support.processes.running_command import RUN_S
+
+BLOCK = """import sys
+sys.modules.update(dict.fromkeys(["tangleway.extras", "tangleway.kiosk", "tangleway.lab"]))
+"""
+
+SITE_TOOLS = {"site", "kiosk", "backup", "restore", "key", "doctor", "fake", "bench"}
+OF_EXTRAS = {"data", "community", "wallet till", "sessions replay"}
+
+LOAD_VERBS = """
+from typer.main import get_command
+from tangleway.cli.command import app
+
+def load(group, path):
+    for name, verb in getattr(group, "commands", {}).items():
+        try:
+            load(verb, [*path, name])
+        except ModuleNotFoundError:
+            print(*path, name)
+
+load(get_command(app), [])
+"""
+
+
+@pytest.fixture
+def python(tmp_path):
+    """Return a function that runs Python; its children inherit the block."""
+    (tmp_path / "sitecustomize.py").write_text(BLOCK)
+
+    def run(*arguments):
+        done = subprocess.run(
+            [sys.executable, *arguments],
+            cwd=tmp_path,
+            env=os.environ | {"PYTHONPATH": str(tmp_path)},
+            capture_output=True,
+            text=True,
+            timeout=RUN_S,
+            check=False,
+        )
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    return run
+
+
+def test_the_demo_sells_each_service(python):
+    result = json.loads(python("-m", "tangleway", "demo", "--headless", "--json", "--data", "run"))
+    assert {row["service"] for row in result["sessions"]} == {"charge", "park", "toll"}
+    assert all(finding["ok"] for finding in result["invariants"])
+
+
+def test_the_simulated_demo_passes(python):
+    assert json.loads(python("-m", "tangleway", "simulate", "demo", "--json"))["ok"]
+
+
+def test_only_the_commands_of_add_ons_are_missing(python):
+    missing = python("-c", LOAD_VERBS).splitlines()
+    assert {verb for verb in missing if verb.split()[0] not in SITE_TOOLS} == OF_EXTRAS

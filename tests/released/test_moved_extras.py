@@ -1,0 +1,40 @@
+"""The extras are still found where releases had them."""
+
+import subprocess
+import sys
+from importlib import import_module
+
+import pytest
+
+MOVED = {
+    "tangleway.till": "tangleway.extras.till",
+    "tangleway.till.purse": "tangleway.extras.till.purse",
+    "tangleway.channels.readers": "tangleway.extras.channels.readers",
+    "tangleway.community.bills": "tangleway.extras.community.bills",
+    "tangleway.grid.charging_plan": "vehicle_agent.charging_plan",
+    "scenarios.replay.ways": "tangleway.extras.replay.ways",
+    "charger_agent.operator_record": "tangleway.extras.channels.operator_record",
+    "charger_agent.sun": "tangleway.extras.community.sun",
+    "vehicle_agent.bay_data": "tangleway.extras.channels.bay_data",
+}
+
+
+@pytest.mark.parametrize(("old", "new"), MOVED.items())
+def test_both_paths_name_one_module(old, new):
+    """A second copy would have other classes, so `except` and `isinstance` would miss."""
+    module = import_module(old)
+    assert module is import_module(new)
+    assert module.__spec__.name == new
+
+
+def test_a_module_that_never_existed_is_not_found():
+    with pytest.raises(ModuleNotFoundError, match=r"tangleway\.till\.drawer"):
+        import_module("tangleway.till.drawer")
+
+
+@pytest.mark.parametrize(
+    ("module", "role"), [("tangleway.till", "till"), ("tangleway.grid", "feeder")]
+)
+def test_programs_start_by_their_old_names(module, role):
+    command = [sys.executable, "-W", "error", "-m", module, "--help"]
+    assert f"Run a {role}" in subprocess.check_output(command, text=True)
