@@ -45,6 +45,7 @@ ADD_ONS: Mapping[str, Mapping[str, str]] = {
     },
     "replay": {
         "commands": "tangleway.extras.replay.commands",
+        "old_names": "tangleway.extras.old_names",
     },
     "kiosk": {
         "members": "tangleway.kiosk.members.charge_table",
@@ -59,6 +60,7 @@ ADD_ONS: Mapping[str, Mapping[str, str]] = {
 - `charger` has `join_site`, which returns a task that runs beside a site's sales;
 - `vehicle` has what a car uses on its trips;
 - `members` finds the member behind a sale, for exports;
+- `old_names` keeps a released import path inside the core;
 - `feeder` has the class that `FeederSettings.new_feeder` creates.
 
 The parts for stories are in its folder `story`:

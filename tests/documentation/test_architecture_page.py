@@ -1,15 +1,40 @@
-"""The tour through a charge names code that exists."""
+"""The architecture page names code that exists, with its real size."""
 
 import re
 
-from tests.support.project import ROOT
+import pytest
+
+from tests.support.project import ROOT, sources
+
+PAGE = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
 
 
 def test_each_step_of_the_tour_names_what_its_file_has():
-    page = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
-    steps = re.findall(r"^\d+\. (.+(?:\n +.+)*)", page, re.MULTILINE)
+    steps = re.findall(r"^\d+\. (.+(?:\n +.+)*)", PAGE, re.MULTILINE)
     assert len(steps) == 10
     for step in steps:
         file, *names = re.findall(r"`([\w./]+)`", step)
         words = set(re.findall(r"\w+", (ROOT / file).read_text("utf-8")))
         assert {part for name in names for part in name.split(".")} <= words, file
+
+
+def test_the_places_for_new_code_exist():
+    assert [
+        path for path in re.findall(r"`(\w+/[\w./]+)`", PAGE) if not (ROOT / path).exists()
+    ] == []
+    for name, file in re.findall(r"`(\w+)`\sin\s`([\w/]+\.py)`", PAGE):
+        assert name in (ROOT / file).read_text("utf-8"), file
+
+
+def test_the_parts_have_their_stated_sizes():
+    rows = re.findall(r"\| ([^|]+) \| ([\d,]+) \|$", PAGE, re.MULTILINE)
+    stated = {cell: int(lines.replace(",", "")) for cell, lines in rows}
+    cells = {folder: cell for cell in stated for folder in re.findall(r"`(.+?)`", cell)}
+    # A folder comes after its parent, and so takes its files from the parent's row.
+    homes = {file: cells[folder] for folder in sorted(cells) for file in sources(folder)}
+
+    counted = dict.fromkeys(stated, 0)
+    for file, cell in homes.items():
+        counted[cell] += file.read_bytes().count(b"\n")
+    assert stated
+    assert stated == pytest.approx(counted, rel=0.1)

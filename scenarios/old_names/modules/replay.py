@@ -1,5 +1,5 @@
 """The old name of `tangleway.extras.replay`."""
 
-from tangleway.extras.old_names import redirect
+from tangleway.basics.add_ons import load_add_on
 
-redirect(__name__)
+load_add_on("replay", "old_names").redirect(__name__)
