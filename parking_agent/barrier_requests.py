@@ -14,7 +14,7 @@ from tangleway.negotiation import (
     UNKNOWN_STAY,
     Cfp,
     Deferral,
-    Memory,
+    DialogueState,
     Opening,
     Refusal,
     Service,
@@ -27,7 +27,7 @@ class BarrierRequests(ParkingOffers):
 
     defers_payment = True
 
-    def serve_at_barrier(self, memory: Memory, call: Cfp) -> Opening | None:
+    def serve_at_barrier(self, memory: DialogueState, call: Cfp) -> Opening | None:
         """Open a barrier for a car that need not pay; None if the request is for an offer."""
         if call.service is not Service.PARK:
             return None
@@ -37,7 +37,7 @@ class BarrierRequests(ParkingOffers):
             return self._open_exit_again(memory, call) or self._let_out_if_paid(memory, call)
         return self._await_promising_car(memory, call)
 
-    def _let_out_if_paid(self, memory: Memory, call: Cfp) -> Opening | None:
+    def _let_out_if_paid(self, memory: DialogueState, call: Cfp) -> Opening | None:
         parked = self._identify_car(memory, call)
         if not isinstance(parked, ParkedCar):
             return None
@@ -71,10 +71,10 @@ class BarrierRequests(ParkingOffers):
             parked.seen_inside_us = self._now_us()
             await self._save_all([parked])
 
-        self._start_errand(open_and_save())
+        self._start_task(open_and_save())
         return Opening.ENTRY
 
-    def _open_exit_again(self, memory: Memory, call: Cfp) -> Opening | None:
+    def _open_exit_again(self, memory: DialogueState, call: Cfp) -> Opening | None:
         """Open the exit for a driver whose stay has ended, but who was too slow."""
         says_more = call.has_no_ticket or call.needs.has_left or call.needs.is_inside
         if call.stay is None or says_more or self._find_recorded_car(memory.partner, call.stay):
@@ -115,7 +115,7 @@ class BarrierRequests(ParkingOffers):
             self._way_out.let_out_soon(parked)
         return Deferral()
 
-    def _await_promising_car(self, memory: Memory, call: Cfp) -> Opening | None:
+    def _await_promising_car(self, memory: DialogueState, call: Cfp) -> Opening | None:
         """Answer that a promise can still open the exit, and keep that true for a kiosk's car.
 
         With an offer, a kiosk would sell the way out twice, or take the car for gone.

@@ -8,7 +8,7 @@ import math
 from dataclasses import dataclass, field
 
 from parking_agent.stays import ParkedCar
-from tangleway.negotiation import Memory, Reading, Usage
+from tangleway.negotiation import DialogueState, Reading, Usage
 from tangleway.runtime import PlaceState, ServicePlace, ServiceTime
 
 
@@ -75,7 +75,7 @@ class ParkingVisit:
 
     parked: ParkedCar
     """The car."""
-    memory: Memory | None
+    memory: DialogueState | None
     """The dialogue."""
     stay: Stay
     """Counts the time of this part only; `parked.stay` is the id of the whole stay."""

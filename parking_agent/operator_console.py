@@ -40,7 +40,7 @@ from parking_agent.settings import ENTRY, EXIT, ParkingSettings, TollSettings
 from parking_agent.staff_list import ToCheck
 from parking_agent.stays import ParkedCar
 from parking_agent.trade import ParkingTrade
-from tangleway.negotiation import Cause, CodedReason, Memory
+from tangleway.negotiation import Cause, CodedReason, DialogueState
 from tangleway.runtime import (
     Clock,
     EndpointError,
@@ -443,7 +443,7 @@ class OperatorConsole:
 
 def _payment_of(entry: Entry) -> dict[str, object]:
     """Return a session's payment, ready for JSON."""
-    memory = Memory.decode(entry.snapshot)
+    memory = DialogueState.decode(entry.snapshot)
     return {
         "session": entry.dialogue,
         "place": memory.terms.place if memory.terms else "",

@@ -38,7 +38,7 @@ from tangleway.negotiation import (
     Cause,
     Cfp,
     CodedReason,
-    Memory,
+    DialogueState,
     Reading,
     State,
     StopReason,
@@ -73,7 +73,7 @@ class ParkingTrade(BarrierRequests):
         entry = None if journal is None else await journal.session(parked.billed_in.hex())
         if entry is None or not entry.ended:
             return
-        memory = Memory.decode(entry.snapshot)
+        memory = DialogueState.decode(entry.snapshot)
         assert memory.terms is not None, "its bill had begun"
         self._memories[memory.dialogue] = memory
         self._visits[memory.dialogue] = self._resume_visit(parked, memory, memory.terms)
@@ -85,7 +85,7 @@ class ParkingTrade(BarrierRequests):
         parked = self._stays.find(dialogue)
         return parked is not None and bool(not parked.is_out or parked.promised or parked.billed_in)
 
-    def restore(self, memory: Memory) -> None:
+    def restore(self, memory: DialogueState) -> None:
         """Keep the bay of a dialogue that a restart has interrupted.
 
         A car that was inside still counts as inside.
@@ -120,7 +120,7 @@ class ParkingTrade(BarrierRequests):
                 self._assign_bays()
                 self.inside.enter(terms.buyer, parked.stay)
 
-    def _restore_payment(self, memory: Memory, terms: Terms) -> None:
+    def _restore_payment(self, memory: DialogueState, terms: Terms) -> None:
         """Continue the payment of a car that has left after promising to pay."""
         stay = None if memory.call is None else memory.call.stay
         begun = self._stays.of_dialogue(memory.dialogue)
@@ -130,7 +130,9 @@ class ParkingTrade(BarrierRequests):
             if memory.first is not None:
                 self._visits[memory.dialogue] = self._resume_visit(parked, memory, terms)
 
-    def _find_or_create_continued_car(self, memory: Memory, terms: Terms) -> ParkedCar | None:
+    def _find_or_create_continued_car(
+        self, memory: DialogueState, terms: Terms
+    ) -> ParkedCar | None:
         """Return the parked car whose stay a new agreement continues; None for a new stay.
 
         An agreement that continues a stay does not open the entry or use another bay.
@@ -147,12 +149,12 @@ class ParkingTrade(BarrierRequests):
             parked = next(same_bay, None)
         return parked if parked is not None and parked.is_in and not parked.has_left else None
 
-    def _car_named_in_call(self, memory: Memory) -> ParkedCar | None:
+    def _car_named_in_call(self, memory: DialogueState) -> ParkedCar | None:
         """Return the car of the earlier stay that the buyer's call for offers names, if any."""
         stay = memory.call.stay if memory.call is not None else None
         return None if stay is None else self._stays.find(stay)
 
-    def _parked_from_memory(self, memory: Memory, terms: Terms) -> ParkedCar:
+    def _parked_from_memory(self, memory: DialogueState, terms: Terms) -> ParkedCar:
         """Create the record of a car that entered before agents saved stays in their journals."""
         assert memory.first is not None, "its stay had begun"
         since_us = memory.first.at_us
@@ -168,7 +170,7 @@ class ParkingTrade(BarrierRequests):
             is_in=True,
         )
 
-    def _resume_visit(self, parked: ParkedCar, memory: Memory, terms: Terms) -> ParkingVisit:
+    def _resume_visit(self, parked: ParkedCar, memory: DialogueState, terms: Terms) -> ParkingVisit:
         """Continue to count a stay that a restart of the agent has interrupted.
 
         The car was there while the agent was offline. This time is billed if it was booked. It does
@@ -193,7 +195,7 @@ class ParkingTrade(BarrierRequests):
             parked=parked, memory=memory, stay=stay, is_opened=memory.first is not None
         )
 
-    async def arrived(self, memory: Memory) -> None:
+    async def arrived(self, memory: DialogueState) -> None:
         """Check that the car is at the entry, unless it is already inside.
 
         Raises:
@@ -455,7 +457,7 @@ class ParkingTrade(BarrierRequests):
             return visit.stay.opening(at_us=now_us)
         return visit.stay.reading(at_s=visit.time.at_s(at_s), at_us=now_us)
 
-    async def let_go(self, memory: Memory) -> None:
+    async def let_go(self, memory: DialogueState) -> None:
         """While the ledger is offline, open the exit for a car that has signed for its whole bill.
 
         Raises:
@@ -497,7 +499,7 @@ class ParkingTrade(BarrierRequests):
             await self._let_out_or_keep(visit.parked, terms, memory=memory, state=state)
 
     async def _let_out_or_keep(
-        self, parked: ParkedCar, terms: Terms, *, memory: Memory | None, state: State
+        self, parked: ParkedCar, terms: Terms, *, memory: DialogueState | None, state: State
     ) -> None:
         """Decide whether a car may leave, now that one of its dialogues has ended."""
         stays_inside = state not in ENDS or not _is_leaving(memory)
@@ -550,7 +552,7 @@ class ParkingTrade(BarrierRequests):
             self._log.warning(complaint, dialogue=dialogue.hex()[:8])
 
 
-def _is_leaving(memory: Memory | None) -> bool:
+def _is_leaving(memory: DialogueState | None) -> bool:
     """Return whether a car wants to leave.
 
     This is assumed if its dialogue has broken off before the final bill, and the car has not said
@@ -559,7 +561,7 @@ def _is_leaving(memory: Memory | None) -> bool:
     return memory is None or memory.wants_out or (memory.leaves is None and not memory.final)
 
 
-def _owes(memory: Memory | None, state: State) -> bool:
+def _owes(memory: DialogueState | None, state: State) -> bool:
     """Return whether a car owes money after a dialogue, because less than the bill was paid.
 
     If the car park has not collected reserved money in time, this is its own fault, see

@@ -12,9 +12,9 @@ from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.buying import BOOKING_MAX_S
 from tangleway.negotiation import (
     DEARER_MAX,
+    DialogueState,
     ElementKind,
     Instant,
-    Memory,
     Needs,
     Service,
     Terms,
@@ -72,7 +72,7 @@ def expected_cost(terms: Terms, usage: Usage) -> int:
     return max(cost, min(terms.tariff.cost(late), terms.limits.amount_max))
 
 
-def is_dearer_than_offered(memory: Memory, *, charge_s: int = 0) -> bool:
+def is_dearer_than_offered(memory: DialogueState, *, charge_s: int = 0) -> bool:
     """Return whether a charge costs much more than the offer promised.
 
     A charger with a price for time earns more if it delivers less power than promised.
@@ -90,7 +90,7 @@ def is_dearer_than_offered(memory: Memory, *, charge_s: int = 0) -> bool:
     return memory.bill.total > DEARER_MAX * fair + start_max(terms, needed) + fee
 
 
-def next_demand_w(battery: Battery, charge: Memory, *, speed: float) -> int:
+def next_demand_w(battery: Battery, charge: DialogueState, *, speed: float) -> int:
     """Return the mean power that a battery takes until the next voucher. [W]
 
     Only vouchers tell a site of a new demand. With the mean, a battery that takes less and less
@@ -117,7 +117,7 @@ def next_demand_w(battery: Battery, charge: Memory, *, speed: float) -> int:
     return mean_w
 
 
-def stay_cost_max(stay: Memory, now: Instant, *, left_s: float, speed: float) -> int | None:
+def stay_cost_max(stay: DialogueState, now: Instant, *, left_s: float, speed: float) -> int | None:
     """Return the highest total price that a car pays to stay in a car park and leave. [base units]
 
     Prices may have risen since the car came. So it pays up to twice what the same time would cost

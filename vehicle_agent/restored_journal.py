@@ -3,7 +3,7 @@
 import contextlib
 
 from ledger_core import UnavailableError
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import Runtime, search_holds_again
 from vehicle_agent.errors import OldJournalError
 
@@ -48,5 +48,7 @@ async def check_journal(runtime: Runtime, *, again: bool, may_wait: bool) -> Non
 
 async def _has_unfinished_payment(runtime: Runtime) -> bool:
     """Return whether a seller may still wait for a voucher, although the car has driven on."""
-    memories = [Memory.decode(entry.snapshot) for entry in await runtime.journal.open_dialogues()]
+    memories = [
+        DialogueState.decode(entry.snapshot) for entry in await runtime.journal.open_dialogues()
+    ]
     return any(memory.voucher and not memory.awaits_ledger for memory in memories)

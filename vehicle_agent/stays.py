@@ -29,12 +29,12 @@ from tangleway.buying import (
     VisitRecord,
     ending_of,
 )
-from tangleway.negotiation import PAID_LATER, Instant, Memory, Needs, Service, Tariff, Terms
+from tangleway.negotiation import PAID_LATER, DialogueState, Instant, Needs, Service, Tariff, Terms
 from tangleway.runtime import (
     Advert,
+    BuyerSession,
     BuyerSessions,
     Clock,
-    Deal,
     DebtEntry,
     DebtKind,
     Runtime,
@@ -123,7 +123,9 @@ class ParkingStays:
         """Return how much of a stay one agreement can book. [story s]"""
         return min(duration_s, BOOKING_MAX_S * self._clock.speed)
 
-    async def park(self, visit: Visit, deal: Deal, *, left_s: float, overstay_s: float = 0) -> None:
+    async def park(
+        self, visit: Visit, deal: BuyerSession, *, left_s: float, overstay_s: float = 0
+    ) -> None:
         """Stay as long as wanted and ask to leave, unless the agreement ends earlier.
 
         Args:
@@ -196,7 +198,7 @@ class ParkingStays:
         left_s = (until_s - self._clock.story_s()) / self._clock.speed
         await self._clock.sleep(min(pause_s, left_s if left_s > 0 else ASK_AGAIN_S))
 
-    async def pay_promises(self, resumed: Collection[Deal]) -> None:
+    async def pay_promises(self, resumed: Collection[BuyerSession]) -> None:
         """Make the payments that the car has promised for earlier stays; skip those that fail.
 
         Args:
@@ -248,7 +250,7 @@ class ParkingStays:
             await self._use_agreement(promise, deal, left_s=0)
         return ending is Ending.EXIT_IS_FREE
 
-    async def _use_agreement(self, visit: Visit, deal: Deal, *, left_s: float) -> None:
+    async def _use_agreement(self, visit: Visit, deal: BuyerSession, *, left_s: float) -> None:
         """Start an agreement that was made from inside, and wait for its end."""
         self._expenses.add(deal)
         await visit.add(deal)
@@ -277,13 +279,13 @@ class ParkingStays:
             return budget
 
         now = Instant(self._clock.now_us(), self._clock.story_s())
-        first = Memory.decode(entry.snapshot)
+        first = DialogueState.decode(entry.snapshot)
         cost_max = stay_cost_max(first, now, left_s=left_s, speed=self._clock.speed)
         return budget if cost_max is None else min(budget, cost_max)
 
     async def _agree(
         self, stay: CarParkStay, *, left_s: float, budget: int, place: str = ""
-    ) -> Deal:
+    ) -> BuyerSession:
         """Return a dialogue in which the time is agreed, or which has ended with `EXIT_OPENS`.
 
         Args:
@@ -332,7 +334,7 @@ class ParkingStays:
 
     async def _ask_for_offer(
         self, stay: CarParkStay, *, left_s: float, is_old: bool, place: str
-    ) -> Deal | None:
+    ) -> BuyerSession | None:
         """Ask the car park for an offer for the remaining time, or only for the exit.
 
         Args:
@@ -369,7 +371,7 @@ class ParkingStays:
         )
         return next(iter(adverts), None)
 
-    async def _accept(self, deal: Deal, terms: Terms | None, budget: int) -> bool:
+    async def _accept(self, deal: BuyerSession, terms: Terms | None, budget: int) -> bool:
         """Accept an offer within the budget; if the hold would be too large, ask for less."""
         if terms is not None and terms.limits.amount_max > budget > 0:
             tariff = terms.tariff
@@ -383,7 +385,7 @@ class ParkingStays:
         return await deal.accept()
 
 
-async def wait_for_end(deal: Deal, clock: Clock, *, from_inside: bool = False) -> None:
+async def wait_for_end(deal: BuyerSession, clock: Clock, *, from_inside: bool = False) -> None:
     """Wait for the end of a dialogue, for a limited time; a car in a car park waits longer.
 
     Args:

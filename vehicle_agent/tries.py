@@ -12,8 +12,8 @@ from msgspec import structs
 
 from tangleway.basics.limits import FAILED_TRIES, FREE_TRIES, LARGE_HOLDS, OPEN_TRIALS
 from tangleway.buying import Ending, Visit
-from tangleway.negotiation import SERVICES, Memory, Service, StopReason
-from tangleway.runtime import Deal, Runtime
+from tangleway.negotiation import SERVICES, DialogueState, Service, StopReason
+from tangleway.runtime import BuyerSession, Runtime
 from vehicle_agent.bargaining import Bargain, Bargaining, PurchaseRequest
 from vehicle_agent.budget import Expenses
 from vehicle_agent.car import Car
@@ -162,7 +162,9 @@ class ChargeTries:
             return left_wh >= REST_WH_MIN
         return not is_enough(wanted_wh, left_wh)
 
-    async def agree(self, new_request: Callable[[], Awaitable[PurchaseRequest]]) -> Deal | None:
+    async def agree(
+        self, new_request: Callable[[], Awaitable[PurchaseRequest]]
+    ) -> BuyerSession | None:
         """Agree on the missing energy, and add that to the visit; None if no try is left."""
         search, tried, bargain = self._search, sellers_of(self._visit), None
         if self._used < SELLERS_MAX and len(tried) < SELLERS_MAX + FREE_TRIES_MAX:
@@ -178,7 +180,7 @@ class ChargeTries:
         await self._visit.add(bargain.deal)  # From now on, a deposit may be due.
         return bargain.deal
 
-    async def count(self, deal: Deal) -> None:
+    async def count(self, deal: BuyerSession) -> None:
         """Count the tries that an ended agreement has used."""
         if not deal.memory.bill.usage.energy_wh and await is_node_offline(self._runtime):
             self._excused.add(deal.memory.dialogue)
@@ -186,7 +188,7 @@ class ChargeTries:
             self._used += _tries_used(self._visit, deal, self._excused)
 
 
-def was_only_slow(charge: Memory) -> bool:
+def was_only_slow(charge: DialogueState) -> bool:
     """Return whether a charge has worked, but outlasted its agreed time, as at a busy site."""
     used, terms = charge.bill.usage, charge.terms
     if terms is None or charge.stopped is not StopReason.TIME:
@@ -201,7 +203,7 @@ def sellers_of(visit: Visit) -> frozenset[bytes]:
     return NO_SELLERS.union(memory.partner for memory in visit.agreements)
 
 
-def _tries_used(visit: Visit, deal: Deal, excused: set[bytes]) -> int:
+def _tries_used(visit: Visit, deal: BuyerSession, excused: set[bytes]) -> int:
     """Return how many of `SELLERS_MAX` tries a charge that has ended uses up.
 
     Args:

@@ -22,7 +22,7 @@ from charger_agent.site import PHASES
 from charger_agent.visit import FLOWS_W, CarIdentity, ChargingVisit
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 from tangleway.capacity import QUARTER_S, QUARTERS_A_DAY, QuarterClock
-from tangleway.negotiation import Cfp, Memory, Needs
+from tangleway.negotiation import Cfp, DialogueState, Needs
 from tangleway.runtime import Clock
 
 PLAN_EVERY_S = 300.0
@@ -147,7 +147,7 @@ class Planner:
         call: Cfp | None,
         *,
         demand_w: int,
-        restored: Memory | None = None,
+        restored: DialogueState | None = None,
     ) -> None:
         """Plan a sale before its first power, or after a restart with its `restored` state."""
         if call is None or visit.terms.dialogue in self._cars:

@@ -24,7 +24,7 @@ from charger_agent.drivers import (
     signed_meter_of,
 )
 from charger_agent.sale.readings import answer_or_none
-from tangleway.negotiation import Memory, SignedValue, StopReason
+from tangleway.negotiation import DialogueState, SignedValue, StopReason
 from tangleway.runtime import DEVICE_ERRORS, DeviceCallQueue, DevicePorts
 
 
@@ -104,7 +104,7 @@ async def signed_values(
     return ()
 
 
-async def show_cost(display: CostDisplay, memory: Memory, log: FilteringBoundLogger) -> None:
+async def show_cost(display: CostDisplay, memory: DialogueState, log: FilteringBoundLogger) -> None:
     """Show what a dialogue costs up to now: the part of the bill that both sides have signed."""
     bill = memory.agreed_bill
     chunks = tuple(

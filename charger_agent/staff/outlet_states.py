@@ -4,7 +4,7 @@ from charger_agent.site import Outlet
 from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.running_site import RunningSite
 from tangleway.basics.staff_link import KioskPurchase
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.negotiation.exposure import running_cost
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime import PlaceState
@@ -28,7 +28,7 @@ def outlet_views(site: RunningSite) -> list[OutletView]:
     ]
 
 
-def payer_of(site: RunningSite, sale: Memory) -> str:
+def payer_of(site: RunningSite, sale: DialogueState) -> str:
     """Return who pays for a sale."""
     if (purchase := site.kiosk.purchase_of(sale.dialogue)) is not None:
         return purchase.who
@@ -68,7 +68,7 @@ def _view(
     )
 
 
-def cost_so_far(sale: Memory) -> int:
+def cost_so_far(sale: DialogueState) -> int:
     """Return what a running sale costs by its latest reading, without an advance. [base units]"""
     if sale.terms is None or sale.first is None or sale.latest is None:
         return 0
@@ -77,7 +77,7 @@ def cost_so_far(sale: Memory) -> int:
     return running_cost(sale.terms, sale.bill, unbilled=sale.latest.since(sale.first))
 
 
-def delivered_wh(sale: Memory) -> int:
+def delivered_wh(sale: DialogueState) -> int:
     """Return the energy that a sale has delivered, up to its latest reading. [Wh]"""
     if sale.first is None or sale.latest is None or sale.final:
         return sale.bill.usage.energy_wh
@@ -126,7 +126,7 @@ def _why_no_share(site: RunningSite, name: str) -> str:
 
 
 def _sold_state(
-    site: RunningSite, outlet: Outlet, sale: Memory, *, power_w: int
+    site: RunningSite, outlet: Outlet, sale: DialogueState, *, power_w: int
 ) -> tuple[OutletCondition, str]:
     """Return the state of an outlet with a sale, and why its car gets no power."""
     if outlet.state is PlaceState.RESERVED:

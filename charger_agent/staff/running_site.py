@@ -12,7 +12,7 @@ from charger_agent.staff.machine_watch import MachineWatch
 from charger_agent.staff.notifier import Notifier
 from charger_agent.staff.station_controls import stations_of
 from ledger_core import InputError, UnavailableError
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import EarlyPorts, Runtime, SellerSessions, SqlJournal
 
 NAMES_LISTED_MAX = 12
@@ -50,16 +50,16 @@ class RunningSite:
         return self.sessions is None or self.kiosk.is_awaited or not are_checked
 
     @property
-    def sales(self) -> Iterator[Memory]:
+    def sales(self) -> Iterator[DialogueState]:
         """The sales that have not ended."""
         return (each.memory for each in (self.sessions.running.values() if self.sessions else ()))
 
-    def sale_at(self, outlet: Outlet) -> Memory | None:
+    def sale_at(self, outlet: Outlet) -> DialogueState | None:
         """Return the sale that uses or has reserved an outlet."""
         sale = self.sessions.running.get(outlet.dialogue) if self.sessions else None
         return None if sale is None else sale.memory
 
-    def is_kiosks(self, sale: Memory) -> bool:
+    def is_kiosks(self, sale: DialogueState) -> bool:
         """Return whether a sale is for a purchase that the kiosk reports."""
         if account := self.kiosk.report.account:
             return sale.partner.hex() == account

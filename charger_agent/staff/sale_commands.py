@@ -13,7 +13,7 @@ from charger_agent.staff.running_site import RunningSite
 from charger_agent.staff.wording import kwh_text
 from ledger_core import RefusedError, TanglewayError, UnavailableError, format_sum
 from tangleway.basics.staff_link import KioskPurchase, StartFreeCharge, StopPurchases
-from tangleway.negotiation import Memory, unearned
+from tangleway.negotiation import DialogueState, unearned
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime import DriverRefusedError, PlaceState
 
@@ -76,7 +76,7 @@ async def _stop_unpaid(site: RunningSite, name: str) -> bool:
         ) from error
 
 
-def _stopped_reply(site: RunningSite, name: str, sale: Memory) -> SiteReply:
+def _stopped_reply(site: RunningSite, name: str, sale: DialogueState) -> SiteReply:
     energy_wh, receipt = delivered_wh(sale), sale.dialogue.hex()[:RECEIPT_NUMBER_DIGITS]
     cost = sale.paid - unearned(sale) if sale.ended else cost_so_far(sale)
     text = f"outlet {name}: stopped after {kwh_text(energy_wh)} kWh, {format_sum(cost)}"

@@ -122,7 +122,7 @@ class FakeSerialCharger:
         return "C" if self.outlet.power_w else "B"
 
 
-async def _live(charger: FakeSerialCharger) -> None:
+async def _run(charger: FakeSerialCharger) -> None:
     """Answer the driver, and carry out the commands that are typed."""
     charger.start()
     while line := await asyncio.to_thread(sys.stdin.readline):
@@ -142,7 +142,7 @@ def main() -> None:
         link.symlink_to(charger.port)
     sys.stdout.write(f"serial charger, {RATED_W} W, at {link or charger.port}\n")
     sys.stdout.flush()
-    asyncio.run(_live(charger))
+    asyncio.run(_run(charger))
 
 
 if __name__ == "__main__":

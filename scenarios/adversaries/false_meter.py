@@ -40,7 +40,7 @@ class FalseMeter(ChargerAgent):
         self._first_chunks: dict[bytes, Chunk] = {}
         self._owed: dict[bytes, int] = {}
         self._cashing: set[asyncio.Task[None]] = set()
-        super().__init__(settings, tampered(runtime, self._falsify, hear=self._cash_overpayment))
+        super().__init__(settings, tampered(runtime, self._falsify, receive=self._cash_overpayment))
 
     async def run(self) -> None:
         """Sell until cancelled."""

@@ -102,14 +102,14 @@ class ProtocolFuzzer:
         link = self._runtime.discovery._link  # noqa: SLF001 (a stranger takes what is there)
         for role in ROLES:
             for kind in TopicKind:
-                link.listen(subscription(self._settings.network, kind, role=role), self._hear)
+                link.listen(subscription(self._settings.network, kind, role=role), self._receive)
         async with contextlib.AsyncExitStack() as stack:
             await self._connect(stack)
             while clock.now_us() < until_us:
                 await self._chance.choice(ACTS)(self)
                 await clock.sleep(1 / self._settings.rate_hz)
 
-    def _hear(self, topic: str, payload: bytes) -> None:
+    def _receive(self, topic: str, payload: bytes) -> None:
         """Keep a message from the broker."""
         if len(self._broker_messages) < HEARD_MAX:
             self._broker_messages.append((topic, payload))
@@ -176,7 +176,7 @@ class ProtocolFuzzer:
         message = self._chance.choice((payload, self._damage(payload), self._chance.randbytes(300)))
         to = self._chance.choice((topic, other))
         if message:  # An empty one would only hide an agent until it publishes its state again.
-            self._runtime.discovery._link.tell(to, message)  # noqa: SLF001
+            self._runtime.discovery._link.publish(to, message)  # noqa: SLF001
 
     async def pretend(self) -> None:
         """Publish a false advert with another agent's name, signed with the attacker's key."""
@@ -199,7 +199,7 @@ class ProtocolFuzzer:
             "key": own,
             "signature": self._key_pair.sign(advert).hex(),
         }
-        self._runtime.discovery._link.tell(topic, msgspec.json.encode(signed))  # noqa: SLF001
+        self._runtime.discovery._link.publish(topic, msgspec.json.encode(signed))  # noqa: SLF001
 
     async def submit(self) -> None:
         """Submit changed, old or empty records."""

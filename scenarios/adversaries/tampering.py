@@ -27,15 +27,15 @@ def ignore(_: Envelope) -> None:
     """Ignore received messages."""
 
 
-def tampered(runtime: Runtime, say: Tamper, *, hear: Watch = ignore) -> Runtime:
+def tampered(runtime: Runtime, say: Tamper, *, receive: Watch = ignore) -> Runtime:
     """Return an agent's runtime with a transport that changes outgoing messages.
 
     Args:
         runtime: The agent's connections, journal and clock.
         say: Changes each outgoing message.
-        hear: Is called with each received message.
+        receive: Is called with each received message.
     """
-    transport = TamperingTransport(runtime.transport, runtime.key_pair, say=say, hear=hear)
+    transport = TamperingTransport(runtime.transport, runtime.key_pair, say=say, receive=receive)
     return dataclasses.replace(runtime, transport=transport)
 
 
@@ -56,10 +56,10 @@ def with_wallet(
 class _FrameTamperer:
     """Changes an agent's outgoing messages, and observes its incoming messages."""
 
-    def __init__(self, key_pair: KeyPair, say: Tamper, hear: Watch) -> None:
+    def __init__(self, key_pair: KeyPair, say: Tamper, receive: Watch) -> None:
         self._key_pair = key_pair
         self._say = say
-        self._hear = hear
+        self._receive = receive
 
     def tamper_with(self, frame: bytes) -> bytes:
         """Return the frame to send instead of the original frame."""
@@ -74,7 +74,7 @@ class _FrameTamperer:
     def observe(self, frame: bytes) -> bytes:
         """Observe a received frame, and return it unchanged."""
         try:
-            self._hear(unseal(detach_ticket(frame)[0]))
+            self._receive(unseal(detach_ticket(frame)[0]))
         except FrameError:
             return frame
         return frame
@@ -150,14 +150,14 @@ class TamperingTransport:
         transport: The real transport.
         key_pair: The owner's identity, which signs the changed messages.
         say: Changes each outgoing message.
-        hear: Is called with each received message.
+        receive: Is called with each received message.
     """
 
     def __init__(
-        self, transport: Transport, key_pair: KeyPair, *, say: Tamper, hear: Watch = ignore
+        self, transport: Transport, key_pair: KeyPair, *, say: Tamper, receive: Watch = ignore
     ) -> None:
         self._transport = transport
-        self._tamperer = _FrameTamperer(key_pair, say, hear)
+        self._tamperer = _FrameTamperer(key_pair, say, receive)
 
     def listen(self, endpoint: str, key_pair: KeyPair) -> TamperingListener:
         """Return a listener that changes messages."""

@@ -6,7 +6,7 @@ import numpy as np
 
 from ledger_core import RECORD, RECORD_SIZE
 from scenarios.reporting.picture import GOOD_STATES, PlotPoint
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import Entry, Journal, JournalMessage
 
 
@@ -18,7 +18,7 @@ class JournalPage:
     """Name of the journal's agent."""
     entry: Entry
     """The journal's entry for the dialogue."""
-    memory: Memory
+    memory: DialogueState
     """The stored state of the dialogue."""
     vouched: tuple[PlotPoint, ...] = ()
     """The total amount of the vouchers signed so far, with a point for each signature. [base
@@ -50,7 +50,7 @@ async def read_book(agent: str, journal: Journal) -> Book:
 async def _read_dialogue(agent: str, journal: Journal, entry: Entry) -> JournalPage:
     """Return one dialogue."""
     vouchers = await journal.vouchers(entry.dialogue)
-    memory = Memory.decode(entry.snapshot)
+    memory = DialogueState.decode(entry.snapshot)
     needs_messages = entry.state not in GOOD_STATES or memory.counters
     messages = await journal.messages(entry.dialogue) if needs_messages else []
     return JournalPage(

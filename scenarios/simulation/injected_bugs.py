@@ -169,8 +169,8 @@ def _replace_method(
             delattr(owner, name)
 
 
-def _hear_start_again(
-    self: SellerDialogue, hear: Callable[..., object], envelope: Envelope, now: Instant
+def _receive_start_again(
+    self: SellerDialogue, receive: Callable[..., object], envelope: Envelope, now: Instant
 ) -> object:
     memory = self.memory
     is_old = envelope.number <= memory.heard and envelope.sender == memory.partner
@@ -178,7 +178,7 @@ def _hear_start_again(
     is_start = isinstance(envelope.body, Start | Voucher)
     if is_old and is_start and memory.state is State.DELIVERING:
         memory.state, memory.heard = State.CONFIRMED, envelope.number - 1
-    return hear(self, envelope, now)
+    return receive(self, envelope, now)
 
 
 def _omit_sellers_deadline(self: Dialogue, wake_at_us: property) -> object:
@@ -327,9 +327,9 @@ def _return_none(*_: object) -> None:
 
 
 MISTAKES: tuple[tuple[str, type | ModuleType, object, Callable[..., object]], ...] = (
-    ("repeats_start", SellerDialogue, SellerDialogue.hear, _hear_start_again),
+    ("repeats_start", SellerDialogue, SellerDialogue.receive, _receive_start_again),
     ("forgets_deadline", Dialogue, Dialogue.wake_at_us, _omit_sellers_deadline),
-    ("submits_second_best", SellerDialogue, SellerDialogue.hear, _submit_second_best),
+    ("submits_second_best", SellerDialogue, SellerDialogue.receive, _submit_second_best),
     ("submits_second_best", SellerDialogue, SellerDialogue.woken, _submit_second_best),
     ("submits_second_best", SellerDialogue, SellerDialogue.resume, _submit_second_best),
     ("never_reclaims", Wallet, Wallet.reclaim, _reclaim_nothing),

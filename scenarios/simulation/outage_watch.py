@@ -12,7 +12,7 @@ from scenarios.books.discrepancies import short_id
 from scenarios.books.evidence import RunEvidence
 from scenarios.books.invariants import Finding, finding_of
 from scenarios.simulation.agent_process import AgentProcess
-from tangleway.negotiation import Memory, Role, Usage
+from tangleway.negotiation import DialogueState, Role, Usage
 
 
 class OutageWatch:
@@ -33,7 +33,7 @@ class OutageWatch:
         """
         for seller in self._sellers:
             for entry in await seller.journal.open_dialogues():
-                memory = Memory.decode(entry.snapshot)
+                memory = DialogueState.decode(entry.snapshot)
                 if memory.role is not Role.SELLER or not memory.service.on_hold:
                     continue
                 # A first slice is refunded if the site's own fault interrupts it.

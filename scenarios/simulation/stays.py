@@ -21,7 +21,7 @@ from parking_agent import NO_BAY, PARKED_NOTE, ParkedCar
 from scenarios.books.invariants import Finding, finding_of
 from scenarios.simulation.agent_process import AgentProcess
 from scenarios.story.programs import CAR_PARK, VEHICLE
-from tangleway.negotiation import Ending, Memory, Service, Usage
+from tangleway.negotiation import DialogueState, Ending, Service, Usage
 from tangleway.runtime import Entry
 from vehicle_agent import has_left, stands_inside
 
@@ -48,7 +48,7 @@ class StayWatch:
         self._vehicles = [process for process in processes if process.agent.kind == VEHICLE]
         self._car_parks = [process for process in processes if process.agent.kind == CAR_PARK]
         self._speed = speed
-        self._decoded: dict[str, tuple[int, Memory]] = {}
+        self._decoded: dict[str, tuple[int, DialogueState]] = {}
         self._free: dict[bytes, str] = {}
         """Cars that owe nothing, by the dialogue with which they entered."""
         self._waited_s: dict[bytes, float] = {}
@@ -127,7 +127,7 @@ class StayWatch:
         dialogues = {parked.stay, *parked.names}
         stay_entries = [entries[id_.hex()] for id_ in dialogues if id_.hex() in entries]
         reserved_s = sum(
-            Memory.decode(entry.snapshot).bill.usage.reserved_s for entry in stay_entries
+            DialogueState.decode(entry.snapshot).bill.usage.reserved_s for entry in stay_entries
         )
 
         # Booked time and overstay each start a billing step, however the stay was divided.
@@ -143,19 +143,19 @@ class StayWatch:
         sums = f"{format_amount(paid)} instead of {format_amount(amount_max)} at most"
         return [f"a stay of {lasted_s * speed:.0f} s at {name} was paid {sums}"]
 
-    async def _last_entry(self, vehicle: AgentProcess) -> tuple[Memory | None, bool]:
+    async def _last_entry(self, vehicle: AgentProcess) -> tuple[DialogueState | None, bool]:
         """Return the last dialogue with which a car entered a car park, and whether it may leave.
 
         A car may leave if the car park has since told it that nothing is due now.
         """
-        latest: Memory | None = None
+        latest: DialogueState | None = None
         is_free = False
         for entry in await vehicle.journal.sessions():
             if entry.service != Service.PARK:
                 continue
             known = self._decoded.get(entry.dialogue)
             if known is None or known[0] != entry.changed_at_us:
-                known = (entry.changed_at_us, Memory.decode(entry.snapshot))
+                known = (entry.changed_at_us, DialogueState.decode(entry.snapshot))
                 self._decoded[entry.dialogue] = known
             is_free |= known[1].ending in {Ending.PAYS_LATER, Ending.EXIT_IS_FREE}
             if known[1].bill.chunks:

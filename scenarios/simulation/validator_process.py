@@ -56,7 +56,7 @@ class ValidatorClient(SimulatedClient):
         peer: A unique name for this connection.
         chance: Random generator for the delay of signatures.
         signs: Is called with each signature when it is sent.
-        hears: Is called with each event.
+        receive: Is called with each event.
     """
 
     def __init__(
@@ -67,7 +67,7 @@ class ValidatorClient(SimulatedClient):
         peer: bytes,
         chance: Random,
         signs: Callable[[Note], None],
-        hears: Callable[[Event], None],
+        receive: Callable[[Event], None],
     ) -> None:
         key = world.cast.node_key
         super().__init__(
@@ -76,7 +76,7 @@ class ValidatorClient(SimulatedClient):
         self._world = world
         self._chance = chance
         self._signs = signs
-        self._hears = hears
+        self._receive = receive
 
     async def events(self) -> AsyncGenerator[Event, None]:
         """Yield the node's new events."""
@@ -92,7 +92,7 @@ class ValidatorClient(SimulatedClient):
         try:
             while True:
                 for event in read_event(await received.get(), watch):
-                    self._hears(event)
+                    self._receive(event)
                     yield event
         finally:
             subscribers.remove(take)
@@ -181,7 +181,7 @@ class ValidatorProcess:
             peer=f"{self.name}/{self._starts}".encode(),
             chance=self._chance,
             signs=self._record_signature,
-            hears=self._notice_new_records,
+            receive=self._notice_new_records,
         )
 
         # Only a liar, or a validator on an old copy of its disk, may forget what it has signed.
@@ -193,7 +193,7 @@ class ValidatorProcess:
                 f" {self.signed_size}"
             )
 
-        self._life = asyncio.create_task(self._live(self._client))
+        self._life = asyncio.create_task(self._run(self._client))
 
     async def crash(self) -> None:
         """Crash the validator: it sends nothing more, and unsynced data is lost."""
@@ -217,7 +217,7 @@ class ValidatorProcess:
             return
         await asyncio.sleep(self._chance.uniform(0.0, 5 * WORK_S[1]))
 
-    async def _live(self, client: ValidatorClient) -> None:
+    async def _run(self, client: ValidatorClient) -> None:
         while True:
             try:
                 clock = self.machine.ledger_clock()

@@ -8,6 +8,7 @@ from typing import Annotated
 import msgspec
 
 from ledger_core import RefusedError, UnavailableError
+from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.capacity.reported_power import PowerOptions, ReportedPower
 from tangleway.devices import HttpClient
@@ -24,6 +25,7 @@ class HttpMeterOptions(PowerOptions, frozen=True, kw_only=True, forbid_unknown_f
     """The interval between two readings. [real s]"""
 
 
+@with_old_names
 class HttpMeter:
     """A meter that is read by HTTP.
 
@@ -41,7 +43,7 @@ class HttpMeter:
         self._client = HttpClient(setup.clock)
         self._reported = ReportedPower(self._options, setup.log)
 
-    async def run(self, hear: Callable[[float], None]) -> None:
+    async def run(self, receive: Callable[[float], None]) -> None:
         """Report each value until cancelled."""
         logged = ""
         while True:
@@ -56,5 +58,5 @@ class HttpMeter:
                 logged = ""
                 power_w = self._reported.power_w(report)
                 if power_w is not None:
-                    hear(power_w)
+                    receive(power_w)
             await self._clock.sleep(self._options.every_s)

@@ -9,6 +9,7 @@ from typing import Annotated
 
 import msgspec
 
+from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.capacity.reported_power import PowerOptions, ReportedPower
 from tangleway.devices import DeviceLink, DeviceMessage
@@ -32,6 +33,7 @@ class MqttMeterOptions(PowerOptions, frozen=True, kw_only=True, forbid_unknown_f
         BrokerSettings(url=self.broker)
 
 
+@with_old_names
 class MqttMeter:
     """A meter on an MQTT topic.
 
@@ -47,7 +49,7 @@ class MqttMeter:
         self._setup = setup
         self._reported = ReportedPower(self._options, setup.log)
 
-    async def run(self, hear: Callable[[float], None]) -> None:
+    async def run(self, receive: Callable[[float], None]) -> None:
         """Report each value until cancelled. If the connection to the broker is lost, reconnect.
 
         Retained messages are ignored, because they may be old.
@@ -62,7 +64,7 @@ class MqttMeter:
         def handle_message(message: DeviceMessage) -> None:
             power_w = self._reported.power_w(message.payload)
             if power_w is not None and not message.is_retained:
-                hear(power_w)
+                receive(power_w)
 
         link.listen(self._options.topic, handle_message)
         async with link:

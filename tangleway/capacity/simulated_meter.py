@@ -6,6 +6,7 @@ from typing import Annotated
 import msgspec
 
 from ledger_core.units import S_PER_HOUR
+from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.runtime import driver_options
 
@@ -26,6 +27,7 @@ class SimulatedMeterOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_un
     """How long the meter is silent. [story s]"""
 
 
+@with_old_names
 class SimulatedMeter:
     """A simulated meter of a building's power, which does not count the charging outlets.
 
@@ -37,12 +39,12 @@ class SimulatedMeter:
         self._options = driver_options(setup.options, SimulatedMeterOptions, driver="simulated")
         self._clock = setup.clock
 
-    async def run(self, hear: Callable[[float], None]) -> None:
+    async def run(self, receive: Callable[[float], None]) -> None:
         """Report the building's load until cancelled."""
         options = self._options
         while True:
             now_s = self._clock.story_s()
             if not 0 <= now_s - options.silent_at_s < options.silent_for_s:
                 hour = int(now_s // S_PER_HOUR)
-                hear(options.building_w[hour % len(options.building_w)])
+                receive(options.building_w[hour % len(options.building_w)])
             await self._clock.sleep_story(options.every_s)

@@ -16,7 +16,14 @@ import msgspec
 
 from ledger_core import InputError, ReceiptError, currency_in_use
 from tangleway.cli.own_sales import SalesFiles
-from tangleway.negotiation import Memory, Role, Service, SessionReceipt, SessionReceiptError, Terms
+from tangleway.negotiation import (
+    DialogueState,
+    Role,
+    Service,
+    SessionReceipt,
+    SessionReceiptError,
+    Terms,
+)
 from tangleway.records import FinishedSession
 from tangleway.runtime import JournalReader
 from tangleway.runtime.accounts import (
@@ -71,7 +78,7 @@ class StoredSale(NamedTuple):
     sale: BookedSale
     origin: SaleOrigin
     files: SalesFiles
-    memory: Memory | None
+    memory: DialogueState | None
     """The dialogue's state; None if only the receipt is left."""
 
     def finished_session(self) -> FinishedSession | None:
@@ -161,7 +168,7 @@ class SoldSessions:
                 entry = seller.journal.session(found.dialogue) if seller.journal else None
                 if entry is None:  # Deleted since the start: it is ten years old.
                     continue
-                memory = Memory.decode(entry.snapshot)
+                memory = DialogueState.decode(entry.snapshot)
                 sale = seller.accounts.booked(entry, memory)
 
             if sale.refund and sale.refund.at_us >= self._times_us.stop:
@@ -178,7 +185,7 @@ class SoldSessions:
                 for sale in proved_sales(seller.files.receipts, [dialogue], sellers=keys):
                     return StoredSale(sale, _origin(seller, sale), seller.files, None)
             elif entry.ended and entry.role == Role.SELLER:
-                sale = seller.accounts.booked(entry, memory := Memory.decode(entry.snapshot))
+                sale = seller.accounts.booked(entry, memory := DialogueState.decode(entry.snapshot))
                 return StoredSale(sale, _origin(seller, sale), seller.files, memory)
         return None
 

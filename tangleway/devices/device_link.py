@@ -20,6 +20,7 @@ from paho.mqtt.properties import Properties
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core import TanglewayError
+from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.runtime import (
     BROKER_AWAY,
     BrokerSettings,
@@ -105,6 +106,7 @@ async def _send_nothing() -> None:
     """
 
 
+@with_old_names
 class DeviceLink:
     """A driver's connection to its device.
 
@@ -153,15 +155,15 @@ class DeviceLink:
         """Whether the broker lets old commands expire (MQTT 5)."""
         return self._protocol is aiomqtt.ProtocolVersion.V5
 
-    def listen(self, topics: str, hear: Callable[[DeviceMessage], None] = _ignore) -> None:
+    def listen(self, topics: str, receive: Callable[[DeviceMessage], None] = _ignore) -> None:
         """Subscribe to topics at each connection. Call this before entering the `async with` block.
 
         Args:
             topics: One topic, or several with `+` for any one level.
-            hear: Called with each message; it must not wait or raise errors. Without it, only `ask`
-                and `hear` get the messages.
+            receive: Called with each message; it must not wait or raise errors. Without it, only
+                `ask` and the method `receive` get the messages.
         """
-        self._handlers.append((topics, hear))
+        self._handlers.append((topics, receive))
 
     async def __aenter__(self) -> Self:
         """Start to connect to the broker, without waiting for it."""
@@ -247,7 +249,7 @@ class DeviceLink:
                     " and connected to the broker"
                 ) from error
 
-    async def hear(self, fits: Fits, *, timeout_s: float) -> DeviceMessage:
+    async def receive(self, fits: Fits, *, timeout_s: float) -> DeviceMessage:
         """Wait for a message.
 
         Args:

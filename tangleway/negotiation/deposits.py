@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from ledger_core.units import US_PER_S
 from tangleway.negotiation.bill import deposit_bill
 from tangleway.negotiation.dialogue import ANSWER_S, WORK_S
-from tangleway.negotiation.memory import Instant, Memory, SuspendedDeposit
+from tangleway.negotiation.memory import DialogueState, Instant, SuspendedDeposit
 from tangleway.negotiation.terms import Terms
 from tangleway.negotiation.vouchers import (
     VoucherDue,
@@ -37,9 +37,9 @@ PLUG_IN_S = 120
 
 @dataclass(frozen=True)
 class Deposit:
-    """Reads and changes the deposit in a seller's `Memory`."""
+    """Reads and changes the deposit in a seller's `DialogueState`."""
 
-    _memory: Memory
+    _memory: DialogueState
 
     @property
     def _terms(self) -> Terms:

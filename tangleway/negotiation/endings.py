@@ -2,7 +2,8 @@
 
 A reason is for people. But some reasons also report a fact that the partner must know: the exit is
 open, the cable is out, a person has pressed the charger's button. So a seller sends a code
-beside each sentence. Its buyer saves the result as `Memory.ending`, and a car park `Memory.leaves`.
+beside each sentence. Its buyer saves the result as `DialogueState.ending`, and a car park
+`DialogueState.leaves`.
 
 Programs of earlier software releases (*released* ones) send and save only sentences. This module
 translates these once, when a message arrives or when an old journal is read. They never change, so

@@ -1,7 +1,7 @@
 """The 22 names with which journals, exports and events describe a dialogue.
 
-A dialogue runs on six phases (see `dialogue`). `Memory.state` computes the name from the phase and
-the dialogue's facts.
+A dialogue runs on six phases (see `dialogue`). `DialogueState.state` computes the name from the
+phase and the dialogue's facts.
 """
 
 from enum import StrEnum

@@ -76,7 +76,7 @@ def sends(*performatives: Performative) -> tuple[Happening, ...]:
     return tuple((EventKind.SENDS, each) for each in performatives)
 
 
-def hears(*performatives: Performative) -> tuple[Happening, ...]:
+def receives(*performatives: Performative) -> tuple[Happening, ...]:
     """Return the events of receiving these messages."""
     return tuple((EventKind.HEARS, each) for each in performatives)
 

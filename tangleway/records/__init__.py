@@ -3,7 +3,7 @@
 Nothing here reads files or has side effects. The input is a dialogue's state from an agent's
 journal, the output is plain values for JSON.
 
-- `FinishedSession` is the result of one session, read from a dialogue's `Memory`;
+- `FinishedSession` is the result of one session, read from a dialogue's `DialogueState`;
 - `Money` converts base units to a currency, with exact decimals and never with floats;
 - `charge_records` writes OCPI 2.3.0 CDRs, credit CDRs included; `parking_sessions` writes APDS
   sessions with segments; `RecordSettings` has the operator's data for both;

@@ -9,7 +9,7 @@ from ledger_core import Kind, Receipt, parse_records, record_ids
 from tangleway.negotiation import (
     STARTS_SMALL,
     Bill,
-    Memory,
+    DialogueState,
     PaidSession,
     Propose,
     Role,
@@ -53,7 +53,7 @@ class FinishedSession(msgspec.Struct, frozen=True, kw_only=True):
 
     @classmethod
     def of(
-        cls, memory: Memory, *, closed_at_us: int, signed: tuple[SignedValue, ...] = ()
+        cls, memory: DialogueState, *, closed_at_us: int, signed: tuple[SignedValue, ...] = ()
     ) -> Self | None:
         """Return the session of a dialogue, or None if it was not a sale by the journal's owner.
 

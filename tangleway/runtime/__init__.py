@@ -24,7 +24,7 @@ simulation in one process with virtual time:
   `Refunds` of finished sessions.
 - *sessions*: `sell` and a `BaseSeller` for sellers (with `SellerSessions`; `Deadlines`,
   `terms_for`, `kept_until_s`, `ServicePlace`, `RecentOffers`, `ServiceTime` for offers and bills);
-  `BuyerSessions` and its `Deal`s for buyers.
+  `BuyerSessions` and its `BuyerSession`s for buyers.
 
 `open_runtime` connects everything in a live process, `run_agents` is an agent's complete program.
 """

@@ -66,7 +66,7 @@ class Part:
         return [sys.executable, "-m", self.module, *self.arguments]
 
 
-Hear: TypeAlias = Callable[[dict[str, object]], None]
+Receiver: TypeAlias = Callable[[dict[str, object]], None]
 """Receives each JSON line that a process prints, except those that complete its start."""
 
 
@@ -138,7 +138,7 @@ class Child:
         process: asyncio.subprocess.Process | ForkedProcess,
         *,
         log_path: Path,
-        hear: Hear,
+        receive: Receiver,
     ) -> None:
         self.part = part
         self.log_path = log_path
@@ -152,7 +152,7 @@ class Child:
         """Whether the process has reported `ready`. If not, it is starting or on standby."""
 
         self._process = process
-        self._on_message = hear
+        self._on_message = receive
         self._waiting_for = set(part.agents)
         self._ready = asyncio.Event()
         self._reader = asyncio.create_task(self._follow_output(), name=f"output of {part.name}")
@@ -164,7 +164,7 @@ class Child:
         *,
         log_path: Path,
         folder: Path,
-        hear: Hear = lambda _: None,
+        receive: Receiver = lambda _: None,
         server: ForkServer | None = None,
     ) -> Self:
         """Start a process of the run.
@@ -173,7 +173,7 @@ class Child:
             part: The process.
             log_path: The file that its output is appended to.
             folder: The process's working folder.
-            hear: Receives its messages.
+            receive: Receives its messages.
             server: The server that forks the process. Without one, or if it cannot fork, the
                 process is started normally.
         """
@@ -183,7 +183,7 @@ class Child:
                     part.module, part.arguments, errors=log.fileno(), folder=folder
                 )
             if forked is not None:
-                return cls(part, forked, log_path=log_path, hear=hear)
+                return cls(part, forked, log_path=log_path, receive=receive)
 
         command = [sys.executable, "-I", "-S", str(PARENT_DEATH), str(os.getpid()), *part.command()]
         with log_path.open("ab") as log:
@@ -198,7 +198,7 @@ class Child:
                 # runner's broker would get no more time than one of its clients.
                 process_group=0,
             )
-        return cls(part, process, log_path=log_path, hear=hear)
+        return cls(part, process, log_path=log_path, receive=receive)
 
     @property
     def running(self) -> bool:

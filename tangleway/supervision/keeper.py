@@ -144,7 +144,7 @@ class Keeper:
             self.part,
             log_path=self.log_path,
             folder=self._folder,
-            hear=self._handle_message,
+            receive=self._handle_message,
             server=self._server,
         )
 

@@ -214,7 +214,7 @@ async def troubled(
     for name, value in notes.items():
         await journal.note(name, value)
 
-    async def live() -> None:
+    async def run() -> None:
         while True:
             shared, town.clock = town.clock, clock_of(loop)
             journal.dies_before = script.strikes(f"the {role}'s program crashes", LAST_WRITES)
@@ -230,7 +230,7 @@ async def troubled(
                     return life.result()
             await town.clock.sleep(script.pick("it is off for", 2, {"100 s": 100, "10 min": 600}))
 
-    async with beside(_node_in_trouble(town, script)), beside(live()) as life:
+    async with beside(_node_in_trouble(town, script)), beside(run()) as life:
         yield life
         if life.done():
             life.result()

@@ -168,14 +168,14 @@ def payment_functions() -> dict[CodeType, str]:
         site = NodeSite(Path(folder))
         site.prepare()
 
-        def live() -> None:
+        def run() -> None:
             try:
                 site.ready = json.loads(hearing.readline())
                 asyncio.run(pay(site))
             finally:
                 os.kill(os.getpid(), signal.SIGTERM)
 
-        thread = threading.Thread(target=live)
+        thread = threading.Thread(target=run)
         thread.start()
         threading.setprofile(walk.note)  # The log is written beside.
         with unlogged(), walk.noted():

@@ -229,7 +229,7 @@ class OcppOutlet(Outlet):
         return shared
 
     def lives(self):
-        return (self.station.live(),)
+        return (self.station.run_forever(),)
 
     async def change_cars(self):
         """The station keeps the message about the end until it is connected again."""

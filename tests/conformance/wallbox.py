@@ -52,7 +52,7 @@ class Wallbox:
 
     def __init__(self, clock: WireClock) -> None:
         self.outlet = OutletPhysics(clock, rated_w=RATED_W)
-        self.hear: Callable[[News], None] = lambda news: None
+        self.receive: Callable[[News], None] = lambda news: None
         self.starts = 1
         self._said: list[News] = []
         self._began_wh = 0.0
@@ -104,7 +104,7 @@ class Wallbox:
         news = News(len(self._said), self.starts, register_wh, self.outlet.power_w)
         self._said.append(news)
         if self._is_linked:
-            self.hear(news)
+            self.receive(news)
 
     def _check(self) -> None:
         if not self._is_linked:
@@ -150,7 +150,7 @@ class Wallbox:
 
     async def _repeat(self, words: Sequence[str]) -> None:
         for news in (self._said[-1], self._said[0], self._said[len(self._said) // 2]):
-            self.hear(news)
+            self.receive(news)
 
     _timer: Timer | None
 
@@ -179,7 +179,7 @@ class RightDriver:
 
     async def open(self) -> None:
         """Begin safe."""
-        self.box.hear = self.take
+        self.box.receive = self.take
         self._starts = self.box.starts
         self._enabled, self._until_s = False, float("inf")
         self._limit_w = self._setup.fallback_w

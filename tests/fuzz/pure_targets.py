@@ -24,7 +24,7 @@ from ledger_core import (
 )
 from ledger_core.proofs.tiles import parse_entry_bundle
 from tangleway.negotiation import (
-    Memory,
+    DialogueState,
     Role,
     SessionReceipt,
     Shortfall,
@@ -174,7 +174,7 @@ def _talk() -> list[Target]:
         return unseal(key.sign(payload) + payload)
 
     resigned = [_by(key, frame) for frame in frames]
-    memory = Memory(
+    memory = DialogueState(
         role=Role.SELLER,
         dialogue=TERMS.dialogue,
         partner=TERMS.buyer,
@@ -189,7 +189,7 @@ def _talk() -> list[Target]:
             name="envelope, signed again", read=signed, samples=resigned, skip=SIGNATURE_SIZE,
             weight=3,
         ),
-        Target(name="journal memory", read=Memory.decode, samples=[memory.encode()]),
+        Target(name="journal memory", read=DialogueState.decode, samples=[memory.encode()]),
     ]  # fmt: skip
 
 

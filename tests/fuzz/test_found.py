@@ -6,7 +6,7 @@ import pytest
 
 from ledger_core import TanglewayError
 from tangleway.lab.benchmarks import page
-from tangleway.negotiation import DamagedMemoryError, Memory
+from tangleway.negotiation import DamagedMemoryError, DialogueState
 from tangleway.node import NodeSettings
 from tangleway.node.errors import ExportDamagedError
 from tangleway.node.exports.lines import entries_of_lines
@@ -20,7 +20,7 @@ DEPTH = 2_000
 def test_nested_memory() -> None:
     """A journal with a nest in it is damaged."""
     with pytest.raises(DamagedMemoryError, match="restore the journal"):
-        Memory.decode(b"\x81\xa1?" + b"\x91" * DEPTH + b"\xc0")
+        DialogueState.decode(b"\x81\xa1?" + b"\x91" * DEPTH + b"\xc0")
 
 
 def test_nested_line(tmp_path: Path) -> None:

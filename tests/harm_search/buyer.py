@@ -7,7 +7,7 @@ from typing import Any
 from ledger_core import KeyPair
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import Advert, BuyerSessions, Deal, Runtime
+from tangleway.runtime import Advert, BuyerSession, BuyerSessions, Runtime
 from tests.harm_search.dishonesty import scaled
 from tests.harm_search.plan import Plan
 from tests.harm_search.scenes import Scene
@@ -72,13 +72,15 @@ class DishonestBuyer:
     def _pick(self, what: str, honest: Any, others: Mapping[str, Any]) -> Any:
         return self._plan.pick(f"{self._name} decides.{what}", honest, others)
 
-    def _called(self, desk: BuyerSessions, seller: Advert, *, stay: bytes | None = None) -> Deal:
+    def _called(
+        self, desk: BuyerSessions, seller: Advert, *, stay: bytes | None = None
+    ) -> BuyerSession:
         needs = self._needs if stay is None else Needs()
         deal = desk.ask(self._service, needs, seller, stay=stay)
         assert deal is not None, "the seller's address is valid"
         return deal
 
-    async def _buy(self, desk: BuyerSessions, deal: Deal, seller: Advert) -> None:
+    async def _buy(self, desk: BuyerSessions, deal: BuyerSession, seller: Advert) -> None:
         clock, pick = self._runtime.clock, self._pick
         if not await self._agrees(deal):
             return
@@ -100,7 +102,7 @@ class DishonestBuyer:
         if self._service is Service.PARK:
             await self._leave_again(desk, seller, stay=memory.dialogue)
 
-    async def _agrees(self, deal: Deal) -> bool:
+    async def _agrees(self, deal: BuyerSession) -> bool:
         """Negotiate, and return whether both have agreed."""
         if await deal.offer() is None:
             return False

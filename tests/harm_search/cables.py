@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from tangleway.negotiation import Body, Dialogue, Memory, Role, Service, Start, State
+from tangleway.negotiation import Body, Dialogue, DialogueState, Role, Service, Start, State
 from tests.harm_search.plan import Plan
 from tests.harm_search.street import UNLIMITED, CableOutlet, Street, Visit
 
@@ -49,6 +49,6 @@ class CableHandling:
         if is_over and memory.role is Role.BUYER and memory.dialogue in self._visits:
             self._outlet(memory).unplug(memory.dialogue, self._visits[memory.dialogue])
 
-    def _outlet(self, memory: Memory) -> CableOutlet:
+    def _outlet(self, memory: DialogueState) -> CableOutlet:
         assert memory.terms is not None, "a charge has terms"
         return self._street.outlets[self._names[memory.partner], memory.terms.place]

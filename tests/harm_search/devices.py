@@ -87,7 +87,7 @@ class EmulatedDevice(Extras):
         line = StationStreet()
         station = self._pick_habit(plain, STATION_HABITS)(line, "odd", self.clock)
         self._bench = stations.Bench(self.world, {"odd": station}, line)
-        self._run_device, self._plug_in = station.live, lambda: asyncio.sleep(0)
+        self._run_device, self._plug_in = station.run_forever, lambda: asyncio.sleep(0)
 
         def energy_wh() -> float:
             station.run()

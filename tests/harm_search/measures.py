@@ -14,7 +14,7 @@ from scenarios.simulation.disk import SimulatedJournal
 from scenarios.simulation.empty_world import BEGAN_US
 from scenarios.simulation.world import World
 from scenarios.story.programs import CAR_PARK, CHARGER, VEHICLE
-from tangleway.negotiation import ElementKind, Memory
+from tangleway.negotiation import DialogueState, ElementKind
 from tangleway.runtime import Entry
 from tangleway.runtime.places.places import PlaceState
 from tests.harm_search.limits import HAGGLED_SHARE, HOUR_PRICE, KWH_PRICE, TOLL_PRICE
@@ -117,7 +117,7 @@ class Measures:
 
     def _measure(self, agent: AgentProcess, entries: Sequence[Entry]) -> None:
         name, amounts = agent.name, self.outcome.amounts
-        paid = sum(entry.paid - Memory.decode(entry.snapshot).credited for entry in entries)
+        paid = sum(entry.paid - DialogueState.decode(entry.snapshot).credited for entry in entries)
 
         if self._is_car(agent):
             purchases = {name.encode(), *(bytes.fromhex(entry.dialogue) for entry in entries)}

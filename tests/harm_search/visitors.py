@@ -16,7 +16,7 @@ from scenarios.simulation.errors import PowerLostError
 from tangleway.buying import CardBuyer
 from tangleway.kiosk import Kiosk, PrepaidCards
 from tangleway.kiosk.sales.saved_sales import SaleStage
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import BuyerSessions, Runtime, end_tasks
 from tests.harm_search.extras import Extras
 from tests.harm_search.limits import KWH_PRICE, OVERSTAY_PRICE
@@ -144,7 +144,9 @@ class Visitors(Extras):
     async def measure(self, outcome: Outcome) -> None:
         """Record what cards have paid, and whether this covers what the kiosk has paid."""
         entries = await self._process.journal.sessions()
-        unpaid = sum(entry.paid - Memory.decode(entry.snapshot).credited for entry in entries)
+        unpaid = sum(
+            entry.paid - DialogueState.decode(entry.snapshot).credited for entry in entries
+        )
         for name, (card, funds) in self._issued.items():
             paid = funds - await self._cards.balance(card)
             unpaid -= paid

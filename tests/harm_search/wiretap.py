@@ -50,7 +50,7 @@ class Wiretap:
     def install(self, stack: ExitStack) -> None:
         """Tap all dialogues until the stack is closed."""
         stack.enter_context(wrap(Dialogue, "_send", self._send))
-        stack.enter_context(wrap(Dialogue, "hear", self._receive))
+        stack.enter_context(wrap(Dialogue, "receive", self._receive))
 
     def _send(self, original: Any, dialogue: Dialogue, body: Body, *more: Any, **named: Any) -> Any:
         name, memory = self._dishonesty.name_of(dialogue), dialogue.memory

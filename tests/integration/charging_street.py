@@ -18,13 +18,21 @@ import msgspec
 from charger_agent import ChargerSettings, OutletSettings, Pricing
 from charger_agent.agent import ChargerAgent
 from ledger_core import TOKEN, KeyPair
-from tangleway.negotiation import Element, ElementKind, Memory, Needs, Service, Tariff, unearned
+from tangleway.negotiation import (
+    DialogueState,
+    Element,
+    ElementKind,
+    Needs,
+    Service,
+    Tariff,
+    unearned,
+)
 from tangleway.node import LedgerClient
 from tangleway.runtime import (
     AgentSettings,
     BrokerSettings,
+    BuyerSession,
     BuyerSessions,
-    Deal,
     LedgerSettings,
     Runtime,
     SystemClock,
@@ -139,7 +147,7 @@ class Street:
         """Buy for no more than an amount: the seller stops when it is spent. [base units]"""
         capped = msgspec.structs.replace(ENERGY_TARIFF, maximum=amount)
         async with asyncio.timeout(PATIENCE_S), BuyerSessions.open(self.car) as desk:
-            deals: Sequence[tuple[object, Deal]] = ()
+            deals: Sequence[tuple[object, BuyerSession]] = ()
             while not deals:
                 adverts = await self.car.discovery.find("charger", within_s=PATIENCE_S)
                 deals = await desk.call(Service.CHARGE, needs, adverts)
@@ -167,7 +175,7 @@ class Street:
         }
 
         # If less than the first slice has flowed, the rest comes back a moment after the end.
-        refunds = sum(unearned(Memory.decode(each.snapshot)) for each in sold)
+        refunds = sum(unearned(DialogueState.decode(each.snapshot)) for each in sold)
         price = sum(each.paid for each in sold) - refunds
 
         async def is_price_paid() -> bool:

@@ -72,11 +72,11 @@ async def member(stack: AsyncExitStack, url: str, role: str, number: int) -> Dis
     discovery = await stack.enter_async_context(Discovery(link, presence=presence, clock=clock))
     if role == "vehicle":
         telemetry = Telemetry(link, presence=presence, clock=clock, log=log)
-        stack.callback(asyncio.create_task(_tell(telemetry, chance)).cancel)
+        stack.callback(asyncio.create_task(_publish(telemetry, chance)).cancel)
     return discovery
 
 
-async def _tell(telemetry: Telemetry, chance: Random) -> None:
+async def _publish(telemetry: Telemetry, chance: Random) -> None:
     while True:
         telemetry.publish("vehicle", position_m=place(chance), charge_percent=50, doing="driving")
         await SystemClock().sleep(1.0)

@@ -1,6 +1,6 @@
 """A seller's journal entries, and the settings with which they are exported."""
 
-from tangleway.negotiation import Memory, Role, State
+from tangleway.negotiation import DialogueState, Role, State
 from tangleway.records import FinishedSession
 from tangleway.runtime import Entry
 
@@ -27,7 +27,7 @@ right_id = "hourly"
 
 def entry_of(session: FinishedSession) -> Entry:
     """Return a seller's line in its journal."""
-    memory = Memory(
+    memory = DialogueState(
         role=Role.SELLER,
         dialogue=session.dialogue,
         partner=session.buyer,

@@ -18,7 +18,14 @@ from scenarios import find_story
 from scenarios.adversaries import settles_first
 from scenarios.adversaries.double_spends import accomplice
 from scenarios.story.behaviours import BEHAVIOURS, StrangerSettings
-from tangleway.negotiation import ElementKind, Memory, SellerDialogue, Shortfall, State, buyer
+from tangleway.negotiation import (
+    DialogueState,
+    ElementKind,
+    SellerDialogue,
+    Shortfall,
+    State,
+    buyer,
+)
 from tangleway.runtime import AgentSettings, Entry
 from tangleway.runtime.ledger.checks import LedgerChecks
 from tests.support.town.cars import MILL, car
@@ -160,7 +167,7 @@ async def test_a_car_that_does_not_pay_is_stopped_within_a_slice(
         await check_bought_out(town, found)
 
 
-async def check_bought_out(town: Town, found: list[tuple[Entry, Memory]]) -> None:
+async def check_bought_out(town: Town, found: list[tuple[Entry, DialogueState]]) -> None:
     """Check that a car whose stay was stopped got out by paying all of it, in one more dialogue."""
     (first, before), (entry, memory) = found
     assert memory.terms is not None
@@ -300,13 +307,13 @@ async def test_a_gate_that_denies_is_paid_once(town: Town) -> None:
 @pytest.mark.heavy
 def messages_by_buyer(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
     """Count the messages that sellers process from now on; their journals omit mere calls."""
-    counts, hear = Counter[bytes](), SellerDialogue.hear
+    counts, receive = Counter[bytes](), SellerDialogue.receive
 
     def counted(dialogue, *arguments, **named):
         counts[dialogue.memory.partner] += 1
-        return hear(dialogue, *arguments, **named)
+        return receive(dialogue, *arguments, **named)
 
-    monkeypatch.setattr(SellerDialogue, "hear", counted)
+    monkeypatch.setattr(SellerDialogue, "receive", counted)
     return counts
 
 

@@ -58,7 +58,7 @@ class Line:
     protocol: str
     socket: ClientConnection
 
-    async def hear(self) -> list[Any]:
+    async def receive(self) -> list[Any]:
         """Return the next frame that is no call of the central system's."""
         async with asyncio.timeout(PATIENCE_S):
             while True:
@@ -69,7 +69,7 @@ class Line:
     async def answer_to(self, frame: str | bytes) -> list[Any]:
         """Say something and return the answer."""
         await self.socket.send(frame)
-        return await self.hear()
+        return await self.receive()
 
     async def works(self) -> bool:
         """Say whether a heartbeat is answered as if nothing had been."""
@@ -248,7 +248,7 @@ async def test_what_is_odd_and_allowed() -> None:
     async with line("ocpp16") as station:
         for frame in odd:
             await station.socket.send(frame)
-            assert (await station.hear())[:2] == [3, "1"]
+            assert (await station.receive())[:2] == [3, "1"]
         async with asyncio.timeout(PATIENCE_S):
             await (await station.socket.ping())
 
@@ -275,7 +275,7 @@ async def test_oversized_frames_close(kind: str) -> None:
     async with line(kind) as station:
         await station.socket.send(json.dumps([2, "1", "Heartbeat", {"x": "y" * FRAME_SIZE_MAX}]))
         with pytest.raises(ConnectionClosed) as closed:
-            await station.hear()
+            await station.receive()
         assert closed.value.rcvd is not None
         assert closed.value.rcvd.code == 1009
         url = station.driver.listener.url + "CP1"

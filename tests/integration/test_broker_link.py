@@ -45,10 +45,10 @@ async def test_passes_on_what_is_told(new_link: Callable[[], Link]) -> None:
         listener.listen("a/+/c", one)
         listener.listen("a/b", other)
         listener.listen("ready", one)
-        listener.keep("ready", b"yes")
+        listener.retain("ready", b"yes")
         await one.until("ready", b"yes")
-        speaker.tell("a/b/d", b"not for one")
-        speaker.tell("a/x/c", b"\x00\xff")
+        speaker.publish("a/b/d", b"not for one")
+        speaker.publish("a/x/c", b"\x00\xff")
         await one.until("a/x/c", b"\x00\xff")
     assert ("a/b/d", b"not for one") not in one.heard + other.heard
     assert other.heard == []
@@ -59,15 +59,15 @@ async def test_keeps_what_is_kept(new_link: Callable[[], Link]) -> None:
     early, late, last = Ear(), Ear(), Ear()
     async with new_link() as speaker:
         speaker.listen("kept/+", early)
-        speaker.keep("kept/a", b"old")
-        speaker.keep("kept/a", b"new")
-        speaker.keep("kept/b", b"other")
+        speaker.retain("kept/a", b"old")
+        speaker.retain("kept/a", b"new")
+        speaker.retain("kept/b", b"other")
         await early.until("kept/b", b"other")
         async with new_link() as listener:
             listener.listen("kept/+", late)
             await late.until("kept/a", b"new")
             await late.until("kept/b", b"other")
-            speaker.keep("kept/a", b"")
+            speaker.retain("kept/a", b"")
             await late.until("kept/a", b"")
     assert ("kept/a", b"old") not in late.heard
     async with new_link() as listener:
@@ -82,16 +82,16 @@ async def test_an_ended_subscription_hears_nothing(new_link: Callable[[], Link])
     async with new_link() as listener:
         for ear in (ended, other):
             listener.listen("a/+", ear)
-        listener.keep("a/b", b"1")
+        listener.retain("a/b", b"1")
         for ear in (ended, other):
             await ear.until("a/b", b"1")
         listener.stop_listening("a/+", ended)
-        listener.keep("a/b", b"2")
+        listener.retain("a/b", b"2")
         await other.until("a/b", b"2")
         listener.stop_listening("a/+", other)
         listener.listen("done", ended)
-        listener.keep("a/b", b"3")
-        listener.keep("done", b"yes")
+        listener.retain("a/b", b"3")
+        listener.retain("done", b"yes")
         await ended.until("done", b"yes")
         assert ("a/b", b"2") not in ended.heard
         assert ("a/b", b"3") not in other.heard
@@ -104,16 +104,16 @@ async def test_leaving_says_all_and_leaves_no_will(new_link: Callable[[], Link])
     ear = Ear()
     async with new_link() as listener:
         listener.listen("+", ear)
-        listener.keep("ready", b"yes")
+        listener.retain("ready", b"yes")
         await ear.until("ready", b"yes")
         leaving = new_link()
         leaving.leave_will("state", b"vanished")
         async with leaving:
-            leaving.keep("hello", b"there")
+            leaving.retain("hello", b"there")
             await ear.until("hello", b"there")
-            leaving.keep("state", b"left")
+            leaving.retain("state", b"left")
         await ear.until("state", b"left")
-        listener.keep("ready", b"again")
+        listener.retain("ready", b"again")
         await ear.until("ready", b"again")
     assert ("state", b"vanished") not in ear.heard
 
@@ -123,7 +123,7 @@ async def test_a_broker_may_come_late_and_go() -> None:
     port, ear = free_port(), Ear()
     async with link_to(f"mqtt://127.0.0.1:{port}") as link:
         link.listen("+", ear)
-        link.keep("kept", b"for ever")
+        link.retain("kept", b"for ever")
         assert not link.is_up
         for _ in range(2):
             ear.heard.clear()
@@ -143,7 +143,7 @@ async def test_a_vanished_agent_leaves_its_will(
             vanishing = link_to(url)
             vanishing.leave_will("state", b"vanished")
             async with vanishing:
-                vanishing.keep("hello", b"there")
+                vanishing.retain("hello", b"there")
                 await ear.until("hello", b"there")
                 cut(vanishing)
                 await ear.until("state", b"vanished")
@@ -156,8 +156,8 @@ async def test_telling_never_waits_for_a_broker() -> None:
     """With the broker away, telling and keeping return at once, and only the newest is kept."""
     async with link_to(f"mqtt://127.0.0.1:{free_port()}") as link:
         for number in range(100_000):
-            link.tell("news", number.to_bytes(4, "big"))
-            link.keep("state", number.to_bytes(4, "big"))
+            link.publish("news", number.to_bytes(4, "big"))
+            link.retain("state", number.to_bytes(4, "big"))
         assert not link.is_up
 
 
@@ -167,7 +167,7 @@ async def test_changes_of_the_broker_are_logged_once() -> None:
     with structlog.testing.capture_logs() as lines:
         async with link_to(f"mqtt://ada:secret@127.0.0.1:{port}") as link:
             link.listen("+", ear)
-            link.keep("kept", b"x")
+            link.retain("kept", b"x")
             await until(lambda: bool(lines))
             async with embedded_broker(port):
                 await ear.until("kept", b"x")
@@ -192,7 +192,7 @@ async def test_a_broker_port_in_use_is_named() -> None:
                 pass
         async with link_to(url) as link:
             link.listen("+", ear)
-            link.keep("kept", b"x")
+            link.retain("kept", b"x")
             await ear.until("kept", b"x")
 
 

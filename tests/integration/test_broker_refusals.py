@@ -73,22 +73,22 @@ def refusals(lines) -> list[tuple[str, str]]:
 
 
 @pytest.mark.heavy
-@pytest.mark.parametrize("request_", ["keep", "tell", "listen"])
+@pytest.mark.parametrize("request_", ["retain", "publish", "listen"])
 async def test_a_topic_that_closes_the_connection_is_left_out(request_: str) -> None:
     with capture_logs() as lines:
         async with closing_broker(b"homeassistant/") as url, link_to(url) as link:
             ear = Ear()
-            if request_ != "tell":
+            if request_ != "publish":
                 getattr(link, request_)("homeassistant/x", ear if request_ == "listen" else b"1")
 
             def is_named():
-                if request_ == "tell":
-                    link.tell("homeassistant/x", b"1")
+                if request_ == "publish":
+                    link.publish("homeassistant/x", b"1")
                 return refusals(lines)
 
             await until(is_named)
             link.listen("tangleway/advert", ear)
-            link.keep("tangleway/advert", b"for sale")
+            link.retain("tangleway/advert", b"for sale")
             await ear.until("tangleway/advert", b"for sale")
     assert refusals(lines) == [("anna", "homeassistant/x")]
     assert sum("lost" in line["event"] for line in lines) <= 4
@@ -97,8 +97,8 @@ async def test_a_topic_that_closes_the_connection_is_left_out(request_: str) -> 
 async def test_a_message_that_mosquitto_drops_is_named(strict_mosquitto: str) -> None:
     with capture_logs() as lines:
         async with link_to(strict_mosquitto) as link:
-            link.keep("open/a", b"1")
-            link.keep("tangleway/advert", b"1")
+            link.retain("open/a", b"1")
+            link.retain("tangleway/advert", b"1")
             await until(lambda: refusals(lines))
     assert refusals(lines) == [("anna", "tangleway/advert")]
 
@@ -109,7 +109,7 @@ async def test_the_fault_of_a_device_names_user_and_topic(strict_mosquitto: str)
     async with link:
         await link.wait_up(PATIENCE_S)
         with pytest.raises(DeviceUnansweredError, match=r"user 'anna' may read .* 'box/state'"):
-            await link.hear(lambda _: True, timeout_s=0.01)
+            await link.receive(lambda _: True, timeout_s=0.01)
         with pytest.raises(LinkDownError, match="does not let user 'anna' publish 'box/do'"):
             await link.send("box/do", "on")
 

@@ -22,7 +22,7 @@ async def test_a_tape_is_read_later_with_its_times() -> None:
         tape = Tape(link)
         tape.listen("a", lambda topic, payload: heard.append((topic, payload, tape.now_ns())))
         for payload in (b"1", b"2"):
-            link.tell("a", payload)
+            link.publish("a", payload)
         assert heard == []
         tape.read()
         tape.read()

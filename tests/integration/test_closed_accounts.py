@@ -15,7 +15,7 @@ from charger_agent import ChargerSettings
 from ledger_core import TOKEN, Currency, parse_records, using_currency
 from tangleway.cli.example import examples_folder
 from tangleway.cli.own_sales import own_sellers
-from tangleway.negotiation import Memory, Service
+from tangleway.negotiation import DialogueState, Service
 from tangleway.runtime import ManualClock, SqlJournal
 from tangleway.runtime.accounts import (
     SalesBook,
@@ -57,7 +57,7 @@ async def sell(journal, letter: bytes, paid: int, ended: str, *, began: str = ""
 async def refund(journal, letter: bytes, amount: int, time: str, *, is_released=False) -> None:
     """Save a refund as the seller does; earlier releases have its date only in the credit note."""
     entry = await journal.session((letter * 16).hex())
-    memory, note = Memory.decode(entry.snapshot), parse_records(bytes(256)).copy()
+    memory, note = DialogueState.decode(entry.snapshot), parse_records(bytes(256)).copy()
     note["issued_at"] = at(time) if is_released else 0
     memory.credited, memory.credit_note = amount, note.tobytes()
     book = SalesBook(journal, ManualClock(now_us=at(time)))
@@ -202,7 +202,7 @@ async def test_receipts_replace_a_lost_journal(tmp_path):
     journal = await SqlJournal.open(site / "journal.db")
     [entry] = await journal.sales(0)
     await journal.close()
-    terms = Memory.decode(entry.snapshot).terms
+    terms = DialogueState.decode(entry.snapshot).terms
 
     for key, expected in ((terms.seller, [whole]), (b"x" * 32, [])):
         for file in site.glob("journal.db*"):
@@ -229,7 +229,10 @@ async def test_what_was_given_back_survives_with_the_receipts(tmp_path, monkeypa
     site = tmp_path / "mill-charger"
     journal = await SqlJournal.open(site / "journal.db")
     [entry] = await journal.sales(0)
-    memory, clock = Memory.decode(entry.snapshot), ManualClock(now_us=entry.changed_at_us + 1)
+    memory, clock = (
+        DialogueState.decode(entry.snapshot),
+        ManualClock(now_us=entry.changed_at_us + 1),
+    )
     period = replace(SQUARE, key=memory.terms.seller, network_number=memory.terms.network)
     await save_period(journal, period)
 
@@ -265,7 +268,7 @@ async def test_what_was_given_back_survives_with_the_receipts(tmp_path, monkeypa
 async def test_partners_are_not_billed_an_advance_that_came_back_whole(journal, tmp_path):
     (records := tmp_path / "records.toml").write_text(SETTINGS)
     entry = entry_of(sold(readings=(reading(0), reading(30, time_s=30)), paid=TOKEN))
-    memory = Memory.decode(entry.snapshot)
+    memory = DialogueState.decode(entry.snapshot)
     memory.credited = TOKEN
     await journal.save(replace(entry, paid=TOKEN, snapshot=memory.encode()))
 

@@ -98,7 +98,7 @@ async def test_nothing_is_sent_to_a_broker_that_is_away() -> None:
         with pytest.raises(LinkDownError):
             await link.ask("device/do", b"late", is_done, timeout_s=PATIENCE_S)
         with pytest.raises(LinkDownError):
-            await link.hear(is_done, timeout_s=PATIENCE_S)
+            await link.receive(is_done, timeout_s=PATIENCE_S)
         with pytest.raises(LinkDownError):
             await link.wait_up(SHORT_S)
         async with embedded_broker(port) as url, echoing_device(url) as heard:
@@ -123,7 +123,7 @@ async def test_a_loss_is_told_and_ends_the_waiting(
         async with link:
             await link.wait_up(PATIENCE_S)
             await greetings.acquire()
-            waiting = asyncio.create_task(link.hear(is_done, timeout_s=10 * PATIENCE_S))
+            waiting = asyncio.create_task(link.receive(is_done, timeout_s=10 * PATIENCE_S))
             await asyncio.sleep(0)
             cut(link)
             with pytest.raises(LinkDownError):
@@ -139,7 +139,7 @@ async def test_retained_news_are_marked(url: str) -> None:
     heard: list[DeviceMessage] = []
     stirred = asyncio.Event()
 
-    def hear(message: DeviceMessage) -> None:
+    def receive(message: DeviceMessage) -> None:
         heard.append(message)
         stirred.set()
 
@@ -147,7 +147,7 @@ async def test_retained_news_are_marked(url: str) -> None:
     async with aiomqtt.Client(broker.host, broker.port) as device:
         await device.publish("device/state", b"old", qos=1, retain=True)
         link = link_to(url)
-        link.listen("device/+", hear)
+        link.listen("device/+", receive)
         async with link, asyncio.timeout(PATIENCE_S):
             await stirred.wait()
             await device.publish("device/state", b"new", qos=1)

@@ -34,13 +34,13 @@ def test_a_stranger_knows_our_tokens_and_we_know_his() -> None:
             stranger.stdin.write(json.dumps(what) + "\n")
             stranger.stdin.flush()
 
-        def hear() -> dict[str, str]:
+        def receive() -> dict[str, str]:
             return json.loads(stranger.stdout.readline())
 
         say(ours)
-        assert hear() == {"valid": True}
-        say({"signed": secret.sign(bytes.fromhex(hear()["blinded"])).hex()})
-        theirs = hear()
+        assert receive() == {"valid": True}
+        say({"signed": secret.sign(bytes.fromhex(receive()["blinded"])).hex()})
+        theirs = receive()
     message, signature = (bytes.fromhex(theirs[name]) for name in ("message", "signature"))
     assert message.endswith(TEXT)
     assert secret.public.is_signed(message, signature)

@@ -18,7 +18,7 @@ from ledger_core import (
 )
 from tangleway.negotiation import Service, verify_session_receipt
 from tangleway.node import PrunedError, Transaction
-from tangleway.runtime import Deal, DeviceFailedError, ReceiptNote, ReceiptState, Refunds
+from tangleway.runtime import BuyerSession, DeviceFailedError, ReceiptNote, ReceiptState, Refunds
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 from tangleway.runtime.sessions.refunds import Refund
@@ -65,7 +65,7 @@ def lose(town: Town) -> None:
     town.ledger.final_size, town.ledger.away = None, 1_000_000
 
 
-async def charged(anna: Shopper) -> Deal:
+async def charged(anna: Shopper) -> BuyerSession:
     """Return a deal under which a charge was delivered and paid."""
     deal = await anna.agree(Service.CHARGE, CHARGE)
     assert await deal.begin(22_000)

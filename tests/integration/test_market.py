@@ -7,7 +7,7 @@ import pytest
 from ledger_core import Kind
 from parking_agent.toll_trade import Outcome
 from tangleway.negotiation import Needs, Service, SignVoucher, State
-from tangleway.runtime import Deal
+from tangleway.runtime import BuyerSession
 from tests.support.town.shopper import CHARGE, PARK, shopper
 from tests.support.town.shops import (
     ENERGY_PRICE,
@@ -191,13 +191,13 @@ async def test_a_buyer_that_stops_vouching_costs_one_slice_at_most(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The seller pauses within the slice, ends in time, and gets what the best voucher pays."""
-    signing = Deal._sign_voucher
+    signing = BuyerSession._sign_voucher
 
-    async def sign_five(deal: Deal, command: SignVoucher) -> None:
+    async def sign_five(deal: BuyerSession, command: SignVoucher) -> None:
         if command.index < 5:
             await signing(deal, command)
 
-    monkeypatch.setattr(Deal, "_sign_voucher", sign_five)
+    monkeypatch.setattr(BuyerSession, "_sign_voucher", sign_five)
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         deal = await anna.agree(Service.CHARGE, CHARGE)
@@ -219,13 +219,13 @@ async def test_a_stay_that_is_no_longer_paid_costs_one_slice_at_most(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Time can not be stopped, but it is not counted while no voucher comes."""
-    signing = Deal._sign_voucher
+    signing = BuyerSession._sign_voucher
 
-    async def sign_three(deal: Deal, command: SignVoucher) -> None:
+    async def sign_three(deal: BuyerSession, command: SignVoucher) -> None:
         if command.index < 3:
             await signing(deal, command)
 
-    monkeypatch.setattr(Deal, "_sign_voucher", sign_three)
+    monkeypatch.setattr(BuyerSession, "_sign_voucher", sign_three)
 
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town) as anna:
         deal = await anna.agree(Service.PARK, PARK)

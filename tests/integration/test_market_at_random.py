@@ -11,7 +11,7 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from tangleway.negotiation import Memory, Service
+from tangleway.negotiation import DialogueState, Service
 from tests.support.patience import beside
 from tests.support.shares import one_in
 from tests.support.town.cars import FAR, MILL, SQUARE, car
@@ -130,6 +130,6 @@ async def test_a_town_in_bad_weather(seed: int) -> None:
     await town.check_books(*NAMES)
     for name in NAMES:
         for entry in await town.entries(name):
-            memory = Memory.decode(entry.snapshot)
+            memory = DialogueState.decode(entry.snapshot)
             if memory.terms is not None and entry.service != Service.TOLL:
                 assert memory.unpaid_max <= memory.terms.slice_amount, f"{name}, seed {seed}"

@@ -5,7 +5,13 @@ import pytest
 
 from ledger_core import Kind
 from tangleway.negotiation import Needs, Service, State
-from tangleway.runtime import Deal, LedgerSettings, PaymentFinality, ReceiptNote, ReceiptState
+from tangleway.runtime import (
+    BuyerSession,
+    LedgerSettings,
+    PaymentFinality,
+    ReceiptNote,
+    ReceiptState,
+)
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 from tangleway.runtime.ledger.proofs import FINAL_S
 from tests.support.town.deals import kept, note
@@ -24,7 +30,7 @@ async def noted(town: Town, name: str, state: ReceiptState) -> ReceiptNote:
     return found
 
 
-async def charged(anna: Shopper) -> Deal:
+async def charged(anna: Shopper) -> BuyerSession:
     """Return a deal under which a whole charge was delivered and paid."""
     deal = await anna.agree(Service.CHARGE, CHARGE)
     assert await deal.begin(22_000)

@@ -16,7 +16,7 @@ from tangleway.basics.process_lock import ProcessLock
 from tangleway.cli.command import run_command
 from tangleway.negotiation import (
     Bill,
-    Memory,
+    DialogueState,
     Needs,
     Service,
     SessionReceipt,
@@ -68,7 +68,7 @@ async def write_journal(town: Town, file: Path) -> SqlJournal:
     source, journal = town.journals["mill"], await SqlJournal.open(file)
     (entry,) = await source.sessions()
     await journal.save(
-        replace(entry, snapshot=Memory.decode(entry.snapshot).encode_without_bill()),
+        replace(entry, snapshot=DialogueState.decode(entry.snapshot).encode_without_bill()),
         messages=await source.messages(entry.dialogue),
         chunks=await source.chunks(entry.dialogue),
         vouchers=await source.vouchers(entry.dialogue),
@@ -146,7 +146,7 @@ async def test_both_sides_archive_a_sale_when_they_have_its_receipt(tmp_path):
     for name, journal in town.journals.items():
         await journal.close()
         (entry,) = read_sessions(tmp_path / name)
-        assert Memory.decode(entry.snapshot).bill == proved.bill
+        assert DialogueState.decode(entry.snapshot).bill == proved.bill
         assert [rows(tmp_path / name, table) for table in PARTS] == [0, 0, 0]
 
 

@@ -20,7 +20,7 @@ from tangleway.extras.channels import (
     Subscriber,
 )
 from tangleway.extras.channels.story.gives_wrong_keys import KeepsKeys
-from tangleway.negotiation import Memory, State
+from tangleway.negotiation import DialogueState, State
 from tangleway.runtime import (
     BrokerSettings,
     LedgerSettings,
@@ -97,7 +97,7 @@ class Town:
             agent.publisher_type = kind
             await agent.run()
 
-    async def buy(self, name: str, channel: str, count: int, heard: list[bytes]) -> Memory:
+    async def buy(self, name: str, channel: str, count: int, heard: list[bytes]) -> DialogueState:
         """Buy messages, and keep what proves them."""
         word = Channel("street", channel, key_of(channel).public_key).encode()
         settings = ReaderSettings(

@@ -11,7 +11,7 @@ from parking_agent import BarrierSettings, TollSettings
 from parking_agent.drivers.simulated import SimulatedGate
 from parking_agent.settings import OfflineSettings
 from parking_agent.toll_trade import TrustBook
-from tangleway.negotiation import Memory, State
+from tangleway.negotiation import DialogueState, State
 from tangleway.node import Answer
 from tangleway.runtime import AgentSettings
 from tests.support.town.cars import MILL, car
@@ -55,7 +55,7 @@ def cut_off(town: Town, names: set[str], *, until_s: float) -> None:
     town.ledger.submit = cut  # type: ignore[method-assign]
 
 
-async def live(
+async def run(
     town: Town, shop: tuple[AgentSettings, str], *cars: AgentSettings, behaviour: str = "honest"
 ) -> None:
     """Let cars live in a town with one seller, until all its dialogues have ended."""
@@ -71,10 +71,12 @@ async def live(
             await town.clock.sleep(0.1)
 
 
-async def tolls(town: Town, name: str) -> list[tuple[State, Memory]]:
+async def tolls(town: Town, name: str) -> list[tuple[State, DialogueState]]:
     """Return the tolls of an agent that came to a payment, or to a passage."""
     entries = await town.entries(name)
-    found = [(State(each.state), Memory.decode(each.snapshot)) for each in entries if each.agreed]
+    found = [
+        (State(each.state), DialogueState.decode(each.snapshot)) for each in entries if each.agreed
+    ]
     return [(state, memory) for state, memory in found if memory.transfer]
 
 
@@ -91,7 +93,7 @@ def trusting(offline: OfflineSettings = TRUSTING) -> TollSettings:
 async def test_a_gate_that_breaks_after_the_money_gives_it_back(town: Town) -> None:
     """A credit note names the toll, both books have it, and the car takes another way."""
     shop = gate("gate", gate=BarrierSettings(driver=f"{__name__}:BrokenGate"))
-    await live(town, (shop, "toll"), driver("anna"))
+    await run(town, (shop, "toll"), driver("anna"))
     assert town.balance("anna") == town.balance("gate") == GRANT
     for name in ("anna", "gate"):
         ((state, memory), *_) = await tolls(town, name)
@@ -106,7 +108,7 @@ async def test_a_gate_that_breaks_after_the_money_gives_it_back(town: Town) -> N
 async def test_a_gate_without_a_link_opens_and_is_paid_later(town: Town) -> None:
     """The car passes within seconds; its payment comes to the ledger by whoever has a link."""
     cut_off(town, {"gate"}, until_s=60)
-    await live(town, (trusting(), "toll"), driver("anna"))
+    await run(town, (trusting(), "toll"), driver("anna"))
     ((state, memory),) = await tolls(town, "gate")
     assert (state, memory.on_trust, memory.paid) == (State.SETTLED, True, TOLL)
     ((_, mine),) = await tolls(town, "anna")
@@ -118,7 +120,7 @@ async def test_a_gate_without_a_link_opens_and_is_paid_later(town: Town) -> None
 async def test_a_gate_without_trust_stays_shut_without_a_link(town: Town) -> None:
     """Without the setting nobody passes before the ledger has shown the payment."""
     cut_off(town, {"gate"}, until_s=60)
-    await live(town, (gate("gate"), "toll"), driver("anna"))
+    await run(town, (gate("gate"), "toll"), driver("anna"))
     for _, memory in await tolls(town, "gate"):
         assert not memory.on_trust
     await town.check_books("anna", "gate")
@@ -131,7 +133,7 @@ async def test_exposure_is_bounded(town: Town) -> None:
     """
     cut_off(town, {"gate"}, until_s=60)
     thieves = [driver(name) for name in ("anna", "ben", "carla")]
-    await live(town, (trusting(), "toll"), *thieves, behaviour="double_spends")
+    await run(town, (trusting(), "toll"), *thieves, behaviour="double_spends")
     found = await tolls(town, "gate")
     lost = [memory for state, memory in found if memory.on_trust and state is State.UNPAID]
     assert len(lost) == 2
@@ -147,7 +149,7 @@ async def test_a_gate_that_keeps_no_book_is_robbed(
     monkeypatch.setattr(TrustBook, "trust_or_refuse", lambda *_: None)
     cut_off(town, {"gate"}, until_s=60)
     thieves = [driver(name) for name in ("anna", "ben", "carla")]
-    await live(town, (trusting(), "toll"), *thieves, behaviour="double_spends")
+    await run(town, (trusting(), "toll"), *thieves, behaviour="double_spends")
     lost = [memory for state, memory in await tolls(town, "gate") if state is State.UNPAID]
     assert len([memory for memory in lost if memory.on_trust]) > 2
 
@@ -155,7 +157,7 @@ async def test_a_gate_that_keeps_no_book_is_robbed(
 async def test_a_pulled_cable_ends_the_session(town: Town) -> None:
     """It is billed to the last register, and paid; nothing waits for a car that has gone."""
     pulled = OutletSettings(name="left", options={"pulled_at_s": 300.0})
-    await live(
+    await run(
         town,
         (charger("mill", position_m=MILL, outlets=(pulled,)), "charger"),
         car("anna", itinerary=CHARGE),
@@ -170,7 +172,7 @@ async def test_a_pulled_cable_ends_the_session(town: Town) -> None:
 async def test_a_meter_that_begins_at_zero_ends_the_session(town: Town) -> None:
     """What was vouched for before is paid, what can not be believed is not billed."""
     reset = OutletSettings(name="left", options={"reset_at_s": 300.0, "energy_wh": 40_000})
-    await live(
+    await run(
         town,
         (charger("mill", position_m=MILL, outlets=(reset,)), "charger"),
         car("anna", itinerary=CHARGE),

@@ -28,12 +28,12 @@ def test_false_adverts(flood, monkeypatch) -> None:
     monkeypatch.setattr(directory, "ADVERTS_MAX", 100)
     monkeypatch.setattr(directory, "ONLINE_MAX", 100)
     found, honest = Directory("test"), advert()
-    found.hear(honest.address.topic(TopicKind.ADVERT), seal(honest, SELLER), NOW_US)
+    found.receive(honest.address.topic(TopicKind.ADVERT), seal(honest, SELLER), NOW_US)
 
     for number, owner in enumerate(flood.owners()):
         false = advert(public_key=key(owner).public_key, agent=f"false{number}")
-        found.hear(false.address.topic(TopicKind.STATE), state(online=True, boot=1), NOW_US)
-        found.hear(false.address.topic(TopicKind.ADVERT), seal(false, key(owner)), NOW_US)
+        found.receive(false.address.topic(TopicKind.STATE), state(online=True, boot=1), NOW_US)
+        found.receive(false.address.topic(TopicKind.ADVERT), seal(false, key(owner)), NOW_US)
 
     assert len(found.live(NOW_US)) == min(1 + flood.keys, 100)
     assert len(found.online(honest.address.role)) == 100

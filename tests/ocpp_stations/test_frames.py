@@ -69,10 +69,10 @@ class Numbers(Writer):
         kind, number, *rest = json.loads(frame)
         return json.dumps([kind, int(number[1:]) if kind == CALL else number, *rest])
 
-    async def _hear(self, line):
+    async def _receive(self, line):
         waiting = self._waiting
         self._waiting = Counted(waiting)
-        await super()._hear(line)
+        await super()._receive(line)
 
 
 class Counted(dict):

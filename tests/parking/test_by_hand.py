@@ -13,7 +13,7 @@ from parking_agent.operator_console import (
     ParkingByHand,
     Verb,
 )
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import Refunds
 from tests.parking.bench import HOUR, Bench, Relay, car, play
 
@@ -204,7 +204,7 @@ def test_a_stay_is_paid_back_once():
         again = await hand.carry_out(refund, user=0)
         assert again.exit_code == RefusedError.exit_code
         entry = await runtime.journal.session(sold["session"])
-        assert Memory.decode(entry.snapshot).credited == entry.paid
+        assert DialogueState.decode(entry.snapshot).credited == entry.paid
 
     play(car("anna", 30), story=story)
 
@@ -224,7 +224,7 @@ def test_a_receipt_with_two_sessions_is_paid_back_once():
 
         entries = [await runtime.journal.session(each) for each in ids]
         assert codes == [0, RefusedError.exit_code]
-        assert sum(Memory.decode(each.snapshot).credited for each in entries) == amount
+        assert sum(DialogueState.decode(each.snapshot).credited for each in entries) == amount
 
     play(car("anna", 30), car("ben", 40), story=story)
 

@@ -12,7 +12,7 @@ from tangleway.negotiation import (
     UNKNOWN_STAY,
     WAY_IS_FREE,
     Cfp,
-    Memory,
+    DialogueState,
     Needs,
 )
 from tests.parking import bench
@@ -262,7 +262,7 @@ def test_a_car_pays_its_promise_at_a_car_park_that_ignores_the_place(
     """Earlier releases do that for a car that names its stay."""
     quote = ParkingTrade.quote
 
-    def quote_without_place(trade: ParkingTrade, memory: Memory, call: Cfp, counter: None):
+    def quote_without_place(trade: ParkingTrade, memory: DialogueState, call: Cfp, counter: None):
         return quote(trade, memory, replace(call, needs=replace(call.needs, place=UNSET)), counter)
 
     async def story(park: bench.Bench) -> None:

@@ -3,7 +3,15 @@
 import random
 
 from ledger_core import Kind
-from tangleway.negotiation import Memory, State, Terms, Usage, needed_usage, paid_in_vain, start_max
+from tangleway.negotiation import (
+    DialogueState,
+    State,
+    Terms,
+    Usage,
+    needed_usage,
+    paid_in_vain,
+    start_max,
+)
 from tangleway.negotiation.bill import deposit_bill
 from tangleway.negotiation.exposure import PARTS
 from tests.properties.dialogue_buyer import BuyerShell
@@ -66,14 +74,14 @@ class World:
     def _is_over(self) -> bool:
         return (
             all(
-                not shell.is_down and _is_over(Memory.decode(shell.written))
+                not shell.is_down and _is_over(DialogueState.decode(shell.written))
                 for shell in (self.buyer, self.seller)
             )
             and not self.ledger.state.holds
         )
 
 
-def _is_over(memory: Memory) -> bool:
+def _is_over(memory: DialogueState) -> bool:
     """Tell whether a dialogue has ended, or has never been written down."""
     return memory.ended or memory.state is State.NEW
 

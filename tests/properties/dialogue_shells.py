@@ -12,11 +12,11 @@ from ledger_core import KeyPair
 from tangleway.negotiation import (
     BuyerDialogue,
     Command,
+    DialogueState,
     Envelope,
     FrameError,
     IllegalMoveError,
     Instant,
-    Memory,
     SellerDialogue,
     Send,
     Voucher,
@@ -58,7 +58,7 @@ class Shell(ABC, Generic[Side]):
         self._skew_us = 0
 
     @property
-    def memory(self) -> Memory:
+    def memory(self) -> DialogueState:
         """What the dialogue knows."""
         return self.dialogue.memory
 
@@ -83,7 +83,7 @@ class Shell(ABC, Generic[Side]):
         except FrameError as error:
             raise AssertionError(f"nobody forges frames here: {error}") from error
         asked = self.asked
-        self.step(lambda now: self.dialogue.hear(envelope, now))
+        self.step(lambda now: self.dialogue.receive(envelope, now))
         self.asked = asked  # What follows from a message is an answer.
 
     def step(self, step: Step) -> bool:
@@ -143,7 +143,7 @@ class Shell(ABC, Generic[Side]):
         return dies
 
     def _come_back(self) -> None:
-        memory = Memory.decode(self.written)
+        memory = DialogueState.decode(self.written)
         key_pair: KeyPair = self.dialogue._key_pair
         self.dialogue = with_slack(type(self.dialogue)(key_pair, memory))
         self.is_down = False

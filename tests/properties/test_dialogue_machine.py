@@ -25,13 +25,13 @@ from tangleway.negotiation import (
     Confirmed,
     Deliver,
     Dialogue,
+    DialogueState,
     EndDelivery,
     Ended,
     ExternalEvent,
     IllegalMoveError,
     Instant,
     LookUpHold,
-    Memory,
     Offered,
     Pause,
     Quote,
@@ -130,7 +130,7 @@ class DialogueMachine(RuleBasedStateMachine):
     def a_process_dies(self, who: str) -> None:
         """It comes back with what it had written down, and nothing of what it was about to do."""
         old = self.sides[who]
-        memory = Memory.decode(old.memory.encode())
+        memory = DialogueState.decode(old.memory.encode())
         self.todo[who].clear()
         if who == "buyer":
             self.buyer = BuyerDialogue(BUYER, memory)
@@ -193,7 +193,7 @@ class DialogueMachine(RuleBasedStateMachine):
         side = self.sides[whom]
         before = side.memory.encode()
         try:
-            commands = side.hear(unseal(frame), self.now)
+            commands = side.receive(unseal(frame), self.now)
         except IllegalMoveError:
             assert side.memory.encode() == before
         else:

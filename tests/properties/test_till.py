@@ -56,7 +56,7 @@ class World:
         self.trips = 0
         self.backup: MemoryJournal | None = None
 
-    async def live(self) -> None:
+    async def run(self) -> None:
         """Let things happen, then let all be well again, and cash in."""
         for name in ("anna", "eve"):
             await self.town.grant(name)
@@ -230,7 +230,7 @@ async def test_tokens_paid_out_were_paid_for_all_night(seed: int) -> None:
 async def check(seed: int) -> None:
     """Live in the world of a seed, and count everybody's money."""
     world = World(seed)
-    await world.live()
+    await world.run()
     town = world.town
     annas = town.balance("anna") + sum(
         town.balance(f"trip {number}") for number in range(1, world.trips + 1)

@@ -12,7 +12,7 @@ from tangleway.extras.grid import (
     FeederSite,
 )
 from tangleway.negotiation import Booking, Needs, Service
-from tangleway.runtime import ClockSettings, Deal, MemoryLink
+from tangleway.runtime import BuyerSession, ClockSettings, MemoryLink
 from tests.support.patience import beside
 from tests.support.town.shopper import Shopper
 from tests.support.town.town import LEDGER, Town, key_of
@@ -57,7 +57,7 @@ async def open_feeder(town: Town, settings: FeederSettings) -> AsyncIterator[Fee
 
 async def book(
     buyer: Shopper, agent: FeederAgent, *powers_w: int, interruptible: bool = False
-) -> Deal | str:
+) -> BuyerSession | str:
     """Book from the quarter hour that runs; return the deal, or why there is none."""
     adverts = await buyer.runtime.discovery.find(FEEDER_ROLE, within_s=10)
     first = agent.trade.quarters.now()

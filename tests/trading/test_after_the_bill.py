@@ -8,8 +8,8 @@ import pytest
 from charger_agent import OutletSettings, Pricing
 from charger_agent.drivers.simulated import SimulatedCharger
 from charger_agent.sale.between_bills import UNPLUG_S
-from tangleway.negotiation import Memory, Needs, Service, State, StopReason
-from tangleway.runtime import Deal, DriverSilentError
+from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason
+from tangleway.runtime import BuyerSession, DriverSilentError
 from tangleway.wallet import encode_address
 from tests.support.patience import beside
 from tests.support.town.shopper import Shopper, shopper
@@ -58,14 +58,14 @@ async def site_with_car(
         yield shop, outlet
 
 
-async def begin(buyer: Shopper, energy_wh: int) -> Deal:
+async def begin(buyer: Shopper, energy_wh: int) -> BuyerSession:
     needs = Needs(energy_wh=energy_wh, power_w_max=POWER_W, place="left")
     deal = await buyer.agree(Service.CHARGE, needs)
     assert await deal.begin(POWER_W)
     return deal
 
 
-async def charge(town: Town, shop: Shop, buyer: Shopper, *, energy_wh: int) -> Memory:
+async def charge(town: Town, shop: Shop, buyer: Shopper, *, energy_wh: int) -> DialogueState:
     memory = await (await begin(buyer, energy_wh)).result()
     await town.until_idle(shop.desk)
     return memory

@@ -3,7 +3,7 @@
 import pytest
 
 from tangleway.negotiation import Element, ElementKind, Needs, Service, Tariff
-from tangleway.runtime import Deal
+from tangleway.runtime import BuyerSession
 from tests.support.town.shopper import CHARGE, PARK, shopper
 from tests.support.town.shops import Settings, car_park, charger, open_shop
 from tests.support.town.town import Town
@@ -12,7 +12,7 @@ ROUNDS = 5
 """Counter-offers that a seller answers in one dialogue."""
 
 
-async def ask_for_less(deal: Deal, kind: ElementKind) -> int:
+async def ask_for_less(deal: BuyerSession, kind: ElementKind) -> int:
     """Ask for everything for next to nothing; return the price that is offered then."""
     elements = deal.terms.tariff.elements
     terms = await deal.counter(

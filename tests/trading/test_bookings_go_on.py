@@ -6,7 +6,7 @@ import pytest
 
 from tangleway.extras.grid import granted
 from tangleway.negotiation import Needs, Service, State
-from tangleway.runtime import ClockSettings, Deal
+from tangleway.runtime import BuyerSession, ClockSettings
 from tests.support.town.shopper import shopper
 from tests.support.town.sold_channel import PER_MESSAGE, reading, selling
 from tests.support.town.town import GRANT, Town
@@ -15,7 +15,7 @@ from tests.trading.feeder import book, feeder, open_feeder
 BOOKED_W = 40_000
 
 
-def power_w(town: Town, deal: Deal) -> int:
+def power_w(town: Town, deal: BuyerSession) -> int:
     """Return the power that a site may draw now by its booking."""
     granted_w, until_s = granted(deal.memory)
     return granted_w if until_s > town.clock.story_s() else 0

@@ -18,7 +18,7 @@ from tangleway.negotiation import (
     next_chunk,
     seal,
 )
-from tangleway.runtime import CorrectedClock, Deal, DriverSilentError, PlaceState
+from tangleway.runtime import BuyerSession, CorrectedClock, DriverSilentError, PlaceState
 from tangleway.runtime.sessions.interruptions import RESUMPTIONS_MAX
 from tangleway.runtime.sessions.sale import PAUSED_LOOK_S
 from tests.support.town.cars import car
@@ -31,7 +31,7 @@ from vehicle_agent.agent import VehicleAgent
 
 
 @asynccontextmanager
-async def unconnected(deal: Deal, shop: Shop) -> AsyncIterator[None]:
+async def unconnected(deal: BuyerSession, shop: Shop) -> AsyncIterator[None]:
     """Lose all messages during a block."""
     lost = mock.AsyncMock()
     with (
@@ -214,7 +214,7 @@ async def test_a_buyer_that_never_pays_keeps_no_outlet(town: Town) -> None:
     assert town.balance("anna") == GRANT
 
 
-async def bill_late(town: Town, deal: Deal, *, energy_wh: int, time_s: int) -> None:
+async def bill_late(town: Town, deal: BuyerSession, *, energy_wh: int, time_s: int) -> None:
     """Let a dishonest site send the last bill of a charge that its buyer has ended long ago."""
     memory, key_pair, now_us = deal.memory, key_of("mill"), town.clock.now_us()
     start = memory.latest or Reading(at_us=now_us)
@@ -233,7 +233,7 @@ async def bill_late(town: Town, deal: Deal, *, energy_wh: int, time_s: int) -> N
         reply_by_us=now_us + 10_000_000,
         body=body,
     )
-    deal.hear(envelope, seal(key_pair, envelope))
+    deal.receive(envelope, seal(key_pair, envelope))
     await town.clock.sleep(5)
 
 

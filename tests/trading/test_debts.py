@@ -61,13 +61,13 @@ async def watching(town: Town) -> Model:
     """Return a dashboard's model, which follows the town's telemetry from now on."""
     model, link = new_model(town.clock.now_us(), sources={}), MemoryLink(town.broker)
 
-    def hear(topic: str, payload: bytes) -> None:
+    def receive(topic: str, payload: bytes) -> None:
         if (heard := read_news(topic, payload)) is not None:
             take(model, observe(heard, town.clock.now_us(), place=""))
             advance(model, town.clock.now_us())
 
     await link.__aenter__()
-    link.listen(Address("town", "+", "+").topic(TopicKind.TELEMETRY), hear)
+    link.listen(Address("town", "+", "+").topic(TopicKind.TELEMETRY), receive)
     return model
 
 

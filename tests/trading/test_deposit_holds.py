@@ -13,7 +13,7 @@ from tangleway.negotiation import Cancel, Chunk, Failure, Service, Start, State,
 from tangleway.negotiation.bill import deposit_for
 from tangleway.negotiation.dialogue import ANSWERS_PER_S_MAX
 from tangleway.negotiation.vouchers import DEPOSIT_HOLD_S
-from tangleway.runtime import Deal, end_tasks
+from tangleway.runtime import BuyerSession, end_tasks
 from tangleway.runtime.sessions.payment_collector import PaymentCollector
 from tests.support.town.cars import MILL as MILL_M, car
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
@@ -39,7 +39,7 @@ def open_holds(town: Town) -> list[Hold]:
     return [each.hold for each in town.ledger.holds.values() if each.open]
 
 
-async def reserve(anna: Shopper) -> Deal:
+async def reserve(anna: Shopper) -> BuyerSession:
     """Return a deal whose deposit has reached the seller, for a car that is on its way."""
     clock = anna.runtime.clock
     needs = msgspec.structs.replace(

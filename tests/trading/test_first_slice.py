@@ -12,9 +12,9 @@ from charger_agent.drivers import cable_of
 from ledger_core import Verdict
 from tangleway.negotiation import (
     SLICES_TO_KNOW,
+    DialogueState,
     Element,
     ElementKind,
-    Memory,
     Needs,
     Service,
     SignVoucher,
@@ -23,7 +23,7 @@ from tangleway.negotiation import (
     Tariff,
     Usage,
 )
-from tangleway.runtime import Deal, DriverFaultedError
+from tangleway.runtime import BuyerSession, DriverFaultedError
 from tangleway.runtime.ledger import LedgerChecks, SubmissionOutcome
 from tangleway.runtime.sessions.customers import CustomerNote
 from tests.support.town.shopper import CHARGE, Shopper, shopper
@@ -34,18 +34,18 @@ from tests.support.town.town import GRANT, Town, key_of
 @contextmanager
 def signing(count: int, patch: pytest.MonkeyPatch) -> Iterator[None]:
     """Let buyers sign so many vouchers in a session, and no more."""
-    sign = Deal._sign_voucher
+    sign = BuyerSession._sign_voucher
 
-    async def sign_some(deal: Deal, command: SignVoucher) -> None:
+    async def sign_some(deal: BuyerSession, command: SignVoucher) -> None:
         if command.index < count:
             await sign(deal, command)
 
     with patch.context() as patched:
-        patched.setattr(Deal, "_sign_voucher", sign_some)
+        patched.setattr(BuyerSession, "_sign_voucher", sign_some)
         yield
 
 
-async def buy(anna: Shopper, needs: Needs = CHARGE) -> Memory:
+async def buy(anna: Shopper, needs: Needs = CHARGE) -> DialogueState:
     """Charge until the seller has delivered all, or will not go on."""
     deal = await anna.agree(Service.CHARGE, needs)
     assert await deal.begin(22_000)
@@ -87,7 +87,7 @@ async def test_a_bill_left_unpaid_is_due_with_the_next(
             await town.until_idle(shop.desk)
         two = (OutletSettings(name="left"), OutletSettings(name="right"))
         async with open_shop(town, charger(outlets=two)) as shop:
-            (sale,) = [Memory.decode(each.snapshot) for each in await town.entries("mill")]
+            (sale,) = [DialogueState.decode(each.snapshot) for each in await town.entries("mill")]
             owed = sale.delivered - first.paid
             assert 0 < owed <= first.terms.slice_amount  # type: ignore[union-attr]
             agreed = await anna.agree(Service.CHARGE, CHARGE)
@@ -150,7 +150,7 @@ async def test_a_buyer_that_has_paid_for_ten_slices_is_known(town: Town) -> None
             await town.until_idle(shop.desk)
         assert paid >= SLICES_TO_KNOW * terms.slice_amount
         accounts, sale = shop.desk._customers, shop.desk._open[terms.dialogue].memory
-        other = Memory.decode(sale.encode())
+        other = DialogueState.decode(sale.encode())
         other.dialogue = bytes(16)
         accounts._known[sale.partner.hex()] = type(accounts._known[sale.partner.hex()])(
             paid=SLICES_TO_KNOW * terms.slice_amount
@@ -159,7 +159,9 @@ async def test_a_buyer_that_has_paid_for_ten_slices_is_known(town: Town) -> None
         await deal.withdraw("it was only a question")
 
 
-async def end_after(shop: Shop, deal: Deal, energy_wh: int, why: StopReason) -> Memory:
+async def end_after(
+    shop: Shop, deal: BuyerSession, energy_wh: int, why: StopReason
+) -> DialogueState:
     """Let the site end a charge after some energy, and return the buyer's result."""
     assert await deal.begin(22_000)
     sale = shop.desk._open[deal.memory.dialogue]

@@ -11,9 +11,9 @@ from tangleway.extras.grid.agent import CREDIT_NOTE
 from tangleway.negotiation import State
 from tangleway.runtime import (
     AgentSettings,
+    BuyerSession,
     ClockSettings,
     CorrectedClock,
-    Deal,
     MemoryLink,
     end_tasks,
 )
@@ -34,7 +34,7 @@ async def test_a_site_pays_for_what_is_kept() -> None:
         shopper(town, "north") as buyer,
     ):
         deal = await book(buyer, agent, 40_000, 40_000)
-        assert isinstance(deal, Deal)
+        assert isinstance(deal, BuyerSession)
         memory = await deal.result()
         assert memory.state is State.SETTLED
         assert memory.bill.usage.time_s <= 2 * QUARTER_S + 60
@@ -61,7 +61,7 @@ async def test_a_clock_that_is_set_ends_no_booking(
             town.clock = right
             async with shopper(town, "north") as buyer:
                 deal = await book(buyer, agent, 40_000)
-                assert isinstance(deal, Deal)
+                assert isinstance(deal, BuyerSession)
                 while not granted(deal.memory)[0]:
                     await town.clock.sleep(0.1)
                 clock.ahead_us = lambda: back_s * 1_000_000
@@ -84,8 +84,8 @@ async def test_capacity_is_not_sold_twice() -> None:
     ):
         first = await book(north, agent, 40_000)
         second = await book(south, agent, 40_000)
-        assert isinstance(first, Deal)
-        assert isinstance(second, Deal)
+        assert isinstance(first, BuyerSession)
+        assert isinstance(second, BuyerSession)
         assert second.terms.limits.capacity.powers_w == (10_000,)
         assert await book(south, agent, 40_000) == "no capacity is left in these quarter hours"
 
@@ -138,7 +138,7 @@ async def test_what_is_given_up_waits_until_nobody_believes_in_it() -> None:
         shopper(town, "south") as south,
     ):
         first = await book(north, agent, *[50_000] * 4)
-        assert isinstance(first, Deal)
+        assert isinstance(first, BuyerSession)
         while not granted(first.memory)[0]:
             await town.clock.sleep(0.1)
         await town.clock.sleep(1)
@@ -146,7 +146,7 @@ async def test_what_is_given_up_waits_until_nobody_believes_in_it() -> None:
         await first.stop("it has changed its mind")
         await first.result()
         second = await book(south, agent, *[50_000] * 4)
-        assert isinstance(second, Deal)
+        assert isinstance(second, BuyerSession)
         while not granted(second.memory)[0]:
             await town.clock.sleep(0.1)
         assert town.clock.story_s() >= believed_s
@@ -162,7 +162,7 @@ async def test_who_does_not_pay_has_no_capacity() -> None:
         shopper(town, "north") as north,
     ):
         deal = await book(north, agent, *[50_000] * 4)
-        assert isinstance(deal, Deal)
+        assert isinstance(deal, BuyerSession)
         deal._dialogue.voucher_signed = lambda *_: []
         await deal.result()
         await town.clock.sleep_story(feeder().slice_s)
@@ -180,7 +180,7 @@ async def test_an_operators_limit_is_obeyed() -> None:
 
     async def say(operator: MemoryLink) -> None:
         while True:
-            operator.tell("grid/limit", str(said_w).encode())
+            operator.publish("grid/limit", str(said_w).encode())
             await town.clock.sleep_story(60)
 
     async with (
@@ -194,8 +194,8 @@ async def test_an_operators_limit_is_obeyed() -> None:
         await town.clock.sleep_story(120)
         firm = await book(north, agent, *[20_000] * 4)
         loose = await book(south, agent, *[30_000] * 4, interruptible=True)
-        assert isinstance(firm, Deal)
-        assert isinstance(loose, Deal)
+        assert isinstance(firm, BuyerSession)
+        assert isinstance(loose, BuyerSession)
         while not (granted(firm.memory)[0] and granted(loose.memory)[0]):
             await town.clock.sleep(0.1)
         said_w = 75_000
@@ -223,7 +223,7 @@ async def test_a_feeder_may_fall_to_nothing_in_silence() -> None:
     ):
         capacity = agent.trade.capacity
         while capacity.power_w() != 75_000:
-            operator.tell("grid/limit", b"75000")
+            operator.publish("grid/limit", b"75000")
             await town.clock.sleep(0.05)
         await town.clock.sleep_story(settings.silent_s + 10)
         assert capacity.power_w() == 0
@@ -312,15 +312,15 @@ async def test_what_was_guaranteed_and_not_given_is_credited() -> None:
         shopper(town, "north") as north,
     ):
         deal = await book(north, agent, *[40_000] * 4)
-        assert isinstance(deal, Deal)
+        assert isinstance(deal, BuyerSession)
         while granted(deal.memory)[0] != 40_000:
             await town.clock.sleep(0.1)
-        operator.tell("grid/limit", b"70000")
+        operator.publish("grid/limit", b"70000")
         while granted(deal.memory)[0] != 20_000:
             await town.clock.sleep(0.1)
         await town.clock.sleep_story(QUARTER_S)
         assert await town.journals["street"].notes(CREDIT_NOTE)
-        operator.tell("grid/limit", b"100000")
+        operator.publish("grid/limit", b"100000")
         memory = await deal.result()
         assert 4_500 < memory.bill.credited_wh < 6_500
         withheld_wh = agent.trade.status["withheld_wh"]

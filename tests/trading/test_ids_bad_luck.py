@@ -27,7 +27,7 @@ from ledger_core.units import US_PER_S
 from tangleway.kiosk import CardReaders, Kiosk, LinkedIds, SaleStage
 from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.old_names.notes import load_sales
-from tangleway.negotiation import Memory, Needs, Service
+from tangleway.negotiation import DialogueState, Needs, Service
 from tangleway.runtime import Telemetry, ask_agent, end_tasks, run_until_first_done
 from tangleway.runtime.sessions import meter_polling
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
@@ -409,7 +409,7 @@ async def check_books(story: Story, drivers: list[Driver], cards: dict[str, int]
         await story.clock.sleep(10)
 
     sales = await load_sales(kiosk._buyer.runtime)
-    memories = [Memory.decode(each.snapshot) for each in await story.town.entries("mill")]
+    memories = [DialogueState.decode(each.snapshot) for each in await story.town.entries("mill")]
     got = {each.dialogue.hex(): each.paid - each.credited for each in memories}
     for sale in sales:
         due = sum(max(0, got.get(each, 0) - sale.debt_in(each)) for each in sale.dialogues)
@@ -455,7 +455,7 @@ def less_routine_work(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     monkeypatch.setattr(Telemetry, "publish", lambda *_, **__: None)
 
     async def send(line: Line, frame: str) -> None:
-        line._other.hear(frame)
+        line._other.receive_from_peer(frame)
 
     monkeypatch.setattr(Line, "send", send)
     with remembered_signatures():
@@ -481,7 +481,7 @@ async def test_ids_charge_within_their_limits(seed: int, monkeypatch: pytest.Mon
     async with town.playing(6_000, step_s=1):
         story = Story(town, seed)
         try:
-            await run_until_first_done(play(story), story.watch(), story.station.live())
+            await run_until_first_done(play(story), story.watch(), story.station.run_forever())
         finally:
             story.note_sales()
             await end_tasks(story.kiosk.task, story.mill.task, *story.station._tasks)
@@ -496,7 +496,7 @@ async def test_a_purchase_at_an_empty_outlet_dates_no_cable() -> None:
     async with (
         town.playing(step_s=1),
         open_station_site(town, station) as shop,
-        beside(station.live()),
+        beside(station.run_forever()),
         shopper(town, "stranger") as stranger,
     ):
         await town.clock.sleep(10)

@@ -9,8 +9,8 @@ import pytest
 
 from tangleway.negotiation import (
     Chunk,
+    DialogueState,
     Envelope,
-    Memory,
     Meter,
     Needs,
     Reading,
@@ -46,7 +46,7 @@ def part(number: int) -> Chunk:
     return Chunk(start=start, end=end, cost=2)
 
 
-def bill_parts(memory: Memory, count: int) -> None:
+def bill_parts(memory: DialogueState, count: int) -> None:
     """Add parts to a dialogue's bill."""
     first = len(memory.bill.chunks)
     parts = tuple(part(number) for number in range(first, first + count))
@@ -90,7 +90,7 @@ async def test_a_message_writes_as_much_after_a_minute_as_at_the_end(
             await writer.save([])
             assert 0 < journal.written - before <= PAGES_MAX * PAGE_BYTES
         (entry,) = await journal.open_dialogues()
-        assert Memory.decode(entry.snapshot) == memory
+        assert DialogueState.decode(entry.snapshot) == memory
     await journal.close()
 
 

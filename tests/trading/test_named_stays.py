@@ -8,7 +8,7 @@ import pytest
 from charger_agent import OutletSettings
 from charger_agent.sale.trade import ChargingTrade
 from tangleway.negotiation import Booking, Needs, Service, State
-from tangleway.runtime import Deal
+from tangleway.runtime import BuyerSession
 from tests.support.town.shopper import CHARGE, PARK, ROLES, Shopper, shopper
 from tests.support.town.shops import Settings, Shop, car_park, charger, open_shop
 from tests.support.town.town import Town, key_of
@@ -21,7 +21,7 @@ LEAVE = Needs(time_s=0)
 """What a car asks for that only wants to leave."""
 
 
-async def ask(buyer: Shopper, service: Service, needs: Needs, stay: bytes) -> Deal:
+async def ask(buyer: Shopper, service: Service, needs: Needs, stay: bytes) -> BuyerSession:
     """Return the answered call of a buyer that names a stay."""
     role = "feeder" if service is Service.CAPACITY else ROLES[service]
     (advert,) = await buyer.runtime.discovery.find(role, within_s=10)

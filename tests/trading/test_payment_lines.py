@@ -4,7 +4,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from ledger_core import format_cost
-from tangleway.negotiation import Memory, Role, Service
+from tangleway.negotiation import DialogueState, Role, Service
 from tangleway.negotiation.exposure import running_cost
 from tangleway.runtime.sessions.payment_line import payment_line
 from tests.support.town.shopper import CHARGE, shopper
@@ -31,7 +31,7 @@ async def test_both_sides_say_the_sum() -> None:
 @pytest.mark.parametrize(("paid", "told"), [(39_612, "0.04"), (4_999, "0.004999"), (5**9, "1.95")])
 def test_small_sums_are_not_rounded_away(paid: int, told: str) -> None:
     """A slice may cost less than a hundredth."""
-    memory = Memory(
+    memory = DialogueState(
         role=Role.BUYER, dialogue=bytes(16), partner=bytes(32), service=Service.TOLL, network=1
     )
     memory.paid = paid

@@ -16,7 +16,7 @@ from charger_agent.staff.refunding import refund
 from ledger_core import InputError, RefusedError, format_amount
 from tangleway.kiosk.sale_receipts import ReceiptIssuer
 from tangleway.kiosk.sales.refunds import CHECK_S
-from tangleway.negotiation import Memory, unearned
+from tangleway.negotiation import DialogueState, unearned
 from tangleway.records import RecordSettings, TaxSettings
 from tangleway.runtime import DebtKind, Refunds
 from tangleway.runtime.accounts import ACCOUNT_NOTES, ReceiptBook, SellerAccounts
@@ -97,7 +97,7 @@ async def test_a_site_that_is_killed_at_any_write_refunds_once(
         town, writes = Town(), itertools.count()
         async with town.playing(limit_s=10_000):
             card, entries = await charge(town, "a", "b"), await sales(town)
-            assert all(unearned(Memory.decode(each.snapshot)) for each in entries)
+            assert all(unearned(DialogueState.decode(each.snapshot)) for each in entries)
 
             async with town.runtime(MILL, "charger") as runtime:
                 with monkeypatch.context() as patched:
@@ -111,7 +111,8 @@ async def test_a_site_that_is_killed_at_any_write_refunds_once(
             assert await card_balance(town, card) == GRANT
             accounts = SellerAccounts.of(await town.journals["mill"].notes(*ACCOUNT_NOTES))
             booked = [
-                accounts.booked(each, Memory.decode(each.snapshot)) for each in await sales(town)
+                accounts.booked(each, DialogueState.decode(each.snapshot))
+                for each in await sales(town)
             ]
             assert all(each.refund.amount == each.paid > 0 for each in booked)
         if not first.cancelled():
@@ -135,7 +136,10 @@ async def test_a_restored_journal_refunds_no_second_time(town: Town) -> None:
 async def test_a_refund_as_large_as_the_advance_is_not_taken_for_it(town: Town) -> None:
     async with town.playing(limit_s=10_000):
         card, (entry,) = await charge(town, "a", energy_wh=250), await sales(town)
-        before, advance = await card_balance(town, card), Memory.decode(entry.snapshot).credited
+        before, advance = (
+            await card_balance(town, card),
+            DialogueState.decode(entry.snapshot).credited,
+        )
         assert 0 < advance < entry.paid - advance
         await order_after_restart(town, [entry], format_amount(advance))
         assert town.balance("kiosk") == await card_balance(town, card) == before + advance
@@ -210,7 +214,7 @@ async def test_a_free_charge_is_a_sale_without_a_refund(town: Town) -> None:
         assert shop.runtime.sales.week == (1, 0)
 
         (entry,) = (each for each in await town.entries("mill") if each.quantity)
-        sale = SellerAccounts.of({}).booked(entry, Memory.decode(entry.snapshot))
+        sale = SellerAccounts.of({}).booked(entry, DialogueState.decode(entry.snapshot))
         assert (sale.is_free, sale.paid, sale.stay_s > 0) == (True, 0, True)
         with pytest.raises(RefusedError, match="nothing was paid"):
             await order(shop.runtime, [entry])

@@ -233,7 +233,7 @@ async def test_a_car_without_its_latest_journal_gets_new_tokens(
 async def test_two_cars_with_one_key_have_their_own_tokens(town: Town) -> None:
     """Each gets what it has paid for, though both begin at the same number."""
 
-    async def live(name: str, account: int) -> None:
+    async def run(name: str, account: int) -> None:
         opening = town.runtime(car(name), "vehicle", key_pair=key_of("anna"))
         async with opening as anna:
             tokens = TokenPurse(anna, "till")
@@ -241,8 +241,8 @@ async def test_two_cars_with_one_key_have_their_own_tokens(town: Town) -> None:
             await tokens.redeem(trip(account), 3)
 
     async with town.playing(), open_till(town):
-        await live("anna", 1)
-        await live("anna's twin", 2)
+        await run("anna", 1)
+        await run("anna's twin", 2)
 
     assert (town.balance("trip 1"), town.balance("trip 2")) == (3 * VALUE, 3 * VALUE)
 

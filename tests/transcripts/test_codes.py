@@ -10,9 +10,9 @@ from tangleway.negotiation import (
     Cancel,
     Cause,
     CodedReason,
+    DialogueState,
     Ending,
     Failure,
-    Memory,
     Refuse,
     StopReason,
     unseal,
@@ -98,4 +98,4 @@ def test_a_cause_is_sent_beside_its_sentence_to_buyers_that_read_codes(scene, do
 )
 def test_a_buyer_saves_a_cause_that_it_knows(code, cause):
     played = (called_buyer() >> Hears(Refuse(reason="no", cause=code))).played()
-    assert Memory.decode(played.memory.encode()).cause is cause
+    assert DialogueState.decode(played.memory.encode()).cause is cause

@@ -19,12 +19,12 @@ from tangleway.negotiation import (
     Counter,
     DamagedMemoryError,
     Deliver,
+    DialogueState,
     EndDelivery,
     Ended,
     Envelope,
     Instant,
     LookUpHold,
-    Memory,
     Meter,
     Pause,
     Refuse,
@@ -124,7 +124,7 @@ def test_a_story_that_begins_again_makes_no_bill_implausible() -> None:
     """Without a common epoch a program's story begins with it: then real time tells how long."""
     scene = (delivering_buyer() >> Waits(5)).played()
     play = scene.play
-    again = BuyerDialogue(BUYER, Memory.decode(play.dialogue.memory.encode()))
+    again = BuyerDialogue(BUYER, DialogueState.decode(play.dialogue.memory.encode()))
     again.speed = SPEED
     again.resume(Instant(play.at_us, story_s=0.5))
     last = Envelope(
@@ -134,7 +134,7 @@ def test_a_story_that_begins_again_makes_no_bill_implausible() -> None:
         reply_by_us=play.at_us,
         body=meter(A, A, B, index=1, final=True),
     )
-    assert again.hear(last, Instant(play.at_us, story_s=1.0)) == [asks_for(1, 200_000)]
+    assert again.receive(last, Instant(play.at_us, story_s=1.0)) == [asks_for(1, 200_000)]
 
 
 @pytest.mark.parametrize("scene", [started_buyer(), delivering_buyer()])
@@ -312,7 +312,7 @@ def test_every_scene_is_a_state(make: Callable[[], Transcript]) -> None:
     """A crash in any state leaves a dialogue in a state of the table, with nothing forgotten."""
     scene = make()
     before = scene.memory.encode()
-    assert Memory.decode(before).encode() == before
+    assert DialogueState.decode(before).encode() == before
     scene = (scene >> Crashes()).played()
     assert scene.memory.state in State
     assert scene.memory.state not in ENDS or scene.memory.reason
@@ -324,7 +324,7 @@ def test_every_scene_is_a_state(make: Callable[[], Transcript]) -> None:
 def test_a_damaged_memory_is_recognised(snapshot: bytes) -> None:
     """What is no memory is refused by name, with what to do."""
     with pytest.raises(DamagedMemoryError, match="restore the journal"):
-        Memory.decode(snapshot)
+        DialogueState.decode(snapshot)
 
 
 @pytest.mark.parametrize(

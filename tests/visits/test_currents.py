@@ -54,9 +54,9 @@ class WiresMeter:
     def __init__(self, _setup):
         pass
 
-    async def run(self, hear):
+    async def run(self, receive):
         while True:
-            hear((self.wires.building_a + self.wires.cars_a(ROTATIONS)) * AMPERE_W)
+            receive((self.wires.building_a + self.wires.cars_a(ROTATIONS)) * AMPERE_W)
             await wait(METER_S)
 
 

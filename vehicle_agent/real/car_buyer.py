@@ -24,7 +24,7 @@ from tangleway.buying import (
     VisitRecord,
 )
 from tangleway.negotiation import ElementKind, Opening, Service
-from tangleway.runtime import Deal, JournalNotes, Wallet, physics_s, run_until_first_done
+from tangleway.runtime import BuyerSession, JournalNotes, Wallet, physics_s, run_until_first_done
 from vehicle_agent.real.spending import CarBudget
 
 VISITS_NOTE = "car_visit/"
@@ -48,7 +48,7 @@ class CarBuyer(CardBuyer):
     _budget: CarBudget | None = None
     _has_own_visit = False
 
-    async def resume(self, budget: CarBudget) -> list[Deal]:
+    async def resume(self, budget: CarBudget) -> list[BuyerSession]:
         """Apply the owner's limits from now on, and return the interrupted dialogues, reopened."""
         self.go_on_after_restarts()
         self._sessions.start_percent = budget.purse.start_percent
@@ -89,7 +89,7 @@ class CarBuyer(CardBuyer):
         journal = self.runtime.journal
         return await Visit.load(record, journal, save=self._save_visit, resumed=self._deals)
 
-    def open_deal(self, visit: Visit) -> Deal | None:
+    def open_deal(self, visit: Visit) -> BuyerSession | None:
         """Return a visit's latest agreement, unless it has ended."""
         deals = (each for each in self._deals if each.memory is visit.latest)
         return next((each for each in deals if not each.memory.ended), None)
@@ -101,7 +101,9 @@ class CarBuyer(CardBuyer):
                 async with self.runtime.clock.timeout(within_s):
                     await deal.result()
 
-    async def reopen(self, wallets: Mapping[bytes, Wallet] = MappingProxyType({})) -> list[Deal]:
+    async def reopen(
+        self, wallets: Mapping[bytes, Wallet] = MappingProxyType({})
+    ) -> list[BuyerSession]:
         """After `resume`, return only the open dialogue of this buyer's visit: others go on."""
         if self._budget is None:
             return await super().reopen(wallets)

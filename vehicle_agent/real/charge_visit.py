@@ -20,7 +20,7 @@ from tangleway.buying import (
     VisitRecord,
     cost_of,
 )
-from tangleway.runtime import Deal, JournalNotes, end_tasks
+from tangleway.runtime import BuyerSession, JournalNotes, end_tasks
 from vehicle_agent.car_proof import CarProof
 from vehicle_agent.drivers import CarSignals, CarValue
 from vehicle_agent.real.cable_search import CableSearch
@@ -84,7 +84,7 @@ class ChargeVisit:
         self.saved = SavedCharge(visit=self._new_record())
         self.visit = Visit(self.saved.visit, save=self.save)
 
-    async def load(self, resumed: Collection[Deal]) -> Deal | None:
+    async def load(self, resumed: Collection[BuyerSession]) -> BuyerSession | None:
         """Load the latest visit; return its agreement if that goes on."""
         # Earlier releases have saved no visit, only their charges.
         unsaved = SavedCharge(visit=self._new_record(self._budget.latest_charge()))

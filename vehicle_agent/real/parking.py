@@ -29,7 +29,7 @@ from tangleway.negotiation import (
     cause_of,
 )
 from tangleway.negotiation.messages import NO_BAY
-from tangleway.runtime import Deal
+from tangleway.runtime import BuyerSession
 from vehicle_agent.real.car_buyer import CarBuyer
 from vehicle_agent.real.owner_lines import OwnerLines
 from vehicle_agent.real.queueing import OPEN_AGAIN_S
@@ -337,7 +337,7 @@ class CarParkVisit:
             await self._buyer.await_payment(self.visit, within_s=PAYMENT_TIMEOUT_S)
 
 
-async def _until_billed(deal: Deal) -> None:
+async def _until_billed(deal: BuyerSession) -> None:
     """Wait until an agreement needs nothing more from the car."""
     async for memory in deal.progress():
         if memory.awaits_ledger or memory.is_vouched_for:

@@ -12,8 +12,8 @@ import msgspec
 
 from ledger_core.units import US_PER_DAY, US_PER_S, ceil_div
 from tangleway.buying import OverLimitError, PricedOffer, TripAccounts, cost_of
-from tangleway.negotiation import Memory, Role, Service, at_stake, needed_usage
-from tangleway.runtime import Deal, Entry, Runtime
+from tangleway.negotiation import DialogueState, Role, Service, at_stake, needed_usage
+from tangleway.runtime import BuyerSession, Entry, Runtime
 from vehicle_agent.budget import MONTH_S, SPEND_MAX, Budget, Expenses, SpendingLimits
 from vehicle_agent.wish import HomeWish
 
@@ -48,7 +48,7 @@ class CarBudget:
         self._clock = runtime.clock
         self._journal = runtime.journal
         self._dialogues: tuple[str, ...] = ()
-        self._charges: list[tuple[int, Memory]] = []  # Each with its start. [µs since 1970]
+        self._charges: list[tuple[int, DialogueState]] = []  # Each with its start. [µs since 1970]
         self._expenses = Expenses(runtime.clock, daily_loss_max=purse.daily_loss_max)
         self._limits = Budget(
             purse,
@@ -57,7 +57,7 @@ class CarBudget:
             expenses=self._expenses,
         )
 
-    async def load(self, resumed: Collection[Deal] = ()) -> None:
+    async def load(self, resumed: Collection[BuyerSession] = ()) -> None:
         """Count the purchases of earlier runs.
 
         Args:
@@ -83,7 +83,7 @@ class CarBudget:
 
         running = {deal.memory.dialogue.hex(): deal.memory for deal in resumed}
         self._charges = [
-            (each.opened_at_us, running.get(each.dialogue) or Memory.decode(each.snapshot))
+            (each.opened_at_us, running.get(each.dialogue) or DialogueState.decode(each.snapshot))
             for each in recent
             if each.role == Role.BUYER
         ]
@@ -129,7 +129,7 @@ class CarBudget:
         self._expenses.add(offer.deal)
 
 
-def cost_since(charge: Memory, since_us: int, *, began_us: int) -> int:
+def cost_since(charge: DialogueState, since_us: int, *, began_us: int) -> int:
     """Return the part of a charge's cost that has arisen since a time, rounded up. [base units]"""
     cost = cost_of(charge) if charge.ended else charge.bill.total
     if began_us >= since_us:
@@ -147,7 +147,7 @@ def ended_us(charge: Entry) -> int:
 
     After a crash, the agent learns only at its next start what the charge has cost.
     """
-    latest = Memory.decode(charge.snapshot).latest
+    latest = DialogueState.decode(charge.snapshot).latest
     if latest is None:
         return charge.changed_at_us
     return max(charge.opened_at_us, min(latest.at_us, charge.changed_at_us))

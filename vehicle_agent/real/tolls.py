@@ -12,7 +12,7 @@ import msgspec
 from ledger_core import RefusedError, UnavailableError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.buying import OfferRefusedError, PurchaseOrder, Visit
-from tangleway.negotiation import CarDetails, Memory, Opening, Service
+from tangleway.negotiation import CarDetails, DialogueState, Opening, Service
 from vehicle_agent.real.car_buyer import CarBuyer
 from vehicle_agent.real.owner_lines import OwnerLines
 from vehicle_agent.real.queueing import OPEN_AGAIN_S
@@ -21,7 +21,7 @@ COUNTS_AS_PAID_US = 5 * S_PER_MINUTE * US_PER_S
 """How long an unreported toll counts: longer than a restart, and shorter than a round trip. [µs]"""
 
 
-def is_recent_toll(purchase: Memory, *, now_us: int) -> bool:
+def is_recent_toll(purchase: DialogueState, *, now_us: int) -> bool:
     """Return whether a purchase is a toll for which the car may still be at the gate."""
     started = purchase.started if purchase.service is Service.TOLL else None
     return started is not None and now_us <= started.at_us + COUNTS_AS_PAID_US

@@ -195,7 +195,7 @@ async def _test_broker(broker: BrokerSettings) -> str:
     link = BrokerLink(broker, clock=clock, chance=random.Random(), log=log)  # noqa: S311
     link.on_change = lambda is_up, reason: None if is_up else answer(reason)
     link.listen(topic, lambda _topic, _payload: answer(""))
-    link.tell(topic, b"doctor")
+    link.publish(topic, b"doctor")
     async with link:
         try:
             async with clock.timeout(ANSWER_S):

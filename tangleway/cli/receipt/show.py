@@ -31,7 +31,14 @@ from tangleway.cli.receipt.books import (
 from tangleway.cli.receipt.buyers_copy import buyers_copy
 from tangleway.cli.site.layout import whole_site
 from tangleway.cli.watched_site import journal_or_folder
-from tangleway.negotiation import SERVICES, STARTS_SMALL, ElementKind, Memory, Role, SessionReceipt
+from tangleway.negotiation import (
+    SERVICES,
+    STARTS_SMALL,
+    DialogueState,
+    ElementKind,
+    Role,
+    SessionReceipt,
+)
 from tangleway.negotiation.messages import IssuedReceipt
 from tangleway.records import (
     FinishedSession,
@@ -171,7 +178,10 @@ class _Sale(NamedTuple):
             with suppress(TanglewayError), JournalReader(file) as journal:
                 if (entry := journal.session(dialogue)) is None:
                     continue
-                memory, is_sold_here = Memory.decode(entry.snapshot), entry.role == Role.SELLER
+                memory, is_sold_here = (
+                    DialogueState.decode(entry.snapshot),
+                    entry.role == Role.SELLER,
+                )
                 sale = SellerAccounts.of(journal.named_notes(*ACCOUNT_NOTES)).booked(entry, memory)
                 advance, refund = sale.advance, sale.refund
                 if not is_sold_here and memory.service in STARTS_SMALL:

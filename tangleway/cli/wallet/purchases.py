@@ -14,7 +14,7 @@ from tangleway.basics.text_table import table_lines
 from tangleway.cli.lines import say, say_json
 from tangleway.cli.network_currency import adopt_currency
 from tangleway.cli.options import Config, Json
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import Entry, JournalReader
 from tangleway.settings import load
 from vehicle_agent import VehicleSettings
@@ -54,7 +54,7 @@ def purchases(
 
 def _purchase_facts(entry: Entry) -> dict[str, Any]:
     """Return one purchase as JSON values; amounts are base units, times microseconds."""
-    memory = Memory.decode(entry.snapshot)
+    memory = DialogueState.decode(entry.snapshot)
     return {
         "at_us": entry.changed_at_us,
         "service": entry.service,

@@ -21,7 +21,7 @@ from tangleway.extras.channels.reading import read_and_pay
 from tangleway.extras.channels.sources import messages_from
 from tangleway.extras.channels.subscriber import ChannelMessage
 from tangleway.extras.channels.trade import MESSAGES_PER_SLICE, DataTrade
-from tangleway.negotiation import ElementKind, Memory, Needs, Service
+from tangleway.negotiation import DialogueState, ElementKind, Needs, Service
 from tangleway.node import LedgerClient
 from tangleway.runtime import (
     BuyerSessions,
@@ -207,7 +207,7 @@ class ReaderAgent:
         self._runtime = runtime
         self._on_message = heard
 
-    async def run(self) -> Memory:
+    async def run(self) -> DialogueState:
         """Buy and read messages until all have arrived; return the final state of the purchase.
 
         If a crash has interrupted an earlier purchase, that purchase is completed first, and its
@@ -222,7 +222,7 @@ class ReaderAgent:
             raise ChannelRefusedError(outcome)
         return outcome
 
-    async def _buy(self, sessions: BuyerSessions) -> Memory | str:
+    async def _buy(self, sessions: BuyerSessions) -> DialogueState | str:
         """Return the final state of the purchase, or the reason why nothing was bought."""
         settings, runtime = self._settings, self._runtime
         channel = Channel.parse(settings.channel)

@@ -19,7 +19,7 @@ from tangleway.extras.channels import (
     tells_of_bays,
 )
 from tangleway.negotiation import Needs, Service, Terms, Usage
-from tangleway.runtime import Advert, BuyerSessions, Deal, Runtime, end_tasks
+from tangleway.runtime import Advert, BuyerSession, BuyerSessions, Runtime, end_tasks
 from vehicle_agent.budget import Expenses
 from vehicle_agent.settings import BayDataLimits
 
@@ -100,8 +100,8 @@ class BayData:
         return min(places, key=lambda place: math.dist(place, centre_m), default=None)
 
     async def _choose_affordable(
-        self, offers: list[tuple[Advert, Deal]], needs: Needs
-    ) -> list[tuple[Advert, Deal]]:
+        self, offers: list[tuple[Advert, BuyerSession]], needs: Needs
+    ) -> list[tuple[Advert, BuyerSession]]:
         """Return the offers that the car can accept together, cheapest first; reject the rest."""
         total = sum(deal.terms.limits.amount_max for _, deal in offers)
         budget = await self._budget(total) if offers else 0
@@ -125,7 +125,7 @@ class BayData:
             return 0
         return ceil_div(self._limits.price_max * COUNTS_HELD_MAX, COUNTS_PRICED)
 
-    async def _buy_count(self, advert: Advert, deal: Deal) -> BayCount | None:
+    async def _buy_count(self, advert: Advert, deal: BuyerSession) -> BayCount | None:
         """Return a publisher's data after paying for it; None if nothing arrives."""
         self._expenses.add(deal)
         counts: list[BayCount] = []
@@ -141,7 +141,7 @@ class BayData:
             await end_tasks(reading)
         return counts[-1] if counts else None
 
-    async def _wait_for_data(self, reading: "asyncio.Task[object]", deal: Deal) -> None:
+    async def _wait_for_data(self, reading: "asyncio.Task[object]", deal: BuyerSession) -> None:
         """Wait for the data. If none arrives in time, stop the purchase, and wait for its end."""
         if not await self._ends_in_time(reading):
             await deal.stop("no data has arrived")

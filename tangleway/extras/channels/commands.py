@@ -248,7 +248,7 @@ async def _publish(
             left_out=lambda reason: _print_notice(f"message skipped: {reason}"),
         )
         publisher.end_slice()
-        await ways.carrier.said()
+        await ways.carrier.flush()
     if commitments is not None and commitments.complaint:
         _print_notice(f"the ledger has not recorded the latest data: {commitments.complaint}")
 
@@ -292,7 +292,7 @@ def subscribe(
             received += 1
             _print_message(message, json=json)
             if to_topic is not None and isinstance(target, BrokerLink):
-                target.tell(to_topic, message.content, stays=True)
+                target.publish(to_topic, message.content, stays=True)
             if received == count:
                 is_complete.set()
 

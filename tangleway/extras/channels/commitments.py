@@ -11,6 +11,7 @@ from hashlib import sha256
 from itertools import islice
 
 from ledger_core import KeyPair, Records, TanglewayError, Verdict, data, money_noun, record_ids
+from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.extras.channels.errors import ChannelError
 from tangleway.extras.channels.frames import HASH_SIZE, Channel
 from tangleway.extras.channels.topics import ChannelTopic, topic_of
@@ -57,7 +58,7 @@ class Commitments:
         clock: Clock,
     ) -> None:
         self._channels, self._key_pair = channels, key_pair
-        self._ledger, self._link, self._clock = ledger, link, clock
+        self._ledger, self._link, self._clock = ledger, with_new_names(link), clock
         self._waiting: deque[bytes] = deque(maxlen=WAITING_MAX)
         self.complaint = ""
         """The reason why the last attempt failed; empty if it succeeded."""
@@ -93,7 +94,7 @@ class Commitments:
             for _ in slices:
                 self._waiting.popleft()
             for channel in self._channels:
-                self._link.tell(topic_of(channel, ChannelTopic.RECEIPT), receipt)
+                self._link.publish(topic_of(channel, ChannelTopic.RECEIPT), receipt)
 
     async def _put_on_ledger(self, payload: bytes) -> bytes:
         """Put a payload on the ledger, and return it with its receipt."""

@@ -13,6 +13,7 @@ from typing import Self
 
 from ledger_core import KeyPair
 from ledger_core.units import US_PER_S
+from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.extras.channels.errors import ChannelError, ChannelStateError
 from tangleway.extras.channels.frames import (
     MESSAGE_SIZE_MAX,
@@ -163,7 +164,7 @@ class Publisher:
         """The identity of the channel, for subscribers."""
         self.signed: Callable[[str], None] = lambda _text: None
         """Is called with the text of each signed note."""
-        self._key_pair, self._link, self._clock = key_pair, link, clock
+        self._key_pair, self._link, self._clock = key_pair, with_new_names(link), clock
         self._readers, self._access = readers, access or AccessLog(None)
         self._numbers = numbers or SliceNumbers()
         self._messages_max, self._slice_s, self._about = messages_max, slice_s, about
@@ -192,7 +193,7 @@ class Publisher:
     async def __aenter__(self) -> Self:
         """Publish the channel's advert."""
         advert = f"{self.channel.encode()}\n{' '.join(self._about.split())}"
-        self._link.keep(topic_of(self.channel, ChannelTopic.ADVERT), advert.encode())
+        self._link.retain(topic_of(self.channel, ChannelTopic.ADVERT), advert.encode())
         return self
 
     async def __aexit__(self, *reason: object) -> None:
@@ -249,7 +250,7 @@ class Publisher:
             frame = joined_messages(self._unsent)
             self._unsent, self._unsent_bytes = [], 0
             self._sent_at_us = self._clock.now_us()
-            self._link.tell(topic_of(self.channel, ChannelTopic.MESSAGE), frame)
+            self._link.publish(topic_of(self.channel, ChannelTopic.MESSAGE), frame)
 
     def end_slice(self) -> None:
         """End the current segment and sign it; the next message starts a new one."""
@@ -282,7 +283,7 @@ class Publisher:
         """Publish the signed note of the last segment, if that has not happened yet."""
         note, self._unsent_note = self._unsent_note, b""
         if note:
-            self._link.tell(topic_of(self.channel, ChannelTopic.SLICE), note)
+            self._link.publish(topic_of(self.channel, ChannelTopic.SLICE), note)
 
     def _begin_slice(self) -> SliceKey:
         """Create the key of a new segment, and send it to the permitted subscribers."""
@@ -327,8 +328,8 @@ class Publisher:
         sent.
         """
         topic = topic_of(self.channel, kind)
-        self._link.tell(topic, payload)
-        self._link.keep(topic, payload)
+        self._link.publish(topic, payload)
+        self._link.retain(topic, payload)
 
     async def _end_slice_in_time(self) -> None:
         """End the segment when its time is over.

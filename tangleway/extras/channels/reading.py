@@ -8,8 +8,8 @@ from tangleway.extras.channels.commitments import COMMIT_EVERY_S
 from tangleway.extras.channels.evidence import EvidenceFile
 from tangleway.extras.channels.frames import Channel
 from tangleway.extras.channels.subscriber import ChannelMessage, Subscriber
-from tangleway.negotiation import Memory
-from tangleway.runtime import Advert, Deal, Link, Runtime, ZmqSubscriber, end_tasks
+from tangleway.negotiation import DialogueState
+from tangleway.runtime import Advert, BuyerSession, Link, Runtime, ZmqSubscriber, end_tasks
 
 LATE_S = 2.0
 """How long to wait for the last messages after the publisher has reported that it has sent them
@@ -24,11 +24,11 @@ because publishers only record once a minute. [real s]"""
 async def read_and_pay(
     runtime: Runtime,
     advert: Advert,
-    deal: Deal,
+    deal: BuyerSession,
     *,
     heard: Callable[[ChannelMessage], None],
     keep: EvidenceFile | None = None,
-) -> Memory:
+) -> DialogueState:
     """Accept a publisher's offer, then read and pay until all agreed messages have arrived.
 
     If the publisher's own signature proves that it cheats, the purchase ends with this reason. If
@@ -78,7 +78,7 @@ async def read_and_pay(
             await end_tasks(watching)
 
 
-async def _stop_when_convicted(subscriber: Subscriber, deal: Deal) -> None:
+async def _stop_when_convicted(subscriber: Subscriber, deal: BuyerSession) -> None:
     await deal.stop(await subscriber.convicted())
 
 

@@ -8,6 +8,7 @@ from collections.abc import AsyncIterator
 from concurrent.futures import CancelledError
 from contextlib import suppress
 
+from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.extras.channels.errors import ChannelError
 from tangleway.runtime import Link, ZmqPublisher
 
@@ -37,7 +38,7 @@ async def messages_from(
         ChannelError: A line is too long.
     """
     count = 0
-    carrier = speaker or link
+    carrier = with_new_names(speaker or link)
     assert carrier is not None, "messages go somewhere"
     assert topic is None or link is not None, "a topic is on a broker"
     messages = _input_lines() if topic is None or link is None else _topic_messages(topic, link)
@@ -45,7 +46,7 @@ async def messages_from(
         yield message
         count += 1
         if count % AT_ONCE == 0:
-            await carrier.said()
+            await carrier.flush()
 
 
 async def _topic_messages(topic: str, link: Link) -> AsyncIterator[bytes]:

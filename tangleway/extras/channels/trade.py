@@ -21,10 +21,10 @@ from tangleway.extras.channels.readers import Reader
 from tangleway.negotiation import (
     Cfp,
     Counter,
+    DialogueState,
     Element,
     ElementKind,
     Limits,
-    Memory,
     Needs,
     Reading,
     Refusal,
@@ -75,7 +75,7 @@ class _Subscription:
     is_opened: bool = False
     """Whether the buyer's messages were counted for the first time. The bill starts with this
     count."""
-    memory: Memory | None = None
+    memory: DialogueState | None = None
     """The state of the buyer's dialogue, with its vouchers."""
     billed: int = 0
     """Number of messages that have been billed."""
@@ -204,7 +204,7 @@ class DataTrade(BaseSeller):
         self._subscriptions.clear()
 
     def offer_or_refuse(
-        self, memory: Memory, call: Cfp, counter: Counter | None
+        self, memory: DialogueState, call: Cfp, counter: Counter | None
     ) -> Terms | Refusal:
         """Return terms for the requested number of messages, at the channel's price."""
         if call.service is not Service.DATA:
@@ -227,7 +227,7 @@ class DataTrade(BaseSeller):
             self._subscriptions[terms.dialogue] = _Subscription(buyer, terms)
         return None
 
-    def restore(self, memory: Memory) -> None:
+    def restore(self, memory: DialogueState) -> None:
         """Continue to serve a buyer whose dialogue was interrupted by a restart."""
         if memory.terms is not None:
             self.reserve_or_refuse(memory.terms)
@@ -236,7 +236,7 @@ class DataTrade(BaseSeller):
             if memory.latest is not None:
                 subscription.messages = memory.latest.messages or 0
 
-    async def arrived(self, memory: Memory) -> None:
+    async def arrived(self, memory: DialogueState) -> None:
         """Link a buyer's dialogue to its subscription.
 
         The vouchers in it show whether the buyer pays.

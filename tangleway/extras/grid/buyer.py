@@ -14,10 +14,10 @@ from charger_agent.settings import BookingSettings as BookingSettings
 from ledger_core import currency_in_use
 from ledger_core.units import ceil_div
 from tangleway.capacity import CapacityInterval, CapacitySource, ImportCapacity, QuarterClock
-from tangleway.negotiation import BOOKED_W_MAX, Booking, ElementKind, Memory, Needs, Service
+from tangleway.negotiation import BOOKED_W_MAX, Booking, DialogueState, ElementKind, Needs, Service
 from tangleway.runtime import (
+    BuyerSession,
     BuyerSessions,
-    Deal,
     Runtime,
     reclaim_lost_holds,
     right_clock,
@@ -55,7 +55,7 @@ one second earlier for every 1,000 seconds since the start of the delivery."""
 FEEDER_ROLE = "feeder"
 
 
-def granted(memory: Memory) -> tuple[int, float]:
+def granted(memory: DialogueState) -> tuple[int, float]:
     """Return the power that a dialogue's seller grants now, and when the lease expires.
 
     Each meter reading contains a lease, and the time since the first reading. The buyer adds this
@@ -107,7 +107,7 @@ class CapacityBuyer:
         self._needs_w = needs_w
         clock = right_clock(runtime.clock, runtime.clock_offset)
         self._quarters = QuarterClock(clock, runtime.settings.clock)
-        self._deals: dict[bytes, Deal] = {}
+        self._deals: dict[bytes, BuyerSession] = {}
         self._retry_at_s = -math.inf
         self._shortages: dict[int, tuple[int, float]] = {}
         """By quarter hour: the available power, and until when that is assumed. [W, story s]"""
@@ -244,7 +244,7 @@ class CapacityBuyer:
                 self._retry_at_s = -math.inf
                 group.create_task(self._follow_booking(deal))
 
-    async def _follow_booking(self, deal: Deal) -> None:
+    async def _follow_booking(self, deal: BuyerSession) -> None:
         """Apply the power that a booking grants, until it ends."""
         async for _ in deal.progress():
             self._apply_grants()

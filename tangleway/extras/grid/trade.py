@@ -28,10 +28,10 @@ from tangleway.negotiation import (
     Booking,
     Cfp,
     Counter,
+    DialogueState,
     ElementKind,
     GrantedPower,
     Limits,
-    Memory,
     Needs,
     Reading,
     Refusal,
@@ -203,7 +203,7 @@ class CapacityTrade(BaseSeller):
         """Grant no more leases; existing ones expire."""
 
     def offer_or_refuse(
-        self, memory: Memory, call: Cfp, counter: Counter | None
+        self, memory: DialogueState, call: Cfp, counter: Counter | None
     ) -> Terms | Refusal:
         """Return terms for the available part of a request."""
         if call.service is not Service.CAPACITY:
@@ -285,7 +285,7 @@ class CapacityTrade(BaseSeller):
         )
         return None
 
-    def restore(self, memory: Memory) -> None:
+    def restore(self, memory: DialogueState) -> None:
         """Continue a booking after a restart, if its capacity is still available."""
         if memory.terms is None or self.reserve_or_refuse(memory.terms) or memory.latest is None:
             return
@@ -297,7 +297,7 @@ class CapacityTrade(BaseSeller):
         offline_s = max(0, self._clock.now_us() - latest.at_us) / US_PER_S * self._clock.speed
         customer.began_s = self._clock.story_s() - latest.time_s - offline_s
 
-    async def arrived(self, memory: Memory) -> None:
+    async def arrived(self, memory: DialogueState) -> None:
         """Do nothing: capacity needs no arrival."""
 
     async def deliver(self, terms: Terms, demand_w: int) -> None:

@@ -22,7 +22,7 @@ from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.queries import SaleQueries
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, VisitorSale, load_sale
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import Runtime
 from tangleway.runtime.accounts import zone_named
 
@@ -202,7 +202,7 @@ class OnAccountPayments:
     async def _receipts_time_us(self, sale: VisitorSale) -> int:
         """Return the time of a sale's last paid reading, which dates its receipt; 0 if unknown."""
         entry = await self._journal.session(sale.billed[-1]) if sale.billed else None
-        chunks = Memory.decode(entry.snapshot).agreed_bill.chunks if entry else ()
+        chunks = DialogueState.decode(entry.snapshot).agreed_bill.chunks if entry else ()
         return chunks[-1].end.at_us if chunks else 0
 
     async def _charge(self, sale: str) -> MemberCharge | None:

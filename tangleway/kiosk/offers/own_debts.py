@@ -11,7 +11,7 @@ claims more, the claim stays in the price, which is compared with the one that t
 from contextlib import suppress
 
 from tangleway.buying import PricedOffer
-from tangleway.negotiation import Memory, Terms, without_debt
+from tangleway.negotiation import DialogueState, Terms, without_debt
 from tangleway.runtime import Address, DebtEntry, DebtKind, Runtime, Telemetry, is_loopback
 
 
@@ -34,7 +34,7 @@ def debt_to(seller: str, amount: int) -> DebtEntry:
     return DebtEntry(kind=DebtKind.UNBILLED, subject=seller, creditor=seller, amount=amount)
 
 
-def unpaid_max(purchase: Memory) -> int:
+def unpaid_max(purchase: DialogueState) -> int:
     """Return the most that a purchase can have left unpaid. [base units]"""
     if purchase.terms is None or not purchase.hold:
         return 0

@@ -19,7 +19,7 @@ from tangleway.kiosk.offers.own_debts import debt_to
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.rfid.linked_ids import ID_NOTE, LinkedId
 from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage, VisitorSale
-from tangleway.negotiation import Memory, Service
+from tangleway.negotiation import DialogueState, Service
 from tangleway.runtime import JournalNotes, Runtime
 
 INSIDE_NOTE = "kiosk inside/"
@@ -110,7 +110,7 @@ class _Conversion:
             if not is_running or sale.cable_by_us:
                 continue
             entry = await self._journal.session(sale.dialogue)
-            chunks = () if entry is None else Memory.decode(entry.snapshot).bill.chunks
+            chunks = () if entry is None else DialogueState.decode(entry.snapshot).bill.chunks
             times_us = [each.end.at_us for each in chunks if each.end.since(each.start).energy_wh]
             if times_us:
                 self._change(sale, cable_by_us=times_us[-1])

@@ -31,7 +31,7 @@ from tangleway.kiosk.sales.reserved_money import Reservations
 from tangleway.kiosk.sales.running import SILENT_US, LiveSale, save_changes
 from tangleway.kiosk.sales.saved_sales import PLUG_SLACK_US, SALE_NOTE, SalePart, SaleStage
 from tangleway.kiosk.sales.stay_accounts import StayAccounts
-from tangleway.runtime import Deal, end_tasks
+from tangleway.runtime import BuyerSession, end_tasks
 
 
 class VisitorPurchases:
@@ -69,7 +69,7 @@ class VisitorPurchases:
         self._clock = buyer.runtime.clock
         self._changing_debts = asyncio.Lock()
 
-    async def load(self, live: LiveSale, resumed: Collection[Deal] = ()) -> None:
+    async def load(self, live: LiveSale, resumed: Collection[BuyerSession] = ()) -> None:
         """Load the agreements of a sale, which it saves within its own record from now on.
 
         Args:

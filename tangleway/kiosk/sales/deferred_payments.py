@@ -33,7 +33,7 @@ from tangleway.kiosk.sales.reserved_money import Reservations
 from tangleway.kiosk.sales.running import LiveSale, save_changes
 from tangleway.kiosk.sales.saved_sales import SALES_KEPT_US, SaleStage, VisitorSale
 from tangleway.kiosk.sales.stay_accounts import StayAccounts
-from tangleway.negotiation import PAID_LATER, Memory
+from tangleway.negotiation import PAID_LATER, DialogueState
 from tangleway.runtime import DebtEntry, DebtKind
 
 PROMISE_AGAIN_S = 10.0
@@ -112,7 +112,10 @@ class DeferredPayments:
         if sale.stage is SaleStage.OWING:
             return True
         entry = None if result is None else await self._journal.session(result.dialogue)
-        if entry is not None and ending_of(Memory.decode(entry.snapshot)) is Ending.PAYS_LATER:
+        if (
+            entry is not None
+            and ending_of(DialogueState.decode(entry.snapshot)) is Ending.PAYS_LATER
+        ):
             return True
         if not sale.quote.stay or sale.is_taken_over or (result is not None and result.paid):
             return False

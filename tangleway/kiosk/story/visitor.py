@@ -195,10 +195,10 @@ class Visitor:
         percent = CHARGED_PERCENT - 100 * left_wh / BatteryModel().capacity_wh
         values = {"connected": is_plugged, "charging": is_charging, "vehicleSoc": percent}
         for key, value in values.items():
-            self._link.keep(f"{loadpoint}/{key}", msgspec.json.encode(value))
-        self._link.keep(f"{loadpoint}/vehicleName", self._visit.who.encode())
+            self._link.retain(f"{loadpoint}/{key}", msgspec.json.encode(value))
+        self._link.retain(f"{loadpoint}/vehicleName", self._visit.who.encode())
         now_s = self._clock.now_us() // US_PER_S
-        self._link.keep("evcc/updated", str(now_s).encode())
+        self._link.retain("evcc/updated", str(now_s).encode())
 
     # --- with the phone
 

@@ -11,7 +11,7 @@ were lost or invalid.
 import time
 
 from tangleway.runtime import SubscribeLink
-from tangleway.runtime.links import Hear
+from tangleway.runtime.links import Receiver
 
 
 class Tape:
@@ -23,7 +23,7 @@ class Tape:
 
     def __init__(self, link: SubscribeLink) -> None:
         self._link = link
-        self._hearers: list[Hear] = []
+        self._receivers: list[Receiver] = []
         self._recorded: list[tuple[int, int, str, bytes]] = []
         self._at_ns = 0
 
@@ -31,10 +31,10 @@ class Tape:
         """Return the arrival time of the message that is being decoded. [ns]"""
         return self._at_ns
 
-    def listen(self, topics: str, hear: Hear) -> None:
+    def listen(self, topics: str, receive: Receiver) -> None:
         """Start to record the messages of some topics."""
-        number, record, now_ns = len(self._hearers), self._recorded.append, time.monotonic_ns
-        self._hearers.append(hear)
+        number, record, now_ns = len(self._receivers), self._recorded.append, time.monotonic_ns
+        self._receivers.append(receive)
         self._link.listen(topics, lambda topic, payload: record((now_ns(), number, topic, payload)))
 
     def read(self) -> None:
@@ -42,4 +42,4 @@ class Tape:
         messages = self._recorded.copy()
         self._recorded.clear()
         for self._at_ns, number, topic, payload in messages:
-            self._hearers[number](topic, payload)
+            self._receivers[number](topic, payload)

@@ -1,9 +1,11 @@
 """Earlier names, which programs may still import from the package."""
 
+from tangleway.negotiation.memory import DialogueState
 from tangleway.negotiation.messages import STAYS_ALL_THE_SAME, ReceiptMessage
 from tangleway.negotiation.seller import SellerDialogue
 from tangleway.negotiation.states import EventKind, ExternalEvent
 
+Memory = DialogueState
 Receipt = ReceiptMessage
 Delivery = SellerDialogue
 Way = EventKind

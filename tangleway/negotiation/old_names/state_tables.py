@@ -13,7 +13,7 @@ from tangleway.negotiation.states import (
     ExternalEvent,
     Happening,
     Role,
-    hears,
+    receives,
     sees,
     sends,
 )
@@ -26,8 +26,8 @@ _Successors = dict[State, dict[State, tuple[Happening, ...]]]
 _BUYER: _Successors = {
     S.NEW: {S.CALLED: sends(P.CFP)},
     S.CALLED: {
-        S.OFFERED: hears(P.PROPOSE),
-        S.REFUSED: hears(P.REFUSE),
+        S.OFFERED: receives(P.PROPOSE),
+        S.REFUSED: receives(P.REFUSE),
         S.EXPIRED: sees(E.DEADLINE),
     },
     S.OFFERED: {
@@ -37,42 +37,45 @@ _BUYER: _Successors = {
         S.EXPIRED: sees(E.DEADLINE),
     },
     S.COUNTERED: {
-        S.OFFERED: hears(P.PROPOSE),
-        S.REFUSED: hears(P.REFUSE),
+        S.OFFERED: receives(P.PROPOSE),
+        S.REFUSED: receives(P.REFUSE),
         S.EXPIRED: sees(E.DEADLINE),
     },
-    S.ACCEPTED: {S.CONFIRMED: hears(P.CONFIRM), S.CANCELLED: hears(P.CANCEL) + sends(P.CANCEL)},
+    S.ACCEPTED: {
+        S.CONFIRMED: receives(P.CONFIRM),
+        S.CANCELLED: receives(P.CANCEL) + sends(P.CANCEL),
+    },
     S.CONFIRMED: {
         S.HOLDING: sees(E.PREPARED),
         S.STARTED: sends(P.START),
-        S.CANCELLED: sends(P.CANCEL) + hears(P.CANCEL),
+        S.CANCELLED: sends(P.CANCEL) + receives(P.CANCEL),
         S.FAILED: sends(P.FAILURE),
     },
-    S.HOLDING: {S.HELD: sees(E.HELD), S.CLOSING: sends(P.CANCEL, P.FAILURE) + hears(P.CANCEL)},
+    S.HOLDING: {S.HELD: sees(E.HELD), S.CLOSING: sends(P.CANCEL, P.FAILURE) + receives(P.CANCEL)},
     S.HELD: {
         S.HELD: sends(P.VOUCHER),
         S.HOLDING: sees(E.PREPARED),
         S.STARTED: sends(P.START),
-        S.CLOSING: sends(P.CANCEL) + hears(P.CANCEL),
+        S.CLOSING: sends(P.CANCEL) + receives(P.CANCEL),
     },
     S.STARTED: {
-        S.DELIVERING: hears(P.METER),
-        S.STOPPING: hears(P.STOP) + sends(P.STOP),
-        S.CLOSING: sends(P.CANCEL) + hears(P.CANCEL, P.RECEIPT, P.FAILURE) + sees(E.DEADLINE),
+        S.DELIVERING: receives(P.METER),
+        S.STOPPING: receives(P.STOP) + sends(P.STOP),
+        S.CLOSING: sends(P.CANCEL) + receives(P.CANCEL, P.RECEIPT, P.FAILURE) + sees(E.DEADLINE),
     },
     S.DELIVERING: {
-        S.DELIVERING: hears(P.METER) + sends(P.VOUCHER),
-        S.STOPPING: sends(P.STOP) + hears(P.STOP),
-        S.CLOSING: hears(P.RECEIPT, P.FAILURE) + sees(E.DEADLINE),
+        S.DELIVERING: receives(P.METER) + sends(P.VOUCHER),
+        S.STOPPING: sends(P.STOP) + receives(P.STOP),
+        S.CLOSING: receives(P.RECEIPT, P.FAILURE) + sees(E.DEADLINE),
     },
     S.STOPPING: {
-        S.STOPPING: hears(P.METER, P.STOP) + sends(P.VOUCHER),
+        S.STOPPING: receives(P.METER, P.STOP) + sends(P.VOUCHER),
         S.CLOSING: sends(P.FAILURE, P.CANCEL)
-        + hears(P.CANCEL, P.RECEIPT, P.FAILURE)
+        + receives(P.CANCEL, P.RECEIPT, P.FAILURE)
         + sees(E.DEADLINE),
     },
     S.CLOSING: {
-        S.CLOSING: hears(P.METER, P.RECEIPT, P.FAILURE, P.CANCEL) + sends(P.VOUCHER, P.CANCEL),
+        S.CLOSING: receives(P.METER, P.RECEIPT, P.FAILURE, P.CANCEL) + sends(P.VOUCHER, P.CANCEL),
         S.SETTLED: sees(E.SETTLED),
         S.RELEASED: sees(E.RELEASED),
         S.RECLAIMED: sees(E.RECLAIMED),
@@ -81,17 +84,17 @@ _BUYER: _Successors = {
 }
 
 _SELLER: _Successors = {
-    S.NEW: {S.CALLED: hears(P.CFP), S.EXPIRED: sees(E.DEADLINE)},
+    S.NEW: {S.CALLED: receives(P.CFP), S.EXPIRED: sees(E.DEADLINE)},
     S.CALLED: {
         S.OFFERED: sends(P.PROPOSE),
         S.REFUSED: sends(P.REFUSE),
         S.EXPIRED: sees(E.DEADLINE),
     },
     S.OFFERED: {
-        S.COUNTERED: hears(P.COUNTER),
-        S.ACCEPTED: hears(P.ACCEPT),
-        S.REJECTED: hears(P.REJECT),
-        S.CANCELLED: hears(P.CANCEL),
+        S.COUNTERED: receives(P.COUNTER),
+        S.ACCEPTED: receives(P.ACCEPT),
+        S.REJECTED: receives(P.REJECT),
+        S.CANCELLED: receives(P.CANCEL),
         S.EXPIRED: sees(E.DEADLINE),
     },
     S.COUNTERED: {
@@ -99,26 +102,26 @@ _SELLER: _Successors = {
         S.REFUSED: sends(P.REFUSE),
         S.EXPIRED: sees(E.DEADLINE),
     },
-    S.ACCEPTED: {S.CONFIRMED: sends(P.CONFIRM), S.CANCELLED: sends(P.CANCEL) + hears(P.CANCEL)},
+    S.ACCEPTED: {S.CONFIRMED: sends(P.CONFIRM), S.CANCELLED: sends(P.CANCEL) + receives(P.CANCEL)},
     S.CONFIRMED: {
-        S.CONFIRMED: hears(P.VOUCHER),
-        S.STARTED: hears(P.START),
-        S.CLOSING: hears(P.CANCEL) + sees(E.FINISHED),
-        S.FAILED: hears(P.FAILURE),
+        S.CONFIRMED: receives(P.VOUCHER),
+        S.STARTED: receives(P.START),
+        S.CLOSING: receives(P.CANCEL) + sees(E.FINISHED),
+        S.FAILED: receives(P.FAILURE),
         S.CANCELLED: sends(P.CANCEL),
         S.NO_SHOW: sees(E.DEADLINE),
     },
     S.STARTED: {
         S.DELIVERING: sees(E.HELD),
-        S.CLOSING: sees(E.FINISHED, E.DEADLINE) + hears(P.CANCEL),
+        S.CLOSING: sees(E.FINISHED, E.DEADLINE) + receives(P.CANCEL),
         S.FAILED: sends(P.FAILURE),
     },
     S.DELIVERING: {
-        S.DELIVERING: sends(P.METER) + hears(P.VOUCHER),
-        S.STOPPING: hears(P.STOP) + sends(P.STOP),
+        S.DELIVERING: sends(P.METER) + receives(P.VOUCHER),
+        S.STOPPING: receives(P.STOP) + sends(P.STOP),
     },
     S.STOPPING: {
-        S.STOPPING: sends(P.METER) + hears(P.VOUCHER, P.STOP, P.FAILURE),
+        S.STOPPING: sends(P.METER) + receives(P.VOUCHER, P.STOP, P.FAILURE),
         S.CLOSING: sees(E.FINISHED, E.DEADLINE),
     },
     S.CLOSING: {

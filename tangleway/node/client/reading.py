@@ -32,7 +32,7 @@ from tangleway.node.client.replies import (
     MetricsEvent,
     RefusedEvent,
 )
-from tangleway.node.client.subscription import GapWatch, hear
+from tangleway.node.client.subscription import GapWatch, receive
 from tangleway.node.errors import ForgedRecordError, RequestError
 from tangleway.node.protocol import (
     PAYLOADS_SIZE_MAX,
@@ -231,7 +231,7 @@ def read_event(message: list[bytes], watch: GapWatch) -> Iterator[Event]:
         message: The frames.
         watch: Detects missing events.
     """
-    return hear(message, watch, event_of)
+    return receive(message, watch, event_of)
 
 
 def event_of(header: EventHeader, body: bytes) -> Event | None:

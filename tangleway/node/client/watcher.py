@@ -14,6 +14,7 @@ import msgspec
 import zmq
 
 from ledger_core import RECORD_SIZE, KeyPair, Policy, UnavailableError
+from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.node.client.connection import NodeConnection
 from tangleway.node.client.host_names import end_context
 from tangleway.node.client.pending import RETRY_AFTER_S
@@ -62,6 +63,7 @@ latest final one."""
 _T = TypeVar("_T")
 
 
+@with_old_names
 class Watcher:
     """A read-only client of one node; an asynchronous context manager.
 
@@ -242,7 +244,7 @@ class Watcher:
             position += count
         return entries
 
-    async def hear(self, read: ReadBody[_T]) -> AsyncGenerator[_T | LostEvents, None]:
+    async def receive(self, read: ReadBody[_T]) -> AsyncGenerator[_T | LostEvents, None]:
         """Yield the node's new events, until the client is closed or follows another node.
 
         Args:

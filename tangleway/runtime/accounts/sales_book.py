@@ -15,7 +15,7 @@ import msgspec
 
 from ledger_core import currency_in_use
 from ledger_core.units import US_PER_S
-from tangleway.negotiation import VIA, DamagedMemoryError, Memory, State, unearned
+from tangleway.negotiation import VIA, DamagedMemoryError, DialogueState, State, unearned
 from tangleway.runtime.accounts.proved import proved_sales, write_given_back
 from tangleway.runtime.accounts.rules import (
     ACCOUNT_NOTES,
@@ -76,7 +76,7 @@ class SalesBook:
         self._refunds: dict[str, _Sum] = {}
         self.receipt_fault = ""
         """Why a receipt cannot be issued now, for staff; empty if nothing is wrong."""
-        self.on_refund: Callable[[Memory], None] = lambda _: None
+        self.on_refund: Callable[[DialogueState], None] = lambda _: None
         """Called with each sale whose refund the journal has saved."""
 
     async def load(self) -> None:
@@ -101,11 +101,11 @@ class SalesBook:
             found = await self._journal.session(name)
             if found is not None and found.ended and accounts.is_current(found.changed_at_us):
                 with suppress(DamagedMemoryError):  # A figure is no reason not to start.
-                    self._add_booked(accounts.booked(found, Memory.decode(found.snapshot)))
+                    self._add_booked(accounts.booked(found, DialogueState.decode(found.snapshot)))
 
         await self._load_receipts(accounts, since_us=monday_us)
 
-    def add(self, sale: Memory) -> None:
+    def add(self, sale: DialogueState) -> None:
         """Add a sale that has just ended, if something was paid, or was delivered for free."""
         now_us, advance = self._clock.now_us(), unearned(sale)
         name, paid = sale.dialogue.hex(), sale.paid - advance
@@ -115,7 +115,7 @@ class SalesBook:
         if sale.credited > advance:  # A toll whose gate has not opened.
             self._add_refund(name, paid, PaidRefund(at_us=now_us, amount=sale.credited - advance))
 
-    def refund_notes(self, sale: Memory) -> dict[str, bytes]:
+    def refund_notes(self, sale: DialogueState) -> dict[str, bytes]:
         """Add the refund of an ended sale; return the journal entries that give it today's date."""
         name, advance = sale.dialogue.hex(), unearned(sale)
         if sale.credited <= advance:
@@ -133,7 +133,7 @@ class SalesBook:
         if self._receipts is None or (entry := await self._journal.session(dialogue)) is None:
             return
         accounts = SellerAccounts.of(await self._journal.notes(PAID_REFUND_NOTE + dialogue))
-        sale = accounts.booked(entry, Memory.decode(entry.snapshot))
+        sale = accounts.booked(entry, DialogueState.decode(entry.snapshot))
         await asyncio.to_thread(write_given_back, self._receipts, sale)
 
     @property

@@ -129,10 +129,10 @@ def announce(link: Link, address: Address) -> None:
 
     def repeat(_topic: str, message: bytes) -> None:
         if message == BIRTH:
-            link.keep(topic, payload)
+            link.retain(topic, payload)
 
     link.listen(BIRTH_TOPIC, repeat)
-    link.keep(topic, payload)
+    link.retain(topic, payload)
 
 
 def discovery_topic(address: Address) -> str:

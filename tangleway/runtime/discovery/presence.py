@@ -12,6 +12,7 @@ import msgspec
 
 from ledger_core import KeyPair
 from ledger_core.units import US_PER_S
+from tangleway.basics.old_names.renamed import with_new_names
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.discovery.adverts import Advert, seal, unseal
 from tangleway.runtime.errors import AdvertError
@@ -94,7 +95,7 @@ class Presence:
         log: "FilteringBoundLogger",
         is_hidden: bool = False,
     ) -> None:
-        self._link = link
+        self._link = with_new_names(link)
         self._is_hidden = is_hidden
         self.address = address
         """The agent's address in topics."""
@@ -179,7 +180,7 @@ class Presence:
 
     def _publish_retained(self, kind: TopicKind, payload: bytes) -> None:
         if not self._is_hidden:
-            self._link.keep(self.address.topic(kind), payload)
+            self._link.retain(self.address.topic(kind), payload)
 
     def _state_payload(self, *, online: bool, ended: bool = False) -> bytes:
         """Return the payload of the state topic."""
@@ -217,7 +218,7 @@ class Presence:
         elif self._advert is not None:
             self.show(self._advert)
         else:
-            self._link.keep(topic, b"")
+            self._link.retain(topic, b"")
 
     def _is_own_message(self, kind: TopicKind, payload: bytes) -> bool:
         """Return whether a message on this agent's topic may be from the agent itself.

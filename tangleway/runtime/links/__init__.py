@@ -9,4 +9,4 @@
 
 from tangleway.basics.lazy_package import attach_stub
 
-__getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
+__getattr__, __dir__, __all__ = attach_stub(__name__, __file__, moved={"Hear": "tangleway.runtime"})

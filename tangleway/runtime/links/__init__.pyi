@@ -22,9 +22,9 @@ from .broker_refusals import (
     BrokerRefusals as BrokerRefusals,
 )
 from .link import (
-    Hear as Hear,
     Link as Link,
     PublishLink as PublishLink,
+    Receiver as Receiver,
     SubscribeLink as SubscribeLink,
     matches as matches,
 )

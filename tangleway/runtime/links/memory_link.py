@@ -2,7 +2,8 @@
 
 from typing import Self
 
-from tangleway.runtime.links.link import Hear, matches
+from tangleway.basics.old_names.renamed import with_new_names, with_old_names
+from tangleway.runtime.links.link import Receiver, matches
 
 
 class MemoryBroker:
@@ -15,9 +16,10 @@ class MemoryBroker:
 
     def join(self, link: "MemoryLink") -> None:
         """Connect a link, and send it the retained messages."""
+        link = with_new_names(link)
         self._links.append(link)
         for topic, payload in list(self.kept.items()):
-            link.hear(topic, payload)
+            link.receive(topic, payload)
 
     def part(self, link: "MemoryLink") -> None:
         """Disconnect a link."""
@@ -43,9 +45,10 @@ class MemoryBroker:
         elif retained:
             self.kept.pop(topic, None)
         for link in list(self._links):
-            link.hear(topic, payload)
+            link.receive(topic, payload)
 
 
+@with_old_names
 class MemoryLink:
     """An agent's connection to a `MemoryBroker`."""
 
@@ -53,7 +56,7 @@ class MemoryLink:
         self._broker = broker
         self._will: tuple[str, bytes] | None = None
         self._kept: dict[str, bytes] = {}
-        self._hearers: list[tuple[str, Hear]] = []
+        self._receivers: list[tuple[str, Receiver]] = []
         self._is_up = False
 
     @property
@@ -65,36 +68,36 @@ class MemoryLink:
         """Set the last will, which the broker publishes if the connection breaks."""
         self._will = (topic, payload)
 
-    def keep(self, topic: str, payload: bytes) -> None:
+    def retain(self, topic: str, payload: bytes) -> None:
         """Publish a retained message."""
         self._kept[topic] = payload
         if self._is_up:
             self._broker.publish(topic, payload, retained=True)
 
-    def tell(self, topic: str, payload: bytes) -> None:
+    def publish(self, topic: str, payload: bytes) -> None:
         """Publish a message that is not retained: only current subscribers receive it."""
         if self._is_up:
             self._broker.publish(topic, payload, retained=False)
 
-    async def said(self) -> None:
+    async def flush(self) -> None:
         """Return at once: this link has no queue."""
 
-    def listen(self, topics: str, hear: Hear) -> None:
+    def listen(self, topics: str, receive: Receiver) -> None:
         """Subscribe to retained and future messages."""
-        self._hearers.append((topics, hear))
+        self._receivers.append((topics, receive))
         if self._is_up:
             for topic, payload in self._broker.kept_in(topics):
-                hear(topic, payload)
+                receive(topic, payload)
 
-    def stop_listening(self, topics: str, hear: Hear) -> None:
+    def stop_listening(self, topics: str, receive: Receiver) -> None:
         """End a subscription."""
-        self._hearers.remove((topics, hear))
+        self._receivers.remove((topics, receive))
 
-    def hear(self, topic: str, payload: bytes) -> None:
+    def receive(self, topic: str, payload: bytes) -> None:
         """Process a message from the broker."""
-        for topics, hear in list(self._hearers):
+        for topics, receive in list(self._receivers):
             if matches(topics, topic):
-                hear(topic, payload)
+                receive(topic, payload)
 
     def lose(self) -> None:
         """Simulate a lost connection; the broker then publishes the last will."""

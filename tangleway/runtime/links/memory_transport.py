@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Generic, Self, TypeVar
 
 from ledger_core import KeyPair
+from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.runtime.errors import (
     ConnectionClosedError,
     EndpointInUseError,
@@ -112,6 +113,7 @@ class MemoryNetwork:
         self.changed = asyncio.Event()
 
 
+@with_old_names
 class MemoryListener:
     """A seller's listener on a `MemoryNetwork`; created by `MemoryTransport.listen`.
 
@@ -143,7 +145,7 @@ class MemoryListener:
 
         self._network.carry(deliver, source=self.endpoint, target=peer.hex())
 
-    def hear(self, peer: bytes, frame: bytes) -> None:
+    def receive_from_peer(self, peer: bytes, frame: bytes) -> None:
         """Process a frame from the network.
 
         Args:
@@ -210,7 +212,7 @@ class MemoryConnection:
         def deliver() -> None:
             listener = self._find_listener()
             if listener is not None:
-                listener.hear(self._peer, frame)
+                listener.receive_from_peer(self._peer, frame)
 
         self._network.carry(deliver, source=self.name, target=self._endpoint)
 

@@ -17,10 +17,11 @@ import zmq
 from zmq.utils.monitor import parse_monitor_message
 
 from ledger_core import KeyPair
+from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.node.client import end_context, is_address
 from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.errors import EndpointError, EndpointInUseError
-from tangleway.runtime.links.link import Hear, matches
+from tangleway.runtime.links.link import Receiver, matches
 from tangleway.runtime.links.transport import check_endpoint
 from tangleway.runtime.links.zmq_transport import (
     limit_connections,
@@ -120,6 +121,7 @@ def _new_socket(context: "zmq.Context[zmq.Socket[bytes]]", kind: int) -> "zmq.So
     return socket
 
 
+@with_old_names
 class ZmqPublisher:
     """Publishes to all connected subscribers; a context manager.
 
@@ -139,7 +141,7 @@ class ZmqPublisher:
         self._socket.maxmsgsize = TOPIC_SIZE_MAX
         self._retained: dict[str, bytes] = {}
         self._last_published: tuple[str, bytes] | None = None
-        """The message just sent, so that `keep` right after `tell` does not send it twice."""
+        """The message just sent, so that `retain` right after `publish` does not send it twice."""
         self._reader: _SocketReader | None = None
         self._connections = limit_connections()
         try:
@@ -150,23 +152,23 @@ class ZmqPublisher:
         self.endpoint = real_endpoint
         """Its endpoint for subscribers, with the real port."""
 
-    def keep(self, topic: str, payload: bytes) -> None:
+    def retain(self, topic: str, payload: bytes) -> None:
         """Publish a message and keep it for later subscribers; an empty one (`b""`) deletes it."""
         self._retained[topic] = payload
         if not payload:
             del self._retained[topic]
         last_published, self._last_published = self._last_published, None
         if last_published != (topic, payload):  # otherwise all subscribers have just received it
-            self.tell(topic, payload)
+            self.publish(topic, payload)
 
-    def tell(self, topic: str, payload: bytes) -> None:
+    def publish(self, topic: str, payload: bytes) -> None:
         """Publish a message that is not retained, so only current subscribers receive it."""
         self._last_published = topic, payload
         self._send([topic.encode(), payload])
         if self._reader is not None:  # Sending can hide new subscriptions: see `_SocketReader`.
             self._reader.read_waiting()
 
-    async def said(self) -> None:
+    async def flush(self) -> None:
         """Give ZeroMQ time to send the published messages.
 
         Call this while publishing many messages, so that none is dropped.
@@ -200,6 +202,7 @@ class ZmqPublisher:
         await asyncio.to_thread(self._context.term)
 
 
+@with_old_names
 class ZmqSubscriber:
     """Receives the messages of one `ZmqPublisher`, and reconnects forever; a context manager.
 
@@ -221,8 +224,8 @@ class ZmqSubscriber:
         socket.maxmsgsize = PAYLOAD_SIZE_MAX
         secret_key = prepare_to_connect(socket, endpoint, server_key)
         self._name = _WELCOME + hashlib.sha256(secret_key).hexdigest()[:32].encode()
-        self._subscriptions: list[tuple[str, Hear]] = []
-        self._callbacks: dict[bytes, tuple[str, tuple[Hear, ...]]] = {}
+        self._subscriptions: list[tuple[str, Receiver]] = []
+        self._callbacks: dict[bytes, tuple[str, tuple[Receiver, ...]]] = {}
         """A cache by encoded topic: the topic as a text, and the callbacks that match it."""
         self._readers: list[_SocketReader] = []
         self._monitor: zmq.Socket[bytes] | None = None
@@ -230,9 +233,9 @@ class ZmqSubscriber:
         self.is_up = False
         """Whether the publisher is connected."""
 
-    def listen(self, topics: str, hear: Hear) -> None:
+    def listen(self, topics: str, receive: Receiver) -> None:
         """Subscribe to retained and future messages."""
-        self._subscriptions.append((topics, hear))
+        self._subscriptions.append((topics, receive))
         self._callbacks.clear()
         # ZeroMQ only filters by prefix; `matches` checks the part from the first wildcard on.
         self._socket.subscribe(topics.partition("+")[0].encode())
@@ -254,9 +257,9 @@ class ZmqSubscriber:
             self._process_new_topic([topic, *_read_remaining_frames(self._socket)])
             return
         payload = self._socket.recv(_NOW)
-        name, hears = self._callbacks[topic]
-        for hear in hears:
-            hear(name, payload)
+        name, receivers = self._callbacks[topic]
+        for receive in receivers:
+            receive(name, payload)
 
     def _process_new_topic(self, frames: list[bytes]) -> None:
         """Process the first message on a topic, or a message that the publisher has retained.
@@ -269,12 +272,14 @@ class ZmqSubscriber:
             return
         topic, payload = frames
         name = topic.decode(errors="replace")
-        hears = tuple(hear for topics, hear in self._subscriptions if matches(topics, name))
+        receivers = tuple(
+            receive for topics, receive in self._subscriptions if matches(topics, name)
+        )
         if len(self._callbacks) == TOPICS_MAX:
             self._callbacks.clear()
-        self._callbacks[topic] = name, hears
-        for hear in hears:
-            hear(name, payload)
+        self._callbacks[topic] = name, receivers
+        for receive in receivers:
+            receive(name, payload)
 
     def _update_is_up(self) -> None:
         """Record whether the publisher is connected."""

@@ -11,13 +11,14 @@ from tangleway.runtime.journal.journal import PaymentFinality
 from tangleway.runtime.ledger import AccountLike, AnswerLike, HoldStatusLike, TransactionLike
 from tangleway.runtime.links import (
     PublishLink,
+    Receiver,
     SubscribeLink,
     ZmqPublisher,
     ZmqSubscriber,
     serve_operator_socket,
 )
 from tangleway.runtime.places.access import PlaceAccess, RefusalTexts
-from tangleway.runtime.sessions import BuyerSessions, DeviceCallQueue, SellerSessions
+from tangleway.runtime.sessions import BuyerSession, BuyerSessions, DeviceCallQueue, SellerSessions
 from tangleway.runtime.tasks import run_until_first_done
 
 is_telling = publishes_telemetry
@@ -29,12 +30,14 @@ Account = AccountLike
 Answer = AnswerLike
 HoldStatus = HoldStatusLike
 Transaction = TransactionLike
+Deal = BuyerSession
 BuyerDesk = BuyerSessions
 SellerDesk = SellerSessions
 DeviceTurns = DeviceCallQueue
 until_one_ends = run_until_first_done
 settle = pass_turns
 Speaker = PublishLink
+Hear = Receiver
 Hearer = SubscribeLink
 operator_door = serve_operator_socket
 ZmqSpeaker = ZmqPublisher

@@ -3,7 +3,7 @@
 from functools import partial
 from typing import Any
 
-from tangleway.negotiation import Cfp, Counter, Memory, Reading, Refusal, Terms
+from tangleway.negotiation import Cfp, Counter, DialogueState, Reading, Refusal, Terms
 from tangleway.runtime.old_names.protocols import OPTIONAL, SellerBackend
 from tangleway.runtime.old_names.results import connect_replaced_methods, value_or_refusal
 from tangleway.runtime.sessions.trade import BaseSeller, DeliveryState, SeenCar
@@ -77,7 +77,7 @@ class _ReleasedSeller(BaseSeller):
         setattr(self, name, lambda *args, **kwargs: getattr(self._trade, name)(*args, **kwargs))
 
     def offer_or_refuse(
-        self, memory: Memory, call: Cfp, counter: Counter | None
+        self, memory: DialogueState, call: Cfp, counter: Counter | None
     ) -> Terms | Refusal:
         return value_or_refusal(self._trade.quote(memory, call, counter))
 

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from ledger_core import TanglewayError
 from ledger_core.units import US_PER_S
-from tangleway.negotiation import Memory, Service, unearned
+from tangleway.negotiation import DialogueState, Service, unearned
 from tangleway.negotiation.messages import IssuedReceipt
 from tangleway.records import FinishedSession, RecordSettings, sales_receipt
 from tangleway.runtime.accounts import (
@@ -75,13 +75,13 @@ class AccountReceipts:
         )
         runtime.sales.on_refund = self.add
 
-    def add(self, sale: Memory) -> None:
+    def add(self, sale: DialogueState) -> None:
         """Add a sale that has ended or was refunded."""
         if sale.paid and not self._trade.is_own_kiosk(sale.partner):
             self._due[sale.dialogue.hex()] = None
             self._is_due.set()
 
-    async def for_buyer(self, sale: Memory) -> IssuedReceipt | None:
+    async def for_buyer(self, sale: DialogueState) -> IssuedReceipt | None:
         """Issue the receipt for a voucher that the ledger has just accepted, if it is due now."""
         if self._trade.is_own_kiosk(sale.partner):
             return None
@@ -146,13 +146,13 @@ class AccountReceipts:
         """Issue what an ended sale lacks, unless its car is still parked."""
         if (entry := await self._runtime.journal.session(dialogue)) is None:
             return
-        sale = Memory.decode(entry.snapshot)
+        sale = DialogueState.decode(entry.snapshot)
         if not self._trade.is_own_kiosk(sale.partner):
             receipt = await self._receipt_of(sale, ended_us=entry.changed_at_us)
             if receipt is not None and sale.credited > unearned(sale):
                 await self._store(receipt)
 
-    async def _receipt_of(self, sale: Memory, *, ended_us: int) -> SaleDocument | None:
+    async def _receipt_of(self, sale: DialogueState, *, ended_us: int) -> SaleDocument | None:
         """Return a sale's receipt, which is issued if it is due; None if it is not."""
         dialogue = sale.dialogue.hex()
         if sale.terms is None or await asyncio.to_thread(self._is_kiosks, dialogue):
@@ -175,7 +175,7 @@ class AccountReceipts:
         may_be_parked = sale.service is Service.PARK and not sale.has_left
         return None if may_be_parked or key not in self._unissued else await self._issue(key)
 
-    def _stay_of(self, sale: Memory) -> tuple[bytes, bytes]:
+    def _stay_of(self, sale: DialogueState) -> tuple[bytes, bytes]:
         """Return a key that all payments of a stay share; any other sale has its own."""
         named = sale.call.stay if sale.call and sale.service is Service.PARK else None
         for key, parts in reversed(self._unissued.items()):
@@ -209,7 +209,7 @@ class AccountReceipts:
         """Store a receipt if it is new, and a credit note for its refunds; return the receipt."""
         accounts, journal = await self._accounts(), self._runtime.journal
         entries = filter(None, [await journal.session(each) for each in receipt.sessions])
-        sales = [accounts.booked(each, Memory.decode(each.snapshot)) for each in entries]
+        sales = [accounts.booked(each, DialogueState.decode(each.snapshot)) for each in entries]
         refunds = [each.refund for each in sales if each.refund]
         paid, rounded = sum(each.paid for each in sales), receipt.content.currency.round
         refunded = rounded(paid) - rounded(paid - sum(each.amount for each in refunds))

@@ -18,7 +18,7 @@ from ledger_core import (
     parse_records,
     record_ids,
 )
-from tangleway.negotiation import Memory, unearned
+from tangleway.negotiation import DialogueState, unearned
 from tangleway.node.client import Absent, Forgotten, Found
 from tangleway.runtime.errors import PaymentLostError, RecordMissingError
 from tangleway.runtime.journal.journal import Journal
@@ -157,7 +157,7 @@ async def _lacks_credit_notes(payments: SignedPayments, journal: Journal) -> boo
     for entry in [*await journal.sales(0), *await journal.open_dialogues()] if notes else []:
         known = set(entry.transactions)
         if any(notes[each] - known for each in known & notes.keys()):
-            sale = Memory.decode(entry.snapshot)
+            sale = DialogueState.decode(entry.snapshot)
             if sale.credited <= unearned(sale):  # It could be refunded again.
                 return True
     return False

@@ -11,12 +11,12 @@ from heapq import nlargest
 
 from tangleway.basics.limits import BUYER_DIALOGUES, SELLER_DIALOGUES, WAITING_FRAMES
 from tangleway.basics.turns import Lanes
-from tangleway.negotiation import Cause, CodedReason, Memory
+from tangleway.negotiation import Cause, CodedReason, DialogueState
 from tangleway.runtime.clock import pass_turns
 from tangleway.runtime.journal.journal import Journal
 from tangleway.runtime.places.places import ReservationBook
 from tangleway.runtime.sessions.offers import is_inside
-from tangleway.runtime.sessions.sale import Sale
+from tangleway.runtime.sessions.sale import SellerSession
 
 CROWD = 32
 """More frames than this never wait in ordinary trade."""
@@ -85,13 +85,13 @@ class Admission:
     """
 
     def __init__(
-        self, sales: Collection[Sale], reservations: ReservationBook, journal: Journal
+        self, sales: Collection[SellerSession], reservations: ReservationBook, journal: Journal
     ) -> None:
         self._sales = sales
         self._reservations = reservations
         self._journal = journal
 
-    async def why_not_in_crowd(self, offered: Memory) -> str:
+    async def why_not_in_crowd(self, offered: DialogueState) -> str:
         """Return why a buyer must wait for the end of a crowd; empty if it can pay, or need not."""
         terms = offered.terms
         if terms is None or not terms.service.on_hold:
@@ -133,7 +133,7 @@ class Admission:
         unsecured = [sale for sale in staying if sale.is_unsecured]
         of_peer = Tally(sale.memory.peer for sale in unsecured)
 
-        def dispensability(sale: Sale) -> tuple[bool, int]:
+        def dispensability(sale: SellerSession) -> tuple[bool, int]:
             has_money = self._reservations.is_expected(sale.memory.dialogue)
             return not has_money, of_peer[sale.memory.peer]
 

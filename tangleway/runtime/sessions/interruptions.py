@@ -3,10 +3,10 @@
 from collections.abc import Callable
 from functools import partial
 
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.runtime.journal.journal import SessionSummary
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.sale import Sale
+from tangleway.runtime.sessions.sale import SellerSession
 from tangleway.runtime.sessions.session import run_until_error
 
 INTERRUPTIONS_MAX = 5
@@ -22,12 +22,12 @@ SESSION_RESTART_S = 1.0
 
 
 async def continue_after_error(
-    sale: Sale,
+    sale: SellerSession,
     error: BaseException | None,
     *,
     runtime: Runtime,
-    reopen: Callable[[Memory, SessionSummary], Sale],
-) -> Sale:
+    reopen: Callable[[DialogueState, SessionSummary], SellerSession],
+) -> SellerSession:
     """Run a dialogue again from the journal until it ends or is given up; return its last sale.
 
     Args:
@@ -50,7 +50,7 @@ async def continue_after_error(
             break
 
         await runtime.clock.sleep(SESSION_RESTART_S * interruptions)
-        sale = reopen(Memory.decode(entry.snapshot), SessionSummary.of(entry))
+        sale = reopen(DialogueState.decode(entry.snapshot), SessionSummary.of(entry))
         reason = f"a bug in the seller's program: {error!r}"
         first = partial(sale.end_after_error, reason, may_go_on=interruptions <= RESUMPTIONS_MAX)
         error = await run_until_error(partial(sale.run, first))

@@ -15,9 +15,9 @@ from ledger_core import TanglewayError, UnavailableError, Verdict, id_of_record,
 from tangleway.negotiation import (
     UNSEEN,
     Command,
+    DialogueState,
     ImplausibleError,
     Instant,
-    Memory,
     Phase,
     SellerDialogue,
     Shortfall,
@@ -45,7 +45,7 @@ EARLIER_VOUCHER_NOTE = "earlier voucher/"
 """Prefix of the journal key that marks a voucher which the seller has submitted instead of the
 latest one, so that it proves no cheating. The voucher's id follows it, in hexadecimal."""
 
-IssueReceipt = Callable[[Memory], Awaitable[IssuedReceipt | None]]
+IssueReceipt = Callable[[DialogueState], Awaitable[IssuedReceipt | None]]
 
 
 class PaymentCollector:
@@ -104,7 +104,7 @@ class PaymentCollector:
         self._session.post(pass_on)
 
     async def check_voucher(self, record: bytes) -> bool:
-        """Check what only the ledger knows of a voucher; return whether the dialogue may hear it.
+        """Check what only the ledger knows of a voucher; return whether to pass it on.
 
         The dialogue checks all the rest, such as the signature and the amount. If the ledger would
         not pay the voucher, the delivery ends.

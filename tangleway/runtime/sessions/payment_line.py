@@ -1,14 +1,14 @@
 """The log message for a paid purchase or sale."""
 
 from ledger_core import format_cost
-from tangleway.negotiation import SERVICES, Memory, Role, quantity, unearned
+from tangleway.negotiation import SERVICES, DialogueState, Role, quantity, unearned
 from tangleway.runtime.journal.journal import quantity as delivered
 
 CENT = 10_000
 """A hundredth of a token; larger amounts are rounded to hundredths. [base units]"""
 
 
-def payment_line(memory: Memory, seller: str = "") -> str:
+def payment_line(memory: DialogueState, seller: str = "") -> str:
     """Return a text such as `paid 0.04 tokens for 0.10 kWh at mill, outlet 1`.
 
     Args:

@@ -26,7 +26,7 @@ from ledger_core import (
     record_ids,
     rules,
 )
-from tangleway.negotiation import Memory, Role, SessionReceiptError, State, ends_us
+from tangleway.negotiation import DialogueState, Role, SessionReceiptError, State, ends_us
 from tangleway.node.client import Found
 from tangleway.runtime.clock import physics_s
 from tangleway.runtime.errors import PaymentLostError
@@ -56,7 +56,7 @@ class LostPayments:
         """Until this time, other clients may submit the missing records; after it, buyers pay
         again. [real s]"""
 
-    async def closing(self, memory: Memory) -> bytes:
+    async def closing(self, memory: DialogueState) -> bytes:
         """Return the id of the record that closes a session, if the original record was lost.
 
         Args:
@@ -107,7 +107,7 @@ class LostPayments:
         if self._lost_since_s.pop(bytes.fromhex(dialogue), None) is not None:
             await self._runtime.journal.note(RENEWED_NOTE + dialogue, None)
 
-    async def _release_or_reclaim_hold(self, memory: Memory, *, is_open: bool) -> bytes:
+    async def _release_or_reclaim_hold(self, memory: DialogueState, *, is_open: bool) -> bytes:
         """Return a hold's money to the payer again, because the record that did this was lost."""
         wallet, has_ended = self._runtime.wallet, self._has_hold_ended(memory)
         if is_open and memory.role is Role.SELLER:
@@ -124,7 +124,7 @@ class LostPayments:
             "the node does not show whether the reserved money was paid: try again later"
         )
 
-    async def _saved_payment_records(self, memory: Memory) -> Records:
+    async def _saved_payment_records(self, memory: DialogueState) -> Records:
         """Return the signed records of a session's payment from the journal.
 
         The last of them completes the payment. If the buyer has paid again, this is only the new
@@ -135,7 +135,7 @@ class LostPayments:
         original = memory.transfer or memory.hold_record + memory.voucher  # A toll, or a session.
         return parse_records(renewed or original)
 
-    async def _pay_again(self, memory: Memory, old: Records) -> bytes:
+    async def _pay_again(self, memory: DialogueState, old: Records) -> bytes:
         """Sign, save and submit a payment that replaces one that can no longer be accepted."""
         runtime, terms = self._runtime, memory.terms
         assert terms is not None, "a paid dialogue has terms"
@@ -194,7 +194,7 @@ class LostPayments:
                 return _id_of(record)
         return None
 
-    async def _find_replacement_id(self, memory: Memory, old: Records) -> bytes | None:
+    async def _find_replacement_id(self, memory: DialogueState, old: Records) -> bytes | None:
         """Return the id of the payment with which a buyer has replaced a lost payment.
 
         The new payment has the same terms and payee.
@@ -225,7 +225,7 @@ class LostPayments:
                 break  # it was accepted before that time, and so were all earlier ones
         return records[::-1]
 
-    def _has_hold_ended(self, memory: Memory) -> bool:
+    def _has_hold_ended(self, memory: DialogueState) -> bool:
         """Return whether a session's hold has ended."""
         return self._runtime.clock.now_us() >= memory.hold_until_us
 
@@ -233,7 +233,7 @@ class LostPayments:
         return self._runtime.clock.now_us() >= ends_us(record) + CLOCK_SKEW_MAX_US
 
 
-def _lost_payment_error(memory: Memory) -> PaymentLostError:
+def _lost_payment_error(memory: DialogueState) -> PaymentLostError:
     """Return the error for the owner: the missing amount, and who owes it."""
     assert memory.terms is not None, "a paid dialogue has terms"
     amount = format_money(memory.paid)

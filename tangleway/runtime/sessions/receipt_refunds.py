@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from ledger_core import Currency, InputError, RefusedError
-from tangleway.negotiation import Memory, unearned
+from tangleway.negotiation import DialogueState, unearned
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime.debts import DebtKind
 from tangleway.runtime.errors import LedgerAwayError
@@ -93,7 +93,7 @@ async def _pay(refunds: Refunds, shares: list[tuple[_Part, int]]) -> list[str]:
 async def _part_of(runtime: Runtime, entry: Entry) -> _Part:
     if not entry.ended:
         raise RefusedError("this charge is not paid yet: stop it first with tangleway site stop")
-    memory = Memory.decode(entry.snapshot)
+    memory = DialogueState.decode(entry.snapshot)
     advance = unearned(memory)
     refunded = max(0, memory.credited - advance)
     debt = await runtime.debts.load(DebtKind.REFUND, entry.dialogue)

@@ -5,9 +5,9 @@ from collections import deque
 from collections.abc import Iterator
 
 from tangleway.negotiation import (
+    DialogueState,
     Envelope,
     Instant,
-    Memory,
     SellerDialogue,
     Send,
 )
@@ -64,7 +64,7 @@ class Peers:
         memory: The dialogue's state; it contains the latest connection.
     """
 
-    def __init__(self, memory: Memory) -> None:
+    def __init__(self, memory: DialogueState) -> None:
         self._memory = memory
         self._doubtful_connections: tuple[bytes, ...] = ()
 
@@ -89,7 +89,8 @@ class Peers:
 class LastWord:
     """Answers a buyer that has not received the end of its dialogue.
 
-    It replaces a `Sale` that has ended, because a seller keeps many and this needs less memory.
+    It replaces a `SellerSession` that has ended, because a seller keeps many and this needs less
+    memory.
 
     Args:
         peers: The buyer's connections.
@@ -107,7 +108,7 @@ class LastWord:
         self._listener = listener
         self._clock = clock
 
-    async def receive(self, envelope: Envelope, _frame: bytes, *, peer: bytes) -> None:
+    async def receive_from_peer(self, envelope: Envelope, _frame: bytes, *, peer: bytes) -> None:
         """Send the closing message again if the buyer has apparently not received it.
 
         Args:
@@ -116,7 +117,7 @@ class LastWord:
         """
         self._peers.note(envelope.number, peer)
         now = Instant(self._clock.now_us(), self._clock.story_s())
-        for command in self._dialogue.hear(envelope, now):
+        for command in self._dialogue.receive(envelope, now):
             if isinstance(command, Send):
                 for each in self._peers:
                     await self._listener.send(each, command.frame)

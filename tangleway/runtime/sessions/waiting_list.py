@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Self
 
 from tangleway.basics.limits import WAITING_CARS
-from tangleway.negotiation import OFFER_S, Cause, Cfp, Memory, Refusal, Terms
+from tangleway.negotiation import OFFER_S, Cause, Cfp, DialogueState, Refusal, Terms
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.links import Listener
 from tangleway.runtime.places.places import PlaceState, ServicePlace
@@ -40,7 +40,7 @@ CALL_PAUSE_S = 0.01
 
 @dataclass(slots=True, kw_only=True)
 class _Waiter:
-    memory: Memory
+    memory: DialogueState
     """The dialogue of the car's latest request."""
     call: Cfp
     peer: bytes
@@ -75,7 +75,7 @@ class WaitingList:
         free = self._count_free() if ahead else 0
         return 0 < free <= len(ahead) and len(list(self._next_cars(ahead, free))) == free
 
-    def record_answer(self, memory: Memory, *, peer: bytes) -> None:
+    def record_answer(self, memory: DialogueState, *, peer: bytes) -> None:
         """Add the car of a request that was just answered, or renew its place on the list."""
         if memory.call is None or not self._may_wait(memory.call, memory.partner):
             return

@@ -51,7 +51,7 @@ class MemoryBroker:
             self.kept.pop(topic, None)
         for client in self.clients:
             if any(aiomqtt.Topic(topic).matches(topics) for topics in client.topics):
-                client.hear(topic, payload, is_kept=False)
+                client.receive(topic, payload, is_kept=False)
 
 
 class MemoryClient:
@@ -82,7 +82,7 @@ class MemoryClient:
         self.topics.append(topics)
         for topic, payload in list(self._broker.kept.items()):
             if aiomqtt.Topic(topic).matches(topics):
-                self.hear(topic, payload, is_kept=True)
+                self.receive(topic, payload, is_kept=True)
 
     async def unsubscribe(self, topics):
         self._check_up()
@@ -102,7 +102,7 @@ class MemoryClient:
             yield message
         self._check_up()
 
-    def hear(self, topic, payload, *, is_kept):
+    def receive(self, topic, payload, *, is_kept):
         """Take a message from the broker; it is there a moment later."""
         message = SimpleNamespace(
             topic=SimpleNamespace(value=topic), payload=payload, retain=is_kept

@@ -2,7 +2,16 @@
 
 import msgspec
 
-from tangleway.negotiation import Bill, Chunk, Element, ElementKind, Memory, State, Tariff, Terms
+from tangleway.negotiation import (
+    Bill,
+    Chunk,
+    DialogueState,
+    Element,
+    ElementKind,
+    State,
+    Tariff,
+    Terms,
+)
 from tests.support.dialogues.cast import CALL, TERMS, buyer, reading
 
 
@@ -20,7 +29,7 @@ def offer(*elements: Element, minimum: int = 0, maximum: int | None = None) -> T
     return msgspec.structs.replace(TERMS, tariff=tariff)
 
 
-def bought(energy_wh: int, paid: int, **more: object) -> Memory:
+def bought(energy_wh: int, paid: int, **more: object) -> DialogueState:
     """Return an ended charge of 10 kWh that was offered for 4 tokens."""
     end = reading(energy_wh, 3_000)
     bill = Bill(chunks=(Chunk(start=reading(0, 0), end=end, cost=paid),))

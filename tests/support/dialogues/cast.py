@@ -8,10 +8,10 @@ from tangleway.negotiation import (
     BuyerDialogue,
     Cfp,
     Chunk,
+    DialogueState,
     Element,
     ElementKind,
     Limits,
-    Memory,
     Meter,
     Needs,
     Reading,
@@ -100,8 +100,8 @@ def seller(service: Service = Service.CHARGE) -> SellerDialogue:
     return SellerDialogue(SELLER, _memory(Role.SELLER, BUYER, service))
 
 
-def _memory(role: Role, partner: KeyPair, service: Service) -> Memory:
-    return Memory(
+def _memory(role: Role, partner: KeyPair, service: Service) -> DialogueState:
+    return DialogueState(
         role=role, dialogue=DIALOGUE, partner=partner.public_key, service=service, network=NETWORK
     )
 

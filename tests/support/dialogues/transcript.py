@@ -32,11 +32,11 @@ from tangleway.negotiation import (
     BuyerDialogue,
     Command,
     Dialogue,
+    DialogueState,
     Envelope,
     IllegalMoveError,
     ImplausibleError,
     Instant,
-    Memory,
     Message,
     SellerDialogue,
     Send,
@@ -125,7 +125,7 @@ class Hears:
         )
         envelope = msgspec.structs.replace(envelope, **self.changes)
         play.heard.append(envelope)
-        return play.dialogue.hear(envelope, play.now)
+        return play.dialogue.receive(envelope, play.now)
 
     def __repr__(self) -> str:
         return f"Hears({_short(self.body)})"
@@ -140,7 +140,7 @@ class HearsAgain:
 
     def happen(self, play: Play) -> list[Command]:
         """Hand the old envelope to the dialogue."""
-        return play.dialogue.hear(play.heard[-self.back], play.now)
+        return play.dialogue.receive(play.heard[-self.back], play.now)
 
 
 @dataclass(frozen=True)
@@ -181,7 +181,7 @@ class Crashes:
         play.at_us += int(self.after_s * 1_000_000)
         old = play.dialogue
         key_pair: KeyPair = old._key_pair
-        memory = Memory.decode(old.memory.encode())
+        memory = DialogueState.decode(old.memory.encode())
         assert memory == old.memory, "the memory survives being written down"
         play.dialogue = type(old)(key_pair, memory)
         if isinstance(old, BuyerDialogue) and isinstance(play.dialogue, BuyerDialogue):
@@ -271,7 +271,7 @@ class Transcript:
         return self
 
     @property
-    def memory(self) -> Memory:
+    def memory(self) -> DialogueState:
         """What the dialogue knows after all that has run."""
         return self.play.dialogue.memory
 

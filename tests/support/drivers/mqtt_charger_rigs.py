@@ -65,7 +65,7 @@ class GoeRig(KindRig):
         def is_new(message: DeviceMessage) -> bool:
             return message.topic.endswith("/rbt") and int(message.payload) >= now_ms
 
-        await self.driver.link.hear(is_new, timeout_s=PATIENCE_S)
+        await self.driver.link.receive(is_new, timeout_s=PATIENCE_S)
 
 
 class EverestRig(KindRig):
@@ -88,7 +88,7 @@ class EverestRig(KindRig):
                 return False
             return microseconds_of(json.loads(message.payload)["timestamp"]) >= now_us
 
-        await self.driver.link.hear(is_new, timeout_s=PATIENCE_S)
+        await self.driver.link.receive(is_new, timeout_s=PATIENCE_S)
 
 
 RIGS: dict[str, type[KindRig]] = {"openevse": OpenEvseRig, "goe": GoeRig, "everest": EverestRig}

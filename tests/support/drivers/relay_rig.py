@@ -97,7 +97,7 @@ class RelayRig(GateRig):
                 url,
                 name=self.name,
                 clock=self.clock,
-                tell=self._hear,
+                tell=self._receive,
                 options={
                     "again_s": "0.1",
                     **(RESTS_CLOSED[kind] if opens_on_fault and device is None else {}),
@@ -113,7 +113,7 @@ class RelayRig(GateRig):
         self._client: aiomqtt.Client | None = None
         self._uplinks = itertools.count(1)
 
-    def _hear(self, line: str) -> None:
+    def _receive(self, line: str) -> None:
         """Keep what the fake tells a person; its first word is that it is connected."""
         self.said.append(line)
         if self.name in line:

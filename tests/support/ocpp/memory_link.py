@@ -41,12 +41,12 @@ class Line:
         if not self.is_open:
             raise WireClosedError
         if not self.loses_packets:
-            asyncio.get_running_loop().call_later(LATENCY_S, self._other.hear, frame)
+            asyncio.get_running_loop().call_later(LATENCY_S, self._other.receive_from_peer, frame)
 
     async def close(self, _code=1000, _reason=""):
         self.cut()
 
-    def hear(self, frame):
+    def receive_from_peer(self, frame):
         if self.is_open and not self.loses_packets:
             self._heard.put_nowait(frame)
 

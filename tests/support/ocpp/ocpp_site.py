@@ -115,7 +115,7 @@ class Bench(VirtualSite):
         """Let everybody live until the cars are done, then see what is left behind."""
         world = self.world
         stations = {id(each): each for each in self.stations.values()}.values()
-        living = [asyncio.create_task(each.live()) for each in stations]
+        living = [asyncio.create_task(each.run_forever()) for each in stations]
         await world.begin()
         if story is not None:
             await story(self)

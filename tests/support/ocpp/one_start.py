@@ -159,7 +159,7 @@ async def open_kerb(town: Town, monkeypatch, kind, **options):
 
     monkeypatch.setattr("charger_agent.drivers.ocpp.charger.StationListener", listener)
     monkeypatch.setattr("tests.support.ocpp.memory_link.LATENCY_S", 0)
-    async with town.playing(10**6, step_s=0.1), beside(kerb.station.live()), kerb.site:
+    async with town.playing(10**6, step_s=0.1), beside(kerb.station.run_forever()), kerb.site:
         await kerb.start_site()
         async with town_kiosk(town, "mill") as kerb.at:
             await town.clock.sleep(20)

@@ -173,7 +173,7 @@ class Station:
                 {"message": "a scripted station", "exception": task.exception()}
             )
 
-    async def live(self):
+    async def run_forever(self):
         """Call the site, and call again whenever the line is lost."""
         await self.clock.sleep(BOOT_S)
         while True:
@@ -181,7 +181,7 @@ class Station:
             self.line = await self.street.dial(self.identity, self.protocol)
             greeting = self.later(self.greet(is_boot=not self._has_booted))
             self._has_booted = True
-            await self._hear(self.line)
+            await self._receive(self.line)
             self._ready.clear()
             greeting.cancel()
             for answer in self._waiting.values():
@@ -257,7 +257,7 @@ class Station:
                 return "Accepted"
         return "Rejected"
 
-    async def _hear(self, line):
+    async def _receive(self, line):
         while True:
             try:
                 frame = await line.receive()

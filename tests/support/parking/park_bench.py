@@ -4,7 +4,7 @@ import random
 
 from parking_agent import BarrierSettings, DevicePorts, Position
 from parking_agent.trade import ParkingTrade
-from tangleway.negotiation import Cfp, Memory, Needs, Reading, Service, State, Terms, Usage
+from tangleway.negotiation import Cfp, DialogueState, Needs, Reading, Service, State, Terms, Usage
 from tangleway.runtime import ManualClock, MemoryJournal, settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.parking.loop_gate import LOOP_GATE, LoopGate
@@ -19,7 +19,7 @@ DAY_S = 86_400 / SPEED
 """A day of the story. [real s]"""
 
 
-def answer_of(trade: ParkingTrade, memory: Memory) -> Terms | str:
+def answer_of(trade: ParkingTrade, memory: DialogueState) -> Terms | str:
     """Return what a request gets: an opening, an offer or a refusal."""
     return trade.serve_at_barrier(memory, memory.call) or trade.quote(memory, memory.call, None)
 
@@ -35,7 +35,7 @@ class Park:
             account=bytes(32),
         )
 
-    def agree(self, dialogue: int = 1) -> tuple[Memory, Terms]:
+    def agree(self, dialogue: int = 1) -> tuple[DialogueState, Terms]:
         """Return a dialogue whose bay is kept."""
         memory = memory_of(Service.PARK, NEEDS, dialogue)
         terms = agreed(memory, self.trade.quote(memory, call_of(memory), None))

@@ -50,9 +50,9 @@ class Program:
         self._is_killed, self._off_s = asyncio.Event(), 0.0
         self.current: Any = None
         """None while the program is offline."""
-        self.task = asyncio.create_task(self._live())
+        self.task = asyncio.create_task(self._run())
 
-    async def _live(self) -> None:
+    async def _run(self) -> None:
         while True:
             async with self._opens() as self.current:
                 self._is_killed.clear()

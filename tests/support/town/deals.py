@@ -4,7 +4,7 @@ import msgspec
 
 from charger_agent import Pricing
 from tangleway.negotiation import Needs, Service, State, VerifiedSession, verify_session_receipt
-from tangleway.runtime import Deal, ReceiptNote
+from tangleway.runtime import BuyerSession, ReceiptNote
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 from tests.support.town.memory_ledger import POLICY
 from tests.support.town.shopper import Shopper
@@ -18,7 +18,7 @@ MILL = charger(pricing=Pricing(tariff=tariff(energy=ENERGY_PRICE, flat=START)))
 WANTED = Needs(energy_wh=8_000, power_w_max=22_000)
 
 
-async def paid(anna: Shopper) -> Deal:
+async def paid(anna: Shopper) -> BuyerSession:
     """Return a deal under which a toll was paid."""
     deal = await anna.agree(Service.TOLL, Needs())
     await deal.pay()
@@ -36,7 +36,7 @@ async def kept(town: Town, name: str) -> VerifiedSession:
     return found
 
 
-async def begin(anna: Shopper, *, goes_on: bool = True) -> Deal:
+async def begin(anna: Shopper, *, goes_on: bool = True) -> BuyerSession:
     """Return a deal that has charged for some minutes."""
     anna.desk.fee_max, anna.desk.goes_on = 10_000, goes_on
     deal = await anna.agree(Service.CHARGE, WANTED)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import AgentSettings, BuyerSessions, Deal, LedgerSettings, Runtime
+from tangleway.runtime import AgentSettings, BuyerSession, BuyerSessions, LedgerSettings, Runtime
 from tests.support.town.town import LEDGER, Town
 
 ROLES = {Service.CHARGE: "charger", Service.PARK: "car_park", Service.TOLL: "toll"}
@@ -28,14 +28,14 @@ class Shopper:
     desk: BuyerSessions
     """Where its dialogues live."""
 
-    async def offers(self, service: Service, needs: Needs) -> dict[str, Deal]:
+    async def offers(self, service: Service, needs: Needs) -> dict[str, BuyerSession]:
         """Call all sellers of a service and return their offers by seller."""
         adverts = await self.runtime.discovery.find(ROLES[service], within_s=5)
         return {
             advert.agent: deal for advert, deal in await self.desk.call(service, needs, adverts)
         }
 
-    async def agree(self, service: Service, needs: Needs) -> Deal:
+    async def agree(self, service: Service, needs: Needs) -> BuyerSession:
         """Take the offer of the only seller."""
         (deal,) = (await self.offers(service, needs)).values()
         assert await deal.accept()

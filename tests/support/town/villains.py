@@ -10,7 +10,7 @@ from parking_agent.agent import ParkingAgent
 from parking_agent.toll import TollAgent
 from scenarios.story.behaviours import BEHAVIOURS, HONEST
 from scenarios.story.programs import kind_of
-from tangleway.negotiation import Memory
+from tangleway.negotiation import DialogueState
 from tangleway.runtime import AgentSettings, Entry
 from tests.support.patience import beside
 from tests.support.town.town import Town
@@ -40,7 +40,7 @@ async def living(
         yield task
 
 
-async def memories(town: Town, name: str) -> list[tuple[Entry, Memory]]:
+async def memories(town: Town, name: str) -> list[tuple[Entry, DialogueState]]:
     """Return the dialogues of an agent that came to an agreement."""
     entries = await town.entries(name)
-    return [(each, Memory.decode(each.snapshot)) for each in entries if each.agreed]
+    return [(each, DialogueState.decode(each.snapshot)) for each in entries if each.agreed]

@@ -15,7 +15,7 @@ from charger_agent import (
 )
 from charger_agent.drivers import ChargerStatus, ConnectionState, DriverSetup, MeterValue
 from charger_agent.sale.trade import ChargingTrade
-from tangleway.negotiation import Memory, Needs, Reading, Service, State, Terms
+from tangleway.negotiation import DialogueState, Needs, Reading, Service, State, Terms
 from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal, end_tasks
 from tests.support.dialogues.memories import call_of, memory_of
 from tests.support.town.shops import charger, tariff
@@ -139,7 +139,7 @@ class Bench:
         await self.wait(off_s)
         await self.__aenter__()
 
-    async def wait(self, time_s: int, reading: Memory | None = None) -> None:
+    async def wait(self, time_s: int, reading: DialogueState | None = None) -> None:
         """Let time pass, and read a sale's meter each second if one is given."""
         for _ in range(time_s):
             await self.clock.advance(0.5)
@@ -151,7 +151,7 @@ class Bench:
 
     def ask(
         self, who: str, *, energy_wh: int = 10_000, goes_on: bool = True, is_rest: bool = False
-    ) -> Memory | str:
+    ) -> DialogueState | str:
         """Return a buyer's agreement, or why it gets none."""
         self._dialogues += 1
         memory = memory_of(Service.CHARGE, Needs(energy_wh=energy_wh, place="1"), self._dialogues)
@@ -163,16 +163,16 @@ class Bench:
         memory.terms = terms
         return self.trade.reserve(terms) or memory
 
-    async def start(self, who: str = "anna", **order: object) -> Memory:
+    async def start(self, who: str = "anna", **order: object) -> DialogueState:
         sale = self.ask(who, **order)
-        assert isinstance(sale, Memory), sale
+        assert isinstance(sale, DialogueState), sale
         await self.trade.arrived(sale)
         await self.trade.deliver(sale.terms, POWER_W)
         sale.first = sale.latest = await self.trade.read(sale.terms)
         sale.state, sale.demand_w = State.DELIVERING, POWER_W
         return sale
 
-    async def stop(self, sale: Memory) -> Reading:
+    async def stop(self, sale: DialogueState) -> Reading:
         try:
             sale.latest = await self.trade.end(sale.terms)
         finally:
@@ -180,5 +180,5 @@ class Bench:
         return sale.latest
 
 
-def billed_wh(sale: Memory) -> int:
+def billed_wh(sale: DialogueState) -> int:
     return sale.latest.since(sale.first).energy_wh

@@ -4,7 +4,7 @@ import random
 
 from charger_agent import OutletSettings
 from charger_agent.sale.trade import ChargingTrade
-from tangleway.negotiation import Memory, Needs, Service, Terms, Usage
+from tangleway.negotiation import DialogueState, Needs, Service, Terms, Usage
 from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
@@ -27,7 +27,7 @@ class Site:
             account=bytes(32),
         )
 
-    def agree(self, dialogue: int = 1, needs: Needs = NEEDS) -> tuple[Memory, Terms]:
+    def agree(self, dialogue: int = 1, needs: Needs = NEEDS) -> tuple[DialogueState, Terms]:
         """Return a dialogue whose outlet is kept."""
         memory = memory_of(Service.CHARGE, needs, dialogue)
         terms = agreed(memory, self.trade.quote(memory, call_of(memory), None))

@@ -3,7 +3,7 @@
 import asyncio
 
 from parking_agent.stays import NO_BAY
-from tangleway.negotiation import Cfp, Memory, Needs, Service, Terms
+from tangleway.negotiation import Cfp, DialogueState, Needs, Service, Terms
 from tangleway.runtime import end_tasks
 from tests.support.dialogues.memories import agreed, memory_of
 from tests.support.parking.park_bench import SensedPark
@@ -12,7 +12,7 @@ from tests.support.town.shops import HOUR_PRICE
 DAY_PRICE = 24 * HOUR_PRICE
 
 
-def call(number: int) -> Memory:
+def call(number: int) -> DialogueState:
     """Return a request for a lost ticket, from an account that has no car."""
     memory = memory_of(Service.PARK, Needs(), number)
     memory.partner, ticket = b"s" * 32, bytes([number, 0]) * 8

@@ -12,7 +12,7 @@ from parking_agent.bay_sensors import POLL_INTERVAL_S
 from parking_agent.drivers import SensorSetup
 from parking_agent.settings import SensorSettings
 from parking_agent.trade import ParkingTrade
-from tangleway.negotiation import Memory, Needs, Service, State, Terms
+from tangleway.negotiation import DialogueState, Needs, Service, State, Terms
 from tangleway.runtime import PRESENT_KEPT_S, ManualClock, MemoryJournal
 from tests.support.dialogues.memories import call_of, memory_of
 from tests.support.town.shops import car_park
@@ -61,7 +61,7 @@ class Street:
         BaySensor.sees[bay] = has_car
         await self.clock.advance(2 * POLL_INTERVAL_S)
 
-    def ask(self, who: str, place: str = "") -> tuple[Memory, Terms | str]:
+    def ask(self, who: str, place: str = "") -> tuple[DialogueState, Terms | str]:
         """Call the car park as somebody's agent."""
         self._dialogues += 1
         needs = Needs(time_s=3_600, **({"place": place} if place else {}))

@@ -9,7 +9,7 @@ import pytest
 from parking_agent.operator_console import OperatorConsole, ParkingByHand
 from parking_agent.way_out import QUEUE_FREE_S
 from tangleway.cli.gate import _status_lines
-from tangleway.negotiation import WAY_IS_FREE, Memory, Needs, State, Terms, Usage
+from tangleway.negotiation import WAY_IS_FREE, DialogueState, Needs, State, Terms, Usage
 from tangleway.runtime import DriverSilentError, MemoryJournal
 from tests.support.parking.park_bench import DAY_S, LEAVE_WITHIN_S, Park, SensedPark, leaves_twice
 from tests.unit.parking_agent.lost_tickets import DAY_PRICE, buy, look
@@ -117,7 +117,7 @@ async def test_a_driver_who_has_left_on_a_lost_ticket_does_not_pay_again(park: S
     assert listed(park) == [(terms.bay, "this car has left, says its driver")]
 
 
-async def unknown_car_asks(park: SensedPark, time_s: int) -> tuple[Memory, Terms]:
+async def unknown_car_asks(park: SensedPark, time_s: int) -> tuple[DialogueState, Terms]:
     """Return the dialogue of a new account that names a stay of which there is no record."""
     _, template = park.agree(200)
     await park.trade.free(template, State.CANCELLED)
@@ -132,7 +132,7 @@ async def test_an_unknown_car_counts_only_once_it_has_signed(
     """Otherwise, accounts from far away could fill all bays with debtors for nothing."""
     memory, terms = await unknown_car_asks(park, 3_600)
     memory.paid = terms.tariff.cost(Usage()) * signs
-    monkeypatch.setattr(Memory, "vouched_amount", property(lambda memory: memory.paid))
+    monkeypatch.setattr(DialogueState, "vouched_amount", property(lambda memory: memory.paid))
     await park.trade.deliver(terms, 0)
     await park.trade.read(terms)
     memory.leaves = False
@@ -140,7 +140,7 @@ async def test_an_unknown_car_counts_only_once_it_has_signed(
     assert (len(park.trade.cars), park.trade.car_park.occupancy > 0) == (signs, signs)
 
 
-async def debtor_pays(park: SensedPark) -> tuple[Memory, Terms]:
+async def debtor_pays(park: SensedPark) -> tuple[DialogueState, Terms]:
     """Return the dialogue in which a debtor of five days has begun to pay."""
     stay = await park.enter()
     await park.trade.free(stay, State.FAILED)
@@ -164,7 +164,7 @@ async def test_a_voucher_pays_no_debt_while_the_ledger_may_refuse_it(
 ) -> None:
     memory, terms = await debtor_pays(park)
     memory.state, memory.leaves = State.CLOSING, False
-    monkeypatch.setattr(Memory, "vouched_amount", terms.tariff.cost(Usage(time_s=60)))
+    monkeypatch.setattr(DialogueState, "vouched_amount", terms.tariff.cost(Usage(time_s=60)))
     assert "ask again" in await park.asks_to_leave(terms, 3, stay=terms.dialogue)
 
     await park.trade.let_go(memory)  # The node is slow.

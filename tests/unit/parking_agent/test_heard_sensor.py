@@ -47,9 +47,9 @@ class Bench:
             "time": at.isoformat(),
             "object": {} if occupied is None else {"occupied": occupied},
         }
-        self.hear(document | more)
+        self.receive(document | more)
 
-    def hear(self, document: object, *, is_retained: bool = False) -> None:
+    def receive(self, document: object, *, is_retained: bool = False) -> None:
         """Let the broker hand something over."""
         self.sensor._handle_message(
             DeviceMessage("there", msgspec.json.encode(document), is_retained)
@@ -136,10 +136,10 @@ def test_what_is_left_out_is_told_once(
     """In the log, with sensor, value and reason."""
     bench = chirpstack(said)
     for number in range(3):
-        bench.hear(
+        bench.receive(
             document | ({"deduplicationId": number} if "deduplicationId" in document else {})
         )
-        bench.hear(document)
+        bench.receive(document)
     reasons = {line["reason"] for line in bench.warnings}
     assert any(each.startswith(reason) for each in reasons)
     assert len(bench.warnings) == len(reasons)
@@ -148,14 +148,14 @@ def test_what_is_left_out_is_told_once(
 def test_a_kept_message_of_unknown_age_is_told_once(said: list[Any]) -> None:
     """It may be of last year; where the options take it, it counts."""
     bench = Bench("mqtt", said, topic="loop")
-    bench.hear(True, is_retained=True)
-    bench.hear(True, is_retained=True)
+    bench.receive(True, is_retained=True)
+    bench.receive(True, is_retained=True)
     assert bench.sensor._was_present is None
     assert [line["reason"] for line in bench.warnings] == [
         "the broker had retained it, so its age is unknown"
     ]
     taking = Bench("mqtt", said, topic="loop", takes_retained=True)
-    taking.hear(True, is_retained=True)
+    taking.receive(True, is_retained=True)
     assert taking.sensor._was_present
 
 
@@ -163,14 +163,14 @@ def test_a_kept_message_of_unknown_age_is_told_once(said: list[Any]) -> None:
 def test_a_time_that_is_none_ends_nothing(time: object, said: list[Any]) -> None:
     """The word has just come, so it counts as just said."""
     bench = Bench("mqtt", said, topic="loop", path="v", time_path="t", valid_for_s=300)
-    bench.hear({"v": 1, "t": time})
+    bench.receive({"v": 1, "t": time})
     assert bench.sensor._was_present is True
 
 
 def test_a_word_that_comes_too_late_is_told(said: list[Any]) -> None:
     """Its clock is behind, or it was under way for longer than it counts."""
     bench = Bench("mqtt", said, topic="loop", path="v", time_path="t", valid_for_s=300)
-    bench.hear({"v": 1, "t": START_S - 3_600})
+    bench.receive({"v": 1, "t": START_S - 3_600})
     assert bench.sensor._was_present is None
     assert bench.warnings[0]["reason"].endswith("check `valid_for_s`")
 
@@ -262,7 +262,7 @@ async def test_an_unreadable_value_is_unknown_and_shown(kind, value, said) -> No
     bench = chirpstack(said) if kind != "mqtt" else Bench(kind, said, topic="t", path="occupied")
 
     def send(**fields):
-        bench.hear(fields) if kind == "mqtt" else bench.uplink(None, object=fields)
+        bench.receive(fields) if kind == "mqtt" else bench.uplink(None, object=fields)
 
     send(occupied=0.0)
     send(battery=3.6)

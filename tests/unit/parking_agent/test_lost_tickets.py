@@ -10,7 +10,16 @@ from parking_agent.lost_tickets import NO_CAR_AT_EXIT
 from parking_agent.parking_offers import NOT_ENTERED
 from parking_agent.pass_rules import NEXT_DRIVER_S
 from parking_agent.stays import Passback
-from tangleway.negotiation import WAY_IS_FREE, Cfp, Memory, Needs, Service, State, Terms, Usage
+from tangleway.negotiation import (
+    WAY_IS_FREE,
+    Cfp,
+    DialogueState,
+    Needs,
+    Service,
+    State,
+    Terms,
+    Usage,
+)
 from tangleway.runtime import DeliveryOverError, MemoryJournal
 from tests.support.dialogues.memories import agreed
 from tests.support.parking.camera_park import ANNA, BEN, UNREAD, CameraPark
@@ -102,7 +111,7 @@ async def test_a_stranger_who_does_not_pay_changes_nothing(seeing: CameraPark) -
     assert (list(seeing.trade._stays), seeing.trade.faults) == ([], {})
 
 
-async def offer_with_id(park: SensedPark, ticket: bytes) -> tuple[Memory, Terms]:
+async def offer_with_id(park: SensedPark, ticket: bytes) -> tuple[DialogueState, Terms]:
     memory = call(240)
     memory.call = Cfp(service=Service.PARK, needs=Needs(), stay=ticket, has_no_ticket=True)
     terms = agreed(memory, park.trade.quote(memory, memory.call, None))

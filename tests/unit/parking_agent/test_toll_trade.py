@@ -21,10 +21,10 @@ from parking_agent import (
 from parking_agent.settings import OfflineSettings
 from parking_agent.toll_trade import TollTrade, TrustBook, arrears_in
 from tangleway.negotiation import (
+    DialogueState,
     Element,
     ElementKind,
     Limits,
-    Memory,
     Needs,
     Refusal,
     Role,
@@ -125,7 +125,7 @@ GATE = key_of("gate").public_key
 
 def passage(
     payer: KeyPair, number: int, *, state: State = State.CLOSING, arrears: int = 0
-) -> Memory:
+) -> DialogueState:
     """Return the dialogue in which a car has handed its toll over."""
     fees = [FEE, arrears] if arrears else [FEE]
     terms = Terms(
@@ -142,7 +142,7 @@ def passage(
         hold_until_us=2,
     )
     record = signed(transfer, payer, target=GATE, amount=FEE + arrears, sequence=number)
-    return Memory(
+    return DialogueState(
         role=Role.SELLER,
         dialogue=terms.dialogue,
         partner=payer.public_key,
@@ -154,14 +154,14 @@ def passage(
     )
 
 
-def trusted(book: TrustBook, memory: Memory) -> Memory:
+def trusted(book: TrustBook, memory: DialogueState) -> DialogueState:
     """Take a payment on trust."""
     assert book.trust_or_refuse(memory) is None
     memory.on_trust = True
     return memory
 
 
-def ended(book: TrustBook, memory: Memory, state: State) -> None:
+def ended(book: TrustBook, memory: DialogueState, state: State) -> None:
     """Let a dialogue end."""
     memory.state = state
     book.close(memory)
@@ -232,7 +232,7 @@ def test_a_restart_forgets_nothing(state: State) -> None:
     book = TrustBook(BOUND, [memory])
     expected = {State.CLOSING: (FEE, 0), State.UNPAID: (FEE, FEE), State.SETTLED: (0, 0)}
     assert (book.exposure, book.lost) == expected[state]
-    assert TrustBook(BOUND, [Memory.decode(memory.encode())]).exposure == book.exposure
+    assert TrustBook(BOUND, [DialogueState.decode(memory.encode())]).exposure == book.exposure
 
 
 class Gate:
@@ -246,7 +246,7 @@ class Gate:
             account=bytes(32),
         )
 
-    def agree(self, dialogue: int = 1) -> tuple[Memory, Terms]:
+    def agree(self, dialogue: int = 1) -> tuple[DialogueState, Terms]:
         """Return a dialogue with an agreed price."""
         memory = memory_of(Service.TOLL, Needs(), dialogue)
         terms = agreed(memory, self.trade.quote(memory, call_of(memory), None))

@@ -29,9 +29,9 @@ class Broker:
 
     def say(self, topic: str, text: str, *, is_retained: bool = False) -> None:
         """Pass on a message, or repeat an earlier one."""
-        for topics, hear in self.car._link._handlers:
+        for topics, receive in self.car._link._handlers:
             if matches(topics, topic):
-                hear(DeviceMessage(topic, text.encode(), is_retained))
+                receive(DeviceMessage(topic, text.encode(), is_retained))
 
 
 async def test_a_broker_that_reconnects_makes_no_value_old() -> None:

@@ -28,7 +28,7 @@ class ControlRoom:
                 now_s = clock.story_s()
                 limits_w = [order.limit_w for order in settings.orders if order.at_s <= now_s]
                 if limits_w:
-                    link.tell(topic, str(limits_w[-1]).encode())
+                    link.publish(topic, str(limits_w[-1]).encode())
                 await clock.sleep_story(MEASURES_EVERY_S)
 
 

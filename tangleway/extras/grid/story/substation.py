@@ -41,8 +41,8 @@ class Substation:
             while True:
                 others_w = settings.used_w(clock.story_s())
                 load_w = others_w + sum(self._sites_w.values())
-                link.keep(grid_topic(settings.network, "others"), str(others_w).encode())
-                link.keep(grid_topic(settings.network, "load"), str(load_w).encode())
+                link.retain(grid_topic(settings.network, "others"), str(others_w).encode())
+                link.retain(grid_topic(settings.network, "load"), str(load_w).encode())
                 await clock.sleep_story(MEASURES_EVERY_S)
 
     def _subscribe_to(self, link: Link, site: str) -> None:

@@ -168,7 +168,7 @@ class Issuer:
                 continue
             for row, answer in zip(ids, answers, strict=True):
                 if answer.position is not None:
-                    self._witness.hear(row.tobytes(), answer.position, source="an answer")
+                    self._witness.receive(row.tobytes(), answer.position, source="an answer")
             self.waits_for = f"{len(records)} records, last {answers[-1].verdict.name}"
             if not any(answer.verdict in TRY_LATER for answer in answers):
                 break

@@ -240,7 +240,7 @@ class _Trial:
         ]
         for record, answer in zip(records, await self._client.submit(records), strict=True):
             assert answer.position is not None, "the bank has money"
-            self._witness.hear(record_ids(record).tobytes(), answer.position, source="an answer")
+            self._witness.receive(record_ids(record).tobytes(), answer.position, source="an answer")
 
     async def _play_rounds(self, kills: list[Kill], progress: ProgressListener) -> None:
         for number, kill in enumerate(kills):
@@ -271,7 +271,7 @@ class _Trial:
             self.kills.setdefault(kill.victim, Counter())[moment] += 1
             self.starts_killed += len(kill.delays_s) if moment is Moment.STARTING else 0
             for note in await asyncio.to_thread(signed_notes, victim.data):
-                self._witness.hear_note(note, source=f"the store of {victim.name}")
+                self._witness.receive_note(note, source=f"the store of {victim.name}")
             await asyncio.to_thread(victim.start)
             for _ in submissions:
                 pass  # the issuers have no more turns
@@ -340,7 +340,7 @@ class _Trial:
         while missing := [name for name in names if not self._witness.is_signed(name, size)]:
             finality = await self._client.checkpoint()
             for content in filter(None, (finality.note, finality.final_note)):
-                self._witness.hear_note(Note.parse(content), source="the node's answer")
+                self._witness.receive_note(Note.parse(content), source="the node's answer")
             if time.monotonic() > deadline_s:
                 self._witness.record_finding(
                     f"{', '.join(missing)} did not sign the {size} records within "
@@ -370,9 +370,9 @@ class _Trial:
             async for event in events:
                 if isinstance(event, AcceptedEvent):
                     ids = record_ids(event.records)
-                    self._witness.hear_all(ids, event.first, source="an event")
+                    self._witness.receive_all(ids, event.first, source="an event")
                 elif isinstance(event, CheckpointEvent | FinalEvent):
-                    self._witness.hear_note(Note.parse(event.note), source="an event")
+                    self._witness.receive_note(Note.parse(event.note), source="an event")
                 elif isinstance(event, AlarmEvent):
                     self._witness.record_finding(f"the node raised an alarm about {event.names}")
 

@@ -35,7 +35,7 @@ from charger_agent.visit import (
     OutletMeter,
     rounded_down,
 )
-from tangleway.negotiation import Bill, Chunk, Memory, Needs, Reading, Service, State, Terms
+from tangleway.negotiation import Bill, Chunk, DialogueState, Needs, Reading, Service, State, Terms
 from tangleway.runtime import DeliveryOverError, DevicePorts, ManualClock, driver_class, settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
@@ -347,7 +347,7 @@ class Rig:
         )
         self.device = Talker.made[-1]
 
-    def agree(self) -> tuple[Memory, Terms]:
+    def agree(self) -> tuple[DialogueState, Terms]:
         """Return a dialogue whose outlet is kept."""
         memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000, power_w_max=22_000), 1)
         terms = agreed(memory, self.trade.quote(memory, call_of(memory), None))

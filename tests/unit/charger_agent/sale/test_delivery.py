@@ -9,14 +9,14 @@ from charger_agent.drivers import CAR_CHANGE_S
 from charger_agent.sale.delivery import NO_CABLE
 from charger_agent.visit import BEGINS_S, PLUG_IN_TIMEOUT_S
 from ledger_core import RefusedError
-from tangleway.negotiation import ElementKind, Memory, StopReason
+from tangleway.negotiation import DialogueState, ElementKind, StopReason
 from tangleway.runtime import DeliveryOverError
 from tests.unit.charger_agent.outlet_bench import POWER_W, Bench, billed_wh
 
 IN_TIME_S = int(PLUG_IN_TIMEOUT_S) - 1
 
 
-async def waits_for_device(bench: Bench, sale: Memory, time_s: int) -> bool:
+async def waits_for_device(bench: Bench, sale: DialogueState, time_s: int) -> bool:
     """Look at a failing device as a sale does; return whether the sale may still wait."""
     for _ in range(time_s // 5):
         with pytest.raises(DriverError):
@@ -153,7 +153,7 @@ async def test_a_car_may_begin_late() -> None:
         assert not bench.trade.site.outlets["1"].fault
 
 
-async def refuse_limits(bench: Bench, sale: Memory) -> bool:
+async def refuse_limits(bench: Bench, sale: DialogueState) -> bool:
     """Let the device refuse the next limit; return whether the sale waits."""
     bench.device.refuses_limits = True
     with pytest.raises(DriverError, match="accepts no limit"):
@@ -161,7 +161,7 @@ async def refuse_limits(bench: Bench, sale: Memory) -> bool:
     return bench.trade.awaits_device(sale.terms)
 
 
-async def charge_on(bench: Bench, sale: Memory) -> None:
+async def charge_on(bench: Bench, sale: DialogueState) -> None:
     bench.device.refuses_limits = False
     await bench.trade.read(sale.terms)
     await bench.trade.deliver(sale.terms, POWER_W)
@@ -199,7 +199,7 @@ async def test_a_device_that_refuses_limits_and_pauses_ends_the_charge() -> None
         assert not bench.trade.awaits_device(sale.terms)
 
 
-async def jump(bench: Bench, sale: Memory) -> bool:
+async def jump(bench: Bench, sale: DialogueState) -> bool:
     """Let the meter jump; return whether the sale goes on."""
     bench.device.has_jumped = True
     with suppress(DeliveryOverError):

@@ -22,7 +22,7 @@ from charger_agent.sale.outlet_watch import (
     unlimited_loss_warning,
 )
 from charger_agent.sale.trade import ChargingTrade
-from tangleway.negotiation import Memory, Needs, Service, State, StopReason, Terms
+from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
 from tangleway.runtime import DevicePorts, ManualClock, SystemClock, settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.patience import beside
@@ -53,7 +53,7 @@ class Site:
         memory = self._memory(255)
         return self.trade.quote(memory, call_of(memory), None)
 
-    def _memory(self, dialogue: int) -> Memory:
+    def _memory(self, dialogue: int) -> DialogueState:
         """Return a new dialogue with the one buyer that comes here."""
         memory = memory_of(Service.CHARGE, NEEDS, dialogue)
         memory.partner = bytes(32)

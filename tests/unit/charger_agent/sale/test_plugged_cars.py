@@ -11,7 +11,7 @@ from charger_agent.drivers import ConnectionState
 from charger_agent.sale.outlet_watch import WATCH_S
 from charger_agent.sale.trade import ChargingTrade
 from charger_agent.visit import PLUG_IN_TIMEOUT_S
-from tangleway.negotiation import Memory, Needs, Service, State, StopReason, Terms
+from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
 from tangleway.runtime import (
     DeliveryOverError,
     DevicePorts,
@@ -68,7 +68,7 @@ class Site:
         Wallbox.made[outlet].car = state
         await self.clock.advance(2 * WATCH_S)
 
-    def ask(self, who: str, place: str = "", *, in_s: int = 0) -> tuple[Memory, Terms | str]:
+    def ask(self, who: str, place: str = "", *, in_s: int = 0) -> tuple[DialogueState, Terms | str]:
         """Call the site as somebody's agent."""
         self._dialogues += 1
         arrival_us = self.clock.now_us() + in_s * 1_000_000

@@ -8,7 +8,7 @@ import pytest
 from charger_agent.sale.between_bills import UNPLUG_S
 from charger_agent.sale.trade import TAKE_OVER_S, ChargingTrade
 from charger_agent.visit import PAUSED_MAX_S
-from tangleway.negotiation import Ending, Memory, StopReason
+from tangleway.negotiation import DialogueState, Ending, StopReason
 from tangleway.negotiation.endings import ending_in, ending_to_send
 from tangleway.runtime import DeliveryOverError, DriverSilentError, PlaceTakenError
 from tangleway.runtime.places.access import ACCOUNTS_MAX
@@ -24,7 +24,7 @@ def _with_kiosk(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda _, account: account == kiosk)
 
 
-async def buy(bench: Bench, who: str, *, time_s: int) -> Memory:
+async def buy(bench: Bench, who: str, *, time_s: int) -> DialogueState:
     """Charge 10 Wh a second, and then wait a second for each."""
     if not bench.device.has_car:
         bench.device.plug_in()
@@ -134,7 +134,7 @@ async def test_stalls_add_up_across_sales() -> None:
             assert await bench.trade.add_stall(sale.terms, 30) == expected_s
 
 
-async def stall(bench: Bench, trick: str) -> Memory:
+async def stall(bench: Bench, trick: str) -> DialogueState:
     """Let a stranger buy 100 Wh, and then keep the outlet without any power."""
     bench.device.plug_in()
     sale = await bench.start("stranger")
@@ -155,7 +155,7 @@ async def test_the_driver_takes_over_from_a_sale_that_gives_no_power(trick: str)
         await bench.wait(PAUSED_MAX_S - 10, stalled)
         assert bench.ask("anna") == "outlet '1' is occupied"
         await bench.wait(20, stalled)
-        assert isinstance(bench.ask("neighbour"), Memory)
+        assert isinstance(bench.ask("neighbour"), DialogueState)
         await bench.wait(1, stalled)  # An agreement alone ends nothing.
 
         starting = asyncio.create_task(bench.start("anna"))
@@ -179,7 +179,7 @@ async def test_an_order_below_6_a_takes_no_outlet_out_of_service() -> None:
         await bench.wait(150, sale)
         assert "delivered nothing" in bench.trade.delivery_state(sale.terms).obstacle
         await bench.stop(sale)
-        assert isinstance(bench.ask("anna"), Memory)
+        assert isinstance(bench.ask("anna"), DialogueState)
 
 
 async def test_a_sale_that_goes_on_in_time_keeps_its_outlet() -> None:
@@ -191,7 +191,7 @@ async def test_a_sale_that_goes_on_in_time_keeps_its_outlet() -> None:
         await fail_to_start(bench, agreed, running=stalled)
 
 
-async def fail_to_start(bench: Bench, agreed: Memory, *, running: Memory) -> None:
+async def fail_to_start(bench: Bench, agreed: DialogueState, *, running: DialogueState) -> None:
     starting = asyncio.create_task(bench.trade.arrived(agreed))
     await bench.wait(int(TAKE_OVER_S) + 1, running)
     with pytest.raises(PlaceTakenError):
@@ -217,7 +217,7 @@ async def test_the_pauses_of_one_cable_add_up_across_sales() -> None:
         second = await bench.start("another key")
         await bench.trade.pause(second.terms)
         await bench.wait(PAUSED_MAX_S // 2 + 1, second)
-        assert isinstance(bench.ask("anna"), Memory)
+        assert isinstance(bench.ask("anna"), DialogueState)
 
 
 async def test_each_refusal_of_a_taken_outlet_has_its_code() -> None:

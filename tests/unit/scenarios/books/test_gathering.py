@@ -18,7 +18,7 @@ from scenarios.books.gathering import (
 from scenarios.run.cast import Addresses, Cast
 from scenarios.story.demo_keys import demo_key
 from scenarios.story.loading import STORIES, load_story
-from tangleway.negotiation import Memory, Role, Service, State
+from tangleway.negotiation import DialogueState, Role, Service, State
 from tangleway.node import NodeInfo
 from tangleway.node.log import LocalLog, LogEntry
 from tangleway.node.store import DataDirectory
@@ -108,7 +108,7 @@ async def test_open_holds_have_a_payer(cast: Cast) -> None:
 def entry(cast: Cast, *, ended: bool = True, **more: object) -> Entry:
     """Return the seller's line of a settled charge."""
     buyer = cast.key(cast.agents[-1]).public_key
-    memory = Memory(
+    memory = DialogueState(
         role=Role.SELLER,
         dialogue=b"d" * 16,
         partner=buyer,

@@ -3,7 +3,7 @@
 from ledger_core import KeyPair
 from scenarios.reporting import JournalPage
 from scenarios.reporting.transcripts import LINES_MAX, transcript
-from tangleway.negotiation import Cancel, Envelope, Memory, Role, Service, seal
+from tangleway.negotiation import Cancel, DialogueState, Envelope, Role, Service, seal
 from tangleway.runtime import Entry, JournalMessage
 
 KEY = KeyPair.from_seed(bytes(32))
@@ -33,7 +33,7 @@ def page(role: Role, *messages: JournalMessage) -> JournalPage:
         opened_at_us=0,
         changed_at_us=0,
     )
-    memory = Memory(
+    memory = DialogueState(
         role=role, dialogue=bytes(16), partner=bytes(32), service=Service.CHARGE, network=1
     )
     return JournalPage(agent=role, entry=entry, memory=memory, messages=messages)

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 
 from ledger_core import KeyPair, genesis
 from scenarios.simulation.watch import SessionNews, Watch
-from tangleway.negotiation import Memory, Role, Service
+from tangleway.negotiation import DialogueState, Role, Service
 from tangleway.node.log import LogEntry
 from tangleway.node.store import OpenedLedger
 from tangleway.runtime import Entry
@@ -41,7 +41,7 @@ def broken(watch: Watch) -> list[str]:
 
 def entry(deadline_us: int) -> Entry:
     """Return an open dialogue with a deadline."""
-    memory = Memory(
+    memory = DialogueState(
         role=Role.SELLER, dialogue=bytes(16), partner=bytes(32), service=Service.TOLL, network=1
     )
     memory.deadline_us = deadline_us

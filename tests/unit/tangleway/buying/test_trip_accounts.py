@@ -77,7 +77,7 @@ async def test_money_on_hold_comes_back_that_a_lost_journal_knew(town: Town) -> 
     assert town.balance("anna") == GRANT
 
 
-async def live(town: Town, itinerary: Itinerary = DAY) -> None:
+async def run(town: Town, itinerary: Itinerary = DAY) -> None:
     """Let a car live its itinerary, each trip on an account of its own."""
     async with AsyncExitStack() as stack:
         shops = [await stack.enter_async_context(open_shop(town, each)) for each in SHOPS]
@@ -103,7 +103,7 @@ async def check_all_is_back(town: Town) -> None:
 @pytest.mark.heavy
 async def test_sellers_see_strangers(town: Town) -> None:
     """Each trip has an account of its own, and what is left comes back at its end."""
-    await town.play(live(town), limit_s=1_800)
+    await town.play(run(town), limit_s=1_800)
     assert await services(town) == [
         ("charge", "settled"), ("park", "settled"), ("toll", "settled")
     ]  # fmt: skip
@@ -150,17 +150,17 @@ class FirstJournal:
 async def test_a_journal_of_the_first_release_is_enough(town: Town) -> None:
     """Programs that bring their own go on working."""
     town.journals["anna"] = FirstJournal()
-    await town.play(live(town), limit_s=1_800)
+    await town.play(run(town), limit_s=1_800)
     await check_all_is_back(town)
 
 
 @pytest.mark.heavy
 async def test_each_life_has_new_accounts(town: Town) -> None:
     """No number is used twice, also when the journal is lost."""
-    await town.play(live(town, (CHARGE,)), limit_s=1_800)
-    await town.play(live(town, (CHARGE,)), limit_s=1_800)
+    await town.play(run(town, (CHARGE,)), limit_s=1_800)
+    await town.play(run(town, (CHARGE,)), limit_s=1_800)
     town.journals["anna"] = MemoryJournal()
-    await town.play(live(town, (CHARGE,)), limit_s=1_800)
+    await town.play(run(town, (CHARGE,)), limit_s=1_800)
     seen = [entry.partner for entry in await town.entries("mill") if entry.agreed]
     assert seen == [fresh(number).hex() for number in (1, 2, 3)]
 
@@ -168,7 +168,7 @@ async def test_each_life_has_new_accounts(town: Town) -> None:
 @pytest.mark.parametrize("by_command", [True, False])
 async def test_a_refund_after_the_trip_is_found(town: Town, *, by_command: bool) -> None:
     """A seller gives money back to an account that the car has emptied long ago."""
-    await town.play(live(town, (CHARGE,)), limit_s=1_800)
+    await town.play(run(town, (CHARGE,)), limit_s=1_800)
     before, deadline_us = town.balance("anna"), town.clock.now_us() + 600_000_000
 
     async with town.playing(), town.runtime(car(fresh_account=True), "vehicle") as runtime:
@@ -232,10 +232,10 @@ async def test_a_crash_anywhere_loses_nothing(town: Town, count: int, *, after: 
     """Whatever was under way, the next life brings all money back to the main account."""
     has_come = crash_at(town, count, after=after)
     try:
-        await town.play(live(town), limit_s=1_800)
+        await town.play(run(town), limit_s=1_800)
     except CrashError:
         assert has_come()
-    await town.play(live(town, ()), limit_s=30_000)
+    await town.play(run(town, ()), limit_s=30_000)
     await check_all_is_back(town)
 
 
@@ -263,7 +263,7 @@ async def test_a_payment_whose_answer_is_lost_is_found_again(town: Town) -> None
     await town.play(first())
     assert town.ledger.ledger.balance(fresh(1)) == 5_000
     town.ledger.away = 0
-    await town.play(live(town, ()))
+    await town.play(run(town, ()))
     assert town.balance("anna") == GRANT
     await check_all_is_back(town)
 
@@ -298,5 +298,5 @@ async def test_a_node_that_stays_away_does_not_hold_the_car_for_ever(town: Town)
         assert list(accounts.wallets) == [fresh(1)]
 
     town.ledger.away = 0
-    await town.play(live(town, ()))
+    await town.play(run(town, ()))
     await check_all_is_back(town)

@@ -19,7 +19,7 @@ from tangleway.buying import (
 )
 from tangleway.cli.buy import steps as buy_steps
 from tangleway.negotiation import PAY_LATER, Performative, StopReason
-from tangleway.runtime import Deal, SeenCars
+from tangleway.runtime import BuyerSession, SeenCars
 from tests.support.dialogues.bought import bought
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town
@@ -66,7 +66,9 @@ async def test_a_charge_goes_on_without_any_advert(town: Town) -> None:
             await begin(buyer)
             raise CrashError
         async with anna(town) as buyer:
-            with mock.patch.object(buyer.runtime.discovery._directory, "hear", return_value=False):
+            with mock.patch.object(
+                buyer.runtime.discovery._directory, "receive", return_value=False
+            ):
                 visit = await buyer.interrupted_visit(ORDER)
                 assert (await buyer.follow(visit).result()).energy_wh == ORDER.energy_wh
 
@@ -134,13 +136,13 @@ async def test_a_lost_start_is_repeated_in_a_few_new_agreements(
     town: Town, monkeypatch: pytest.MonkeyPatch, lost: int
 ) -> None:
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000)
-    send = Deal.send
+    send = BuyerSession.send
 
-    async def lose_starts(deal: Deal, frame: bytes) -> None:
+    async def lose_starts(deal: BuyerSession, frame: bytes) -> None:
         if deal.memory.said is not Performative.START or len(visit.agreements) > lost:
             await send(deal, frame)
 
-    monkeypatch.setattr(Deal, "send", lose_starts)
+    monkeypatch.setattr(BuyerSession, "send", lose_starts)
     async with town.playing(step_s=0.5), open_shop(town, charger()), anna(town) as buyer:
         visit = buyer.new_visit(ORDER)
         purchase = await buyer.buy(await buyer.ask_for(visit), visit=visit)

@@ -39,10 +39,10 @@ async def test_a_car_that_begins_is_not_taken_for_less_building() -> None:
     setup = ConnectionSetup(options=options, clock=clock, random=random.Random(1))
     settings = MeterSettings(driver="simulated", options=options)
     meter = BuildingMeter(settings, capacity, setup=setup, outlets_w=lambda: outlets_w)
-    meter.hear(60_000)
+    meter.receive(60_000)
     outlets_w = 22_000
-    meter.hear(60_000)  # It has not seen the car yet.
+    meter.receive(60_000)  # It has not seen the car yet.
     assert capacity.power_w() == 40_000
     await clock.advance(16)
-    meter.hear(82_000)
+    meter.receive(82_000)
     assert capacity.power_w() == 40_000

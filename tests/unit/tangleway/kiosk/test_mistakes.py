@@ -9,7 +9,7 @@ from typer.testing import CliRunner
 from tangleway import kiosk as kiosk_package
 from tangleway.cli.kiosk.commands import verbs
 from tangleway.kiosk import SaleStage
-from tangleway.runtime import Deal
+from tangleway.runtime import BuyerSession
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, open_shop
@@ -20,14 +20,14 @@ async def test_an_error_in_one_purchase_ends_no_other(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next start of the kiosk pays for what the visitor got."""
-    deals: list[Deal] = []
-    begin = Deal.begin
+    deals: list[BuyerSession] = []
+    begin = BuyerSession.begin
 
-    async def beginning(deal: Deal, demand_w: int) -> bool:
+    async def beginning(deal: BuyerSession, demand_w: int) -> bool:
         deals.append(deal)
         return await begin(deal, demand_w)
 
-    monkeypatch.setattr(Deal, "begin", beginning)
+    monkeypatch.setattr(BuyerSession, "begin", beginning)
 
     def fail(_: object) -> list[object]:
         raise ZeroDivisionError

@@ -9,10 +9,10 @@ from tangleway.negotiation import (
     Bill,
     Booking,
     Chunk,
+    DialogueState,
     Element,
     ElementKind,
     ImplausibleError,
-    Memory,
     Reading,
     Service,
     Tariff,
@@ -120,7 +120,7 @@ def test_the_digest_survives_a_crash() -> None:
     """A memory that was written down gives the same digest again."""
     memory = delivering_buyer().memory
     assert memory.bill.chunks
-    assert Memory.decode(memory.encode()).bill.digest() == memory.bill.digest()
+    assert DialogueState.decode(memory.encode()).bill.digest() == memory.bill.digest()
 
 
 FIRST = Reading(at_us=1_000, energy_wh=100, time_s=10, idle_s=20, reserved_s=30)

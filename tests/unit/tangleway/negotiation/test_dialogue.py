@@ -10,11 +10,11 @@ from tangleway.negotiation import (
     Bill,
     Command,
     DamagedMemoryError,
+    DialogueState,
     Ended,
     ExternalEvent,
     IllegalMoveError,
     Instant,
-    Memory,
     Needs,
     Role,
     State,
@@ -171,7 +171,7 @@ SIZE_MAX = 2_000_000
 def test_a_memory_survives_being_written(make: Callable[[], Transcript]) -> None:
     """Each memory is read as it was written, field by field."""
     memory = make().memory
-    assert Memory.decode(memory.encode()) == memory
+    assert DialogueState.decode(memory.encode()) == memory
 
 
 def test_a_new_field_does_no_harm() -> None:
@@ -180,13 +180,13 @@ def test_a_new_field_does_no_harm() -> None:
     assert written[0] == 0xDE, "a map with a length of two bytes"
     count = int.from_bytes(written[1:3], "big") + 1
     newer = b"\xde" + count.to_bytes(2, "big") + written[3:] + b"\xa4mood\xa5sunny"
-    assert Memory.decode(newer) == buyer().memory
+    assert DialogueState.decode(newer) == buyer().memory
 
 
 def test_a_missing_field_is_found() -> None:
     """A memory without an identity is none."""
     with pytest.raises(DamagedMemoryError, match="missing required field `role`"):
-        Memory.decode(b"\x80")
+        DialogueState.decode(b"\x80")
 
 
 def test_what_is_agreed_is_what_is_vouched_for() -> None:

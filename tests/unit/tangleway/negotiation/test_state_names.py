@@ -9,10 +9,10 @@ import pytest
 from tangleway.negotiation import (
     ENDS,
     TABLES,
+    DialogueState,
     EventKind,
     ExternalEvent,
     IllegalMoveError,
-    Memory,
     Performative,
     Role,
     State,
@@ -185,10 +185,10 @@ def test_a_program_can_give_a_memory_any_name(side, name: State) -> None:
     assigned = side().memory
     assigned.state = name
     fields = {each: getattr(assigned, each) for each in ("role", "dialogue", "partner", "service")}
-    built = Memory(**fields, network=assigned.network, state=name)
+    built = DialogueState(**fields, network=assigned.network, state=name)
     replaced = msgspec.structs.replace(side().memory, state=name)
 
-    for memory in (assigned, built, replaced, Memory.decode(built.encode())):
+    for memory in (assigned, built, replaced, DialogueState.decode(built.encode())):
         assert (memory.state, memory.ended) == (name, name in ENDS)
 
 
@@ -199,7 +199,7 @@ def test_the_name_in_an_old_journal_becomes_the_phase_and_its_facts(scene) -> No
     for new_field in ("phase", "is_confirmed", "has_arrived", "awaits_ledger", "ended_by"):
         del saved[new_field]
 
-    read = Memory.decode(msgspec.msgpack.encode(saved))
+    read = DialogueState.decode(msgspec.msgpack.encode(saved))
 
     for fact in ("state", "phase", "keeps_place", "awaits_car", "awaits_ledger"):
         assert getattr(read, fact) == getattr(memory, fact), fact

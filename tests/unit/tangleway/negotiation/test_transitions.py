@@ -4,23 +4,23 @@ import pytest
 
 from tangleway.negotiation import (
     TABLES,
+    DialogueState,
     EventKind,
     ExternalEvent,
     IllegalMoveError,
-    Memory,
     Performative,
     Phase,
     Role,
 )
 from tangleway.negotiation.dialogue import MOVES, next_phase
-from tangleway.negotiation.states import Happening, hears, sees, sends
+from tangleway.negotiation.states import Happening, receives, sees, sends
 from tests.support.dialogues.cast import buyer, seller
 from tests.support.dialogues.scenes import BUYERS, SELLERS, settled_seller
 
-EVENTS = sends(*Performative) + hears(*Performative) + sees(*ExternalEvent)
+EVENTS = sends(*Performative) + receives(*Performative) + sees(*ExternalEvent)
 
 
-def is_allowed(memory: Memory, event: Happening) -> bool:
+def is_allowed(memory: DialogueState, event: Happening) -> bool:
     try:
         next_phase(memory, event)
     except IllegalMoveError:
@@ -49,7 +49,7 @@ def test_every_state_has_a_way_forward_without_the_partner(role: Role) -> None:
 def test_a_partner_may_send_exactly_what_the_releases_accepted(make) -> None:
     memory = make().memory
     released = TABLES[memory.role][memory.state]
-    for event in hears(*Performative):
+    for event in receives(*Performative):
         assert is_allowed(memory, event) == (event in released), event
 
 

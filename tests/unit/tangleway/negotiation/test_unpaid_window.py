@@ -6,10 +6,10 @@ from msgspec import structs
 from tangleway.negotiation import (
     Bill,
     Chunk,
+    DialogueState,
     Element,
     ElementKind,
     Instant,
-    Memory,
     Reading,
     Service,
     StopReason,
@@ -22,7 +22,7 @@ from tests.support.dialogues.cast import HOLD_UNTIL_US, NOW_US, TERMS, chunks, r
 NOW = Instant(NOW_US, 0)
 
 
-def after(*readings: Reading) -> Memory:
+def after(*readings: Reading) -> DialogueState:
     """Return the memory of a seller that has taken these readings."""
     memory = seller().memory
     memory.terms, memory.hold_until_us = TERMS, HOLD_UNTIL_US

@@ -2,12 +2,12 @@
 
 import pytest
 
-from tangleway.negotiation import Memory, Role, State
+from tangleway.negotiation import DialogueState, Role, State
 from tangleway.records import FinishedSession
 from tests.support.records.sold import sold
 
 
-def memory(**changes: object) -> Memory:
+def memory(**changes: object) -> DialogueState:
     """Return what a seller remembers of a paid charge."""
     session = sold()
     values: dict[str, object] = {
@@ -23,7 +23,7 @@ def memory(**changes: object) -> Memory:
         "paid": session.paid,
         "transactions": [b"\xab" * 32],
     }
-    return Memory(**{**values, **changes})  # type: ignore[arg-type] # fields by name
+    return DialogueState(**{**values, **changes})  # type: ignore[arg-type] # fields by name
 
 
 def test_a_sale_is_read_from_memory() -> None:

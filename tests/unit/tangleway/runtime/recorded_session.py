@@ -18,7 +18,7 @@ class Recorder(Session):
         self.commands: list[Command] = []
         self.standing: list[Coroutine[object, object, None]] = []
 
-    def standing_errands(self) -> Iterable[Coroutine[object, object, None]]:
+    def background_tasks(self) -> Iterable[Coroutine[object, object, None]]:
         """Return what the test wants to go on."""
         return self.standing
 

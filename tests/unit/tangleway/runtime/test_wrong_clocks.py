@@ -8,9 +8,9 @@ import pytest
 
 from tangleway.negotiation import (
     BuyerDialogue,
+    DialogueState,
     ExternalEvent,
     Instant,
-    Memory,
     Role,
     Service,
     State,
@@ -59,9 +59,9 @@ async def runtime(clock: WrongClock) -> AsyncIterator[Runtime]:
         yield runtime
 
 
-def recorder(runtime: Runtime, memory: Memory | None = None) -> Recorder:
+def recorder(runtime: Runtime, memory: DialogueState | None = None) -> Recorder:
     """Return a session that has said nothing yet, or goes on from a memory."""
-    memory = memory or Memory(
+    memory = memory or DialogueState(
         role=Role.BUYER,
         dialogue=bytes([1] * 16),
         partner=key_of("mill").public_key,

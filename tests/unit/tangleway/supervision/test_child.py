@@ -178,7 +178,7 @@ async def test_what_else_it_says_is_heard(tmp_path: Path) -> None:
     alarm = {"event": "alarm", "position": 7}
     program = f"{READY}\nprint('{json.dumps(alarm)}')\nprint('{{}}')\nprint('no JSON')"
     child = await Child.start(
-        part(tmp_path, program), log_path=tmp_path / "log", folder=tmp_path, hear=heard.append
+        part(tmp_path, program), log_path=tmp_path / "log", folder=tmp_path, receive=heard.append
     )
     await child.ready()
     assert await child.ended() == 0

@@ -47,6 +47,6 @@ async def test_a_busy_topic_fills_no_memory() -> None:
         first = asyncio.ensure_future(anext(messages))
         await asyncio.sleep(0)
         for number in range(2 * WAITING_MAX):
-            link.tell("home/air", b"%d" % number)
+            link.publish("home/air", b"%d" % number)
         left = [await first, *[await anext(messages) for _ in range(WAITING_MAX - 1)]]
     assert left == [b"%d" % number for number in range(WAITING_MAX, 2 * WAITING_MAX)]

@@ -74,7 +74,7 @@ async def test_it_is_named_once_and_left_out(kind: str, words: str) -> None:
             if kind == "late":
                 channel.publish(b"2")
             for _ in range(3):
-                link.tell(MESSAGE, frames[kind])
+                link.publish(MESSAGE, frames[kind])
             if kind != "late":
                 channel.publish(b"2")
             channel.publish(b"3")

@@ -94,15 +94,15 @@ async def test_a_lost_message_costs_only_itself(tmp_path: Path) -> None:
         ear = Ear(link, keep=EvidenceFile(kept))
         sealed = []
         async with publisher(link) as channel:
-            tell = link.tell
-            link.tell = lambda topic, payload: sealed.append((topic, payload))
+            publish = link.publish
+            link.publish = lambda topic, payload: sealed.append((topic, payload))
             for content in (b"1", b"2", b"3"):
                 channel.publish(content)
                 await asyncio.sleep(0)  # else they go out together
-            link.tell = tell
+            link.publish = publish
             keys, first, _, third = sealed
             for topic, payload in (keys, first, third):
-                link.tell(topic, payload)
+                link.publish(topic, payload)
     assert ear.contents == [b"1", b"3"]
     found = verify_evidence(CHANNEL, read_evidence(kept))
     assert (found.messages, found.missing, found.faults) == (2, 1, [])
@@ -120,11 +120,13 @@ async def test_foreign_words_are_left_out_and_named_once() -> None:
             altered = genuine.data[:-1] + bytes([genuine.data[-1] ^ 1])
             other = genuine.data[:8] + bytes([0, 0, 0, 1]) + genuine.data[12:]
             for data in (genuine.data, altered, other, other, b"short"):
-                link.tell(topic, len(data).to_bytes(4, "big") + data)
+                link.publish(topic, len(data).to_bytes(4, "big") + data)
             for payload in (b"", b"x" * 100_000, bytes(7)):
-                link.tell(topic, payload)
+                link.publish(topic, payload)
             for said in ("keys", "slice", "receipt"):
-                link.tell(f"tangleway/1/berlin/data/air/{said}", b"noise, not from the publisher")
+                link.publish(
+                    f"tangleway/1/berlin/data/air/{said}", b"noise, not from the publisher"
+                )
     assert ear.contents == [b"7"]
     assert len(ear.told) == len(set(ear.told)) <= 6
 
@@ -300,7 +302,7 @@ async def test_nobody_else_gives_readers_a_key() -> None:
             old = recorder.payloads("readers")[0]
             foreign = ReadersKey.draw(9).encode(CHANNEL, STRANGER, [CITY.public_key])
             for payload in (old, foreign, old[:20]):
-                link.tell("tangleway/1/berlin/data/air/readers", payload)
+                link.publish("tangleway/1/berlin/data/air/readers", payload)
             channel.publish(b"2")
     assert ear.contents == [b"1", b"2"]
     assert len(ear.told) == 1
@@ -319,7 +321,7 @@ async def test_keys_open_in_any_order() -> None:
         for name in ("message", "keys", "readers"):
             for topic, payload in said:
                 if topic.endswith(f"/{name}"):
-                    link.tell(topic, payload)
+                    link.publish(topic, payload)
     assert (ear.contents, ear.told) == ([b"7"], [])
 
 

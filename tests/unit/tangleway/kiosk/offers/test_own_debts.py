@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from charger_agent import Pricing
-from tangleway.negotiation import Memory, SellerDialogue, State
+from tangleway.negotiation import DialogueState, SellerDialogue, State
 from tangleway.runtime import DebtKind
 from tangleway.runtime.sessions.customers import CustomerNote
 from tests.support.kiosk.town_kiosk import town_kiosk
@@ -114,7 +114,7 @@ async def test_a_charge_without_a_bill_costs_the_next_visitor_nothing(town: Town
             assert after.tariff.elements == shown.tariff.elements
 
 
-def memories(shop: Shop) -> list[Memory]:
+def memories(shop: Shop) -> list[DialogueState]:
     """Return the states of a seller's open dialogues."""
     return [each.memory for each in shop.desk._open.values()]
 

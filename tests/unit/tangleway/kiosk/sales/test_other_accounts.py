@@ -10,7 +10,7 @@ from charger_agent.sale.trade import ChargingTrade
 from ledger_core import RefusedError
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.negotiation import Needs, Service
-from tangleway.runtime import Deal
+from tangleway.runtime import BuyerSession
 from tests.support.kiosk import cables
 from tests.support.kiosk.cables import (
     CAR,
@@ -34,7 +34,7 @@ SOLD = {"outlets": (), "plugged_before_s": {"left": 1}}
 
 
 @asynccontextmanager
-async def strangers_charge(town: Town, shop: Shop, energy_wh: int) -> AsyncIterator[Deal]:
+async def strangers_charge(town: Town, shop: Shop, energy_wh: int) -> AsyncIterator[BuyerSession]:
     """Plug in at the left outlet, where a far-away account buys at once."""
     await town.grant("stranger")
     async with shopper(town, "stranger") as stranger:

@@ -163,7 +163,7 @@ async def test_a_sites_refund_of_an_unearned_fee_reaches_the_card_once(
         async def find_nothing(*_: object, after: int) -> None:
             pass
 
-        monkeypatch.setattr(buying.Deal, "_find_credit_note", find_nothing)
+        monkeypatch.setattr(buying.BuyerSession, "_find_credit_note", find_nothing)
     async with (
         town.playing(limit_s=4_000, step_s=0.25),
         open_shop(town, charger(pricing=pricing)),

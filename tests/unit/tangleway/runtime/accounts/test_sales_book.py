@@ -5,7 +5,7 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from tangleway.negotiation import Memory, Role, Service
+from tangleway.negotiation import DialogueState, Role, Service
 from tangleway.runtime import ManualClock
 from tangleway.runtime.accounts import SalesBook
 from tangleway.runtime.journal.journal import Entry, Journal, MemoryJournal
@@ -31,10 +31,10 @@ SALE = Entry(
 )
 
 
-def ended(*, paid: int) -> Memory:
+def ended(*, paid: int) -> DialogueState:
     """Return a sale at the place `left` that has just ended."""
     terms = replace(sold(Service.PARK).terms, place="left")
-    return Memory(
+    return DialogueState(
         role=Role.SELLER,
         dialogue=paid.to_bytes(16),
         partner=b"",

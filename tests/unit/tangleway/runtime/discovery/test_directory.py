@@ -45,7 +45,7 @@ def directory(*heard: Advert) -> Directory:
     found = Directory("test")
     for each in heard:
         key_pair = SELLER if each.public_key == SELLER.public_key else STRANGER
-        assert found.hear(each.address.topic(TopicKind.ADVERT), seal(each, key_pair), NOW_US)
+        assert found.receive(each.address.topic(TopicKind.ADVERT), seal(each, key_pair), NOW_US)
     return found
 
 
@@ -62,7 +62,7 @@ def test_one_advert_is_found_by_its_key() -> None:
     assert found.live_of(SELLER.public_key, NOW_US) == advert()
     assert found.live_of(STRANGER.public_key, NOW_US) is None
     assert found.live_of(SELLER.public_key, NOW_US + 90 * SECOND_US) is None
-    found.hear(STATE, state(online=False, boot=advert().boot), NOW_US)
+    found.receive(STATE, state(online=False, boot=advert().boot), NOW_US)
     assert found.live_of(SELLER.public_key, NOW_US) is None
 
 
@@ -77,7 +77,7 @@ def test_an_older_advert_does_not_replace_a_newer() -> None:
     newest = advert(boot=4, issued_at_us=NOW_US + 1)
     found = directory(newest)
     for old in (advert(boot=3, issued_at_us=NOW_US + 2), advert(boot=4, issued_at_us=NOW_US)):
-        assert not found.hear(ADVERT, seal(old, SELLER), NOW_US)
+        assert not found.receive(ADVERT, seal(old, SELLER), NOW_US)
     assert found.live(NOW_US) == {SELLER.public_key: newest}
     assert found.refused == 2
 
@@ -87,50 +87,50 @@ def test_a_seller_that_lost_its_journal_comes_back() -> None:
     found = directory(advert(boot=9))
     later_us = NOW_US + 91 * SECOND_US
     again = advert(boot=1, issued_at_us=later_us, expires_at_us=later_us + 30 * SECOND_US)
-    found.hear(STATE, state(online=False, boot=9), NOW_US)
-    found.hear(ADVERT, seal(again, SELLER), later_us)
-    found.hear(STATE, state(online=True, boot=1), later_us)
+    found.receive(STATE, state(online=False, boot=9), NOW_US)
+    found.receive(ADVERT, seal(again, SELLER), later_us)
+    found.receive(STATE, state(online=True, boot=1), later_us)
     assert found.live(later_us) == {SELLER.public_key: again}
 
 
 def test_a_will_hides_the_advert() -> None:
     """An agent that has vanished is not there, whichever of the two messages comes first."""
     found = directory(advert())
-    assert found.hear(STATE, state(online=False, boot=3), NOW_US)
+    assert found.receive(STATE, state(online=False, boot=3), NOW_US)
     assert found.live(NOW_US) == {}
     other = Directory("test")
-    other.hear(STATE, state(online=False, boot=3), NOW_US)
-    other.hear(ADVERT, seal(advert(), SELLER), NOW_US)
+    other.receive(STATE, state(online=False, boot=3), NOW_US)
+    other.receive(ADVERT, seal(advert(), SELLER), NOW_US)
     assert other.live(NOW_US) == {}
-    other.hear(STATE, state(online=True, boot=3), NOW_US)
+    other.receive(STATE, state(online=True, boot=3), NOW_US)
     assert other.live(NOW_US) == {SELLER.public_key: advert()}
 
 
 def test_a_late_will_is_ignored() -> None:
     """The will of an earlier start does not hide what this start offers."""
     found = directory(advert(boot=3))
-    found.hear(STATE, state(online=True, boot=3), NOW_US)
-    found.hear(STATE, state(online=False, boot=2), NOW_US)
+    found.receive(STATE, state(online=True, boot=3), NOW_US)
+    found.receive(STATE, state(online=False, boot=2), NOW_US)
     assert found.live(NOW_US) == {SELLER.public_key: advert(boot=3)}
-    found.hear(STATE, state(online=False, boot=3), NOW_US)
-    found.hear(STATE, state(online=False, boot=2), NOW_US)
+    found.receive(STATE, state(online=False, boot=3), NOW_US)
+    found.receive(STATE, state(online=False, boot=2), NOW_US)
     assert found.live(NOW_US) == {}, "a late will does not take the newer one back"
 
 
 def test_a_stale_greeting_does_not_undo_a_will() -> None:
     """A state of an earlier start does not bring back what has vanished since."""
     found = directory(advert(boot=3))
-    found.hear(STATE, state(online=False, boot=3), NOW_US)
-    assert not found.hear(STATE, state(online=True, boot=2), NOW_US)
+    found.receive(STATE, state(online=False, boot=3), NOW_US)
+    assert not found.receive(STATE, state(online=True, boot=2), NOW_US)
     assert found.live(NOW_US) == {}
 
 
 def test_a_cleared_advert_is_gone() -> None:
     """An empty retained payload ends the advert."""
     found = directory(advert())
-    assert found.hear(ADVERT, b"", NOW_US)
+    assert found.receive(ADVERT, b"", NOW_US)
     assert found.live(NOW_US) == {}
-    assert not found.hear(ADVERT, b"", NOW_US)
+    assert not found.receive(ADVERT, b"", NOW_US)
 
 
 def test_names_are_not_identities() -> None:
@@ -143,18 +143,18 @@ def test_names_are_not_identities() -> None:
 def test_a_stranger_with_a_later_start_hides_nobody() -> None:
     """The seller whose name was taken is online again after each of its own starts."""
     found = directory(advert(), advert(public_key=STRANGER.public_key, boot=99))
-    found.hear(STATE, state(online=False, boot=3), NOW_US)
-    assert found.hear(STATE, state(online=True, boot=4), NOW_US)
+    found.receive(STATE, state(online=False, boot=3), NOW_US)
+    assert found.receive(STATE, state(online=True, boot=4), NOW_US)
     assert list(found.online("charger")) == [advert().address]
 
 
 def test_other_networks_and_topics_are_left_alone() -> None:
     """Only adverts and states of this network are read."""
     found = Directory("other")
-    assert not found.hear(ADVERT, seal(advert(), SELLER), NOW_US)
-    assert not found.hear("tangleway/1/test", b"", NOW_US)
+    assert not found.receive(ADVERT, seal(advert(), SELLER), NOW_US)
+    assert not found.receive("tangleway/1/test", b"", NOW_US)
     telemetry = advert().address.topic(TopicKind.TELEMETRY)
-    assert not Directory("test").hear(telemetry, b"{}", NOW_US)
+    assert not Directory("test").receive(telemetry, b"{}", NOW_US)
     assert found.live(NOW_US) == {}
 
 
@@ -162,16 +162,16 @@ def test_expired_and_future_adverts_are_not_taken() -> None:
     """What is over, or not yet to be, is refused on arrival."""
     found = Directory("test")
     payload = seal(advert(), SELLER)
-    assert not found.hear(ADVERT, payload, NOW_US + 90 * SECOND_US)
-    assert not found.hear(ADVERT, payload, NOW_US - 61 * SECOND_US)
+    assert not found.receive(ADVERT, payload, NOW_US + 90 * SECOND_US)
+    assert not found.receive(ADVERT, payload, NOW_US - 61 * SECOND_US)
     assert found.refused == 2
 
 
 def test_a_large_advert_is_not_read() -> None:
     """A payload over the limit is refused before it is parsed."""
     found = Directory("test")
-    assert not found.hear(ADVERT, seal(advert(details={"x": "y" * 20_000}), SELLER), NOW_US)
-    assert not found.hear(STATE, state(online=False, boot=1) + b" " * 2_000, NOW_US)
+    assert not found.receive(ADVERT, seal(advert(details={"x": "y" * 20_000}), SELLER), NOW_US)
+    assert not found.receive(STATE, state(online=False, boot=1) + b" " * 2_000, NOW_US)
     assert (found.live(NOW_US), found.refused) == ({}, 1)
 
 
@@ -181,7 +181,7 @@ def test_a_flood_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     keys = [KeyPair.from_seed(bytes([number] * 32)) for number in (3, 4, 5)]
     found = Directory("test")
     for key in keys:
-        found.hear(ADVERT, seal(advert(public_key=key.public_key), key), NOW_US)
+        found.receive(ADVERT, seal(advert(public_key=key.public_key), key), NOW_US)
     assert set(found.live(NOW_US)) == {key.public_key for key in keys[:2]}
     later_us = NOW_US + 91 * SECOND_US
     fresh = advert(
@@ -189,7 +189,7 @@ def test_a_flood_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
         issued_at_us=later_us,
         expires_at_us=later_us + 30 * SECOND_US,
     )
-    assert found.hear(ADVERT, seal(fresh, keys[2]), later_us)
+    assert found.receive(ADVERT, seal(fresh, keys[2]), later_us)
     assert set(found.live(later_us)) == {keys[2].public_key}
 
 
@@ -198,7 +198,7 @@ def test_a_flood_of_wills_is_bounded() -> None:
     found = directory(advert())
     for number in range(ABSENT_MAX + 10):
         topic = f"tangleway/1/test/charger/agent{number}/state"
-        found.hear(topic, state(online=False, boot=1), NOW_US)
+        found.receive(topic, state(online=False, boot=1), NOW_US)
     assert len(found._absent) == ABSENT_MAX
     assert found.live(NOW_US) == {SELLER.public_key: advert()}
 
@@ -211,7 +211,7 @@ def test_a_flood_of_wills_is_bounded() -> None:
 def test_garbage_changes_nothing(topic: str, payload: bytes) -> None:
     """Whatever strangers publish, the directory neither fails nor believes it."""
     found = directory(advert())
-    found.hear(topic, payload, NOW_US)
+    found.receive(topic, payload, NOW_US)
     if payload or topic == STATE:
         assert found.live(NOW_US) == {SELLER.public_key: advert()}
 
@@ -477,7 +477,7 @@ async def test_a_car_listens_only_while_it_searches(world: World) -> None:
         await world.clock.advance(UNUSED_S / 5)
         assert car.discovery.advert_of(partner) is not None
     followed = {sellers["a"].presence.address.topic(kind) for kind in TopicKind}
-    assert {topics for topics, _ in car.link._hearers} - own < followed
+    assert {topics for topics, _ in car.link._receivers} - own < followed
     for name, member in sellers.items():
         await member.offer(f"tcp://127.0.0.1:700{'ab'.index(name)}")
     advert = car.discovery.advert_of(partner)
@@ -537,7 +537,7 @@ async def test_a_seller_that_is_overwritten_again_and_again_comes_back(world: Wo
     await north.offer()
     topic = north.presence.address.topic(TopicKind.ADVERT)
     for number in range(3):
-        other.link.keep(topic, b"%d" % number)
+        other.link.retain(topic, b"%d" % number)
         await settle()
     assert world.broker.kept[topic] == b"2"
     await world.clock.advance(CHECK_S)

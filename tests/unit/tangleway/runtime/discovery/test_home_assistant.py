@@ -106,7 +106,7 @@ class NumericSensor:
         self.shown: float | None = None
         self.counted = 0.0
 
-    def hear(self, news: dict[str, Any]) -> None:
+    def receive(self, news: dict[str, Any]) -> None:
         """Take a message."""
         if payload := rendered(self._template, news):
             shown = float(payload) / self._per_unit
@@ -118,11 +118,11 @@ class NumericSensor:
 def test_energy_counts_once_in_any_unit() -> None:
     """Who shows kilowatt-hours gets what was delivered, whatever else is told in between."""
     sensor = NumericSensor(SENSORS["charger"]["energy"]["val_tpl"], per_unit=1_000)
-    sensor.hear({"kind": "said"})
+    sensor.receive({"kind": "said"})
     assert sensor.shown is None, "before the first news nothing is known"
     for delivered_wh in range(12_000, 12_060, 10):
-        sensor.hear({"kind": "seller", "delivered_wh": delivered_wh})
-        sensor.hear({"kind": "session"})
+        sensor.receive({"kind": "seller", "delivered_wh": delivered_wh})
+        sensor.receive({"kind": "session"})
         assert sensor.shown == delivered_wh / 1_000
     assert sensor.counted == pytest.approx(0.050)
 
@@ -144,12 +144,12 @@ def test_every_sensor_stays_as_it_is_at_other_news(role: str, news: dict[str, An
     for sensor in SENSORS[role].values():
         assert "stat_cla" in sensor, "only a numeric sensor ignores an empty text"
         shown = NumericSensor(sensor["val_tpl"], per_unit=1)
-        shown.hear({"kind": "said"})
+        shown.receive({"kind": "said"})
         assert shown.shown is None
-        shown.hear({"kind": "seller", **news})
+        shown.receive({"kind": "seller", **news})
         assert shown.shown is not None
         before = shown.shown
-        shown.hear({"kind": "receipt"})
+        shown.receive({"kind": "receipt"})
         assert shown.shown == before
 
 
@@ -160,7 +160,7 @@ async def test_it_is_said_anew_when_home_assistant_starts() -> None:
     async with MemoryLink(broker) as watcher, MemoryLink(broker) as link:
         watcher.listen(TOPIC, lambda topic, payload: heard.append((topic, json.loads(payload))))
         announce(link, ADDRESS)
-        watcher.tell(BIRTH_TOPIC, b"offline")
+        watcher.publish(BIRTH_TOPIC, b"offline")
         assert [topic for topic, _ in heard] == [discovery_topic(ADDRESS)] == [TOPIC]
-        watcher.tell(BIRTH_TOPIC, b"online")
+        watcher.publish(BIRTH_TOPIC, b"online")
         assert heard == [(TOPIC, discovery(ADDRESS))] * 2

@@ -10,9 +10,9 @@ from tangleway.negotiation import (
     Cfp,
     Chunk,
     Counter,
+    DialogueState,
     Envelope,
     Limits,
-    Memory,
     Message,
     Meter,
     Needs,
@@ -115,7 +115,7 @@ class _Voice(Telemetry):
 def test_nothing_is_put_together_for_nobody(wanted: bool, told: list[tuple[str, object]]) -> None:
     """A message is always kept as evidence; it is told once, and only where somebody may listen."""
     voice = _Voice(tells_messages=wanted)
-    memory = Memory(
+    memory = DialogueState(
         dialogue=bytes(16),
         role=Role.SELLER,
         service=Service.CHARGE,

@@ -8,8 +8,8 @@ from tangleway.negotiation import (
     Bill,
     Chunk,
     DamagedMemoryError,
+    DialogueState,
     Limits,
-    Memory,
     Needs,
     Reading,
     Service,
@@ -36,7 +36,7 @@ BILL = Bill(
 )
 
 
-def delivering(service: Service = Service.CHARGE) -> Memory:
+def delivering(service: Service = Service.CHARGE) -> DialogueState:
     """Return a memory with two chunks, of which one is vouched for."""
     memory = memory_of(service, Needs())
     memory.state, memory.bill, memory.vouched = State.DELIVERING, BILL, 1
@@ -113,7 +113,7 @@ def test_an_entry_is_ready_for_the_journal() -> None:
     entry = SessionSummary(opened_at_us=1).entry(memory, 2)
     assert entry.quantity == QUANTITY_MAX
     assert msgspec.json.encode(entry.agreed)
-    assert Memory.decode(with_bill(entry.snapshot, memory.bill)) == memory
+    assert DialogueState.decode(with_bill(entry.snapshot, memory.bill)) == memory
 
 
 def test_only_news_are_kept() -> None:
@@ -148,10 +148,10 @@ async def test_a_bill_with_a_missing_chunk_is_not_read_as_a_smaller_one() -> Non
     await journal.save(entry, chunks=summary.new_chunks(memory)[1:])
     (damaged,) = await journal.sessions()
     with pytest.raises(DamagedMemoryError):
-        Memory.decode(damaged.snapshot)
+        DialogueState.decode(damaged.snapshot)
     await journal.save(entry, chunks=summary.new_chunks(memory)[:1])
     (whole,) = await journal.sessions()
-    assert Memory.decode(whole.snapshot) == memory
+    assert DialogueState.decode(whole.snapshot) == memory
 
 
 def test_the_first_time_counts() -> None:

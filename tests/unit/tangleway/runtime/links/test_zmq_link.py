@@ -23,10 +23,10 @@ def ear(link: ZmqSubscriber, topics: str) -> list[tuple[str, bytes]]:
 async def test_what_is_kept_is_told_to_who_comes() -> None:
     """Whoever comes hears it, and nobody else has to hear it again."""
     async with ZmqPublisher(ANY, SENSOR) as speaker:
-        speaker.keep("a/one/keys", b"old")
-        speaker.keep("a/one/keys", b"new")
-        speaker.keep("a/one/gone", b"x")
-        speaker.keep("a/one/gone", b"")
+        speaker.retain("a/one/keys", b"old")
+        speaker.retain("a/one/keys", b"new")
+        speaker.retain("a/one/gone", b"x")
+        speaker.retain("a/one/gone", b"")
         async with (
             ZmqSubscriber(speaker.endpoint, SENSOR.public_key) as first,
             ZmqSubscriber(speaker.endpoint, SENSOR.public_key) as second,
@@ -36,8 +36,8 @@ async def test_what_is_kept_is_told_to_who_comes() -> None:
             assert first.is_up
             late = ear(second, "a/+/keys")
             await until(lambda: late, "the same")
-            speaker.tell("a/one/message", b"for others")
-            speaker.tell("a/one/keys", b"newer")
+            speaker.publish("a/one/message", b"for others")
+            speaker.publish("a/one/keys", b"newer")
             await until(lambda: early[-1][1] == late[-1][1] == b"newer", "what is told")
         assert early == [("a/one/keys", b"new"), ("a/one/keys", b"newer")]
         assert set(late) == set(early)
@@ -54,7 +54,7 @@ async def test_it_is_found_again() -> None:
     try:
         await until(lambda: not hearer.is_up, "the loss")
         async with ZmqPublisher(endpoint, SENSOR) as speaker:
-            speaker.keep("topic", b"again")
+            speaker.retain("topic", b"again")
             await until(lambda: heard, "what is kept")
         assert heard == [("topic", b"again")]
     finally:
@@ -64,8 +64,8 @@ async def test_it_is_found_again() -> None:
 async def test_nobody_passes_for_another() -> None:
     """Who has another key is not heard."""
     async with ZmqPublisher(ANY, OTHER) as impostor, ZmqPublisher(ANY, SENSOR) as genuine:
-        impostor.keep("topic", b"false")
-        genuine.keep("topic", b"true")
+        impostor.retain("topic", b"false")
+        genuine.retain("topic", b"true")
         async with (
             ZmqSubscriber(impostor.endpoint, SENSOR.public_key) as deceived,
             ZmqSubscriber(genuine.endpoint, SENSOR.public_key) as hearer,
@@ -79,13 +79,13 @@ async def test_nobody_passes_for_another() -> None:
 async def test_a_flood_arrives_in_order() -> None:
     """Others get their turns meanwhile, and the last words go out on leaving."""
     async with ZmqPublisher(ANY, SENSOR) as speaker:
-        speaker.keep("topic", b"first")
+        speaker.retain("topic", b"first")
         hearer = ZmqSubscriber(speaker.endpoint, SENSOR.public_key)
         await hearer.__aenter__()
         heard = ear(hearer, "topic")
         await until(lambda: heard, "the first")
         for number in range(1_000):
-            speaker.tell("topic", b"%d" % number)
+            speaker.publish("topic", b"%d" % number)
     try:
         await until(lambda: len(heard) >= 1_001, "the flood")
         assert [payload for _, payload in heard][-1_000:] == [b"%d" % one for one in range(1_000)]

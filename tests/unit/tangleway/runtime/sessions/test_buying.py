@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from tangleway.negotiation import Service, State
-from tangleway.runtime import AgentSettings, BuyerSessions, Deal, Runtime
+from tangleway.runtime import AgentSettings, BuyerSession, BuyerSessions, Runtime
 from tangleway.runtime.discovery.discovery import UNUSED_S
 from tangleway.runtime.sessions.buying import OFFERS_S, SELLERS_ASKED_MAX
 from tests.support.town.shopper import CHARGE, PARK, Shopper, shopper
@@ -17,7 +17,7 @@ from tests.support.town.shops import Shop, car_park, charger, open_shop, tariff
 from tests.support.town.town import LEDGER, Town, key_of
 
 
-async def cancelled(town: Town, anna: Shopper, shop: Shop, service: Service) -> Deal:
+async def cancelled(town: Town, anna: Shopper, shop: Shop, service: Service) -> BuyerSession:
     """Return a deal whose seller has just withdrawn."""
     deal = await anna.agree(service, CHARGE if service is Service.CHARGE else PARK)
     session = shop.desk._open[deal.memory.dialogue]

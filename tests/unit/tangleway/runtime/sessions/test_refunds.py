@@ -7,7 +7,7 @@ from copy import deepcopy
 import pytest
 
 from ledger_core import InputError, Kind, RefusedError, Verdict
-from tangleway.negotiation import Memory, Service
+from tangleway.negotiation import DialogueState, Service
 from tangleway.node import Transaction
 from tangleway.records import FinishedSession
 from tangleway.runtime import Entry, LedgerAwayError, PaymentRefusedError, Runtime, Wallet, settle
@@ -64,7 +64,9 @@ async def refunding(
 async def credited(town: Town) -> int:
     """Return what the books and exports say was given back. [base units]"""
     (entry,) = await town.entries("square")
-    session = FinishedSession.of(Memory.decode(entry.snapshot), closed_at_us=entry.changed_at_us)
+    session = FinishedSession.of(
+        DialogueState.decode(entry.snapshot), closed_at_us=entry.changed_at_us
+    )
     assert session is not None
     note = town.ledger.records[bytes.fromhex(session.transactions[-1])].record
     paid_by = bytes.fromhex(session.transactions[-2])

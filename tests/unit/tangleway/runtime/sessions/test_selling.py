@@ -27,7 +27,7 @@ from tangleway.negotiation import (
     seal,
     unseal,
 )
-from tangleway.runtime import Connection, Deal, ManualClock, MemoryJournal, settle
+from tangleway.runtime import BuyerSession, Connection, ManualClock, MemoryJournal, settle
 from tangleway.runtime.errors import JournalDamagedError
 from tangleway.runtime.sessions import crowds, offers, sale
 from tangleway.runtime.sessions.crowds import BUYER_DIALOGUES_MAX
@@ -385,14 +385,14 @@ async def test_a_lost_receipt_is_said_again(town: Town) -> None:
 
 async def test_a_buyer_may_sign_late(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
     """While a voucher is missing, nothing more is delivered than a slice; then it goes on."""
-    signing = Deal._sign_voucher
+    signing = BuyerSession._sign_voucher
 
-    async def sign_slowly(deal: Deal, command: SignVoucher) -> None:
+    async def sign_slowly(deal: BuyerSession, command: SignVoucher) -> None:
         if command.index == 5:
             await town.clock.sleep(5)
         await signing(deal, command)
 
-    monkeypatch.setattr(Deal, "_sign_voucher", sign_slowly)
+    monkeypatch.setattr(BuyerSession, "_sign_voucher", sign_slowly)
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         deal = await anna.agree(Service.CHARGE, CHARGE)

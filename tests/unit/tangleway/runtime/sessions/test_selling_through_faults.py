@@ -11,7 +11,7 @@ import structlog
 from charger_agent import DriverFaultedError, DriverImplausibleError, OutletSettings
 from ledger_core import RefusedError
 from parking_agent.settings import OfflineSettings
-from tangleway.negotiation import Memory, Needs, Reading, SellerDialogue, Service, State
+from tangleway.negotiation import DialogueState, Needs, Reading, SellerDialogue, Service, State
 from tangleway.runtime import (
     DeliveryOverError,
     DriverError,
@@ -126,7 +126,7 @@ async def test_a_device_that_fails_ends_its_own_session_alone(
         working, place = getattr(shop.trade, call), broken.terms.place
 
         async def sometimes(subject: Any, *rest: Any) -> object:
-            terms = subject.terms if isinstance(subject, Memory) else subject
+            terms = subject.terms if isinstance(subject, DialogueState) else subject
             if terms.place == place:
                 return await FAULTS[fault](subject, *rest)
             return await working(subject, *rest)
@@ -390,7 +390,10 @@ async def test_a_toll_is_given_back_once(town: Town, trouble: str) -> None:
     await town.play(restarts())
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
     (entry,) = await town.entries("gate")
-    assert (entry.state, entry.paid) == (State.SETTLED, Memory.decode(entry.snapshot).credited)
+    assert (entry.state, entry.paid) == (
+        State.SETTLED,
+        DialogueState.decode(entry.snapshot).credited,
+    )
 
 
 async def test_a_pruned_payment_makes_nobody_a_debtor(town: Town) -> None:

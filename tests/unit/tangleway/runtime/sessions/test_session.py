@@ -12,9 +12,9 @@ from tangleway.negotiation import (
     BuyerDialogue,
     Command,
     DamagedMemoryError,
+    DialogueState,
     Envelope,
     Instant,
-    Memory,
     Needs,
     Offered,
     Propose,
@@ -61,7 +61,7 @@ async def runtime(town: Town) -> AsyncIterator[Runtime]:
 @pytest.fixture
 async def session(runtime: Runtime) -> Recorder:
     """Return a session that has said nothing yet."""
-    memory = Memory(
+    memory = DialogueState(
         role=Role.BUYER,
         dialogue=bytes([1] * 16),
         partner=SELLER.public_key,
@@ -89,7 +89,7 @@ async def test_a_word_is_written_down_before_it_is_said(town: Town, session: Rec
     await settle()
     assert [unseal(frame).body.performative for frame in session.frames] == ["cfp"]
     assert session.known == [1]
-    session.hear(*refusal(session))
+    session.receive(*refusal(session))
     await running
     assert session.memory.state is State.REFUSED
     said = await session.journal.messages(session.memory.dialogue.hex())
@@ -109,7 +109,7 @@ async def test_time_alone_is_not_kept(town: Town, session: Recorder) -> None:
 
     async def kept() -> Reading | None:
         [entry] = await session.journal.sessions()
-        return Memory.decode(entry.snapshot).latest
+        return DialogueState.decode(entry.snapshot).latest
 
     await town.clock.advance(1.1)
     assert await session.do(read)
@@ -132,7 +132,7 @@ async def test_counted_messages_are_kept_once_a_second(town: Town, session: Reco
 
     async def kept() -> int:
         [entry] = await session.journal.sessions()
-        return Memory.decode(entry.snapshot).delivered
+        return DialogueState.decode(entry.snapshot).delivered
 
     assert await session.do(read)
     assert await kept() == 0
@@ -143,7 +143,7 @@ async def test_counted_messages_are_kept_once_a_second(town: Town, session: Reco
     assert await session.do(lambda _: [])
     assert await kept() == 3
     assert await session.do(read)
-    session.hear(*refusal(session))
+    session.receive(*refusal(session))
     await running
     assert await kept() == 4
 
@@ -178,7 +178,7 @@ async def test_readings_alone_are_told_now_and_then(
     assert await session.do(read)
     assert await session.do(read)
     assert told == [3]
-    session.hear(*refusal(session))
+    session.receive(*refusal(session))
     await running
     assert told[-1] == 4
 
@@ -217,7 +217,7 @@ async def test_a_move_that_is_not_allowed_changes_nothing(session: Recorder) -> 
     assert not await session.do(session._dialogue.accept)
     assert session.memory.state is State.NEW
     assert await session.do(lambda now: call(session, now))
-    session.hear(*refusal(session))
+    session.receive(*refusal(session))
     await running
     assert not await session.do(session._dialogue.accept)
 
@@ -235,7 +235,7 @@ async def test_a_step_that_fails_ends_the_session_with_that_error(session: Recor
         await running
 
 
-async def test_an_errand_that_fails_ends_the_session_with_that_error(session: Recorder) -> None:
+async def test_a_task_that_fails_ends_the_session_with_that_error(session: Recorder) -> None:
     """Its failure is not swallowed, and the dialogue does not wait for its result."""
 
     async def fail() -> None:
@@ -259,7 +259,7 @@ async def test_nothing_is_said_that_can_not_be_written_down(runtime: Runtime, to
     town.journals["berta"] = DamagedJournal()
     settings = AgentSettings(name="berta", network="town", key_file="unused", ledger=LEDGER)
     async with town.runtime(settings, "vehicle") as broken:
-        memory = Memory(
+        memory = DialogueState(
             role=Role.BUYER,
             dialogue=bytes(16),
             partner=SELLER.public_key,
@@ -272,7 +272,7 @@ async def test_nothing_is_said_that_can_not_be_written_down(runtime: Runtime, to
         assert session.frames == []
 
 
-async def test_endless_errands_end_with_the_dialogue(session: Recorder) -> None:
+async def test_endless_tasks_end_with_the_dialogue(session: Recorder) -> None:
     """Others are waited for."""
     done = []
 
@@ -286,8 +286,8 @@ async def test_endless_errands_end_with_the_dialogue(session: Recorder) -> None:
     session.standing.append(wait())
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
-    session.errand(work())
-    session.hear(*refusal(session))
+    session.start_task(work())
+    session.receive(*refusal(session))
     await running
     assert done == ["work"]
 
@@ -298,14 +298,14 @@ async def test_numbers_that_nobody_counts_to_are_not_listened_to(
 ) -> None:
     """The journal could not keep them."""
     envelope, frame = refusal(session)
-    session.hear(msgspec.structs.replace(envelope, number=number), frame)
+    session.receive(msgspec.structs.replace(envelope, number=number), frame)
     assert session._inbox.empty()
 
 
 async def test_a_flood_is_not_listened_to(session: Recorder) -> None:
     """The partner's messages are dropped, our own steps are not."""
     for _ in range(INBOX_LENGTH_MAX + 10):
-        session.hear(*refusal(session))
+        session.receive(*refusal(session))
     assert session._inbox.qsize() == INBOX_LENGTH_MAX
     session.post(lambda now: [])
     assert session._inbox.qsize() == INBOX_LENGTH_MAX + 1
@@ -328,7 +328,7 @@ async def test_commands_are_carried_out_in_order(town: Town, session: Recorder) 
         reply_by_us=2**62,
         body=Propose(terms=terms),
     )
-    session.hear(envelope, seal(SELLER, envelope))
+    session.receive(envelope, seal(SELLER, envelope))
     await settle()
     assert session.commands == [Offered(terms=terms)]
     running.cancel()

@@ -35,13 +35,13 @@ async def test_the_first_failure_is_raised_as_it_is() -> None:
         finally:
             ended.append("waiting")
 
-    async def live() -> None:
+    async def run() -> None:
         async with unwrapped_task_group() as group:
             group.create_task(wait())
             group.create_task(fail())
 
     with pytest.raises(KeyError, match="inner"):
-        await live()
+        await run()
     assert ended == ["waiting"]
 
 
@@ -49,24 +49,24 @@ async def test_an_error_of_the_block_ends_the_tasks() -> None:
     """It is raised as it is, too."""
     tasks = []
 
-    async def live() -> None:
+    async def run() -> None:
         async with unwrapped_task_group() as group:
             tasks.append(group.create_task(asyncio.Event().wait()))
             await _raise(KeyError("outer"))
 
     with pytest.raises(KeyError, match="outer"):
-        await live()
+        await run()
     assert [task.cancelled() for task in tasks] == [True]
 
 
 async def test_cancelling_stays_cancelling() -> None:
     """Who is told to stop stops, and takes its tasks along."""
 
-    async def live() -> None:
+    async def run() -> None:
         async with unwrapped_task_group() as group:
             group.create_task(asyncio.Event().wait())
 
-    life = asyncio.create_task(live())
+    life = asyncio.create_task(run())
     await asyncio.sleep(0)
     life.cancel()
     with pytest.raises(asyncio.CancelledError):
