@@ -48,6 +48,7 @@ ADD_ONS: Mapping[str, Mapping[str, str]] = {
         "old_names": "tangleway.extras.old_names",
     },
     "kiosk": {
+        "settings": "tangleway.kiosk.settings",
         "members": "tangleway.kiosk.members.charge_table",
         "roster": "tangleway.kiosk.story.roster",
         "checks": "tangleway.kiosk.story.checks",
@@ -59,7 +60,7 @@ ADD_ONS: Mapping[str, Mapping[str, str]] = {
 - `program` runs its own agent, and has the agent's `KIND`;
 - `charger` has `join_site`, which returns a task that runs beside a site's sales;
 - `vehicle` has what a car uses on its trips;
-- `members` finds the member behind a sale, for exports;
+- `members` finds the member behind a sale, for exports, and `settings` the files for backups;
 - `old_names` keeps a released import path inside the core;
 - `feeder` has the class that `FeederSettings.new_feeder` creates.
 

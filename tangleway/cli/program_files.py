@@ -11,14 +11,15 @@ from collections.abc import Iterable, Iterator
 from contextlib import nullcontext, suppress
 from enum import StrEnum
 from pathlib import Path
+from typing import Any, Protocol
 
 import msgspec
 
 from ledger_core import InputError, TanglewayError
+from tangleway.basics.add_ons import load_add_on
 from tangleway.cli import site_folder as site
 from tangleway.cli.network_folder import AGENTS, TREASURY, KnownNetwork, node_in
 from tangleway.cli.site.layout import SiteLayout, whole_site
-from tangleway.kiosk import KioskSettings
 from tangleway.node.operators import INVITATION, SAVED_NETWORK
 from tangleway.node.store import has_ledger
 from tangleway.runtime import BrokerSettings, LedgerSettings, is_journal_missing, marker_of
@@ -125,6 +126,14 @@ class _NodeFiles(msgspec.Struct, frozen=True, kw_only=True):
     bind: str = ""
 
 
+class _KioskSettings(Protocol):
+    """The settings of a kiosk that a backup needs."""
+
+    data: str
+    members: str
+    origin: str
+
+
 def program_of(path: Path) -> OwnedProgram | None:
     """Return the program of a settings file or a site folder; None for any other file or folder.
 
@@ -139,7 +148,7 @@ def program_of(path: Path) -> OwnedProgram | None:
 
     keys = read_table(path).keys()
     if {"card", "sellers"} <= keys:
-        return _kiosk(path, load(path, KioskSettings))
+        return _kiosk(path, load(path, _kiosk_settings()))
     if {"genesis_file", "data"} <= keys:
         is_of_site = path.name == site.NODE_SETTINGS and site.is_site_folder(path.parent)
         if is_of_site:
@@ -209,7 +218,7 @@ def _whole_site(layout: SiteLayout) -> OwnedProgram:
     others = [*_existing([file.with_name("members.csv")])]
     if "car_park" in layout.sellers:
         others += _agent(file, layout.load("car_park", _AgentFiles, is_part=True)).items
-    kiosk = layout.load("kiosk", KioskSettings) if "kiosk" in layout.table else None
+    kiosk = layout.load("kiosk", _kiosk_settings()) if "kiosk" in layout.table else None
     if kiosk is not None:
         others += [*_kiosk(file, kiosk).items, Item(str(_normal(kiosk.card)))]
     for folder in (layout.kiosk_data, layout.car_park_data):
@@ -286,7 +295,12 @@ def _agent(file: Path, agent: _AgentFiles) -> OwnedProgram:
     )
 
 
-def _kiosk(file: Path, settings: KioskSettings) -> OwnedProgram:
+def _kiosk_settings() -> type[Any]:
+    settings_type: type[Any] = load_add_on("kiosk", "settings").KioskSettings
+    return settings_type
+
+
+def _kiosk(file: Path, settings: _KioskSettings) -> OwnedProgram:
     folder = _normal(settings.data)
     items = [
         Item(str(folder / "kiosk.key"), ItemKind.KEY),

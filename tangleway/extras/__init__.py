@@ -6,3 +6,5 @@
 - `community`: solar power that neighbours share;
 - `replay`: a site's past sessions, charged again with other strategies.
 """
+
+__all__: list[str] = []

@@ -13,7 +13,7 @@ BLOCK = """import sys
 sys.modules.update(dict.fromkeys(["tangleway.extras", "tangleway.kiosk", "tangleway.lab"]))
 """
 
-SITE_TOOLS = {"site", "kiosk", "backup", "restore", "key", "doctor", "fake", "bench"}
+SITE_TOOLS = {"site", "kiosk", "doctor", "fake", "bench"}
 OF_EXTRAS = {"data", "community", "wallet till", "sessions replay"}
 
 LOAD_VERBS = """
@@ -52,14 +52,16 @@ def python(tmp_path):
     return run
 
 
-def test_the_demo_sells_each_service(python):
-    result = json.loads(python("-m", "tangleway", "demo", "--headless", "--json", "--data", "run"))
+def test_the_demo_sells_each_service(python, tmp_path):
+    python("-m", "tangleway", "demo", "--headless", "--json", "result.json", "--data", "run")
+    result = json.loads((tmp_path / "result.json").read_text())
     assert {row["service"] for row in result["sessions"]} == {"charge", "park", "toll"}
     assert all(finding["ok"] for finding in result["invariants"])
 
 
-def test_the_simulated_demo_passes(python):
-    assert json.loads(python("-m", "tangleway", "simulate", "demo", "--json"))["ok"]
+def test_the_simulated_demo_passes(python, tmp_path):
+    python("-m", "tangleway", "simulate", "demo", "--json", "result.json")
+    assert json.loads((tmp_path / "result.json").read_text())["ok"]
 
 
 def test_only_the_commands_of_add_ons_are_missing(python):
