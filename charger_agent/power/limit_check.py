@@ -1,7 +1,8 @@
 """Warns of settings that do not fit a site's devices, at its start and in `tangleway doctor`.
 
-Nothing is enforced here. There are four findings:
+Nothing is enforced here. There are these findings:
 
+- an outlet or the site has too little power for 6 A on each of the outlet's phases;
 - an outlet's device takes no power limits, so it needs its whole rated power to be free;
 - an outlet has one phase, which carries less than its rated power;
 - if the agent fails, more energy is lost than the slice that the settings allow to be unpaid;
@@ -11,7 +12,13 @@ Nothing is enforced here. There are four findings:
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from charger_agent.drivers import ChargerDriver, fail_safe_of, keeps_limits
+from charger_agent.drivers import (
+    LEAST_PHASE_W,
+    ChargerDriver,
+    fail_safe_of,
+    keeps_limits,
+    whole_ampere_w,
+)
 from charger_agent.policy import LIVES_PER_SLICE
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import Outlet, Site
@@ -39,6 +46,8 @@ def unkept_limits(
         site: The site; its outlets must be connected.
     """
     for name, outlet in site.outlets.items():
+        if text := _too_little_current(outlet, settings, drivers[name]):
+            yield UnkeptLimit(name, text)
         if text := _too_little_power(outlet, site, drivers[name]):
             yield UnkeptLimit(name, text)
         if text := _too_short_slice(name, settings, drivers[name]):
@@ -47,6 +56,25 @@ def unkept_limits(
     fallbacks_w = {each.name: each.fallback_w for each in settings.outlets if each.fallback_w}
     if text := _too_high_fallbacks(fallbacks_w, settings, site):
         yield from (UnkeptLimit(name, text, is_exceeded=True) for name in fallbacks_w)
+
+
+def _too_little_current(outlet: Outlet, settings: ChargerSettings, driver: ChargerDriver) -> str:
+    """Return what follows if a car cannot get 6 A on each phase; empty if it can."""
+    least_w = outlet.wiring.phases * LEAST_PHASE_W
+    most_w = min(outlet.power_w_max, settings.site_power_w)
+    if whole_ampere_w(driver) and keeps_limits(driver) and most_w < least_w:
+        key = "power_w_max" if most_w == outlet.power_w_max else "site_power_w"
+        other_way = ", or set phases = 1 if it has one phase" if outlet.wiring.phases > 1 else ""
+        return (
+            f"no car charges here, because 6 A need {least_w / W_PER_KW:g} kW and {key} is"
+            f" {most_w / W_PER_KW:g} kW: check that value{other_way}"
+        )
+    if settings.assumes_one_phase(settings.outlet(outlet.name)):
+        return (
+            f"it counts as one-phase, because {outlet.power_w_max / W_PER_KW:g} kW are less than"
+            " 6 A on three phases: set phases = 1 in its options, or correct its power_w_max"
+        )
+    return ""
 
 
 def _too_little_power(outlet: Outlet, site: Site, driver: ChargerDriver) -> str:

@@ -203,7 +203,7 @@ class UnsoldTransactions:
             return is_new
 
         self.report_free_charging()
-        if not self._station.takes_limits or self._station.limits.least_w:
+        if not self._station.takes_limits or self._station.limits.least_a:
             connector.unpaid_transaction, connector.is_idle = transaction, False
         elif is_new and not connector.is_released:
             withhold = partial(self._station.limits.withhold_power, connector, transaction)

@@ -1,0 +1,74 @@
+"""Outlets whose rating is less than 6 A on three phases."""
+
+import pytest
+from msgspec.structs import replace
+
+from charger_agent import OutletSettings
+from charger_agent.devices import connect_outlets, new_drivers
+from charger_agent.power.limit_check import unkept_limits
+from tangleway.runtime import DevicePorts, ManualClock
+from tests.support.town.shops import charger
+from tests.visits.small_site import arrive, small_site
+from tests.visits.stage import visit
+from tests.visits.virtual_time import MINUTE, wait
+
+WEAK = {"power_w_max": 3_700}
+
+
+@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+async def test_weak_outlets_charge_on_one_phase_and_share_its_fuse(site):
+    _, fuse = await small_site(site, outlets=2, site_kw=11, places={1: WEAK, 2: WEAK})
+    await arrive(site, 1, 7.36, phases=1)
+    assert fuse.amperes == [16, 0]
+    await arrive(site, 2, 7.36, phases=1)
+    assert fuse.amperes == [8, 8]
+    fuse.check()
+
+
+@visit(usual=4, drivers=["ocpp16"])
+async def test_the_fuse_holds_if_a_weak_outlet_has_three_phases_after_all(site):
+    _, fuse = await small_site(site, outlets=2, site_kw=11, places={1: WEAK})
+    await arrive(site, 2)
+    await arrive(site, 1)
+    await wait(3 * MINUTE)
+    assert fuse.amperes[1] >= 8
+    fuse.check()
+
+
+@visit(usual=4, drivers=["ocpp16"])
+async def test_a_weak_socket_does_not_raise_the_current_of_its_neighbour(site, monkeypatch):
+    open_site = site._open
+
+    async def open_with_weak_socket(settings, *others):
+        socket, strong = settings.outlets
+        del socket.options["phases"]
+        await open_site(replace(settings, outlets=(replace(socket, **WEAK), strong)), *others)
+
+    monkeypatch.setattr(site, "_open", open_with_weak_socket)
+    await site.charger(outlets=2, site_kw=11)
+    driver = await site.driver(2, kw=22)
+    await driver.start()
+    assert driver.outlet.currents_a[0] == pytest.approx(16)
+
+
+@pytest.mark.parametrize(
+    ("rated_w", "site_w", "options", "warning"),
+    [
+        (3_700, 11_000, {}, "it counts as one-phase, because 3.7 kW are less than 6 A"),
+        (3_700, 11_000, {"phases": 3}, "6 A need 4.14 kW and power_w_max is 3.7 kW"),
+        (11_000, 3_700, {}, "6 A need 4.14 kW and site_power_w is 3.7 kW"),
+        (1_200, 11_000, {}, "6 A need 1.38 kW and power_w_max is 1.2 kW"),
+        (3_700, 11_000, {"phases": 1}, None),
+        (4_140, 11_000, {}, None),
+    ],
+)
+def test_the_owner_is_told(rated_w, site_w, options, warning):
+    options = {"station": "CP1", **options}
+    outlet = OutletSettings(name="1", power_w_max=rated_w, driver="ocpp16", options=options)
+    settings = charger(outlets=(outlet,), site_power_w=site_w)
+    site = settings.new_site()
+    drivers = new_drivers(settings, DevicePorts(clock=ManualClock(), random=None))
+    connect_outlets(settings, site, drivers)
+    texts = [each.text for each in unkept_limits(settings, site, drivers)]
+    assert len(texts) == bool(warning)
+    assert all(warning in each for each in texts)
