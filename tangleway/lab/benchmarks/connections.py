@@ -15,7 +15,7 @@ import zmq
 
 from ledger_core import Verdict
 from tangleway.lab.benchmarks.load import ANSWER_S, UnexpectedVerdictError
-from tangleway.node.protocol import AskInfo, client_socket, encode
+from tangleway.node.protocol import AskInfo, client_socket, encode, has_message
 
 CONNECTIONS = 300
 """Number of connections: how many cars of a large town may pay at the same moment."""
@@ -25,6 +25,10 @@ LOOK_S = 0.01
 
 _QUESTION = encode(AskInfo(request=1))
 _SUBMISSION = msgspec.msgpack.encode({"type": "submit", "request": 1, "version": 1})
+
+_MORE = int(zmq.SNDMORE)
+"""Frames are sent and received one by one. PyZMQ's methods for whole messages are slow, and these
+clients share the cores with the node that they measure."""
 
 
 class ManyConnections:
@@ -80,11 +84,12 @@ class ManyConnections:
         answered = 0
         while True:
             if is_free and (payment := next(unsent, None)) is not None:
-                socket.send_multipart([_SUBMISSION, payment])
+                socket.send(_SUBMISSION, _MORE)
+                socket.send(payment)
             # Asked after each sending, too: the descriptor tells of changes only.
-            if not _ready_flags(socket) & zmq.POLLIN:
+            if not has_message(socket):
                 return answered
-            _check_accepted(socket.recv_multipart())
+            _check_accepted(socket)
             answered, is_free = answered + 1, True
 
     def wait_lost(self) -> None:
@@ -144,14 +149,14 @@ def _ready_flags(socket: "zmq.Socket[bytes]") -> int:
     return int(socket.getsockopt(zmq.EVENTS))
 
 
-def _check_accepted(answer: list[bytes]) -> None:
-    """Make sure that a payment was accepted.
+def _check_accepted(socket: "zmq.Socket[bytes]") -> None:
+    """Receive an answer, and make sure that its payment was accepted.
 
     Raises:
         UnexpectedVerdictError: The payment was refused.
     """
-    header = msgspec.msgpack.decode(answer[0])
+    header = msgspec.msgpack.decode(socket.recv())
     if header["type"] != "verdicts":
         raise UnexpectedVerdictError(f"The node refused a request: {header.get('text')}")
-    if answer[1][0] != Verdict.ACCEPTED:
-        raise UnexpectedVerdictError(f"The node refused a payment ({Verdict(answer[1][0]).name}).")
+    if (code := socket.recv()[0]) != Verdict.ACCEPTED:
+        raise UnexpectedVerdictError(f"The node refused a payment ({Verdict(code).name}).")
