@@ -8,7 +8,6 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from charger_agent.policy import PERCENT, present_tariff
-from charger_agent.power.energy_prices import DayAheadPrices
 from charger_agent.settings import ChargerSettings
 from ledger_core import SUPPLY_MAX, TOKEN
 from ledger_core.units import US_PER_S
@@ -38,8 +37,11 @@ class ComingPrices:
         self._pricing = pricing = settings.pricing
         self._clock, self._quarters = ports.clock, quarters
         self._is_story = clock_us(settings.clock, now_us=0) is None
-        self._file: DayAheadPrices | None = None
+        self._file = None
         if pricing.prices_file and pricing.has_schedule:
+            # The readers of tables are large, and most sites have no price file.
+            from charger_agent.power.energy_prices import DayAheadPrices
+
             self._file = DayAheadPrices(Path(pricing.prices_file), quarters, ports.log)
         # Each offer asks for them.
         self._prices_from = lru_cache(maxsize=4)(self._calculate_prices)
