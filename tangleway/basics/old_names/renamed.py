@@ -106,7 +106,7 @@ def _watch_subclasses(base: type[Any], renamed: Mapping[str, str]) -> None:
             setattr(cls, new, method)
             setattr(cls, old, _OldMethod(cls, old, new))
 
-    base.__init_subclass__ = classmethod(init_subclass)
+    base.__init_subclass__ = cast("Any", classmethod(init_subclass))
 
 
 def _is_override(member: object, original: Callable[..., object], *, old: str) -> bool:

@@ -20,7 +20,7 @@ from vehicle_agent.agent import VehicleAgent
 from vehicle_agent.errors import EmptyAccountError, NoOfferError, NoSellerError
 
 
-async def run(
+async def run_car(
     town: Town,
     itinerary: Itinerary,
     *settings: Settings,
@@ -45,7 +45,7 @@ async def run(
 @pytest.mark.heavy
 async def test_a_whole_life(town: Town) -> None:
     """It charges, parks, pays its toll, and is where it wanted to be."""
-    agent, _ = await run(town, (CHARGE, PARK, Drive(to="far")), *SHOPS)
+    agent, _ = await run_car(town, (CHARGE, PARK, Drive(to="far")), *SHOPS)
     assert await services(town) == [
         ("charge", "settled"), ("park", "settled"), ("toll", "settled")
     ]  # fmt: skip
@@ -57,14 +57,14 @@ async def test_a_whole_life(town: Town) -> None:
 
 async def test_it_departs_when_it_should(town: Town) -> None:
     """A drive begins not before its time."""
-    await run(town, (Drive(to="mill", depart_s=7_200),))
+    await run_car(town, (Drive(to="mill", depart_s=7_200),))
     assert town.clock.story_s() >= 7_200 + 1_000 * 3.6 / 50
 
 
 async def test_overstay_is_paid(town: Town) -> None:
     """Who stays longer than booked pays for it."""
     late = Park(budget=20_000, duration_s=1_800, near="square", overstay_s=600)
-    await run(town, (late,), *SHOPS)
+    await run_car(town, (late,), *SHOPS)
     (entry,) = await town.entries("anna")
     assert entry.quantity == pytest.approx(2_400, abs=30)
     await town.check_books(*NAMES)
@@ -74,7 +74,7 @@ async def test_overstay_is_paid(town: Town) -> None:
 async def test_a_small_charge_is_one_session(wanted_wh: int) -> None:
     """Some chargers sell only once to a car that stays."""
     town = await Town.of(*NAMES, speed=1.0)
-    await run(town, (Charge(budget=20_000, energy_wh=wanted_wh),), SHOPS[0])
+    await run_car(town, (Charge(budget=20_000, energy_wh=wanted_wh),), SHOPS[0])
     (entry,) = await town.entries("anna")
     assert wanted_wh <= entry.quantity <= wanted_wh + 30, "the meter is read each second or so"
     await town.check_books(*NAMES)
@@ -89,7 +89,7 @@ async def test_a_charger_that_breaks_is_left_for_another(town: Town) -> None:
         outlets=(OutletSettings(name="left", options={"fault_at_s": 600.0}),),
     )
     other = charger("port", position_m=FAR)
-    _, shops = await run(town, (CHARGE,), breaks, other, *SHOPS[1:], policy="fastest")
+    _, shops = await run_car(town, (CHARGE,), breaks, other, *SHOPS[1:], policy="fastest")
     charges = [entry for entry in await town.entries("anna") if entry.service == "charge"]
     paid = [entry for entry in charges if entry.paid]
     assert len(paid) == 2
@@ -136,7 +136,7 @@ async def test_a_seller_that_cancels_at_the_last_moment_is_left_for_another(
 
 async def test_a_gate_that_refuses_is_driven_around(town: Town) -> None:
     """There is another, longer way; it is taken, and no toll is paid."""
-    agent, _ = await run(town, (Drive(to="far"),), *SHOPS, purse=SpendingLimits(toll_max=1))
+    agent, _ = await run_car(town, (Drive(to="far"),), *SHOPS, purse=SpendingLimits(toll_max=1))
     assert agent._car.place == "far"
     assert town.balance("anna") == GRANT
     assert town.clock.story_s() >= (3_000 + 1_000 + 10_000) * 3.6 / 50
@@ -166,7 +166,7 @@ async def test_a_step_that_can_not_be_taken_is_left_out(
         told.append(payload.decode())
 
     monkeypatch.setattr(town.broker, "publish", publish)
-    agent, _ = await run(town, (step, Drive(to="mill")))
+    agent, _ = await run_car(town, (step, Drive(to="mill")))
     assert agent._car.place == "mill"
     assert any(said in line for line in told)
     assert town.balance("anna") == GRANT
@@ -197,7 +197,7 @@ async def test_a_car_that_has_bought_nothing_says_why(
         outcomes.append(await running(agent))
 
     monkeypatch.setattr(VehicleAgent, "run", run)
-    await run(town, (step,), SHOPS[0])
+    await run_car(town, (step,), SHOPS[0])
     (undone,) = outcomes
     assert type(undone) is error
     assert said in str(undone)
@@ -208,7 +208,7 @@ async def test_a_car_that_has_bought_nothing_says_why(
 async def test_a_car_without_money_says_so_at_once(step: Charge | Park) -> None:
     """Nobody is asked, and the address to send tokens to stands in the sentence."""
     town = await Town.of("mill")
-    agent, shops = await run(town, (step,), SHOPS[0])
+    agent, shops = await run_car(town, (step,), SHOPS[0])
     (undone,) = agent._skipped
     assert isinstance(undone, EmptyAccountError)
     assert str(undone) == f"the car's account is empty: send tokens to {undone.address}"
@@ -220,14 +220,14 @@ async def test_a_car_without_money_says_so_at_once(step: Charge | Park) -> None:
 
 async def test_a_car_that_can_not_reach_its_goal_stays(town: Town) -> None:
     """It does not set off to break down on the road."""
-    agent, _ = await run(town, (Drive(to="far"),), charge_percent=0)
+    agent, _ = await run_car(town, (Drive(to="far"),), charge_percent=0)
     assert (agent._car.place, agent._car.journey) == ("home", None)
 
 
 @pytest.mark.heavy
 async def test_the_purse_is_kept_to(town: Town) -> None:
     """Nothing is bought above what the owner allows, whatever the needs say."""
-    await run(town, (CHARGE, CHARGE), *SHOPS, purse=SpendingLimits(spend_max=3_000))
+    await run_car(town, (CHARGE, CHARGE), *SHOPS, purse=SpendingLimits(spend_max=3_000))
     spent = GRANT - town.balance("anna")
     assert 0 < spent <= 3_000
     await town.check_books(*NAMES)
@@ -236,7 +236,7 @@ async def test_the_purse_is_kept_to(town: Town) -> None:
 async def test_a_node_that_is_away_when_the_car_wants_to_know_its_balance(town: Town) -> None:
     """Nothing crashes: the car waits for it."""
     town.ledger.away = 50
-    agent, _ = await run(town, (CHARGE,), *SHOPS)
+    agent, _ = await run_car(town, (CHARGE,), *SHOPS)
     assert await services(town) == [("charge", "settled")]
     assert agent._car.doing == "done"
 
