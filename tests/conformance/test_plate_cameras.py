@@ -140,8 +140,8 @@ async def test_the_exit_opens_for_the_car_that_frigate_saw_enter(frigate: FakeFr
 
     async def enters(number: int, plate: str) -> Terms:
         memory = memory_of(Service.PARK, Needs(time_s=3_600), number)
-        terms = agreed(memory, trade.quote(memory, call_of(memory), None))
-        trade.reserve(terms)
+        terms = agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
+        trade.reserve_or_refuse(terms)
         await asyncio.gather(trade.arrived(memory), frigate.reads("in", plate))
         await trade.deliver(terms, 0)
         return terms

@@ -45,8 +45,8 @@ async def test_the_price_of_a_later_hour_is_not_for_a_car_that_comes_now(service
     at_nine_us = clock.now_us() + 61 * MINUTE_US
     needs = Needs(time_s=1_800, energy_wh=5_000, arrival_us=at_nine_us)
     memory = memory_of(service, needs)
-    terms = agreed(memory, trade.quote(memory, call_of(memory), None))
-    assert trade.reserve(terms) == ""
+    terms = agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
+    assert trade.reserve_or_refuse(terms) is None
     with pytest.raises(EarlyArrivalError, match="ask for a new offer"):
         await trade.arrived(memory)
     await clock.advance(57 * 60)
@@ -62,7 +62,12 @@ async def test_a_car_that_is_early_for_the_same_price_is_served(service: Service
     await trade.open()
     needs = Needs(time_s=600, energy_wh=5_000, arrival_us=clock.now_us() + 30 * MINUTE_US)
     memory = memory_of(service, needs)
-    assert trade.reserve(agreed(memory, trade.quote(memory, call_of(memory), None))) == ""
+    assert (
+        trade.reserve_or_refuse(
+            agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
+        )
+        is None
+    )
     await trade.arrived(memory)
     await trade.close()
 

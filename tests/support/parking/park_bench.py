@@ -38,8 +38,8 @@ class Park:
     def agree(self, dialogue: int = 1) -> tuple[DialogueState, Terms]:
         """Return a dialogue whose bay is kept."""
         memory = memory_of(Service.PARK, NEEDS, dialogue)
-        terms = agreed(memory, self.trade.quote(memory, call_of(memory), None))
-        assert self.trade.reserve(terms) == ""
+        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
+        assert self.trade.reserve_or_refuse(terms) is None
         return memory, terms
 
     async def enter(self, dialogue: int = 1) -> Terms:

@@ -30,8 +30,8 @@ class Site:
     def agree(self, dialogue: int = 1, needs: Needs = NEEDS) -> tuple[DialogueState, Terms]:
         """Return a dialogue whose outlet is kept."""
         memory = memory_of(Service.CHARGE, needs, dialogue)
-        terms = agreed(memory, self.trade.quote(memory, call_of(memory), None))
-        assert self.trade.reserve(terms) == ""
+        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
+        assert self.trade.reserve_or_refuse(terms) is None
         return memory, terms
 
     async def charge(self, dialogue: int = 1, demand_w: int = 22_000) -> Terms:

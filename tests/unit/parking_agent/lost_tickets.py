@@ -22,7 +22,7 @@ def call(number: int) -> DialogueState:
 
 async def accept(park: SensedPark, number: int = 240) -> Terms:
     memory = call(number)
-    terms = agreed(memory, park.trade.quote(memory, memory.call, None))
+    terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
     assert (terms.place, park.trade.reserve(terms)) == (NO_BAY, "")
     await park.trade.arrived(memory)
     await park.trade.deliver(terms, 0)

@@ -33,7 +33,7 @@ async def test_asking_for_a_price_moves_no_barrier(where):
     for_price = Cfp(service=Service.PARK, needs=Needs(time_s=3_600), stay=stay)
     assert park.trade.serve_at_barrier(memory, for_price) is None
     for call in (for_barrier, for_price):
-        park.trade.quote(memory, call, None)
+        park.trade.offer_or_refuse(memory, call, None)
         park.trade.forget_offer(memory.dialogue)
     assert await openings() == before
 

@@ -169,16 +169,16 @@ async def test_lanes_share_bays_and_books() -> None:
     assert list(trade.gates) == ["north", "south", "street", "square"]
     for dialogue, place in ((1, "bay-1 via south"), (2, "bay-2 via north")):
         memory = memory_of(Service.PARK, Needs(time_s=3_600), dialogue)
-        terms = agreed(memory, trade.quote(memory, call_of(memory), None))
+        terms = agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
         assert terms.place == place
-        assert trade.reserve(terms) == ""
+        assert trade.reserve_or_refuse(terms) is None
         await trade.arrived(memory)
         await trade.deliver(terms, 0)
     opened = {name for name, gate in trade.gates.items() if await gate.position() is Position.OPEN}
     assert opened == {"north", "south"}
     assert (trade.status["inside"], trade.car_park.occupancy) == (2, 1.0)
     memory = memory_of(Service.PARK, Needs(time_s=3_600), 3)
-    assert trade.quote(memory, call_of(memory), None) == "all bays are taken"
+    assert trade.offer_or_refuse(memory, call_of(memory), None).reason == "all bays are taken"
     hand = ParkingByHand(trade)
     assert await hand.pass_by_hand("street", "bay-1") == "bay-1 is free"
     assert await trade.gates["street"].position() is Position.OPEN

@@ -108,7 +108,7 @@ async def test_after_a_stay_the_bay_is_its_buyers_until_the_car_has_left(street:
     await street.stand("bay-1")
     memory, terms = street.ask(ANNA, "bay-1")
     assert isinstance(terms, Terms)
-    assert street.trade.reserve(terms) == ""
+    assert street.trade.reserve_or_refuse(terms) is None
     await street.trade.arrived(memory)
     await street.trade.deliver(terms, 0)
     for _ in range(3):
@@ -132,7 +132,7 @@ async def test_a_stranger_s_short_stay_keeps_no_driver_from_buying(
     for who in (BEN, ANNA):
         memory, terms = street.ask(who, "bay-1")
         assert isinstance(terms, Terms), terms
-        assert street.trade.reserve(terms) == ""
+        assert street.trade.reserve_or_refuse(terms) is None
         await street.trade.arrived(memory)
         await street.trade.deliver(terms, 0)
         for _ in range(2):

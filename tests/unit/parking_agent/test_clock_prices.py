@@ -52,7 +52,7 @@ def ports(clock: ManualClock) -> DevicePorts:
 
 def offered(trade: ParkingTrade | TollTrade, service: Service, needs: Needs) -> Terms:
     memory = memory_of(service, needs, 1)
-    return agreed(memory, trade.quote(memory, call_of(memory), None))
+    return agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,9 @@ async def test_a_car_without_a_record_pays_for_the_hours_that_have_passed() -> N
         await clock.advance(6 * 3_600)
         memory = memory_of(Service.PARK, Needs(), number)
         way_out = Cfp(service=Service.PARK, needs=Needs(), stay=b"")
-        owed.append(agreed(memory, trade.quote(memory, way_out, None)).tariff.cost(Usage()))
+        owed.append(
+            agreed(memory, trade.offer_or_refuse(memory, way_out, None)).tariff.cost(Usage())
+        )
     assert owed == [6_000, 12_000, 12_000]
 
 
@@ -186,6 +188,6 @@ async def test_who_switches_off_owes_what_others_pay(kind: str, hour: int) -> No
     memory = memory_of(Service.PARK, Needs(), 7)
     memory.partner = parked.car
     way_out = Cfp(service=Service.PARK, needs=Needs(), stay=parked.stay)
-    assert agreed(memory, trade.quote(memory, way_out, None)).tariff.cost(Usage()) == trade.owed(
-        parked
-    )
+    assert agreed(memory, trade.offer_or_refuse(memory, way_out, None)).tariff.cost(
+        Usage()
+    ) == trade.owed(parked)

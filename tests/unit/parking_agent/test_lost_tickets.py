@@ -114,7 +114,7 @@ async def test_a_stranger_who_does_not_pay_changes_nothing(seeing: CameraPark) -
 async def offer_with_id(park: SensedPark, ticket: bytes) -> tuple[DialogueState, Terms]:
     memory = call(240)
     memory.call = Cfp(service=Service.PARK, needs=Needs(), stay=ticket, has_no_ticket=True)
-    terms = agreed(memory, park.trade.quote(memory, memory.call, None))
+    terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
     await park.trade.arrived(memory)
     return memory, terms
 
@@ -216,7 +216,7 @@ async def test_a_restart_keeps_a_paid_ticket_and_voids_an_offer() -> None:
     await before.parks(ANNA)
     await before.arrives(ANNA)
     offered = call(230)
-    agreed(offered, before.trade.quote(offered, offered.call, None))
+    agreed(offered, before.trade.offer_or_refuse(offered, offered.call, None))
     offered.state = State.CONFIRMED
     ticket = await accept(before)
     await before.goes()

@@ -40,7 +40,7 @@ async def test_a_driver_who_has_promised_gets_out_after_a_mix_up(park: CameraPar
     anna, _ = await park.parks(BEN), await park.parks(ANNA)
     await park.trade.free(anna, State.FAILED)
     await park.arrives(ANNA)
-    park.trade.defer(await park.taps(anna))
+    park.trade.grant_deferral(await park.taps(anna))
     await park.waits(NEXT_DRIVER_S + 1)
     assert park.openings() == 0
 

@@ -114,7 +114,7 @@ async def test_many_bills_cost_as_much_as_one(step_s: int) -> None:
 
         memory = memory_of(Service.PARK, needs := Needs(time_s=HOUR_S), number)
         memory.call = Cfp(service=Service.PARK, needs=needs, stay=first.dialogue, goes_on=True)
-        terms = agreed(memory, park.trade.quote(memory, memory.call, None))
+        terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
         await park.trade.arrived(memory)
         await park.trade.deliver(terms, 0)
         await park.trade.read(terms)

@@ -249,8 +249,8 @@ class Gate:
     def agree(self, dialogue: int = 1) -> tuple[DialogueState, Terms]:
         """Return a dialogue with an agreed price."""
         memory = memory_of(Service.TOLL, Needs(), dialogue)
-        terms = agreed(memory, self.trade.quote(memory, call_of(memory), None))
-        assert self.trade.reserve(terms) == ""
+        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
+        assert self.trade.reserve_or_refuse(terms) is None
         return memory, terms
 
     async def position(self) -> Position:
@@ -284,7 +284,7 @@ async def test_asks_for_the_price_of_the_class(lane: Gate) -> None:
 async def test_declines_with_a_reason(lane: Gate, service: Service, needs: Needs, why: str) -> None:
     """What is not sold here has no price."""
     memory = memory_of(service, needs)
-    assert lane.trade.quote(memory, call_of(memory), None) == why
+    assert lane.trade.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
 async def test_is_not_bargained_with(lane: Gate) -> None:

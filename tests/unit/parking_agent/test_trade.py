@@ -39,7 +39,7 @@ async def test_offers_free_bays_only(park: Park) -> None:
     assert first.tariff == tariff(time=HOUR_PRICE, parking_time=2 * HOUR_PRICE)
     assert second.tariff == tariff(time=750, parking_time=1_500)
     memory = memory_of(Service.PARK, NEEDS, 3)
-    assert park.trade.quote(memory, call_of(memory), None) == "all bays are taken"
+    assert park.trade.offer_or_refuse(memory, call_of(memory), None).reason == "all bays are taken"
 
 
 @pytest.mark.parametrize(
@@ -57,14 +57,14 @@ async def test_offers_free_bays_only(park: Park) -> None:
 async def test_declines_with_a_reason(park: Park, service: Service, needs: Needs, why: str) -> None:
     """What is not sold here, for nothing, or in a far future, is not offered."""
     memory = memory_of(service, needs)
-    assert park.trade.quote(memory, call_of(memory), None) == why
+    assert park.trade.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
 async def test_callers_at_the_same_time_are_offered_different_places(park: Park) -> None:
     """As long as there are enough; who bargains stays with its own."""
     places, memories = [], [memory_of(Service.PARK, NEEDS, number) for number in (1, 2, 3)]
     for memory in memories:
-        terms = agreed(memory, park.trade.quote(memory, call_of(memory), None))
+        terms = agreed(memory, park.trade.offer_or_refuse(memory, call_of(memory), None))
         places.append(terms.place)
     assert places == ["bay-1", "bay-2", "bay-1"]
     again = park.trade.quote(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
@@ -74,8 +74,10 @@ async def test_callers_at_the_same_time_are_offered_different_places(park: Park)
 async def test_a_counter_offer_moves_the_offered_price(park: Park) -> None:
     """Down to the floor."""
     memory = memory_of(Service.PARK, NEEDS)
-    agreed(memory, park.trade.quote(memory, call_of(memory), None))
-    terms = agreed(memory, park.trade.quote(memory, call_of(memory), counter(tariff(time=1))))
+    agreed(memory, park.trade.offer_or_refuse(memory, call_of(memory), None))
+    terms = agreed(
+        memory, park.trade.offer_or_refuse(memory, call_of(memory), counter(tariff(time=1)))
+    )
     assert terms.tariff == tariff(time=540, parking_time=1_080)
 
 
@@ -239,7 +241,7 @@ async def test_a_restart_lets_nobody_in_who_is_inside(*, is_named: bool) -> None
     memory.partner = first.buyer
     stay = first.dialogue if is_named else None
     memory.call = Cfp(service=Service.PARK, needs=NEEDS, stay=stay)
-    terms = agreed(memory, park.trade.quote(memory, memory.call, None))
+    terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
     memory.state = State.CONFIRMED
     new = Park(journal=journal)
     await new.trade.open()
@@ -256,7 +258,7 @@ async def test_a_place_that_is_no_longer_there(park: Park) -> None:
     park.agree(1)
     memory, terms = park.agree(2)
     new = Park(bays=1)
-    assert new.trade.reserve(terms) == "bay 'bay-2' no longer exists"
+    assert new.trade.reserve_or_refuse(terms).reason == "bay 'bay-2' no longer exists"
     new.trade.restore(memory)
     await new.trade.free(terms, State.CANCELLED)
     assert new.trade.car_park.occupancy == 0
@@ -298,7 +300,7 @@ async def test_time_between_an_offer_and_its_start_is_owed(park: Park) -> None:
         arrival_us = park.clock.now_us() + 60 * 1_000_000
         needs = msgspec.structs.replace(NEEDS, arrival_us=arrival_us)
         memory.call = Cfp(service=Service.PARK, needs=needs, stay=first.dialogue)
-        terms = agreed(memory, park.trade.quote(memory, memory.call, None))
+        terms = agreed(memory, park.trade.offer_or_refuse(memory, memory.call, None))
         assert terms.start_by_us <= park.clock.now_us() + PAY_WITHIN_S * 1_000_000
         await park.story(360)
         await park.trade.arrived(memory)
@@ -336,7 +338,7 @@ async def test_no_stay_that_a_buyer_invents_hides_its_debt(park: Park, stay: byt
     memory = memory_of(Service.PARK, Needs(), 2)
     memory.partner = terms.buyer
     call = Cfp(service=Service.PARK, needs=Needs(), stay=stay)
-    way_out = agreed(memory, park.trade.quote(memory, call, None))
+    way_out = agreed(memory, park.trade.offer_or_refuse(memory, call, None))
     assert way_out.place == terms.place
     assert way_out.tariff.cost(Usage()) > 4 * 24 * 2 * HOUR_PRICE
 
@@ -354,7 +356,7 @@ async def test_a_car_that_never_came_in_buys_its_way_out() -> None:
             continue
         terms = agreed(memory, quote)
         assert terms.tariff.cost(Usage()) == HOUR_PRICE // 2
-        assert park.trade.reserve(terms) == ""
+        assert park.trade.reserve_or_refuse(terms) is None
         await park.trade.arrived(memory)
         await park.trade.deliver(terms, 0)
         assert await park.trade._entry.position() is Position.CLOSED
@@ -427,7 +429,7 @@ async def test_a_gate_that_is_away_at_the_start_is_out_of_service() -> None:
         assert len(tries) == 3
         await park.clock.advance(RETRY_DELAY_S)
     assert not park.trade.status["faults"]
-    assert isinstance(park.trade.quote(memory, call_of(memory), None), Terms)
+    assert isinstance(park.trade.offer_or_refuse(memory, call_of(memory), None), Terms)
     await park.trade.close()
 
 

@@ -72,7 +72,7 @@ class UnrulyBuyer:
         if self._chance.random() < 1 / 5:
             offer = await self._park.asks_to_leave(self._stay, number, stay=self._stay.dialogue)
             if isinstance(offer, Terms):  # The node is offline, so it promises to pay.
-                self._park.trade.defer(offer)
+                self._park.trade.grant_deferral(offer)
                 await self._park.trade.free(offer, State.CANCELLED)
         elif isinstance(terms := await agrees(self._park, self._stay, number), Terms):
             self._agreed.append((self._park.clock.now_us() + PAY_WITHIN_S * US_PER_S, terms))
@@ -198,7 +198,7 @@ async def debtor_promises(park: SensedPark) -> Terms:
     await park.trade.free(stay, State.FAILED)
     await park.clock.advance(DAY_S)
     offer = await park.asks_to_leave(stay, 2, stay=stay.dialogue)
-    assert park.trade.defer(offer) == PAY_LATER
+    assert park.trade.grant_deferral(offer).notice == PAY_LATER
     await park.trade.free(offer, State.CANCELLED)
     return stay
 
@@ -239,7 +239,7 @@ async def test_a_promise_that_has_lost_its_pass_can_be_renewed(park: SensedPark)
 
     await park.comes()
     offer = await park.asks_to_leave(stay, 3, stay=stay.dialogue)
-    assert park.trade.defer(offer) == PAY_LATER
+    assert park.trade.grant_deferral(offer).notice == PAY_LATER
     await park.clock.advance(1)
     assert (park.exit.pulses, park.trade.status["promised"]) == (1, offer.tariff.cost(Usage()))
 

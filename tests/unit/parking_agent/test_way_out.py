@@ -203,7 +203,7 @@ async def test_who_has_paid_and_stays_owes_the_time_between(park: SensedPark) ->
     memory = memory_of(Service.PARK, needs, 2)
     memory.partner = terms.buyer
     call = Cfp(service=Service.PARK, needs=needs, stay=terms.dialogue)
-    longer = agreed(memory, park.trade.quote(memory, call, None))
+    longer = agreed(memory, park.trade.offer_or_refuse(memory, call, None))
     assert (longer.place, longer.tariff.cost(Usage())) == (terms.place, 0)
     await park.trade.arrived(memory)
     await park.trade.deliver(longer, 0)
@@ -230,7 +230,7 @@ async def test_a_promise_in_a_bay_is_still_to_be_paid(park: SensedPark) -> None:
     await park.clock.advance(60)
     promised = await park.asks_to_leave(terms, 2, stay=terms.dialogue)
     assert isinstance(promised, Terms)
-    assert park.trade.defer(promised) == PAY_LATER
+    assert park.trade.grant_deferral(promised).notice == PAY_LATER
     await settle()
     due = await park.asks_to_leave(terms, 3, stay=terms.dialogue)
     assert isinstance(due, Terms)

@@ -350,9 +350,9 @@ class Rig:
     def agree(self) -> tuple[DialogueState, Terms]:
         """Return a dialogue whose outlet is kept."""
         memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000, power_w_max=22_000), 1)
-        terms = agreed(memory, self.trade.quote(memory, call_of(memory), None))
+        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
         memory.terms = terms
-        assert self.trade.reserve(terms) == ""
+        assert self.trade.reserve_or_refuse(terms) is None
         return memory, terms
 
 
@@ -442,7 +442,7 @@ async def test_the_cost_is_that_of_the_signed_bill(rig: Rig) -> None:
 async def test_a_late_payment_does_not_reach_the_next_cars_session(rig: Rig) -> None:
     """The last voucher may come ten minutes after the outlet was freed."""
     late = memory_of(Service.CHARGE, Needs(energy_wh=10_000, power_w_max=22_000), 2)
-    late.terms = agreed(late, rig.trade.quote(late, call_of(late), None))
+    late.terms = agreed(late, rig.trade.offer_or_refuse(late, call_of(late), None))
     _, terms = rig.agree()
     await rig.trade.deliver(terms, 22_000)
     await settle()
@@ -517,7 +517,7 @@ async def test_a_device_that_was_not_there_at_the_start_is_opened_later(
     await settle()
     late.device.is_away = False
     await late.clock.advance(WATCH_S)
-    assert isinstance(late.trade.quote(memory, call_of(memory), None), Terms)
+    assert isinstance(late.trade.offer_or_refuse(memory, call_of(memory), None), Terms)
     watching.cancel()
 
 

@@ -72,8 +72,8 @@ class Site:
         """Return the terms of a car that charges. [W]"""
         self.dialogues += 1
         memory = self._memory(self.dialogues)
-        terms = agreed(memory, self.trade.quote(memory, call_of(memory), None))
-        assert self.trade.reserve(terms) == ""
+        terms = agreed(memory, self.trade.offer_or_refuse(memory, call_of(memory), None))
+        assert self.trade.reserve_or_refuse(terms) is None
         self.devices[terms.place].car = ConnectionState.CONNECTED
         await self.lasts(self.trade.arrived(memory))
         await self.lasts(self.trade.deliver(terms, demand_w))
@@ -227,8 +227,8 @@ async def test_a_device_that_missed_its_stop_is_stopped_when_it_answers(site: Si
 async def test_a_car_that_finds_a_dead_outlet_is_the_last_one(site: Site) -> None:
     """It is sent away, and nobody else is sent there."""
     memory = memory_of(Service.CHARGE, NEEDS, 99)
-    terms = agreed(memory, site.trade.quote(memory, call_of(memory), None))
-    assert site.trade.reserve(terms) == ""
+    terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
+    assert site.trade.reserve_or_refuse(terms) is None
     site.devices["000"].is_away = True
     with pytest.raises(DriverSilentError):
         await site.trade.arrived(memory)

@@ -90,7 +90,7 @@ class Site:
         """Let somebody buy some energy."""
         memory, terms = self.ask(who, place)
         assert isinstance(terms, Terms), terms
-        assert self.trade.reserve(terms) == ""
+        assert self.trade.reserve_or_refuse(terms) is None
         await self.trade.arrived(memory)
         await self.trade.deliver(terms, 22_000)
         for _ in range(3):
@@ -143,7 +143,7 @@ async def test_a_buyer_gets_the_outlet_that_it_names_or_none(site: Site) -> None
     assert site.place(ANNA, "3") == "there is no outlet '3' here"
     _, terms = site.ask(BEN, "2")
     assert isinstance(terms, Terms)
-    assert site.trade.reserve(terms) == ""
+    assert site.trade.reserve_or_refuse(terms) is None
     assert site.place(ANNA, "2") == "outlet '2' is reserved"
 
 
@@ -178,7 +178,7 @@ async def test_a_kiosks_visitor_keeps_no_agent_from_its_car(
     monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda _, account: account == kiosk)
     early, terms = site.ask(EVE, "2", in_s=600)
     assert isinstance(terms, Terms)
-    assert site.trade.reserve(terms) == ""
+    assert site.trade.reserve_or_refuse(terms) is None
     await site.plug("2")
     await site.clock.advance(PRESENT_KEPT_S + 1)
     await site.charge("kiosk", "2")
@@ -206,7 +206,7 @@ async def test_an_outlet_with_a_cable_is_kept_for_half_a_minute(site: Site) -> N
     _, terms = site.ask(EVE, "2", in_s=3_600)
     assert isinstance(terms, Terms)
     assert (terms.start_by_us - site.clock.now_us()) / 1e6 == pytest.approx(PRESENT_KEPT_S, abs=1)
-    assert site.trade.reserve(terms) == ""
+    assert site.trade.reserve_or_refuse(terms) is None
     assert site.place(ANNA, "2") == "outlet '2' is reserved"
     await site.clock.advance(PRESENT_KEPT_S + 1)
     assert site.place(ANNA, "2") == "2"
@@ -217,11 +217,11 @@ async def test_nobody_is_kept_from_buying_again_and_again(site: Site) -> None:
     await site.plug("2")
     _, terms = site.ask(EVE, "2")
     assert isinstance(terms, Terms)
-    assert site.trade.reserve(terms) == ""
+    assert site.trade.reserve_or_refuse(terms) is None
     await site.clock.advance(PRESENT_KEPT_S + 1)
     _, terms = site.ask(EVE, "2")
     assert isinstance(terms, Terms)
-    assert site.trade.reserve(terms) == ""
+    assert site.trade.reserve_or_refuse(terms) is None
     await site.charge(ANNA, "2")
     assert site.place(ANNA) == "2"
 
@@ -230,7 +230,7 @@ async def test_a_car_at_a_reserved_outlet_waits_for_half_a_minute(site: Site) ->
     """The outlet was promised from afar; then somebody has plugged in."""
     _, terms = site.ask(EVE, "2", in_s=3_600)
     assert isinstance(terms, Terms)
-    assert site.trade.reserve(terms) == ""
+    assert site.trade.reserve_or_refuse(terms) is None
     await site.clock.advance(120)
     assert site.place(ANNA, "2") == "outlet '2' is reserved"
     await site.plug("2")
@@ -242,7 +242,7 @@ async def test_nobody_pays_for_a_car_that_came_in_between(site: Site) -> None:
     """The outlet was reserved from afar; another account pays for has charged there since."""
     memory, terms = site.ask(EVE, "2", in_s=600)
     assert isinstance(terms, Terms)
-    assert site.trade.reserve(terms) == ""
+    assert site.trade.reserve_or_refuse(terms) is None
     await site.plug("2")
     await site.clock.advance(PRESENT_KEPT_S + 1)
     await site.charge(ANNA, "2")

@@ -40,7 +40,9 @@ async def test_offers_the_strongest_free_outlet(site: Site) -> None:
     _, second = site.agree(2)
     assert (first.place, second.place) == ("left", "right")
     memory = memory_of(Service.CHARGE, NEEDS, 3)
-    assert site.trade.quote(memory, call_of(memory), None) == "all outlets are taken"
+    assert (
+        site.trade.offer_or_refuse(memory, call_of(memory), None).reason == "all outlets are taken"
+    )
 
 
 @pytest.mark.parametrize(
@@ -58,21 +60,21 @@ async def test_offers_the_strongest_free_outlet(site: Site) -> None:
 async def test_declines_with_a_reason(site: Site, service: Service, needs: Needs, why: str) -> None:
     """What is not sold here, for nothing, or in a far future, is not offered."""
     memory = memory_of(service, needs)
-    assert site.trade.quote(memory, call_of(memory), None) == why
+    assert site.trade.offer_or_refuse(memory, call_of(memory), None).reason == why
 
 
 async def test_nonsense_is_no_offer(site: Site) -> None:
     """A call for more energy than there is money ends in the error that the desk expects."""
     memory = memory_of(Service.CHARGE, Needs(energy_wh=2**63))
     with pytest.raises(ValueError, match="amount_max"):
-        site.trade.quote(memory, call_of(memory), None)
+        site.trade.offer_or_refuse(memory, call_of(memory), None)
 
 
 async def test_the_price_follows_the_load(site: Site) -> None:
     """A busy site is dearer for the next one; who has agreed keeps its price."""
     await site.charge(1, demand_w=11_000)
     memory = memory_of(Service.CHARGE, NEEDS, 2)
-    terms = agreed(memory, site.trade.quote(memory, call_of(memory), None))
+    terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
     assert terms.tariff == tariff(energy=500)
 
 
@@ -80,7 +82,7 @@ async def test_callers_at_the_same_time_are_offered_different_places(site: Site)
     """As long as there are enough; who bargains stays with its own."""
     places, memories = [], [memory_of(Service.CHARGE, NEEDS, number) for number in (1, 2, 3)]
     for memory in memories:
-        terms = agreed(memory, site.trade.quote(memory, call_of(memory), None))
+        terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
         places.append(terms.place)
     assert places == ["left", "right", "left"]
     again = site.trade.quote(memories[1], call_of(memories[1]), counter(tariff(flat=1)))
@@ -90,7 +92,7 @@ async def test_callers_at_the_same_time_are_offered_different_places(site: Site)
 async def test_a_counter_offer_moves_the_offered_price(site: Site) -> None:
     """Down to the floor of what was offered, whatever the load is meanwhile."""
     memory = memory_of(Service.CHARGE, NEEDS)
-    memory.terms = agreed(memory, site.trade.quote(memory, call_of(memory), None))
+    memory.terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))
     terms = site.trade.quote(memory, call_of(memory), counter(tariff(energy=370)))
     assert agreed(memory, terms).tariff == tariff(energy=370)
 
@@ -206,7 +208,7 @@ async def test_an_outlet_that_is_broken_takes_no_car() -> None:
     refusal = site.trade.quote(other, call_of(other), None)
     assert refusal == "no outlet is free, 1 out of service: ground failure"
     await site.story(RETRY_S)
-    assert isinstance(site.trade.quote(other, call_of(other), None), Terms)
+    assert isinstance(site.trade.offer_or_refuse(other, call_of(other), None), Terms)
 
 
 async def test_a_pause_counts_nothing(site: Site) -> None:
@@ -306,20 +308,20 @@ async def test_a_sale_at_a_closed_outlet_goes_on_after_a_restart(site: Site, tmp
     finally:
         await journal.close()
     outlet = new.trade.site.outlets["left"]
-    assert "closed" in new.trade.reserve(replace(terms, dialogue=bytes(16)))
+    assert "closed" in new.trade.reserve_or_refuse(replace(terms, dialogue=bytes(16))).reason
 
     new.trade.restore(memory)
     assert outlet.dialogue == terms.dialogue
 
     await new.trade.free(terms, State.SETTLED)
-    assert "closed" in new.trade.reserve(terms)
+    assert "closed" in new.trade.reserve_or_refuse(terms).reason
 
 
 async def test_a_place_that_is_no_longer_there(site: Site) -> None:
     """Settings that were changed between two starts end no agent."""
     memory, terms = site.agree()
     new = Site(outlets=(OutletSettings(name="other"),))
-    assert new.trade.reserve(terms) == "outlet 'left' no longer exists"
+    assert new.trade.reserve_or_refuse(terms).reason == "outlet 'left' no longer exists"
     new.trade.restore(memory)
     await new.trade.free(terms, State.CANCELLED)
     assert new.trade.site.occupancy == 0

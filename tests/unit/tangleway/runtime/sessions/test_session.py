@@ -320,7 +320,7 @@ async def test_commands_are_carried_out_in_order(town: Town, session: Recorder) 
     account = SELLER.public_key
     ports = DevicePorts(clock=town.clock, random=random.Random(1))
     trade = ChargingTrade(charger(), ports, account=account)
-    terms = agreed(offer, trade.quote(offer, call_of(offer), None))
+    terms = agreed(offer, trade.offer_or_refuse(offer, call_of(offer), None))
     envelope = Envelope(
         dialogue=session.memory.dialogue,
         number=0,
