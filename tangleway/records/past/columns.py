@@ -137,8 +137,9 @@ def column_counter(wanted: Iterable[WantedColumn]) -> Callable[[Sequence[str]], 
     columns = tuple(wanted)
 
     def count_columns(row: Sequence[str]) -> int:
-        names = [name for name in row if not (is_time(name.strip()) or is_number(name.strip()))]
-        if len(names) * 2 < sum(map(bool, row)):
+        cells = set(row)  # A row may end with thousands of empty cells.
+        names = {name for name in cells if not (is_time(name.strip()) or is_number(name.strip()))}
+        if sum(cell in names for cell in row) * 2 < sum(map(bool, row)):
             return 0  # This row has values.
         return sum(any(column.rank(name) is not None for name in names) for column in columns)
 
