@@ -4,11 +4,13 @@ Byte by byte they are tried in `tests/fuzz`, which also lists them all; here are
 right but for their measure.
 """
 
+import gc
 import json
 import time
 import tracemalloc
 from contextlib import contextmanager, suppress
 from decimal import Decimal
+from random import Random
 
 import pytest
 from hypothesis import example, given, settings, strategies as st
@@ -33,16 +35,33 @@ QUICK = settings(max_examples=60, deadline=None, derandomize=True)
 
 
 @contextmanager
-def frugal():
-    """Fail when a block takes too long or too much memory."""
-    tracemalloc.start()
-    began_s = time.process_time()
+def in_a_moment(what=""):
+    """Fail when a block takes too long. What earlier tests have left behind does not count."""
+    gc.disable()
+    began_s = time.thread_time()
     try:
         yield
-        assert time.process_time() - began_s < MOMENT_S
-        assert tracemalloc.get_traced_memory()[1] < MEMORY_MAX
+        assert time.thread_time() - began_s < MOMENT_S, what
+    finally:
+        gc.enable()
+
+
+@contextmanager
+def in_little_memory(what=""):
+    """Fail when a block takes too much memory. Tracing makes it several times slower."""
+    tracemalloc.start()
+    try:
+        yield
+        assert tracemalloc.get_traced_memory()[1] < MEMORY_MAX, what
     finally:
         tracemalloc.stop()
+
+
+@contextmanager
+def frugal():
+    """Check both, for a block that is quick even while it is traced."""
+    with in_little_memory(), in_a_moment():
+        yield
 
 
 NUMBERS = st.builds(
@@ -147,22 +166,22 @@ PARTS_SIZE_MAX = 1 << 18
 """A part is repeated until the whole is about so long: more than people write by hand. [bytes]"""
 
 
-@pytest.fixture(scope="module")
-def parsers(tmp_path_factory):
-    """Return every parser of ours."""
-    return all_targets(tmp_path_factory.mktemp("parsers"))
+def stretched(sample, random, size):
+    """Return a sample in which a random part is repeated to about this size."""
+    first = random.randint(0, len(sample))
+    part = sample[first : first + random.choice([1, 2, random.randint(3, 200)])]
+    return sample[:first] + part * (size // max(1, len(part))) + sample[first:]
 
 
 @pytest.mark.heavy
-@settings(max_examples=120, deadline=None, derandomize=True)
-@given(st.data())
-def test_what_goes_on_and_on_is_read_or_refused(parsers, data):
+def test_what_goes_on_and_on_is_read_or_refused(tmp_path):
     """A part of a good input, again and again, costs no parser more than a moment."""
-    parser = parsers[data.draw(st.integers(0, len(parsers) - 1), label="parser")]
-    sample = data.draw(st.sampled_from(parser.samples))
-    first = data.draw(st.integers(0, len(sample)))
-    part = sample[first : first + data.draw(st.integers(1, 200))]
-    times = data.draw(st.sampled_from([2, 1_000, PARTS_SIZE_MAX])) // max(1, len(part))
-    with frugal():
-        trial = tried(parser, sample[:first] + part * times + sample[first:])
-    assert trial.error is None, parser.name
+    for parser in all_targets(tmp_path):
+        random = Random(parser.name)
+        tried(parser, parser.samples[0])  # Its first call may import or compile something.
+        for size in (1_000, PARTS_SIZE_MAX, PARTS_SIZE_MAX):
+            data = stretched(random.choice(parser.samples), random, size)
+            with in_a_moment(parser.name):
+                assert tried(parser, data).error is None, parser.name
+            with in_little_memory(parser.name):
+                tried(parser, data)
