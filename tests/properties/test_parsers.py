@@ -116,8 +116,9 @@ def test_small_settings_are_no_large_bill(text, tmp_path):
     """A file of some kilobytes is refused at once, in one sentence."""
     file = tmp_path / "settings.toml"
     file.write_text(text)
-    with frugal(), pytest.raises(SettingsError) as refused:
-        read_table(file)
+    for limit in (in_a_moment, in_little_memory):
+        with limit(), pytest.raises(SettingsError) as refused:
+            read_table(file)
     assert len(str(refused.value)) < 400
 
 
