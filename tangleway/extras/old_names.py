@@ -22,6 +22,9 @@ def redirect(old: str) -> None:
     new = f"tangleway.extras.{old.rpartition('.')[2]}"
     sys.modules[old] = import_module(new)
     sys.meta_path.insert(0, _OldModules(old, new))
+    for name in MOVED:
+        if name.startswith(f"{old}."):
+            import_module(name)  # `from old import module` would only search the new package.
 
 
 class _OldModules(Loader):

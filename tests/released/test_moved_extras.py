@@ -27,6 +27,12 @@ def test_both_paths_name_one_module(old, new):
     assert module.__spec__.name == new
 
 
+def test_a_package_still_has_the_modules_that_went_to_the_core():
+    from tangleway.grid import quarters
+
+    assert quarters is import_module("tangleway.capacity.quarters")
+
+
 def test_a_module_that_never_existed_is_not_found():
     with pytest.raises(ModuleNotFoundError, match=r"tangleway\.till\.drawer"):
         import_module("tangleway.till.drawer")
