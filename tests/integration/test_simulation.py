@@ -313,3 +313,10 @@ def test_a_dash_prints_the_document_alone(tmp_path: Path, monkeypatch: pytest.Mo
     assert json.loads(done.stdout)["schema"] == "tangleway.simulate/1"
     assert "1 seed, 0 failed" in done.stderr
     assert not list(tmp_path.iterdir())
+
+
+def test_a_story_with_sensors_repeats_its_digest() -> None:
+    story = load_story(find_story("air_and_bays"))
+    first, second = simulate(story, 1), simulate(story, 1)
+    assert first.ok
+    assert first.digest == second.digest

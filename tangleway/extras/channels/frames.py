@@ -241,7 +241,7 @@ class SliceKey:
     def draw(cls, channel: Channel, number: int, publisher: KeyPair) -> Self:
         """Return a new random key for a segment."""
         key = bindings.randombytes(SECRET_SIZE)
-        return cls(number, key, publisher.sign(_signed_key_bytes(channel, number, key)))
+        return cls(number, key, publisher.sign(signed_key_bytes(channel, number, key)))
 
     @property
     def digest(self) -> bytes:
@@ -250,7 +250,7 @@ class SliceKey:
 
     def is_signed(self, channel: Channel) -> bool:
         """Return whether the channel's publisher has signed the key."""
-        signed = _signed_key_bytes(channel, self.number, self.key)
+        signed = signed_key_bytes(channel, self.number, self.key)
         return channel.key.has_signed(signed, self.signature)
 
     def encode(self, readers: ReadersKey | None) -> bytes:
@@ -298,7 +298,7 @@ class SliceKey:
         return found
 
 
-def _signed_key_bytes(channel: Channel, number: int, key: bytes) -> bytes:
+def signed_key_bytes(channel: Channel, number: int, key: bytes) -> bytes:
     """Return what the publisher signs for the key of a segment."""
     return f"{channel.origin}\nkey of slice {number}\n{base64_text(key)}\n".encode()
 

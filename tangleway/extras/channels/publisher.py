@@ -291,11 +291,14 @@ class Publisher:
         readers = self._readers(now_us)
         number = self._numbers.take()
         self._access.note(number, readers, at_us=now_us)
-        self._key = SliceKey.draw(self.channel, number, self._key_pair)
+        self._key = self._new_key(number)
         self._renew_shared_key(number, readers, now_us)
         self._publish_retained(ChannelTopic.KEYS, self.grant(self._key))
         self._end_task = asyncio.create_task(self._end_slice_in_time())
         return self._key
+
+    def _new_key(self, number: int) -> SliceKey:
+        return SliceKey.draw(self.channel, number, self._key_pair)
 
     def grant(self, key: SliceKey) -> bytes:
         """Return a segment's key, encrypted for the permitted subscribers."""

@@ -8,12 +8,12 @@ import sys
 from functools import partial
 
 from scenarios.story.actor_settings import StreetSensorSettings
-from tangleway.extras.channels import PUBLISHER_ROLE, Publisher, SliceKey
-from tangleway.extras.channels.story.sensor import Sensor
+from tangleway.extras.channels import PUBLISHER_ROLE, SliceKey
+from tangleway.extras.channels.story.sensor import Sensor, StoryPublisher
 from tangleway.runtime import AgentKind
 
 
-class KeepsKeys(Publisher):
+class KeepsKeys(StoryPublisher):
     """A publisher that gives its subscribers wrong keys."""
 
     def grant(self, key: SliceKey) -> bytes:

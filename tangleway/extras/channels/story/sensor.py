@@ -4,6 +4,7 @@ Bays are counted from the car park's telemetry. The air quality is simulated: it
 rush hour, with random variations.
 """
 
+import hmac
 import json
 import math
 import sys
@@ -19,6 +20,7 @@ from tangleway.extras.channels import (
     Publisher,
     PublisherAgent,
 )
+from tangleway.extras.channels.frames import SliceKey, signed_key_bytes
 from tangleway.runtime import Address, AgentKind, Runtime, SubscribeLink, TopicKind
 
 RUSH_S, RUSH_LASTS_S = 8.5 * 3600, 3600.0
@@ -26,6 +28,18 @@ RUSH_S, RUSH_LASTS_S = 8.5 * 3600, 3600.0
 
 CLEAN, DIRTY = 6.0, 20.0
 """Particulate matter in clean air, and how much the rush hour adds. [µg/m³]"""
+
+
+class StoryPublisher(Publisher):
+    """A publisher whose keys follow from its own key and the time, so that a simulation repeats.
+
+    Hashes of the keys reach the ledger, so random ones would change the simulation's digest.
+    """
+
+    def _new_key(self, number: int) -> SliceKey:
+        key = hmac.digest(self._key_pair.seed, b"%d/%d" % (number, self._clock.now_us()), "sha256")
+        signature = self._key_pair.sign(signed_key_bytes(self.channel, number, key))
+        return SliceKey(number, key, signature)
 
 
 class Sensor:
@@ -42,7 +56,7 @@ class Sensor:
         settings: StreetSensorSettings,
         runtime: Runtime,
         *,
-        publisher_type: type[Publisher] = Publisher,
+        publisher_type: type[Publisher] = StoryPublisher,
     ) -> None:
         self._settings = settings
         self._runtime = runtime
