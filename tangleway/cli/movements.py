@@ -185,6 +185,7 @@ def _of_documents(
             paid=paid - extra,
             quantity=sum(each.quantity for each in sales),
             stay_s=sum(each.stay_s for each in sales),
+            energy_cost=sum(each.energy_cost for each in sales),
         ),
         debt=parts[0].debt,
         began=min(parts[0].began, days.local(receipt.dated_us)),

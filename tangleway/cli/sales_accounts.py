@@ -240,6 +240,8 @@ def _prices(each: Movement) -> tuple[Cell, Cell, Cell]:
     if each.document and each.document.site:  # A kiosk's debt has its own row.
         fee = max(0, fee - each.debt)
     price = terms.tariff.price(about.priced_by)
+    if terms.tariff.schedule and each.sale.quantity:  # The tariff's own price is the highest one.
+        price = round(each.sale.energy_cost / each.sale.quantity)
     minimum = terms.tariff.minimum if each.sale.minimum is None else each.sale.minimum
     return (
         _money_cell(fee, currency),

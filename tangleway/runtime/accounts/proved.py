@@ -19,7 +19,7 @@ from tangleway.negotiation import (
     paid_session,
     unseal,
 )
-from tangleway.runtime.accounts.rules import BookedSale, PaidRefund, stay_of
+from tangleway.runtime.accounts.rules import BookedSale, PaidRefund, energy_cost_of, stay_of
 
 GIVEN_BACK_FILE = "given-back.jsonl"
 """Has a line of JSON for each `_GivenBack`; of several for one sale, the last one counts."""
@@ -93,6 +93,7 @@ def _sale_of_receipt(file: Path, sellers: Collection[bytes]) -> BookedSale | Non
         quantity=(quantity := paid.bill.usage.quantity(terms.service)),
         stay_s=stay_of(terms.service, paid.bill),
         is_free=quantity > 0 and not paid.bill.total,
+        energy_cost=energy_cost_of(terms, paid.bill),
     )
 
 

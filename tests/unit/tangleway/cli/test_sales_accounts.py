@@ -8,10 +8,11 @@ from zipfile import ZipFile
 from ledger_core import Currency
 from tangleway.basics.workbooks import csv_text, write_workbook
 from tangleway.cli.sales_accounts import AccountTables, Movement
-from tangleway.negotiation import Element, ElementKind, Service, Tariff
+from tangleway.negotiation import Element, ElementKind, Reading, Schedule, Service, Tariff
 from tangleway.records import RecordSettings, TaxSettings
 from tangleway.runtime.accounts import BookedSale, PaidRefund, SaleOrigin
-from tests.support.records.sold import sold
+from tangleway.runtime.accounts.rules import energy_cost_of
+from tests.support.records.sold import STARTED_US, sold
 
 SELLER = RecordSettings(operator="Mill", taxes=(TaxSettings(percentage="19"),))
 TERMS = sold(tariff=Tariff(elements=(Element(kind=ElementKind.ENERGY, price=385_000),))).terms
@@ -49,6 +50,21 @@ def test_other_totals_end_with_one_line_of_rounding():
         "rounding,,,,0.00,-0.01,,",
     ]
     assert not AccountTables([], SELLER).totals_table("day").rows
+
+
+def test_a_charge_across_two_prices_has_their_mean():
+    hours = [STARTED_US + hour * 3_600_000_000 for hour in range(3)]
+    night = Schedule(starts_us=tuple(hours[:2]), levels=(2, 1))
+    tariff = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=400_000, schedule=night),))
+    readings = tuple(
+        Reading(at_us=hours[hour], energy_wh=energy_wh, time_s=hour * 3_600)
+        for hour, energy_wh in enumerate((0, 500, 2_500))
+    )
+    session, row = sold(readings=readings, tariff=tariff), sale(1, 600_000)
+    cost = energy_cost_of(session.terms, session.bill)
+    row = row._replace(sale=row.sale._replace(terms=session.terms, energy_cost=cost))
+
+    assert ",2.500,0,0.00,0.24,0.00,0.60," in lines(AccountTables([row], SELLER).sales_table())[1]
 
 
 def test_a_workbook_shows_both_decimals():
