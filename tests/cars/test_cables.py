@@ -23,6 +23,16 @@ async def at_site(road, name="anna", **settings):
 
 
 @trip
+async def test_a_car_without_a_position_says_why_it_buys_nothing(road):
+    await road.site()
+    anna = await road.car()
+    anna.lose_position()
+    anna.plug(2)
+    await wait(2 * MINUTE)
+    assert anna.lines == ["The car reports no position, so it asks no site by itself."]
+
+
+@trip
 @pytest.mark.parametrize("reports_charging", [True, False])
 async def test_strangers_who_plug_in_six_seconds_apart_get_nothing(road, reports_charging):
     await road.site()

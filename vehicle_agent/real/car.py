@@ -14,7 +14,7 @@ from tangleway.buying import SOLD_BY, PurchaseOrder
 from tangleway.negotiation import Service
 from tangleway.runtime import Advert, end_tasks
 from tangleway.runtime.sessions.session import unwrapped_task_group
-from vehicle_agent.drivers import CarSignals, GpsdReceiver, MqttCar
+from vehicle_agent.drivers import CarSignals, CarValue, GpsdReceiver, MqttCar
 from vehicle_agent.real.barrier_watch import BarrierWatch
 from vehicle_agent.real.car_buyer import CarBuyer
 from vehicle_agent.real.charge_visit import ChargeVisit
@@ -179,10 +179,22 @@ class RealCar:
         is_recent = signals.is_standing or signals.plugged_us < signals.located_us + RAMP_US
         if signals.location and is_recent and not signals.is_driving:
             places.append(signals.location)
-        return [
+        nearby = [
             list_entry(site)
             for site in self.sites()
             if site.location
             and any(distance_m(site.location, each) <= SITE_M for each in places)
             and await self.sellers.admits(site)
         ]
+        if not nearby and not signals.last(CarValue.CHARGING):
+            await self._report_missing_positions()
+        return nearby
+
+    async def _report_missing_positions(self) -> None:
+        """Show why a car that is plugged in cannot know whether it is at a listed site."""
+        listed = [each for each in self.sites() if await self.sellers.has(each)]
+        if listed and self.signals.location is None:
+            self.lines.tell_once("The car reports no position, so it asks no site by itself.")
+        for site in listed:
+            if site.location is None:
+                self.lines.not_bought(site.agent, "it has no location: ask its owner to set one")
