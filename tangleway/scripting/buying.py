@@ -32,7 +32,7 @@ def buy(
 
     Args:
         seller: The seller's name.
-        card: The file of the prepaid card that pays.
+        card: The card file that pays.
         at_most: The most to pay, such as "6"; None for what the card holds, or for 5 tokens if
             everything is paid at once.
         energy: Such as "10 kWh"; None until the car is full.

@@ -25,7 +25,7 @@ class CarSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     """
 
     card: FilePath
-    """The prepaid card that pays. Each car needs its own."""
+    """The card file that pays. Each car needs its own."""
     plate: str = ""
     """The number plate, by which a barrier's camera finds the car in a queue. Sellers get only a
     checksum of one byte."""

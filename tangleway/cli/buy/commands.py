@@ -82,7 +82,7 @@ def buy(
         Option(
             metavar="FILE",
             envvar="TANGLEWAY_CARD",
-            help="The prepaid card that pays; `tangleway ledger card` makes one.",
+            help="The card file that pays; `tangleway ledger card` makes one.",
         ),
     ],
     outlet: Annotated[
@@ -101,7 +101,7 @@ def buy(
     inside: Inside = False,
     json: Json = False,
 ) -> int:
-    """Buy a charge, parking, a passage or an item, with a prepaid card.
+    """Buy a charge, parking, a passage or an item, with a card file.
 
     Ctrl+C ends a charge and pays for the delivered energy; from a car park it lets you out. After a
     crash, the same command continues the purchase.

@@ -74,7 +74,7 @@ def card(
     kiosk: ForKiosk = False,
     json: Json = False,
 ) -> None:
-    """Make a prepaid card: one file with everything needed to buy.
+    """Make a card file, which has everything needed to buy.
 
     It contains network, node, policy, broker, and a new key with the money: whoever has the file
     can spend it with tangleway buy. DIR is a network's folder, or the folder of a site that runs

@@ -129,9 +129,9 @@ def move(
 @private_files()
 def renew(
     folder: NetworkFolder,
-    cards: Annotated[list[Path], Argument(metavar="CARD...", help="Files of prepaid cards.")],
+    cards: Annotated[list[Path], Argument(metavar="CARD...", help="The card files.")],
 ) -> None:
-    """Write a network's new node key and policy into prepaid cards."""
+    """Write a network's new node key and policy into card files."""
     network = KnownNetwork.read(folder)
     for file in cards:
         card = read_card(file)
@@ -278,5 +278,5 @@ def _finish(old: Path, new: Path, node_folder: Path) -> None:
     say(f"give other sellers and vehicles {new / AGENTS} and {new / POLICY}")
     for validator in read_policy(new / POLICY).validators:
         say(f"give the validator {validator.name} its new folder, {new / validator.name}")
-    say("renew the files of prepaid cards, the kiosk's too, with tangleway ledger renew")
+    say("renew the card files, the kiosk's too, with tangleway ledger renew")
     say(f"keep {old}: earlier receipts are checked with its policy")

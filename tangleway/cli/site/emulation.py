@@ -62,7 +62,7 @@ def plug(outlet: Outlet, *, site: SitePath = None) -> None:
 def unplug(outlet: Outlet, *, site: SitePath = None) -> None:
     """Unplug the car from an emulated station."""
     _act(site, _Action("unplug", outlet))
-    say(f"no car is plugged in at outlet {outlet}")
+    say(f"outlet {outlet} is now unplugged")
 
 
 @verbs.command(epilog=f"Example: tangleway site tap 1 {BADGE}")

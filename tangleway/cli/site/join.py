@@ -29,7 +29,8 @@ def join(
 ) -> None:
     """Move a site from its own ledger to a network.
 
-    Let its charges end first. Keys, journals, receipts and prepaid cards stay.
+    Let its charges end first. Keys, journals, receipts and the kiosk's prepaid cards stay. Money in
+    card files and wallets does not move.
     """
     layout, invitation = find_layout(folder), read_invitation(file)
     check_currency(layout.currency, invitation)
@@ -45,7 +46,10 @@ def join(
         write_whole(layout.file, text.encode())
     except OSError as error:
         raise InputError(f"cannot write {layout.folder}: {error.strerror}") from error
-    say(f"{folder} has joined {invitation.network}: start it with tangleway site run {folder}")
+    say(
+        f"the site has joined {invitation.network}: start it with tangleway site run {folder}",
+        "card files and wallets of its old ledger no longer pay here: replace or refund them",
+    )
 
 
 def check_currency(own: Currency, invitation: Invitation) -> None:

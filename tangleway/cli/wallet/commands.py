@@ -98,7 +98,7 @@ CardFile = Annotated[
     Option(
         metavar="FILE",
         parser=read_card,
-        help="A prepaid card, instead of wallet, network and node.",
+        help="A card file, instead of wallet, network and node.",
     ),
 ]
 
@@ -230,7 +230,7 @@ def show(
 ) -> None:
     """Show accounts; write a key file for an agent.
 
-    Balances are shown if you name a node, or use a prepaid card instead of the wallet.
+    Balances are shown if you name a node, or use a card file instead of the wallet.
     """
     if card is not None:
         _show_card(card, key_file, json=json)
@@ -415,7 +415,7 @@ def _chosen_node(
     if not endpoint and not key and key_file and (known := network_of_key(key_file)):
         return known.node
     if not endpoint or not key:
-        raise SettingsError("name a node with --node and --node-key, or a prepaid card with --card")
+        raise SettingsError("name a node with --node and --node-key, or a card file with --card")
     return node_address(endpoint, key)
 
 
