@@ -1,4 +1,4 @@
-"""What is the smallest connection at which six commuters leave work with their energy?
+"""Which of the usual connections is the smallest that gives six commuters their energy?
 
 Plots the missing energy in connection.svg, and the load of the answer in connection.html.
 """
