@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from tangleway.extras.grid import FeederSettings
+from tangleway.extra_settings.grid import FeederSettings
 from tests.unit.tangleway.extras.grid.feeder_settings import WHOLE
 
 
