@@ -9,8 +9,8 @@ import pytest
 from tangleway.settings import UNITS, quantity
 from tests.documentation.generated import FOLDER
 from tests.documentation.reference.keys import toml, written_quantity
-from tests.documentation.reference.stories import listed_checks, run_checks
-from tests.support.manual_pages import ROOT, cells
+from tests.documentation.reference.stories import files_with_checks, listed_checks, run_checks
+from tests.support.manual_pages import cells
 
 KEY_PAGES = ("settings.md", "drivers.md", "stories.md")
 
@@ -60,7 +60,7 @@ def test_values_are_written_as_toml() -> None:
 @pytest.mark.parametrize("package", ["books", "simulation"])
 def test_checks_are_documented(package: str) -> None:
     """The page has each check that the sources make, and no other."""
-    sources = (ROOT / "scenarios" / package).glob("*.py")
+    sources = files_with_checks(package)
     text = "\n".join(path.read_text("utf-8") for path in sources)
     made = {name for groups in FOUND.findall(text) for name in groups if name}
     rows = run_checks() if package == "books" else listed_checks(package)

@@ -3,6 +3,7 @@
 import ast
 import re
 from collections.abc import Iterator
+from pathlib import Path
 
 from msgspec.structs import fields
 
@@ -76,7 +77,7 @@ def stories() -> str:
         table(("check", "holds when"), run_checks()),
         "### Checks of a simulation",
         "A simulation makes these checks too.",
-        table(("check", "holds when"), listed_checks("simulation", "watch")),
+        table(("check", "holds when"), listed_checks("simulation")),
     )
 
 
@@ -116,14 +117,19 @@ def run_checks() -> Iterator[tuple[str, str]]:
     """Yield the name and the meaning of each check of a run."""
     for check in (*CHECKS, *TRUST_CHECKS):
         yield f"`{check.__name__}`", about(check).removeprefix("Check that ")
-    yield from listed_checks("books", "checks")
+    yield from listed_checks("books")
 
 
-def listed_checks(package: str, part: str) -> Iterator[tuple[str, str]]:
-    """Yield the checks in the docstrings of a package of `scenarios` and of a part of add-ons."""
-    paths = sorted((ROOT / "scenarios" / package).glob("*.py"))
-    paths += [ROOT / f"{folder_of(each[part])}.py" for each in ADD_ONS.values() if part in each]
-    for path in paths:
+def files_with_checks(package: str) -> list[Path]:
+    """Return the modules of a package of `scenarios`, and their counterparts in the add-ons."""
+    part = {"books": "checks", "simulation": "watch"}[package]
+    added = [ROOT / f"{folder_of(each[part])}.py" for each in ADD_ONS.values() if part in each]
+    return [*sorted((ROOT / "scenarios" / package).glob("*.py")), *added]
+
+
+def listed_checks(package: str) -> Iterator[tuple[str, str]]:
+    """Yield the checks that these modules list in their docstrings."""
+    for path in files_with_checks(package):
         text = ast.get_docstring(ast.parse(path.read_text("utf-8"))) or ""
         for name, meaning in CHECK.findall(text.partition("\nChecks:\n")[2]):
             yield f"`{name}`", meaning
