@@ -21,15 +21,16 @@ import subprocess
 import sys
 import termios
 import time
-from contextlib import closing
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 import pytest
 
 from tangleway.basics.process_lock import LockHeldError, ProcessLock
 from tangleway.cli.command import run_command
-from tests.integration.year_of_sales import running_site
-from tests.support.processes.running_command import RUN_S, run_here
+from tests.support.processes.running_command import COMMAND, END_S, RUN_S, run_here
+from tests.support.processes.servers import free_port
 
 ROOT = Path(__file__).parents[2]
 
@@ -95,6 +96,42 @@ def show_dashboard(command: list[str], data: Path) -> int:
     return dashboard.returncode
 
 
+SITE = """
+name = "mill"
+network = "pilot"
+key_file = "site.key"
+position_m = [0, 0]
+site_power_w = "88 kW"
+ledger = {{ endpoint = "tcp://127.0.0.1:{ports[0]}", node_key = "{no_key}" }}
+broker = {{ url = "mqtt://127.0.0.1:{ports[1]}" }}
+outlets = [{{ name = "0" }}, {{ name = "1" }}, {{ name = "2" }}, {{ name = "3" }}]
+
+[pricing]
+published = true
+tariff.elements = [{{ kind = "energy", price = "0.40" }}, {{ kind = "time", price = "0.10" }}]
+"""
+
+
+@contextmanager
+def running_site(folder: Path) -> Iterator["subprocess.Popen[str]"]:
+    """Run the site in a folder with its own ledger, from the moment at which it is ready."""
+    file = folder / "site.toml"
+    if not file.exists():
+        ports = [free_port() for _ in range(2)]
+        file.write_text(SITE.format(ports=ports, no_key="0" * 64), "utf-8")
+    words = ["charger", str(file), "--with-ledger", "--data", str(folder / "data")]
+    site = subprocess.Popen(
+        [COMMAND, *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+    )
+    try:
+        assert site.stdout is not None
+        assert any('"ready"' in line for line in site.stdout), "the site has not started"
+        yield site
+    finally:
+        site.terminate()
+        site.communicate(timeout=END_S)
+
+
 @pytest.mark.parametrize("command", SYSTEMS)
 def test_a_driver_buys_and_an_owner_watches(command, tmp_path, monkeypatch):
     folder = tmp_path / "Müller's 充电"
@@ -102,7 +139,7 @@ def test_a_driver_buys_and_an_owner_watches(command, tmp_path, monkeypatch):
     data, card = folder / "data", folder / "card.toml"
     monkeypatch.setenv("XDG_STATE_HOME", str(folder / "state"))
 
-    with running_site(folder, speed=1):
+    with running_site(folder):
         assert run_here("ledger", "card", data, "10", "-o", card).returncode == 0
         order = ("mill", "--outlet", "1", "--energy", "5 Wh", "--yes", "--card", card)
         assert "at mill, outlet 1" in output(command, "buy", *order)

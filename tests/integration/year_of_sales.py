@@ -1,6 +1,7 @@
 """A site with a year of sales, each a copy of a real charge, and what they cost.
 
-`python -m tests.integration.year_of_sales` prints the size on disk, and the time for a start.
+`python -m tests.integration.year_of_sales` prints the size on disk, and the time for a start. The
+buyers have accounts, as cars do. Ledger and logs are not counted.
 """
 
 import asyncio
@@ -20,7 +21,6 @@ from tangleway.buying import CardBuyer, PurchaseOrder, read_card
 from tangleway.runtime import ClockSettings
 from tests.support.patience import until
 from tests.support.processes.running_command import COMMAND, END_S, run_command
-from tests.support.processes.servers import free_port
 
 SALES = 36_500
 """A hundred sales a day."""
@@ -33,42 +33,41 @@ CHARGES_WH = (7_000, 14_000, 21_000, 60_000)
 SPEED = 600
 """Story seconds in a real second."""
 
+BOOK = "receipts/issued.db"
+"""The book of numbered receipts, in the data folder."""
+
 CUSTOMERS = 2_000
 
 AFTER_READY_S = 3.0
 """How long a site is watched after it is ready, for the work that it does in the background."""
 
-SITE = """
+SITE = f"""
 name = "mill"
-network = "pilot"
-key_file = "site.key"
-position_m = [0, 0]
+currency = "EUR"
+time_zone = "Europe/Berlin"
 site_power_w = "88 kW"
-ledger = {{ endpoint = "tcp://127.0.0.1:{ports[0]}", node_key = "{no_key}" }}
-broker = {{ url = "mqtt://127.0.0.1:{ports[1]}" }}
-clock = {{ speed = {speed} }}
+clock.speed = {SPEED}
 outlets = [{{ name = "0" }}, {{ name = "1" }}, {{ name = "2" }}, {{ name = "3" }}]
 
 [pricing]
 published = true
 tariff.elements = [{{ kind = "energy", price = "0.40" }}, {{ kind = "time", price = "0.10" }}]
+
+[records]
+operator = "Old Mill Charging GmbH"
+address = "1 Example Road, 12345 Example"
+taxes = [{{ name = "VAT", percentage = "19", account_number = "DE123456789" }}]
 """
 
 
 @contextmanager
-def running_site(folder: Path, *, speed: int = SPEED) -> Iterator["subprocess.Popen[str]"]:
-    """Run the site in a folder with its own ledger, from the moment at which it is ready."""
-    file = folder / "site.toml"
-    if not file.exists():
-        ports = [free_port() for _ in range(2)]
-        file.write_text(SITE.format(ports=ports, no_key="0" * 64, speed=speed), "utf-8")
-    words = ["charger", str(file), "--with-ledger", "--data", str(folder / "data")]
-    site = subprocess.Popen(
-        [COMMAND, *words], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
-    )
+def running_site(folder: Path) -> Iterator["subprocess.Popen[str]"]:
+    """Run `site run` in a folder, from the moment at which the site is open."""
+    (folder / "site.toml").write_text(SITE, "utf-8")
+    site = subprocess.Popen([COMMAND, "site", "run", folder], stdout=subprocess.PIPE, text=True)
     try:
         assert site.stdout is not None
-        assert any('"ready"' in line for line in site.stdout), "the site has not started"
+        assert any("is open" in line for line in site.stdout), "the site has not started"
         yield site
     finally:
         site.terminate()
@@ -91,6 +90,7 @@ async def buy(folder: Path, charges_wh: Sequence[int]) -> None:
             assert result.energy_wh >= energy_wh, result.reason
 
     await until(lambda: not rows(folder / "data" / "journal.db", "chunk"))
+    await until(lambda: rows(folder / "data" / BOOK, "document") == len(charges_wh))
 
 
 def rows(journal: Path, table: str) -> int:
@@ -100,7 +100,7 @@ def rows(journal: Path, table: str) -> int:
 
 
 def copy_sales(data: Path, count: int) -> None:
-    """Add copies of a stopped site's sales, with their receipts, spread over the past year.
+    """Add copies of a stopped site's sales, with proofs and numbered receipts, over a year.
 
     Each copy has its own id, time and one of the customers. They are written in the order of time,
     as a site writes them, so the indexes are as loosely filled as real ones.
@@ -109,17 +109,25 @@ def copy_sales(data: Path, count: int) -> None:
     customers = [chance.randbytes(32).hex() for _ in range(CUSTOMERS)]
     with closing(sqlite3.connect(data / "journal.db")) as database, database:
         database.row_factory = sqlite3.Row
+        database.execute("ATTACH ? AS book", (str(data / BOOK),))
         sales = [dict(row) for row in database.execute("SELECT * FROM dialogue WHERE paid > 0")]
         notes = dict(map(tuple, database.execute("SELECT * FROM note")))
-        insert = f"INSERT INTO dialogue VALUES ({', '.join(f':{name}' for name in sales[0])})"
+        documents = {row["sale"]: dict(row) for row in database.execute("SELECT * FROM document")}
+
+        def insert(table: str, row: dict[str, object]) -> None:
+            database.execute(f"INSERT INTO {table} VALUES (:{', :'.join(row)})", row)
 
         for number in range(count):
             sale, dialogue = sales[number % len(sales)], chance.randbytes(16).hex()
             at_us = now_us - YEAR_US + YEAR_US * number // count
             own = {"dialogue": dialogue, "partner": chance.choice(customers)}
-            database.execute(insert, sale | own | {"opened_at_us": at_us, "changed_at_us": at_us})
-            note = notes[f"receipt/{sale['dialogue']}"]
-            database.execute("INSERT INTO note VALUES (?, ?)", (f"receipt/{dialogue}", note))
+            insert("dialogue", sale | own | {"opened_at_us": at_us, "changed_at_us": at_us})
+            for key in (key for key in notes if sale["dialogue"] in key):
+                insert("note", {"key": key.replace(sale["dialogue"], dialogue), "note": notes[key]})
+
+            own = dict.fromkeys(("running_number", "number"), len(sales) + 1 + number)
+            own |= {"sale": dialogue, "sessions": dialogue, "dated_us": at_us}
+            insert("document", documents[sale["dialogue"]] | own)
 
             receipt = data / "receipts" / f"{dialogue}.json"
             receipt.write_bytes((data / "receipts" / f"{sale['dialogue']}.json").read_bytes())
@@ -131,18 +139,21 @@ def copy_sales(data: Path, count: int) -> None:
 
 
 def size_on_disk(folder: Path) -> int:
-    """Return the blocks that an agent's journal and receipts take. [bytes]"""
+    """Return the blocks that a seller's journal, proofs and book of receipts take. [bytes]"""
     receipts = folder / "receipts"
     files = [*folder.glob("journal.db*"), receipts, *receipts.iterdir()]
     return sum(file.stat().st_blocks * 512 for file in files)
 
 
 def start_s(folder: Path) -> float:
-    """Return the processor time of the site's process, from its start until after it is ready."""
+    """Return the processor time of the site's charger, from its start until after it is ready."""
     with running_site(folder) as site:
         with suppress(subprocess.TimeoutExpired):
             site.wait(AFTER_READY_S)
-        fields = Path(f"/proc/{site.pid}/stat").read_text().rpartition(")")[2].split()
+        lists = Path(f"/proc/{site.pid}/task").glob("*/children")
+        parts = [Path("/proc", pid) for each in lists for pid in each.read_text().split()]
+        [charger] = (each for each in parts if "charger_agent" in (each / "cmdline").read_text())
+        fields = (charger / "stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
@@ -157,4 +168,7 @@ def measure(folder: Path) -> tuple[int, float]:
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as place:
         size, seconds = measure(Path(place))
-    sys.stdout.write(f"{SALES:,} sales: {size / 1e6:.0f} MB; a start takes {seconds:.2f} s\n")
+    sys.stdout.write(
+        f"{SALES:,} sales: {size / 1e6:.0f} MB, or {size / SALES:,.0f} bytes each;"
+        f" a start takes {seconds:.2f} s\n"
+    )
