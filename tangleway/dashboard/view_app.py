@@ -121,6 +121,9 @@ class ViewApp(App[int]):
         """Process data forever; an error that ends it is reported at the end of the program."""
         try:
             if isinstance(self.viewer, OpeningViewer):
+                painted = asyncio.Event()
+                self.call_after_refresh(painted.set)
+                await painted.wait()  # Its imports would compete with the first picture.
                 self.viewer = await asyncio.to_thread(self.viewer.open)
             await self.viewer.run()
         except asyncio.CancelledError:

@@ -22,9 +22,10 @@ LATER = {
     "tangleway.node",
     "tangleway.negotiation.messages",
     "numpy",
+    "tangleway.basics.workbooks",
     "zmq",
 }
-"""What listens, and what it is made of."""
+"""Modules that only feeds and exports need."""
 
 
 @pytest.mark.heavy
