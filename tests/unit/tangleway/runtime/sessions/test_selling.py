@@ -378,7 +378,7 @@ async def test_a_lost_receipt_is_said_again(town: Town) -> None:
         await town.until_idle(shop.desk)
         (session,) = shop.desk._ended.values()
         assert session.memory.ended
-        await session.receive(
+        await session.receive_from_peer(
             unseal(deal.memory.last_frame), deal.memory.last_frame, peer=session.memory.peer
         )
 
