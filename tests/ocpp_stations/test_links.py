@@ -2,6 +2,9 @@
 
 import pytest
 
+from charger_agent.drivers import SessionBounds
+from charger_agent.drivers.ocpp.charger import OcppCharger
+from tangleway.negotiation import StopReason
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
 from tests.support.ocpp.habits import Replays
@@ -26,6 +29,30 @@ def test_a_lost_line_is_taken_up_again(kind):
         bench.station.lose_line()
 
     play(kind, cut).check()
+
+
+@KINDS
+def test_a_charge_that_resumes_just_before_its_end_stops_in_time(monkeypatch, kind):
+    """After an outage, the power pauses until that energy is paid; the next value is far off."""
+    drivers, keep_within = [], OcppCharger.keep_within
+
+    def remember(driver, bounds):
+        drivers.append(driver)
+        keep_within(driver, bounds)
+
+    async def pause(bench):
+        await in_session(bench)
+        await drivers[0].enable(False)
+        await bench.clock.sleep(15)
+        before_wh = bench.plug.delivered_wh
+        rest = SessionBounds(slice_wh=500, energy_wh=7, ends_for=StopReason.ENERGY)
+        drivers[0].keep_within(rest)
+        await drivers[0].enable(True)
+        await bench.until(lambda: not bench.plug.transaction)
+        assert 6 <= bench.plug.delivered_wh - before_wh <= 20
+
+    monkeypatch.setattr(OcppCharger, "keep_within", remember)
+    play(kind, pause, wanted_wh=600, slice_wh=500, sample_s=60)
 
 
 class StartsAgain(ChargePoint):
