@@ -59,7 +59,7 @@ def unkept_limits(
 
 
 def _too_little_current(outlet: Outlet, settings: ChargerSettings, driver: ChargerDriver) -> str:
-    """Return what follows if a car cannot get 6 A on each phase; empty if it can."""
+    """Return why a car cannot get 6 A on each phase; empty if it can."""
     least_w = outlet.wiring.phases * LEAST_PHASE_W
     most_w = min(outlet.power_w_max, settings.site_power_w)
     if whole_ampere_w(driver) and keeps_limits(driver) and most_w < least_w:
@@ -68,11 +68,6 @@ def _too_little_current(outlet: Outlet, settings: ChargerSettings, driver: Charg
         return (
             f"no car charges here, because 6 A need {least_w / W_PER_KW:g} kW and {key} is"
             f" {most_w / W_PER_KW:g} kW: check that value{other_way}"
-        )
-    if settings.assumes_one_phase(settings.outlet(outlet.name)):
-        return (
-            f"it counts as one-phase, because {outlet.power_w_max / W_PER_KW:g} kW are less than"
-            " 6 A on three phases: set phases = 1 in its options, or correct its power_w_max"
         )
     return ""
 

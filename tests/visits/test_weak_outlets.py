@@ -8,31 +8,9 @@ from charger_agent.devices import connect_outlets, new_drivers
 from charger_agent.power.limit_check import unkept_limits
 from tangleway.runtime import DevicePorts, ManualClock
 from tests.support.town.shops import charger
-from tests.visits.small_site import arrive, small_site
 from tests.visits.stage import visit
-from tests.visits.virtual_time import MINUTE, wait
 
 WEAK = {"power_w_max": 3_700}
-
-
-@visit(usual=4, drivers=["ocpp16", "ocpp201"])
-async def test_weak_outlets_charge_on_one_phase_and_share_its_fuse(site):
-    _, fuse = await small_site(site, outlets=2, site_kw=11, places={1: WEAK, 2: WEAK})
-    await arrive(site, 1, 7.36, phases=1)
-    assert fuse.amperes == [16, 0]
-    await arrive(site, 2, 7.36, phases=1)
-    assert fuse.amperes == [8, 8]
-    fuse.check()
-
-
-@visit(usual=4, drivers=["ocpp16"])
-async def test_the_fuse_holds_if_a_weak_outlet_has_three_phases_after_all(site):
-    _, fuse = await small_site(site, outlets=2, site_kw=11, places={1: WEAK})
-    await arrive(site, 2)
-    await arrive(site, 1)
-    await wait(3 * MINUTE)
-    assert fuse.amperes[1] >= 8
-    fuse.check()
 
 
 @visit(usual=4, drivers=["ocpp16"])
@@ -41,7 +19,7 @@ async def test_a_weak_socket_does_not_raise_the_current_of_its_neighbour(site, m
 
     async def open_with_weak_socket(settings, *others):
         socket, strong = settings.outlets
-        del socket.options["phases"]
+        socket.options["phases"] = 1
         await open_site(replace(settings, outlets=(replace(socket, **WEAK), strong)), *others)
 
     monkeypatch.setattr(site, "_open", open_with_weak_socket)
@@ -54,10 +32,10 @@ async def test_a_weak_socket_does_not_raise_the_current_of_its_neighbour(site, m
 @pytest.mark.parametrize(
     ("rated_w", "site_w", "options", "warning"),
     [
-        (3_700, 11_000, {}, "it counts as one-phase, because 3.7 kW are less than 6 A"),
+        (3_700, 11_000, {}, "or set phases = 1 if it has one phase"),
         (3_700, 11_000, {"phases": 3}, "6 A need 4.14 kW and power_w_max is 3.7 kW"),
         (11_000, 3_700, {}, "6 A need 4.14 kW and site_power_w is 3.7 kW"),
-        (1_200, 11_000, {}, "6 A need 1.38 kW and power_w_max is 1.2 kW"),
+        (1_200, 11_000, {"phases": 1}, "6 A need 1.38 kW and power_w_max is 1.2 kW"),
         (3_700, 11_000, {"phases": 1}, None),
         (4_140, 11_000, {}, None),
     ],

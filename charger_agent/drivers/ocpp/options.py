@@ -39,7 +39,7 @@ class OcppOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
     """For `wss`: the file with the certificate's key."""
     phases: Literal[1, 3] = 3
     """Number of phases that are connected to the outlet. It is needed to convert watts to
-    amperes. If it is left out, an outlet below 4.14 kW counts as one-phase."""
+    amperes."""
     rate_unit: Literal["", "A", "W"] = ""
     """The unit of limits; empty for the unit that the station supports, or amperes if it supports
     both."""
