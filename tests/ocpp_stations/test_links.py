@@ -4,6 +4,7 @@ import pytest
 
 from charger_agent.drivers import SessionBounds
 from charger_agent.drivers.ocpp.charger import OcppCharger
+from charger_agent.drivers.ocpp.transaction_control import FRESH_S
 from tangleway.negotiation import StopReason
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
@@ -49,7 +50,7 @@ def test_a_charge_that_resumes_just_before_its_end_stops_in_time(monkeypatch, ki
         drivers[0].keep_within(rest)
         await drivers[0].enable(True)
         await bench.until(lambda: not bench.plug.transaction)
-        assert 6 <= bench.plug.delivered_wh - before_wh <= 20
+        assert 6 <= bench.plug.delivered_wh - before_wh <= 7 + FRESH_S * kind.car_w / 3_600
 
     monkeypatch.setattr(OcppCharger, "keep_within", remember)
     play(kind, pause, wanted_wh=600, slice_wh=500, sample_s=60)
