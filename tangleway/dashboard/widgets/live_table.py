@@ -54,6 +54,8 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         self._rows = rows
         self._lines: dict[int, Line] = {}
         self._room = 0
+        self._columns = 0
+        """Width including the scroll bar. Textual would copy each shorter line to pad it."""
         self._painted: dict[int, object] = {}
         """What each line of the screen shows, to repaint only what has changed."""
 
@@ -76,7 +78,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
 
     def render_line(self, y: int) -> Strip:
         """Return one visible line: the heading, then rows."""
-        brush, columns = self.brush, self._room + len(MARGIN)
+        brush, columns = self.brush, self._columns
         if y == 0:
             head = (*MARGIN, *self.table.head(self._room))
             return brush.on(brush.palette.head).paint(head, columns)
@@ -171,7 +173,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
 
     def _discard_lines(self) -> None:
         """Discard all cached rows, for example after a change of the width."""
-        self._lines, self._room = {}, self.room
+        self._lines, self._room, self._columns = {}, self.room, self.size.width
 
     def _repaint_changes(self) -> None:
         """Repaint the rows that have changed."""
