@@ -201,7 +201,7 @@ async def test_names_a_missing_file(path: Path) -> None:
         await SqlJournal.open(path / "nowhere" / "journal.db")
 
 
-@pytest.mark.parametrize("where", [0, 30, 4096])
+@pytest.mark.parametrize("where", [0, 30, sql_journal.PAGE_SIZE])
 async def test_names_damage(path: Path, where: int) -> None:
     """A file that is not what was written is refused, and stays as it was for a repair."""
     journal = await SqlJournal.open(path)
@@ -231,7 +231,7 @@ async def test_a_large_journal_is_checked_while_it_is_used(
     with closing(sqlite3.connect(path)) as connection:
         question = "SELECT rootpage FROM sqlite_master WHERE name = 'message'"
         (page,) = connection.execute(question).fetchone()
-    damage(path, (page - 1) * 4096)
+    damage(path, (page - 1) * sql_journal.PAGE_SIZE)
     journal = await SqlJournal.open(path)
     await asyncio.to_thread(journal._check._thread.join)
     with pytest.raises(JournalDamagedError, match="the journal is damaged"):

@@ -126,6 +126,10 @@ CACHE_KIB = 512
 """SQLite's cache for a journal: about a hundred pages of indexes and open dialogues. A process with
 many cars has as many journals. [KiB]"""
 
+PAGE_SIZE = 2_048
+"""The size of a new journal's pages. A settled sale is a little larger than SQLite's usual page,
+and would waste a kilobyte there. [bytes]"""
+
 SHRINK_BY_ITSELF = "PRAGMA auto_vacuum = FULL"
 """Makes SQLite return free pages to the disk. It works for an empty file, or before `VACUUM`."""
 
@@ -147,6 +151,7 @@ def open_engine(path: Path, *, read_only: bool = False, is_story: bool = False) 
         try:
             if not read_only:
                 if connection.execute("PRAGMA page_count").fetchone() == (0,):
+                    connection.execute(f"PRAGMA page_size = {PAGE_SIZE}")
                     connection.execute(SHRINK_BY_ITSELF)
                 connection.execute("PRAGMA journal_mode = WAL")
                 connection.execute(f"PRAGMA synchronous = {'NORMAL' if is_story else 'FULL'}")
