@@ -11,12 +11,12 @@ from charger_agent.drivers.ocpp import learned_quirks
 from charger_agent.drivers.ocpp.v16.transaction_book import StartedTransaction
 from charger_agent.power import outlet_limits
 from parking_agent import stays
-from tangleway.grid import agent as feeder
+from tangleway.extras.grid import agent as feeder
+from tangleway.extras.till import purse
+from tangleway.extras.till.messages import Token
 from tangleway.negotiation import Memory, SignedValue
 from tangleway.runtime.journal import journal
 from tangleway.runtime.sessions import customers, refunds
-from tangleway.till import purse
-from tangleway.till.messages import Token
 from vehicle_agent import progress, released_notes
 
 KEPT = [
