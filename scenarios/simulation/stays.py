@@ -60,6 +60,10 @@ class StayWatch:
         """Check all cars that are in a car park or want to leave it."""
         books = {car_park.name: await parked_cars(car_park) for car_park in self._car_parks}
 
+        # If a car's last voucher came too late, its receipt no longer shows that it has left.
+        out = [parked for cars in books.values() for parked in cars if parked.is_out]
+        gone = self._free.keys() & {name for each in out for name in (each.stay, *each.names)}
+
         bays: dict[tuple[bytes, str], str] = {}
         for vehicle in self._vehicles:
             memory, is_free = await self._last_entry(vehicle)
@@ -69,7 +73,7 @@ class StayWatch:
             has_bay = memory.terms.place != NO_BAY and not memory.terms.is_paid_later
             if is_free or has_left(memory):
                 self._free[memory.dialogue] = vehicle.name  # also if it parks again elsewhere
-            elif stands_inside(memory) and has_bay:
+            elif stands_inside(memory) and has_bay and memory.dialogue not in gone:
                 other = bays.setdefault(bay, vehicle.name)
                 if other != vehicle.name:
                     self._twice_taken[f"{other} and {vehicle.name} have {bay[1]}"] = None

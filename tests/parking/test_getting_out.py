@@ -4,6 +4,7 @@ import pytest
 
 from parking_agent.operator_console import ParkingByHand
 from tangleway.runtime import Wallet
+from tangleway.runtime.sessions.sale import SellerSession
 from tests.parking.bench import HOUR, Relay, car, play
 
 SOON_S = 4.0
@@ -70,6 +71,36 @@ def test_a_car_that_restarts_while_the_node_is_offline_gets_out(parked_s, off_s,
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])
     assert bench.exits[0] - bench.entries[0] < out_by_s
+
+
+@pytest.mark.parametrize("is_node_online", [True, False])
+def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_online):
+    """It pays the rest anew; only without the node does the car park lose its last slice."""
+    receive, delayed = SellerSession.receive_from_peer, []
+
+    async def delay_last_voucher(sale, envelope, frame, *, peer):
+        if sale.memory.final and not sale.memory.call.stay:
+            delayed.append((sale, envelope, frame, peer))
+        else:
+            await receive(sale, envelope, frame, peer=peer)
+
+    async def story(bench):
+        await bench.until(lambda: delayed)
+        if not is_node_online:
+            await bench.world.ledger.crash()
+        sale, envelope, frame, peer = delayed[-1]
+        await bench.until(lambda: sale.memory.awaits_ledger or sale.memory.ended)
+        await receive(sale, envelope, frame, peer=peer)
+        await bench.until(lambda: bench.exits, within_s=SOON_S)
+        if not is_node_online:
+            await bench.world.ledger.start()
+
+    monkeypatch.setattr(SellerSession, "receive_from_peer", delay_last_voucher)
+    monkeypatch.setattr("vehicle_agent.stays.CLOSE_S", 90)  # It waits at the closed exit.
+    bench = play(car("anna", 35), story=story)
+    bench.check()
+    assert (len(bench.exits), bench.taken) == (1, [])
+    assert sum(bench.bills) >= HOUR * (34 if is_node_online else 15) / 3_600
 
 
 def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch):
