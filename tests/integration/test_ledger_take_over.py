@@ -146,6 +146,23 @@ async def test_a_takeover_from_a_pruned_copy_needs_the_longest_log_and_one_succe
     await do("ledger verify new")
 
 
+async def test_a_payment_that_only_the_old_node_has_becomes_final_at_the_new_one(operators):
+    await operators.found("city")
+    follower = NetworkFollower(Path("street/policy.toml"))
+    async with new_client() as client, follower.leading(client):
+        await pay_finally(client)
+        await until(Path("city/data/network.json").exists)
+        operators.kill("city")
+        payment = await pay(client)
+        operators.kill("street/node")
+        await do("ledger take-over new --config city/validator.toml")
+        await sign("new", "city")
+        operators.start("new", "city")
+
+        await client.final(payment.position, timeout_s=PATIENCE_S)
+        assert (await client.transaction(payment.id)).position == payment.position
+
+
 async def test_after_a_restore_the_payments_of_all_remaining_devices_return(operators):
     await operators.found("city")
     keys = [KeyPair.generate() for _ in range(5)]
