@@ -74,7 +74,8 @@ async def test_a_program_buys_by_calls_from_a_site_behind_a_forwarded_port(stree
         street.plug_in(3)
         bought = await car.charge("mill", energy="10 Wh")
     street.unplug(3)
-    assert (bought.place, bought.paid, bought.receipt.is_file()) == ("3", 0.004, True)
+    assert (bought.place, bought.receipt.is_file()) == ("3", True)
+    assert bought.paid in {0.0036, 0.004}, "the stop is timed, and the meter counts whole Wh"
     assert street.forwarded
 
 
@@ -140,7 +141,9 @@ async def test_teslamates_live_values_buy_and_its_retained_ones_do_not(street, s
             tw.Vehicle.open(card=card, sellers=street.sellers, tell=lines.append, **settings)
         )
         await CLOCK.sleep(6)
-        assert lines == []
+        await until(lambda: bool(lines))
+        assert lines == ["The car reports no position, so it asks no site by itself."]
+        lines.clear()
 
         await publish(plugged_in="false", charging_state="Disconnected")
         await publish(longitude=location_at(199)[1])
