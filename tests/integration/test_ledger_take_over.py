@@ -136,6 +136,8 @@ async def test_a_takeover_from_a_pruned_copy_needs_the_longest_log_and_one_succe
         assert "already signed a successor" in await sign("rival", "city", 4)
         operators.start("new", "city")
         await sign("new", "toll")
+        # A device whose old node answers asks for a successor only once a minute.
+        await until(lambda: client.node_key == read_policy("new/policy.toml").log.public_key)
         operators.start("toll", "street/node")
 
         await waiting
