@@ -10,8 +10,8 @@ from tests.support.manual_pages import ROOT
 from tests.support.project import PACKAGES
 
 README_FIGURES = {
-    "node.json": {"node.throughput": "43,900 signed", "node.singly": "5,260 singly"},
-    "site.json": {"site.processor_s": "2.83 s"},
+    "node.json": {"node.throughput": "65,900 signed", "node.singly": "7,020 singly"},
+    "site.json": {"site.processor_s": "3.77 s"},
     "cars.json": {"cars.gate_ms": "143 ms"},
 }
 """README's figures by the document and the name that they come from."""
