@@ -102,11 +102,7 @@ async def pay_finally(client, count=1):
     return payment
 
 
-async def test_a_takeover_from_a_pruned_copy_needs_the_longest_log_and_one_successor(
-    operators, monkeypatch
-):
-    # One payment waits while the new node's validators start, however long that takes here.
-    monkeypatch.setattr("tangleway.wallet.teller.START_TIMEOUT_S", PATIENCE_S)
+async def test_a_takeover_from_a_pruned_copy_needs_the_longest_log_and_one_successor(operators):
     await operators.found("city", "energy", "toll")
     follower = NetworkFollower(Path("street/policy.toml"))
     async with new_client() as client, follower.leading(client):
