@@ -1,0 +1,51 @@
+"""Commands change a user's settings file, and leave the rest of it as it is written."""
+
+import pytest
+
+from tangleway.settings import SettingsError, read_table
+from tangleway.settings.editing import change_settings
+
+
+@pytest.mark.parametrize(
+    "written",
+    [
+        '# not old\nname = "old"\n\n[node]  # ours\nendpoint  = {}  # was old\nkey = 0x10\n',
+        'node.endpoint = {}\nname = "old"\nnode.key = 1\n',
+        "node = {{ endpoint = {}, key = 1 }}  # old\n",
+        '[ "node" ]\n"endpoint" = {}',
+    ],
+)
+def test_only_the_value_changes(tmp_path, written):
+    file = tmp_path / "a.toml"
+    file.write_text(written.format('"old"'), "utf-16")
+    file.chmod(0o640)
+
+    change_settings(file, {"node.endpoint": "new"})
+
+    assert file.read_text("utf-8") == written.format('"new"')
+    assert file.stat().st_mode & 0o777 == 0o640
+
+
+@pytest.mark.parametrize(
+    "written",
+    ["[a]\nb = 1\nc = 2", "a.b = 1\na.c = 2", "a = { b = 1, c = 2 }", "a.c = 2\n[x]\n# empty\n"],
+)
+def test_keys_are_added_and_removed(tmp_path, written):
+    file = tmp_path / "a.toml"
+    file.write_text(f"# mine\n{written}")
+
+    change_settings(file, {"a.b": None, "no.such": None, "a.d.e": [1], "x.y": "z", "top": 3})
+
+    assert read_table(file) == {"a": {"c": 2, "d": {"e": [1]}}, "x": {"y": "z"}, "top": 3}
+    assert file.read_text().startswith("# mine\n")
+
+
+@pytest.mark.parametrize(("written", "cause"), [("a = 1", "by hand"), ("a = ", "not valid TOML")])
+def test_a_file_that_cannot_be_changed_stays(tmp_path, written, cause):
+    file = tmp_path / "a.toml"
+    file.write_text(written)
+
+    with pytest.raises(SettingsError, match=cause):
+        change_settings(file, {"c": 1, "a.b": 2})
+
+    assert file.read_text() == written
