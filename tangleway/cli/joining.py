@@ -1,7 +1,6 @@
 """How sellers join a network with its invitation."""
 
 import json
-import re
 import socket
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -10,7 +9,6 @@ import msgspec
 
 from ledger_core import Currency, InputError, KeyPair
 from tangleway.basics.locations import Location
-from tangleway.basics.whole_files import write_whole
 from tangleway.cli.addresses import check_broker_address
 from tangleway.cli.ledger.new import create_folder_atomically
 from tangleway.cli.ledger.operators import check_name
@@ -18,7 +16,8 @@ from tangleway.cli.lines import remark
 from tangleway.cli.network_folder import POLICY
 from tangleway.node import write_policy
 from tangleway.node.operators import INVITATION, Invitation
-from tangleway.settings import read_table, text_of, write_key
+from tangleway.settings import read_table, write_key
+from tangleway.settings.editing import change_settings
 
 
 def read_invitation(path: Path) -> Invitation:
@@ -54,13 +53,13 @@ def own_host(invitation: Invitation) -> str:
     return f"[{host}]" if ":" in host else host
 
 
-def location_line(text: str) -> str:
-    """Return the setting for the value of `--location`."""
+def read_location(text: str) -> list[float]:
+    """Read the value of `--location`."""
     try:
         location = msgspec.convert([float(each) for each in text.split(",")], Location)
     except (ValueError, msgspec.ValidationError) as error:
         raise InputError("--location needs latitude and longitude, like 48.1371,11.5754") from error
-    return f"location = {list(location)}"
+    return list(location)
 
 
 def listen_line(invitation: Invitation) -> str:
@@ -90,18 +89,19 @@ def join_as_toll_gate(name: str, file: Path, *, price: str | None, location: str
     check_name(name)
     invitation, config = read_invitation(file), Path(name, "toll.toml")
     refuse_other_network(config.parent, invitation)
-    lines = [location_line(location)] if location else []
+    given: dict[str, object] = {"location": read_location(location)} if location else {}
     if price is not None:
         if not Currency(invitation.currency).parse(price):
             raise InputError("a toll must be more than 0: give a --price like 0.25")
-        lines.append(f"pricing.classes.car = {json.dumps(price)}")
+        given["pricing.classes.car"] = price
 
     if config.exists():
-        _replace_lines(config, lines)
+        change_settings(config, given)
         return config
     if price is None:
         raise InputError("a new toll gate needs its price: add --price, like 0.25")
     head = [f'name = "{name}"', f'network = "{invitation.network}"', 'key_file = "toll.key"']
+    lines = [f"{key} = {json.dumps(value)}" for key, value in given.items()]
     text = "\n".join([*head, *lines, listen_line(invitation), network_tables(invitation)])
     with create_folder_atomically(config.parent, option="--name") as draft:
         write_key(draft / "toll.key", KeyPair.generate())
@@ -109,16 +109,3 @@ def join_as_toll_gate(name: str, file: Path, *, price: str | None, location: str
         (draft / config.name).write_text(text, "utf-8")
     remark(f"{config} has all settings of the gate; its key and its sales are beside it")
     return config
-
-
-def _replace_lines(config: Path, lines: list[str]) -> None:
-    text = text_of(config.read_bytes())
-    for line in lines:
-        key = line.partition(" ")[0]
-        if found := re.search(rf"(?m)^{re.escape(key)} *=.*", text.partition("\n[")[0]):
-            text = text[: found.start()] + line + text[found.end() :]
-        elif key.partition(".")[0] in read_table(config):
-            raise InputError(f"{config} was edited: set {key} there, and leave out its option")
-        else:
-            text = f"{line}\n{text}"
-    write_whole(config, text.encode())

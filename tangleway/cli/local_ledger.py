@@ -82,6 +82,7 @@ from tangleway.settings import (
     read_table,
     write_key,
 )
+from tangleway.settings.editing import change_settings
 from tangleway.supervision.child import Part
 from tangleway.supervision.events import (
     ProcessDied,
@@ -533,10 +534,10 @@ def _write_node_files(site: AgentSettings, folder: Path, node_key: bytes) -> Non
     if all(written.get(key) == value for key, value in from_site.items()):
         return
 
-    # Only `load` reads values with units, and it makes paths absolute: `from_site` has all paths.
-    owners = msgspec.structs.asdict(load(file, NodeSettings, environment={})) if written else {}
-    settings = NodeSettings(**(defaults | owners | from_site))
-    write_whole(file, dump(settings).encode())
+    if written:
+        change_settings(file, from_site)
+    else:
+        write_whole(file, dump(NodeSettings(**(defaults | from_site))).encode())
 
 
 def _log_event(happening: ProcessEvent) -> None:

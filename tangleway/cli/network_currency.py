@@ -11,23 +11,19 @@ from typer import Option
 from ledger_core import (
     TOKENS,
     Currency,
-    InputError,
     TanglewayError,
     currency_called,
     currency_in_use,
     use_currency,
 )
-from tangleway.basics.whole_files import write_whole
-from tangleway.settings import SettingsError, read_table, text_of
+from tangleway.settings import SettingsError, read_table
+from tangleway.settings.editing import change_settings
 
 AGENTS = "agents.toml"
 """Name of the file with the table `[ledger]`, in a network's folder."""
 
 JOURNAL_FILES = "journal*.db"
 """Pattern for the journals in agents' folders."""
-
-LEDGER_TABLE = re.compile(r"^[ \t]*\[ledger\].*\n", re.MULTILINE)
-"""Matches the line that begins the table `[ledger]`."""
 
 CurrencyOption = Annotated[
     str | None,
@@ -99,12 +95,5 @@ def provisional_amount(text: str) -> int:
 
 def add_currency(file: Path, chosen: Currency) -> None:
     """Add the key `currency` to a settings file, and keep everything else as it is."""
-    text, line = text_of(file.read_bytes()), f'currency = "{chosen.code}"\n'
-    table = LEDGER_TABLE.search(text)
-    at = table.end() if table else 0
-    try:
-        mode = file.stat().st_mode
-        write_whole(file, (text[:at] + line + text[at:]).encode())
-        file.chmod(mode)
-    except OSError as error:
-        raise InputError(f"cannot write {file}: {error.strerror}") from error
+    key = "ledger.currency" if "ledger" in read_table(file) else "currency"
+    change_settings(file, {key: chosen.code})

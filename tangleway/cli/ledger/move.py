@@ -30,7 +30,6 @@ from ledger_core import (
     validator_key,
 )
 from tangleway.basics.private_files import private_files
-from tangleway.basics.whole_files import write_whole
 from tangleway.buying import read_card
 from tangleway.cli import site_folder as site
 from tangleway.cli.backup_folder import copy_file, copy_journal
@@ -72,7 +71,8 @@ from tangleway.node import (
 from tangleway.node.audit import stored_balances
 from tangleway.node.operators import Invitation
 from tangleway.runtime import SystemClock
-from tangleway.settings import dump, load, read_key, read_table, write_key
+from tangleway.settings import load, read_key, read_table, write_key
+from tangleway.settings.editing import change_settings
 from tangleway.wallet import Teller, decode_address, encode_address
 from tangleway.wallet.funding import Grant, fund
 
@@ -141,13 +141,10 @@ def renew(
             new_card(folder, network, key=card.key_pair, broker=None),
             Invitation.in_folder(folder),
         )
-        renewed = msgspec.structs.replace(card, node_key=fresh.node_key, policy=fresh.policy)
+        changes: dict[str, object] = {"node_key": fresh.node_key, "policy": fresh.policy}
         if invitation is not None and card.node != fresh.node:  # The node has moved.
-            renewed = msgspec.structs.replace(renewed, node=fresh.node, broker=fresh.broker)
-        try:
-            write_whole(file, dump(renewed).encode())
-        except OSError as error:
-            raise InputError(f"cannot write {file}: {error.strerror}") from error
+            changes |= {"node": fresh.node, "broker": fresh.broker}
+        change_settings(file, changes)
         say(f"{file} now pays on the ledger of {folder}")
 
 

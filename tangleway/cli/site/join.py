@@ -3,18 +3,19 @@
 from pathlib import Path
 from typing import Annotated
 
+import tomlkit
 import typer
 from typer import Argument
 
 from ledger_core import Currency, InputError, UnavailableError
-from tangleway.basics.whole_files import write_whole
 from tangleway.cli.in_use import is_journal_in_use
 from tangleway.cli.joining import listen_line, network_tables, read_invitation, write_membership
 from tangleway.cli.lines import say
+from tangleway.cli.site import SITE_FILE
 from tangleway.cli.site.finding import find_layout
 from tangleway.cli.site_folder import JOURNAL
 from tangleway.node.operators import Invitation
-from tangleway.settings import text_of
+from tangleway.settings.editing import changed_text, read_text, replace_text
 
 OWN_LEDGER_HINT = "# The site runs a ledger of its own."
 """The beginning of the last comment in a new site's file."""
@@ -39,13 +40,13 @@ def join(
     if named := [key for key in ("network", "ledger", "broker") if key in layout.table]:
         raise InputError(f"{layout.file} sets {' and '.join(named)}: delete that there, then join")
 
-    text = text_of(layout.file.read_bytes())
+    text = read_text(layout.file)
     text = joined_text(text, invitation, has_listen="listen" in layout.table)
     try:
         write_membership(layout.folder, invitation)
-        write_whole(layout.file, text.encode())
     except OSError as error:
         raise InputError(f"cannot write {layout.folder}: {error.strerror}") from error
+    replace_text(layout.file, text)
     say(
         f"the site has joined {invitation.network}: start it with tangleway site run {folder}",
         "card files and wallets of its old ledger no longer pay here: replace or refund them",
@@ -62,11 +63,7 @@ def check_currency(own: Currency, invitation: Invitation) -> None:
 
 def joined_text(text: str, invitation: Invitation, *, has_listen: bool = False) -> str:
     """Return the text of a site's file with the settings of a network."""
-    lines = text.splitlines(keepends=True)
-    if not has_listen:
-        first = next(n for n, line in enumerate(lines) if line.strip()[:1] not in {"", "#"})
-        lines.insert(first + lines[first].startswith("name "), listen_line(invitation))
-    text = "".join(lines)
     head, _, rest = text.partition(OWN_LEDGER_HINT)
     kept = head if rest.count("\n") <= 2 else text  # The owner may have added tables below it.
-    return f"{kept.rstrip()}\n\n{network_tables(invitation)}"
+    listen = tomlkit.parse("" if has_listen else listen_line(invitation))
+    return changed_text(f"{kept.rstrip()}\n\n{network_tables(invitation)}", listen, name=SITE_FILE)

@@ -23,7 +23,7 @@ from typer import Argument, Option
 from ledger_core import TOKEN, Currency, InputError, using_currency
 from tangleway.basics.command_name import command_name
 from tangleway.basics.private_files import write_new_private
-from tangleway.cli.joining import location_line, read_invitation, write_membership
+from tangleway.cli.joining import read_invitation, read_location, write_membership
 from tangleway.cli.lines import remark, say
 from tangleway.cli.network_currency import named_currency
 from tangleway.cli.options import JoinFile, LocationText
@@ -186,7 +186,7 @@ class _Draft(msgspec.Struct):
 
     def place(self, folder: Path, *, join: Path | None, location: str | None) -> None:
         """Set the site's network and location, and leave their ports to the sites beside it."""
-        self.location = location_line(location) if location else ""
+        self.location = f"location = {read_location(location)}" if location else ""
         if join is not None:
             self.invitation = read_invitation(join)
             if self.invitation.currency:

@@ -5,7 +5,6 @@ while it is stopped, only if that copy has all its records, and only one success
 share a validator. So the new node has every final record, and no other node gets a quorum again.
 """
 
-import re
 from contextlib import ExitStack, closing, suppress
 from dataclasses import replace
 from pathlib import Path
@@ -23,7 +22,6 @@ from ledger_core import (
     sign_policy_change,
     validator_key,
 )
-from tangleway.basics.whole_files import write_whole
 from tangleway.node.audit import find_ledger, open_log, stored_root
 from tangleway.node.client import Watcher
 from tangleway.node.cosigning import (
@@ -41,7 +39,8 @@ from tangleway.node.protocol import OperatorAddress, endpoints_of
 from tangleway.node.settings import FollowedNode, ValidatorSettings
 from tangleway.node.store import DataDirectory, has_ledger
 from tangleway.node.validator.process import catch_up
-from tangleway.settings import SettingsError, load, read_key, text_of
+from tangleway.settings import SettingsError, load, read_key
+from tangleway.settings.editing import change_settings
 
 FIND_TIMEOUT_S = 3.0
 """How long the node that a change names may take to answer. [s]"""
@@ -212,8 +211,7 @@ def _check_records(settings: ValidatorSettings, change: PolicyChange, *, is_take
 
 def _rewrite_node(config: Path, old: FollowedNode, new: FollowedNode) -> None:
     """Put another node into a validator's settings, and keep the rest as it is written."""
-    text = text_of(config.read_bytes()).replace(old.node_key, new.node_key)
+    changes: dict[str, object] = {"node.node_key": new.node_key}
     if new.endpoint != old.endpoint:
-        text = re.sub(r"(?m)^[ \t]*(node\.)?publish[ \t]*=.*$", "", text)
-        text = text.replace(old.endpoint, new.endpoint)
-    write_whole(config, text.encode())
+        changes |= {"node.endpoint": new.endpoint, "node.publish": None}
+    change_settings(config, changes)
