@@ -13,3 +13,5 @@ class QuarterLoad(msgspec.Struct, frozen=True, array_like=True):
     energy_wh: int
     limit_w: int
     """What the site might draw: the higher of the limits at its start and its end. [W]"""
+    price: int | None = None
+    """What the site asked for a kWh; None if it was offline. [base units]"""

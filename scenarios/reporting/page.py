@@ -60,10 +60,18 @@ def _summary(picture: Picture) -> str:
         study += f'<div class="plots">{loads}</div>'
     results = study + _verdict(picture) if picture.ok else _verdict(picture) + study
     return (
-        f"<header><h1>{safe(picture.title)}</h1>{about}{results}</header>"
+        f"<header><h1>{safe(picture.title)}</h1>{about}{_warnings(picture)}{results}</header>"
         f"{sentences(picture)}{_skipped_steps(picture)}{playback(picture)}{grid}"
         f"{earnings_table(picture)}{_receipt_help(picture)}"
     )
+
+
+def _warnings(picture: Picture) -> str:
+    if not picture.warnings:
+        return ""
+    lines = "".join(f"<li>{safe(warning)}</li>" for warning in picture.warnings)
+    number = count(len(picture.warnings), "warning")
+    return f'<div class="verdict bad"><b>! {number}</b><ul>{lines}</ul></div>'
 
 
 def _skipped_steps(picture: Picture) -> str:

@@ -95,11 +95,13 @@ class WatchDiary:
             currency=cast.story.network.currency or "",
             speed=cast.story.speed,
             agents=agents,
-            keys={cast.key(agent).public_key.hex(): agent.name for agent in cast.agents},
+            keys={cast.treasury.public_key.hex(): "treasury", **cast.beginning.names},
             validators=tuple(operator.name for operator in cast.operators),
             places=tuple(MapPoint(place.name, *place.position_m) for place in places),
             roads=() if roads is None else tuple(road.ends for road in roads.roads),
             gates=() if roads is None else tuple(gate_places(roads)),
+            river=cast.story.river,
+            about=cast.story.about,
         )
 
 

@@ -25,21 +25,35 @@ class LoadMeter:
             if isinstance(site.settings, ChargerSettings)
             and all(outlet.driver == "simulated" for outlet in site.settings.outlets)
         }
+        self._prices: dict[str, int] = {}
         self._quarter = int(clock.story_s() // QUARTER_S)
         self.loads: dict[str, list[QuarterLoad]] = {site.name: [] for site in self._latest}
 
     async def run(self) -> None:
         """Read the meters until cancelled."""
         while self._latest:
-            await self._clock.sleep_story((self._quarter + 1) * QUARTER_S - self._clock.story_s())
+            ends_s = (self._quarter + 1) * QUARTER_S
+            await self._clock.sleep_story((ends_s - self._clock.story_s()) / 2)
+            self._prices = self._read_prices()  # At its end, the next one's prices already apply.
+            await self._clock.sleep_story(ends_s - self._clock.story_s())
             self.end_quarter()
 
     def end_quarter(self) -> None:
         """Record the energy since the latest reading."""
+        prices, self._prices = self._prices or self._read_prices(), {}
         for site, (before_wh, before_w) in self._latest.items():
             agent, energy_wh = site.running_agent, self._devices.delivered_wh(site.name)
             limit_w = agent.capacity.power_w() if isinstance(agent, ChargerAgent) else before_w
-            load = QuarterLoad(self._quarter, energy_wh - before_wh, max(limit_w, before_w))
+            load = QuarterLoad(
+                self._quarter, energy_wh - before_wh, max(limit_w, before_w), prices.get(site.name)
+            )
             self.loads[site.name].append(load)
             self._latest[site] = (energy_wh, limit_w)
         self._quarter += 1
+
+    def _read_prices(self) -> dict[str, int]:
+        return {
+            site.name: agent.trade.overview.coming_prices.present_price()
+            for site in self._latest
+            if isinstance(agent := site.running_agent, ChargerAgent)
+        }

@@ -55,6 +55,9 @@ AGENTS_MAX = 2_000
 Port = Annotated[int, msgspec.Meta(ge=0, le=65_535)]
 """A TCP port; 0 stands for any free one."""
 
+Coordinate = Annotated[float, msgspec.Meta(ge=-1e8, le=1e8)]
+"""A distance to the east or to the north. [m]"""
+
 Sales = Annotated[int, msgspec.Meta(ge=0, description="Least number of sales of this service.")]
 
 
@@ -217,6 +220,8 @@ class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     """The places of the road map."""
     road: tuple[Road, ...] = ()
     """The roads between the places."""
+    river: tuple[tuple[Coordinate, Coordinate], ...] = ()
+    """Points along a river, each like a place's `position_m`. It is only drawn on maps."""
     charger: tuple[ChargerTable, ...] = ()
     """Charging sites. Their `outlets` may also be a number, for outlets with 22 kW each."""
     car_park: tuple[CarParkTable, ...] = ()

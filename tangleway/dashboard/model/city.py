@@ -34,6 +34,8 @@ class City(msgspec.Struct, kw_only=True):
     """The two places that each road connects."""
     gates: tuple[MapPoint, ...] = ()
     """Toll gates."""
+    river: tuple[tuple[float, float], ...] = ()
+    """Points along a river. [m]"""
     origin: tuple[float, float] | None = None
     """In a real town, the location from which positions count: the first seller's. [degrees]"""
 

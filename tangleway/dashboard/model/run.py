@@ -5,6 +5,9 @@ import msgspec
 NODES = ("node", "second-node")
 """Names of a run's nodes."""
 
+LONGEST_STORY_S = 366 * 86_400
+"""A recording may claim any speed, but no event is older than this. [story s]"""
+
 PROCESSES_KEPT = 2_100
 """Maximum number of processes shown; the largest story has this many."""
 
@@ -34,6 +37,7 @@ class ShownRun(msgspec.Struct, kw_only=True):
     """A running story."""
 
     title: str = ""
+    about: str = ""
     story: str = ""
     """The story's name."""
     network: str = ""
@@ -52,13 +56,20 @@ class ShownRun(msgspec.Struct, kw_only=True):
     """A description of how the run ended."""
     story_s: float | None = None
     """The story's time in the latest report of an agent; 0 is midnight. [story s]"""
+    story_at_us: int = 0
+    """When that report arrived. [µs]"""
     processes: dict[str, ShownProcess] = {}
     """The processes by name."""
 
     @property
     def clock(self) -> str:
         """The story's time of day; empty if unknown."""
+        return self.clock_at(self.story_at_us)
+
+    def clock_at(self, at_us: int) -> str:
+        """Return the story's time of day at one of the viewer's times; empty if unknown."""
         if self.story_s is None:
             return ""
-        minutes = int(self.story_s // 60)
+        earlier_s = max(0, min(LONGEST_STORY_S, (self.story_at_us - at_us) / 1e6 * self.speed))
+        minutes = int((self.story_s - earlier_s) // 60)
         return f"{minutes // 60 % 24:02}:{minutes % 60:02}"

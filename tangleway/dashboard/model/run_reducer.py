@@ -32,6 +32,7 @@ def apply_run_started(model: Model, began: RunBegan) -> None:
     """Start showing a new run."""
     model.run = ShownRun(
         title=plain(began.title),
+        about=plain(began.about),
         story=plain(began.story, NAME_LENGTH_MAX),
         network=plain(began.network, NAME_LENGTH_MAX),
         speed=began.speed,
@@ -41,7 +42,7 @@ def apply_run_started(model: Model, began: RunBegan) -> None:
     for source in model.sources.values():
         source.ended = source.dismissed = False
 
-    model.city = City(places=began.places, roads=began.roads, gates=began.gates)
+    model.city = City(places=began.places, roads=began.roads, gates=began.gates, river=began.river)
     for key, name in began.keys.items():
         model.learn(key, plain(name, NAME_LENGTH_MAX))
     keys = {name: key for key, name in model.names.items()}

@@ -17,6 +17,12 @@ PROGRAM = shutil.which("chromium") or shutil.which("chromium-browser")
 ROOTS_OPTION = ["--no-sandbox"] if hasattr(os, "geteuid") and os.geteuid() == 0 else []
 """Chromium does not start as root without it."""
 
+OFFLINE_OPTIONS = (
+    *("--disable-background-networking", "--disable-component-update", "--disable-sync"),
+    *("--disable-quic", "--no-first-run"),
+)
+"""With these, the browser contacts no server of its own accord."""
+
 SAID = b"DevTools listening on "
 """How the browser begins to say where it listens."""
 
@@ -70,6 +76,7 @@ async def browser(folder):
     """Run a browser with a new profile in a folder, and give a page in it."""
     process = await asyncio.create_subprocess_exec(
         *(PROGRAM, "--headless=new", *ROOTS_OPTION, "--disable-gpu", "--remote-debugging-port=0"),
+        *OFFLINE_OPTIONS,
         *(f"--user-data-dir={folder / 'profile'}", "about:blank"),
         stderr=asyncio.subprocess.PIPE,
     )
