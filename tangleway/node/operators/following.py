@@ -119,6 +119,12 @@ class NetworkFollower:
         """The current operator, if its node has replaced the one in the policy file."""
         return None if self.policy.log == self._trusted.log else self.ordering
 
+    @property
+    def node(self) -> str | None:
+        """The current node's address; None if neither it nor an invitation has named operators."""
+        operator = self.ordering or next(iter(self._operators), None)
+        return operator.node if operator else None
+
     def broker(self, url: str) -> str:
         """Return the broker that replaces the one in a device's settings, or else that one."""
         places = {broker_place(each.broker) for each in self._operators}

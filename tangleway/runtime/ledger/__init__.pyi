@@ -13,6 +13,7 @@ from .history import (
 from .payment_fate import (
     ACCEPTED as ACCEPTED,
     PaymentFate as PaymentFate,
+    PaymentPorts as PaymentPorts,
     can_never_be_accepted as can_never_be_accepted,
     find_payment as find_payment,
     submit_payment as submit_payment,

@@ -42,6 +42,7 @@ from .operator_socket import (
     ask_agent as ask_agent,
     serve_operator_socket as serve_operator_socket,
 )
+from .own_host import host_towards as host_towards, is_own_address as is_own_address
 from .topics import (
     PUBLISH_OPTIONS as PUBLISH_OPTIONS,
     VERSION as VERSION,
