@@ -1,6 +1,5 @@
 """The site's link to its kiosk: who pays, which purchases wait, and whether the kiosk runs."""
 
-import asyncio
 from pathlib import Path
 
 import msgspec
@@ -9,7 +8,8 @@ from charger_agent.settings import ChargerSettings
 from ledger_core import InputError, RefusedError, UnavailableError
 from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.basics.staff_link import AskForReport, KioskPurchase, KioskReport, StaffRequest
-from tangleway.runtime import Clock, ask_agent
+from tangleway.runtime import Clock
+from tangleway.runtime.links import ask_agent_async
 
 REPORT_INTERVAL_S = 2.0
 """Interval between two reports, which also show that the kiosk runs. [real s]"""
@@ -97,7 +97,7 @@ class KioskWatch:
         request = msgspec.structs.replace(request, until_us=until_us)
         question, socket = msgspec.json.encode(request), Path(self._socket)
         try:
-            answer = await asyncio.to_thread(ask_agent, socket, question, within_s=within_s)
+            answer = await ask_agent_async(socket, question, within_s=within_s)
             report = msgspec.json.decode(answer, type=KioskReport)
         except (UnavailableError, msgspec.DecodeError) as error:
             raise UnavailableError(f"the kiosk does not answer at {socket}: start it") from error

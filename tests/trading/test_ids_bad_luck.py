@@ -28,7 +28,7 @@ from tangleway.kiosk import CardReaders, Kiosk, LinkedIds, SaleStage
 from tangleway.kiosk.desk import Desk
 from tangleway.kiosk.old_names.notes import load_sales
 from tangleway.negotiation import DialogueState, Needs, Service
-from tangleway.runtime import Telemetry, ask_agent, end_tasks, run_until_first_done
+from tangleway.runtime import Telemetry, end_tasks, run_until_first_done
 from tangleway.runtime.sessions import meter_polling
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.ocpp.memory_link import Line
@@ -472,11 +472,13 @@ def less_routine_work(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 async def test_ids_charge_within_their_limits(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     async def call(work: Callable[..., Any], *arguments: Any, **more: Any) -> Any:
         """Do a thread's work at once: minutes of the story would pass meanwhile."""
-        if work is ask_agent:
-            return await story.ask_kiosk(arguments[1])
         return work(*arguments, **more)
 
     monkeypatch.setattr(asyncio, "to_thread", call)
+    monkeypatch.setattr(
+        "charger_agent.drivers.ocpp.kiosk_link.ask_agent_async",
+        lambda _, question, **__: story.ask_kiosk(question),
+    )
     town = Town(speed=1.0)
     async with town.playing(6_000, step_s=1):
         story = Story(town, seed)

@@ -1,9 +1,9 @@
 """A driver whose prepaid card is blocked reads that, and sees that its money is still there."""
 
-import asyncio
+import msgspec
 
-from tangleway.cli.kiosk.desk import ask_kiosk
-from tangleway.kiosk import BlockCard
+from tangleway.kiosk import BlockCard, desk_socket
+from tangleway.runtime.links import ask_agent_async
 from tests.visits.stage import visit
 
 
@@ -14,7 +14,8 @@ async def test_a_blocked_card_is_not_called_empty(site):
     await driver.scan(f"/card/{driver.code}")
     await driver.press("Use it")
 
-    await asyncio.to_thread(ask_kiosk, site.kiosk, BlockCard(card=driver.code))
+    block = msgspec.json.encode(BlockCard(card=driver.code))
+    await ask_agent_async(desk_socket(site.kiosk), block, within_s=10)
 
     await driver.scan(f"/card/{driver.code}")
     assert "Your card holds 100.00 €. This card is blocked" in " ".join(driver.phone.text.split())

@@ -40,6 +40,7 @@ from .memory_transport import (
 )
 from .operator_socket import (
     ask_agent as ask_agent,
+    ask_agent_async as ask_agent_async,
     serve_operator_socket as serve_operator_socket,
 )
 from .own_host import host_towards as host_towards, is_own_address as is_own_address

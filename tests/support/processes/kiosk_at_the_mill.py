@@ -10,7 +10,8 @@ import msgspec
 from ledger_core import TOKEN
 from tangleway.buying import write_card
 from tangleway.kiosk import DeskAnswer, KioskSettings, NewCard, desk_socket, run_kiosk
-from tangleway.runtime import ClockSettings, ask_agent, end_tasks
+from tangleway.runtime import ClockSettings, end_tasks
+from tangleway.runtime.links import ask_agent_async
 from tests.support.processes.servers import free_port
 
 
@@ -52,5 +53,5 @@ async def running_kiosk(mill, settings: KioskSettings) -> AsyncIterator[None]:
 async def new_card(settings: KioskSettings, amount: int = 10 * TOKEN) -> str:
     """Have a card made, as the operator does, and return its code."""
     question = msgspec.json.encode(NewCard(amount=amount))
-    answer = await asyncio.to_thread(ask_agent, desk_socket(settings), question, within_s=10)
+    answer = await ask_agent_async(desk_socket(settings), question, within_s=10)
     return msgspec.json.decode(answer, type=DeskAnswer).code
