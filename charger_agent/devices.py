@@ -11,6 +11,7 @@ from charger_agent.drivers import (
     SharedParts,
     load_driver,
     phases_of,
+    voltage_of,
 )
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import Site
@@ -61,6 +62,7 @@ def new_drivers(
                 power_w_max=each.power_w_max,
                 fallback_w=each.fallback_w,
                 carried_w=site.alone_w(each.name),
+                voltage_v=settings.site_voltage_v,
                 has_room=has_room,
                 options=settings.options_of(each),
                 clock=ports.clock,
@@ -89,6 +91,8 @@ def connect_outlets(
     settings: ChargerSettings, site: Site, drivers: Mapping[str, ChargerDriver]
 ) -> None:
     """Store how many phases each outlet's device uses, and to which phases it is connected."""
+    for name, driver in drivers.items():
+        site.outlets[name].voltage_v = voltage_of(driver)
     _connect_phases(settings, site, {name: phases_of(driver) for name, driver in drivers.items()})
 
 

@@ -21,6 +21,7 @@ from typing import Any
 import msgspec
 
 from charger_agent.drivers.contract import (
+    VOLTAGE_V,
     ChargerStatus,
     ConnectionState,
     DeviceBudget,
@@ -92,8 +93,8 @@ class SimpleCharger(ControlledCharger):
     """The step in which the meter counts, at most 100 Wh."""
     current_max_a = 32
     """The highest current that the wallbox accepts. The outlet's rating may allow less."""
-    voltage_v = 230
-    """The voltage of a phase, to convert watts to amperes."""
+    voltage_v = VOLTAGE_V
+    """The voltage of a phase, to convert watts to amperes; by default that of the site."""
     repeat_s = 10.0
     """How often an unchanged current is sent again during a charge. [real s]"""
     fail_safe = FailSafe(
@@ -106,6 +107,8 @@ class SimpleCharger(ControlledCharger):
         super().__init__(setup)
         self.options = setup.options
         """The outlet's table `options` in the settings."""
+        if setup.voltage_v != VOLTAGE_V and type(self).voltage_v == VOLTAGE_V:
+            self.voltage_v = setup.voltage_v
         self._driver_name = f"{type(self).__module__}:{type(self).__name__}"
         if mistake := self._mistake_in_class():
             raise UnknownDriverError(self._driver_name, reason=mistake, known=())
@@ -133,6 +136,10 @@ class SimpleCharger(ControlledCharger):
         return DeviceBudget(
             read_s=1.0, meter_step_wh=int(self.meter_step_wh), power_step_w=self._ampere_w
         )
+
+    @property
+    def nominal_voltage_v(self) -> int:
+        return round(self.voltage_v)
 
     @property
     def least_limit_w(self) -> int:

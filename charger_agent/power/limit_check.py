@@ -13,7 +13,7 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from charger_agent.drivers import (
-    LEAST_PHASE_W,
+    LEAST_A,
     ChargerDriver,
     fail_safe_of,
     keeps_limits,
@@ -60,7 +60,7 @@ def unkept_limits(
 
 def _too_little_current(outlet: Outlet, settings: ChargerSettings, driver: ChargerDriver) -> str:
     """Return why a car cannot get 6 A on each phase; empty if it can."""
-    least_w = outlet.wiring.phases * LEAST_PHASE_W
+    least_w = outlet.wiring.phases * LEAST_A * outlet.voltage_v
     most_w = min(outlet.power_w_max, settings.site_power_w)
     if whole_ampere_w(driver) and keeps_limits(driver) and most_w < least_w:
         key = "power_w_max" if most_w == outlet.power_w_max else "site_power_w"

@@ -11,7 +11,6 @@ that lasts, it is an *offender*, which is stopped when it does harm: see `backst
 import math
 
 from charger_agent.drivers import (
-    VOLTAGE_V,
     ChargerDriver,
     MeterJudge,
     budget_of,
@@ -19,6 +18,7 @@ from charger_agent.drivers import (
     meant_w,
     metered_w_max,
     phases_of,
+    voltage_of,
     whole_ampere_w,
 )
 from charger_agent.power.wiring import PHASES
@@ -120,7 +120,7 @@ class OutletDraw:
 
     @property
     def _ampere_w(self) -> int:
-        return VOLTAGE_V * (phases_of(self._driver) or PHASES)
+        return voltage_of(self._driver) * (phases_of(self._driver) or PHASES)
 
     def _limit_since_w(self, since_s: float) -> int:
         """Return the highest limit that has applied since a time."""

@@ -21,6 +21,6 @@ class ModbusOptions(DeviceOptions, frozen=True, kw_only=True, forbid_unknown_fie
     """The number of phases. With 0, an outlet of up to 7.36 kW counts as having one phase, and a
     stronger outlet as having three."""
     voltage_v: Annotated[int, msgspec.Meta(ge=100, le=300)] = 230
-    """The voltage of a phase. [V]"""
+    """The voltage of a phase; if it is left out, `site_voltage_v`. [V]"""
     meter: MeterOptions | None = None
     """A separate meter. It is billed instead of the wallbox's own meter."""

@@ -10,7 +10,6 @@ from collections import deque
 from dataclasses import dataclass, replace
 
 from charger_agent.drivers.agent_ports import DriverClock
-from charger_agent.drivers.contract import DIRECT_CURRENT_W, VOLTAGE_V
 from charger_agent.drivers.ocpp.payloads import Register, Sample, sum_registers
 from charger_agent.drivers.plausibility import (
     COARSE_WH,
@@ -99,8 +98,11 @@ class ConnectorMeter:
     distrust_reason: str = ""
     """Why the meter is not trusted, in one sentence; empty if it is trusted."""
 
-    def __init__(self, number: int, *, power_w_max: int, clock: DriverClock) -> None:
+    def __init__(
+        self, number: int, *, power_w_max: int, clock: DriverClock, is_direct: bool
+    ) -> None:
         self._number = number
+        self._is_direct = is_direct
         self._power_w_max = power_w_max
         self._clock = clock
 
@@ -242,7 +244,7 @@ class ConnectorMeter:
         self.current_value_at_us = self._clock.now_us()
         if (interval_s := at_s - self.times.measured_s) >= 1:
             self.measured_w = flowed_wh * S_PER_HOUR / interval_s
-        if self._power_w_max > DIRECT_CURRENT_W and (sample.voltage_v or 0) >= BATTERY_V_MIN:
+        if self._is_direct and (sample.voltage_v or 0) >= BATTERY_V_MIN:
             self.voltage_v = sample.voltage_v or 0
         self._update_billed_register(elapsed_s=self._advance_sample_time(sample, at_s), at_s=at_s)
 
@@ -293,10 +295,8 @@ class ConnectorMeter:
         if self.load is None or now_s - self.load.at_s > LATE_S:  # Phases may arrive one by one.
             self._currents_a = {}
         self._currents_a.update(sample.currents_a)
+        # A current without a phase may be the sum or the mean of all, so it is not used.
         current_a = max((each for phase, each in self._currents_a.items() if phase), default=0.0)
-        # A current without a phase may be the sum of all, unless the power needs several of it.
-        if not current_a and (only_a := self._currents_a.get("", 0.0)) * VOLTAGE_V * 1.5 < power_w:
-            current_a = only_a
         fits = 0 < current_a * W_PER_A_MIN <= power_w <= current_a * W_PER_A_MAX
         self.load = OutletLoad(now_s, power_w, energy_wh, current_a if fits else None)
 

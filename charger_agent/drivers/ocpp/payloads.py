@@ -936,7 +936,7 @@ def _phase_voltage(reported_v: Decimal | None) -> Decimal:
     Some stations report the voltage between two phases instead; then the nominal voltage is
     returned.
     """
-    if reported_v is not None and 0 < reported_v <= VOLTAGE_V * Decimal("1.2"):
+    if reported_v is not None and 0 < reported_v <= VOLTAGE_V * Decimal("1.3"):
         return reported_v
     return Decimal(VOLTAGE_V)
 

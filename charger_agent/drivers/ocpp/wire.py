@@ -606,6 +606,8 @@ def parse(
         case [MessageType.RESULT_ERROR | MessageType.SEND as kind, *rest] if has_one_way_frames:
             subject = str(rest[1]) if is_storable and len(rest) > 1 else ""
             return OneWayFrame(MessageType(kind), subject[:50])
+        case [int(), *_] if has_one_way_frames:
+            return None  # OCPP 2.1 ignores unknown types, by its errata.
         case [int(), *rest]:
             reason = "a message must be a call, an answer or an error"
             raise CallRefusedError(reason, fault=Fault.KIND, message=_answer_id(rest))

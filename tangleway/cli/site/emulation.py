@@ -31,6 +31,9 @@ if TYPE_CHECKING:
 BADGE = "04A1B2C3"
 """The badge of the member that an emulated site starts with."""
 
+BATTERY_V = 400
+"""The voltage of a car at an outlet with direct current. [V]"""
+
 ANSWER_S = 10.0
 """How long the running site may take to answer. [s]"""
 
@@ -154,6 +157,7 @@ def _new_station(site: "PartSettings", name: str, clock: SystemClock) -> FakeDev
     outlets = [site.charger.outlet(each) for each in connectors]
     options = site.charger.options_of(outlets[0])
     password_file = options.get("password_file")
+    is_direct = options.get("phases") == "dc"
     setup = FakeSetup(
         name=name,
         url=site.stations[name].replace("//0.0.0.0:", "//127.0.0.1:"),
@@ -166,7 +170,8 @@ def _new_station(site: "PartSettings", name: str, clock: SystemClock) -> FakeDev
             "password": read_password(password_file)
             if password_file
             else options.get("password", ""),
-            "phases": str(options.get("phases", 3)),
+            "phases": "0" if is_direct else str(options.get("phases", 3)),
+            "voltage_v": str(BATTERY_V if is_direct else site.charger.site_voltage_v),
             "unit": "A,W",
             "trusts": options.get("certificate", ""),
         },

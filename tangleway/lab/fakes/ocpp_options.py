@@ -34,8 +34,10 @@ class StationOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     """Whether the central system can set the station's clock. If not, the clock stays in 1970."""
     unit: Annotated[str, msgspec.Meta(pattern=r"^(A|W|A,W|W,A)\Z")] = "W"
     """Units of the station's schedules: `W`, `A` or `A,W`."""
-    phases: Literal[1, 3] = 3
-    """The phases of each connector. Above 44 kW, a station gives direct current instead."""
+    voltage_v: Annotated[int, msgspec.Meta(ge=100, le=1_000)] = 230
+    """The voltage of a phase; with `phases=0`, that of the car's battery. [V]"""
+    phases: Literal[0, 1, 3] = 3
+    """The phases of each connector. With 0, or above 44 kW, it gives direct current instead."""
     refuses_tenths: bool = False
     """Whether the station refuses a limit that is no whole number, as open-ocpp often does."""
     ignores_limits: bool = False

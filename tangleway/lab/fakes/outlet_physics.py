@@ -68,7 +68,13 @@ class OutletPhysics:
     """
 
     def __init__(
-        self, clock: StoryTime, *, rated_w: int, energy_wh: int = 0, phases: int = 0
+        self,
+        clock: StoryTime,
+        *,
+        rated_w: int,
+        energy_wh: int = 0,
+        phases: int = 0,
+        voltage_v: int = VOLTAGE_V,
     ) -> None:
         assert rated_w > 0
         assert energy_wh >= 0
@@ -84,6 +90,7 @@ class OutletPhysics:
         self._fault = ""
         self._timers: list[Timer] = []
         self._car_timers: list[Timer] = []
+        self._voltage_v = voltage_v
         self._phases = self._car_phases = phases
         self.car_starts_s = math.inf
         """When the car's timer lets it start; infinite if it waits for none. [story s]"""
@@ -205,12 +212,14 @@ class OutletPhysics:
     def currents_a(self) -> tuple[float, ...]:
         """The current on each of the outlet's phases. [A]"""
         used, power_w = self._car_phases, self.power_w
-        return tuple(power_w / VOLTAGE_V / used * (each < used) for each in range(self._phases))
+        return tuple(
+            power_w / self._voltage_v / used * (each < used) for each in range(self._phases)
+        )
 
     @property
     def offers_power(self) -> bool:
         """Whether a car could charge, as of the latest call."""
-        least_w = min(self._phases * LEAST_A * VOLTAGE_V, self.rated_w)
+        least_w = min(self._phases * LEAST_A * self._voltage_v, self.rated_w)
         return self._is_closed and self._limit_w >= max(1, least_w)
 
     @property

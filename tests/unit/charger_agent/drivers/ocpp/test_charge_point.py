@@ -449,7 +449,7 @@ async def test_direct_current_is_told_in_watts() -> None:
     both = Configuration(values={"ChargingScheduleAllowedChargingRateUnit": "Current,Power"})
     async with open_driver() as charger:
         charger._station.features = both.features(PLAIN, outlets=1)
-        charger._connector.power_w_max = 150_000
+        charger._connector.phases = 0
         assert charger._station.unit == "W"
 
 

@@ -77,7 +77,6 @@ async def test_a_station_reconnects_for_a_back_end_that_was_offline(monkeypatch)
         (NEW, [2, "a", "BatterySwap", {}], "NotSupported"),
         (OLD, [2, "a", "BatterySwap", {}], "NotImplemented"),
         (NEW, [2, "a", "Dance", {}], "NotImplemented"),
-        (NEW, [7, "a", "Heartbeat", {}], "MessageTypeNotSupported"),
         (OLD, [6, "a", "NotifyPeriodicEventStream", {}], "MessageTypeNotSupported"),
     ],
 )
@@ -86,12 +85,13 @@ async def test_what_is_not_supported_is_refused(version, frame, code):
         assert (await ask(socket, *frame))[:3] == [4, "a", code]
 
 
-async def test_one_way_frames_get_no_answer():
+async def test_one_way_and_unknown_frames_get_no_answer():
     async with site() as dial, dial(NEW) as socket:
         for frame in (
             [6, "a", "NotifyPeriodicEventStream", {}],
             [5, "b", "GenericError", "", {}],
             [6],
+            [7, "d", "Later", {}],
         ):
             await socket.send(json.dumps(frame))
         assert (await ask(socket, 2, "c", "Heartbeat", {}))[:2] == [3, "c"]
