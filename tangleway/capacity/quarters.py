@@ -68,7 +68,8 @@ class QuarterClock:
         """Return the local start time of a quarter hour."""
         at_us = clock_us(self._settings, now_us=0)
         at_s = quarter * QUARTER_S
-        return place_time(self._zone, at_s=at_s, at_us=None if at_us is None else at_s * US_PER_S)
+        at_us = None if at_us is None else at_s * US_PER_S
+        return place_time(self._zone, at_s=at_s, at_us=at_us, first_day=self._settings.first_day)
 
     def of_day(self, quarter: int) -> int:
         """Return the number of a quarter hour within its day, 0 to 95."""

@@ -80,7 +80,7 @@ class Opening(StrEnum):
     """A barrier's answer to a request that needs no offer. Its value is the sentence sent."""
 
     ENTRY = ENTRY_OPENS
-    """An entry or a toll gate opens a second time."""
+    """An entry or a toll gate opens a second time, or the toll is 0."""
     EXIT = WAY_IS_FREE
     EXIT_ON_PROMISE = PAY_LATER
 

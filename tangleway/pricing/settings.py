@@ -1,5 +1,6 @@
 """The settings for prices that depend on the buyer."""
 
+import datetime as dt
 from typing import TYPE_CHECKING, Annotated
 
 import msgspec
@@ -40,6 +41,8 @@ class CustomerPricing(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
     `kiosk`. Changes apply without a restart."""
     hook: Annotated[str, msgspec.Meta(pattern=r"^[\w.]+:\w+\Z")] | None = None
     """The site's own function that decides a buyer's tariff, as `module:function`."""
+    first_day: dt.date | None = None
+    """The date of a story, which takes it from its `begins_at`. A real site needs none."""
 
     if TYPE_CHECKING:  # Each kind of site declares these settings itself.
         time_zone: str = ""

@@ -145,6 +145,7 @@ class SunHours:
         now = place_time(
             pricing.time_zone if usual is None else usual.month.zone.key,
             first_hour=pricing.first_hour,
+            first_day=pricing.first_day,
             at_s=clock.story_s(),
             at_us=at_us,
         )

@@ -139,7 +139,12 @@ async def test_a_gate_that_refuses_is_driven_around(town: Town) -> None:
     agent, _ = await run_car(town, (Drive(to="far"),), *SHOPS, purse=SpendingLimits(toll_max=1))
     assert agent._car.place == "far"
     assert town.balance("anna") == GRANT
-    assert town.clock.story_s() >= (3_000 + 1_000 + 10_000) * 3.6 / 50
+    assert agent._car.driven_m == 10_000
+
+
+async def test_a_car_turns_back_at_a_gate_that_is_offline(town: Town) -> None:
+    agent, _ = await run_car(town, (Drive(to="far"),))
+    assert (agent._car.place, agent._car.driven_m) == ("far", 3_000 + 1_000 + 10_000)
 
 
 @pytest.mark.parametrize(

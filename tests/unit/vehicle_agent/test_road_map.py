@@ -36,10 +36,6 @@ def test_a_map_is_read() -> None:
         ),
         ({"gates": [GATE, GATE]}, "the road map has gate 'toll' 2 times: give each its own name"),
         ({"roads": [{"ends": ["home", "moon"]}]}, "ends at 'moon', which is not on the map"),
-        (
-            {"roads": [ROAD | {"length_m": 400}]},
-            "m, less than the straight line of 500 m: raise length_m",
-        ),
         ({"roads": []}, "which is not a road of the map"),
         ({"gates": [GATE | {"ends": ["work", "home"]}]}, "which is not a road of the map"),
         ({"gates": [GATE | {"at_m": 501}]}, "is 501 m along a road of 500 m"),
@@ -53,6 +49,5 @@ def test_a_wrong_map_is_refused(changes: dict[str, Any], sentence: str) -> None:
         read(**changes)
 
 
-def test_a_rounded_length_is_allowed() -> None:
-    """A stated length may fall short of the straight line by a rounding."""
-    assert read(roads=[ROAD | {"length_m": 499.5}]).roads[0].length_m == 499.5
+def test_a_road_may_be_shorter_than_the_straight_line() -> None:
+    assert read(roads=[ROAD | {"length_m": 400}]).roads[0].length_m == 400

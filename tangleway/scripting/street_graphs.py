@@ -1,0 +1,143 @@
+"""Turns a street graph of OSMnx, NetworkX or SUMO into a story's map, without importing them."""
+
+import math
+import re
+from collections.abc import Hashable, Iterator, Mapping
+from statistics import fmean
+from typing import Any, NamedTuple
+
+from ledger_core import InputError
+from vehicle_agent.road import KMH_PER_M_PER_S
+from vehicle_agent.road_map import SPEED_KMH_MAX, SPEED_KMH_MIN, USUAL_SPEED_KMH, Position
+
+M_PER_DEGREE = 111_195
+"""The length of a degree on a sphere with the earth's mean radius, as in OSMnx. [m]"""
+
+KMH_PER_MPH = 1.609344
+
+_SPEED = re.compile(r"(\d+(?:\.\d+)?) ?(mph)?")
+_IN_DEGREES = re.compile(r"epsg:(4326|4258|4269)\b|longlat|latlong|crs84|^(4326|wgs ?84)$")
+
+Positions = dict[Hashable, Position]
+
+
+class _Street(NamedTuple):
+    source: Hashable
+    target: Hashable
+    length_m: float
+    """0 if it is unknown."""
+    speed_kmh: float
+    one_way: bool
+
+
+def streets(graph: Any) -> dict[str, list[dict[str, Any]]]:  # noqa: ANN401 (of other packages)
+    """Return a story's `place` and `road` for a street graph: `simulate(streets(graph) | story)`.
+
+    Each junction becomes a place with its id as the name. One-way streets and speeds are kept, and
+    degrees become metres. A road that is shorter than the straight line is lengthened to it.
+
+    Args:
+        graph: A graph of OSMnx or NetworkX, or a net of sumolib. Nodes need `x` and `y`, `lon` and
+            `lat`, or `pos`. Edges may have `length` in metres, and `speed_kph` or `maxspeed`.
+
+    Raises:
+        InputError: It is no such graph, it is empty, or a junction has no position.
+    """
+    if hasattr(graph, "getEdges"):
+        found = list(_sumo_streets(graph))
+        ends = (end for each in found for end in (each.source, each.target))
+        positions = {end: graph.getNode(end).getCoord()[:2] for end in ends}
+    elif hasattr(graph, "is_directed"):
+        found = list(_networkx_streets(graph))
+        positions = {node: _position(node, data) for node, data in graph.nodes(data=True)}
+        if positions and _is_in_degrees(graph, positions, found):
+            positions = _projected(positions)
+    else:
+        raise InputError(
+            f"streets() cannot read a {type(graph).__name__}: give it a graph of OSMnx or NetworkX,"
+            " or the result of sumolib.net.readNet()"
+        )
+    if not found:
+        raise InputError("the graph has no streets for cars: choose a larger area")
+
+    west_m, south_m = map(min, zip(*positions.values(), strict=True))
+    return {
+        "place": [
+            {"name": str(node), "position_m": [x_m - west_m, y_m - south_m]}
+            for node, (x_m, y_m) in positions.items()
+        ],
+        "road": [_road(street, positions) for street in found],
+    }
+
+
+def _road(street: _Street, positions: Positions) -> dict[str, Any]:
+    # SUMO's lanes end at the edge of a junction, but a car also drives across that.
+    straight_m = math.dist(positions[street.source], positions[street.target])
+    return {
+        "ends": [str(street.source), str(street.target)],
+        "length_m": max(street.length_m, straight_m),
+        "speed_limit_kmh": min(max(round(street.speed_kmh), SPEED_KMH_MIN), SPEED_KMH_MAX),
+        "one_way": street.one_way,
+    }
+
+
+def _sumo_streets(net: Any) -> Iterator[_Street]:  # noqa: ANN401
+    for edge in net.getEdges(withInternal=False):
+        if lanes := [lane for lane in edge.getLanes() if lane.allows("passenger")]:
+            source, target = edge.getFromNode().getID(), edge.getToNode().getID()
+            speed_kmh = max(lane.getSpeed() for lane in lanes) * KMH_PER_M_PER_S
+            yield _Street(source, target, edge.getLength(), speed_kmh, one_way=True)
+
+
+def _networkx_streets(graph: Any) -> Iterator[_Street]:  # noqa: ANN401
+    for source, target, edge in graph.edges(data=True):
+        length_m = _number(edge.get("length")) or 0.0
+        yield _Street(source, target, length_m, _speed_kmh(edge), graph.is_directed())
+
+
+def _speed_kmh(edge: Mapping[str, object]) -> float:
+    """Return an edge's speed. One that joins several ways has a list: that gives its mean."""
+    for key in ("speed_kph", "maxspeed"):
+        if found := _SPEED.findall(str(edge.get(key))):
+            return fmean(float(number) * (KMH_PER_MPH if mph else 1) for number, mph in found)
+    return USUAL_SPEED_KMH
+
+
+def _number(value: Any) -> float | None:  # noqa: ANN401 (GraphML files have numbers as text)
+    try:
+        return float(value) if math.isfinite(float(value)) else None
+    except (TypeError, ValueError):
+        return None
+
+
+def _position(node: Hashable, data: Mapping[str, Any]) -> Position:
+    pairs = (data.get("x"), data.get("y")), (data.get("lon"), data.get("lat")), data.get("pos", ())
+    for pair in pairs:
+        match [_number(each) for each in pair]:
+            case [float(x), float(y), *_]:
+                return (x, y)
+    raise InputError(f"junction {node!r} has no position: give each node the numbers x and y")
+
+
+def _is_in_degrees(graph: Any, positions: Positions, found: list[_Street]) -> bool:  # noqa: ANN401
+    if any(abs(x) > 180 or abs(y) > 90 for x, y in positions.values()):
+        return False
+    if crs := graph.graph.get("crs"):
+        return bool(getattr(crs, "is_geographic", False) or _IN_DEGREES.search(str(crs).lower()))
+    if any("lon" in data and "x" not in data for _, data in graph.nodes(data=True)):
+        return True
+    # Without a word on their unit, streets that average less than half a metre must be in degrees.
+    spans = [math.dist(positions[each.source], positions[each.target]) for each in found]
+    return sum(spans) < len(spans) / 2
+
+
+def _projected(degrees: Positions) -> Positions:
+    """Return positions in the sinusoidal projection, around the mean longitude. [m]"""
+    middle = fmean(longitude for longitude, _ in degrees.values())
+    return {
+        node: (
+            (longitude - middle) * math.cos(math.radians(latitude)) * M_PER_DEGREE,
+            latitude * M_PER_DEGREE,
+        )
+        for node, (longitude, latitude) in degrees.items()
+    }

@@ -1,0 +1,88 @@
+"""Cars weigh tolls against the ways round them."""
+
+import pytest
+
+import tangleway as tw
+
+pytestmark = pytest.mark.heavy
+
+BRIDGE_MIN, RING_MIN = 7.2, 7.6
+DRIVE = {"step": "drive", "to": "east"}
+
+
+def crossing(toll, *steps, policy="cheapest", has_ring=True, **pricing):
+    places = {"west": [0, 0], "ring": [3000, 1000], "east": [6000, 0]}
+    roads = [["west", "east"], ["west", "ring"], *([["ring", "east"]] * has_ring)]
+    gate = {"name": "bridge", "road": ["west", "east"], "at_m": 3000}
+    car = {"name": "car", "place": "west", "funds": "50", "policy": policy}
+    return {
+        "place": [{"name": name, "position_m": at} for name, at in places.items()],
+        "road": [{"ends": ends} for ends in roads],
+        "toll_gate": [gate | {"pricing": {"classes": {"car": toll}, **pricing}}],
+        "vehicle": [car | {"itinerary": steps or [DRIVE]}],
+    }
+
+
+@pytest.mark.parametrize(
+    ("toll", "policy", "paid", "minutes"),
+    [
+        ("4.90", "cheapest", 0, RING_MIN),
+        ("0", "cheapest", 0, BRIDGE_MIN),
+        ("4.90", "fastest", 4.9, BRIDGE_MIN),
+        ("6", "fastest", 0, RING_MIN),
+        ("0.08", "balanced", 0.08, BRIDGE_MIN),
+        ("0.10", "balanced", 0, RING_MIN),
+        ("2", lambda offer, _: offer.price + 100_000 * offer.duration_s, 2, BRIDGE_MIN),
+    ],
+)
+def test_the_policy_chooses_the_way_before_the_car_leaves(toll, policy, paid, minutes):
+    [drive] = tw.simulate(crossing(toll, policy=policy)).steps
+
+    assert drive["paid"] == paid
+    assert 60 * (drive["end_h"] - drive["start_h"]) == pytest.approx(minutes, abs=0.15)
+
+
+@pytest.mark.parametrize(
+    ("departs", "pricing", "paid"),
+    [
+        ("08:58", {"hours": [{"from_hour": 9, "until_hour": 10, "percent": 200}]}, 2),
+        ("08:58", {"hours": [{"from_hour": 9, "until_hour": 10, "percent": 0}]}, 0),
+        ("08:58", {"hours": [{"from_hour": 8, "until_hour": 9, "percent": 0}]}, 1),
+        ("08:58", {"hook": lambda request: tw.priced(flat=request.hour / 10)}, 0.9),
+    ],
+)
+def test_a_toll_has_the_price_of_the_passage(departs, pricing, paid):
+    story = crossing("1", DRIVE | {"depart_s": departs}, has_ring=False, **pricing)
+
+    [drive] = tw.simulate(story).steps
+
+    assert (drive["place"], drive["paid"]) == ("east", paid)
+
+
+@pytest.mark.parametrize(
+    ("toll", "onward", "seller"),
+    [
+        ("4", [], "west"),
+        ("0.60", [], "east"),
+        ("0.60", ["west"], "west"),
+        ("4", ["east"], "east"),
+        ("6", [], "west"),
+    ],
+)
+def test_tolls_count_against_a_charger_that_saves_one_token(toll, onward, seller):
+    charge = {"step": "charge", "energy_wh": "10 kWh", "budget": "6"}
+    story = crossing(toll, charge, *(DRIVE | {"to": to} for to in onward), has_ring=False)
+    story["charger"] = [
+        {"name": place, "place": place, "outlets": 1, "site_power_w": "22 kW"}
+        | {
+            "pricing": {
+                "published": True,
+                "tariff": {"elements": [{"kind": "energy", "price": price}]},
+            }
+        }
+        for place, price in (("west", "0.50"), ("east", "0.40"))
+    ]
+
+    step = tw.simulate(story).steps[0]
+
+    assert (step["seller"], step["kwh"]) == (seller, 10)
