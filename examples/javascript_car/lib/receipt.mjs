@@ -21,6 +21,7 @@ export function verifyReceipt(text, policy) {
   checkPayment(terms, record, hold);
   if (record.kind !== KIND.SETTLE) {
     check(!receipt.meters.length, "there is a bill that nobody has settled");
+    if (receipt.acknowledgement?.length) checkAcknowledgement(receipt, terms, record);
     return { terms, chunks: [], amount: record.amount, refund: 0 };
   }
 
@@ -95,11 +96,15 @@ function meteredBill(receipt, terms, settle) {
   return bill.chunks;
 }
 
+function checkAcknowledgement(receipt, terms, payment) {
+  const { performative, transaction } = messageFrom("seller", receipt.acknowledgement, terms);
+  const isAcknowledged = performative === "receipt" && same(transaction, payment.id);
+  check(isAcknowledged, "the seller has not acknowledged this payment");
+}
+
 /** Return the chunks of packed readings, whose payment the seller has acknowledged. */
 function acknowledgedBill(receipt, terms, settle) {
-  const { performative, transaction } = messageFrom("seller", receipt.acknowledgement, terms);
-  const isAcknowledged = performative === "receipt" && same(transaction, settle.id);
-  check(isAcknowledged, "the seller has not acknowledged this payment");
+  checkAcknowledgement(receipt, terms, settle);
 
   const bill = new Bill(terms);
   const readings = unpackReadings(receipt.readings);

@@ -39,6 +39,12 @@ class _KioskFiles(msgspec.Struct, frozen=True, kw_only=True):
     records: FilePath = ""
 
 
+class _GateRecords(msgspec.Struct, frozen=True, kw_only=True):
+    """The seller's data in a toll gate's own file."""
+
+    records: RecordSettings
+
+
 def kiosk_folder(file: Path) -> Path | None:
     """Return the data folder of a kiosk's settings file; None for any other file."""
     with suppress(InputError):
@@ -140,6 +146,8 @@ def records_near(path: Path) -> RecordSettings | None:
     file = site_file_at(path)
     if file is None:
         return None
+    if isinstance(read_table(file).get("records"), dict):
+        return load(file, _GateRecords, is_part=True).records
     named = [file.with_name(RECORDS)]
     for other in sorted(file.parent.glob("*.toml")):
         with suppress(InputError):

@@ -55,6 +55,8 @@ class AccountReceipts:
         self._kiosk = Path(settings.kiosk) if settings.kiosk else None
         self._book = ReceiptBook(settings.folder_or(runtime.settings.receipts))
         self._seller = load(settings.records, RecordSettings) if settings.records else None
+        if isinstance(own := getattr(runtime.settings, "records", None), RecordSettings):
+            self._seller = own  # A toll gate has this table in its own file.
         self._due: dict[str, None] = {}
         """The dialogues that may lack a document, oldest first."""
         self._unissued: dict[tuple[bytes, bytes], dict[bytes, FinishedSession]] = {}
@@ -82,10 +84,12 @@ class AccountReceipts:
             self._is_due.set()
 
     async def for_buyer(self, sale: DialogueState) -> IssuedReceipt | None:
-        """Issue the receipt for a voucher that the ledger has just accepted, if it is due now."""
+        """Issue the receipt for a payment that the ledger has just accepted, if it is due now."""
         if self._trade.is_own_kiosk(sale.partner):
             return None
-        sale, clock = replace(sale, paid=sale.vouched_amount), self._runtime.clock
+        if sale.service.on_hold:
+            sale = replace(sale, paid=sale.vouched_amount)
+        clock = self._runtime.clock
         with suppress(TanglewayError, TimeoutError):  # `run` tries again, and logs the reason.
             async with clock.timeout(BUYER_WAITS_S):
                 if sale.service is Service.PARK:

@@ -114,7 +114,8 @@ class Admission:
         Keys cost nothing, but a connection costs its handshake: several keys on one connection
         count as one buyer.
         """
-        undelivered = [sale.memory for sale in self._sales if not sale.memory.bill.chunks]
+        memories = (sale.memory for sale in self._sales)
+        undelivered = [each for each in memories if not (each.bill.chunks or each.opened)]
         of_key = sum(memory.partner == buyer for memory in undelivered)
         of_connection = sum(memory.peer == peer for memory in undelivered)
         if max(of_key, of_connection) >= BUYER_DIALOGUES_MAX:

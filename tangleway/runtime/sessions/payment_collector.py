@@ -182,7 +182,7 @@ class PaymentCollector:
             if await self._may_have_been_paid():
                 outcome = replace(outcome, position=UNSEEN)
 
-        if self.issue and outcome.position is not None and self._memory.service.on_hold:
+        if self.issue and outcome.position is not None:
             self._memory.issued = await self.issue(self._memory)
         submitted = partial(self._dialogue.submitted, outcome.transaction, outcome.position)
         self._session.post(lambda now: submitted(now, refusal=outcome.refusal))
