@@ -1,4 +1,4 @@
-"""Lets a session go on after a reboot of its station has ended its transaction.
+"""Lets a session go on after its station has ended its transaction, in a reboot or at 0 A.
 
 The sale waits as in any outage. If the station is back soon with a cable in, the car is taken to be
 the same, and the session starts another transaction. Otherwise the session ends.
@@ -17,6 +17,16 @@ OFF_MAX_S = 900.0
 BOOT_S = 60.0
 """How long a station may take to begin a reboot that it has announced, or to find its cable after
 one. [real s]"""
+
+
+def check_paused(station: Station, connector: Connector) -> None:
+    """End a session that is paused without a transaction, if its car may have left unseen."""
+    connection = station.connection
+    off_s = (connection.connected_at_us - connection.heard_before_us) / US_PER_S
+    if connector.connection is ConnectionState.AVAILABLE:
+        connector.set_ended(StopReason.CABLE)
+    elif connection.connected_at_us > connector.paused_at_us and off_s > OFF_MAX_S:
+        connector.set_ended(StopReason.FAULT)
 
 
 def check_rebooted(station: Station, connector: Connector) -> None:

@@ -486,7 +486,7 @@ class LastBill(msgspec.Struct, frozen=True, kw_only=True):
         return self.counted_to_wh - self.billed_to_wh
 
 
-class CarPurchases(msgspec.Struct, frozen=True, kw_only=True):
+class CarPurchases(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """All that one account has bought for a car."""
 
     dialogue: bytes
@@ -495,6 +495,8 @@ class CarPurchases(msgspec.Struct, frozen=True, kw_only=True):
     """The sum of the bills."""
     blocking_tariff: Tariff | None
     """The tariff for the time until the car leaves; None if that is free for this account."""
+    ready_by_us: int = 0
+    """The accepted "ready by", before which that time is free. [µs since the Unix epoch]"""
 
 
 class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -524,6 +526,8 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether a buyer has reserved or used the place for nothing while this car was there."""
     paused_s: int = 0
     """How long the buyers of ended sales have paused the car's power in all. [real s]"""
+    is_paused_by_site: bool = False
+    """Whether the site has paused the car while it charged, and it has taken no power since."""
 
     @property
     def main_payer(self) -> str:
