@@ -15,7 +15,7 @@ from .messages import (
     runner_socket as runner_socket,
     site_socket as site_socket,
 )
-from .notifier import ENDED as ENDED, UNSENT as UNSENT, Notifier as Notifier
+from .posts import posts_in as posts_in, site_notifier as site_notifier
 from .releasing import release_without_site as release_without_site
 from .report import (
     OutletReport as OutletReport,

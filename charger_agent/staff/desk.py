@@ -71,7 +71,7 @@ class StaffDesk:
         await site.closures.load()
         await monitor.open()
 
-        chores = [monitor.run, site.kiosk.run, site.machine.run, site.closures.run]
+        chores = [monitor.run, site.kiosk.run, monitor.follow_runner, site.closures.run]
         if settings.notify:
             chores.append(monitor.post_alerts)
         tasks = [asyncio.create_task(self._keep_running(each)) for each in chores]

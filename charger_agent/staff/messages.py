@@ -5,7 +5,6 @@ from pathlib import Path
 from typing import Any
 
 import msgspec
-from msgspec.structs import replace
 
 from ledger_core import Currency
 from tangleway.basics.staff_link import SeenBadge
@@ -169,15 +168,6 @@ class SiteAlert(msgspec.Struct, frozen=True, kw_only=True):
     def sentence(self) -> str:
         """The problem, after what it is about."""
         return f"{', '.join(self.about)}: {self.text}"
-
-
-def grouped(alerts: list[SiteAlert]) -> list[SiteAlert]:
-    """Return one alert for each text, about all that have it."""
-    by_text: dict[str, SiteAlert] = {}
-    for each in alerts:
-        first = by_text.get(each.text)
-        by_text[each.text] = replace(first, about=first.about + each.about) if first else each
-    return list(by_text.values())
 
 
 class SiteView(msgspec.Struct, frozen=True, kw_only=True):

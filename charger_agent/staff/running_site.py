@@ -8,8 +8,7 @@ from charger_agent.site import Outlet
 from charger_agent.staff.closures import Closures
 from charger_agent.staff.events import EventLog
 from charger_agent.staff.kiosk_watch import KioskWatch
-from charger_agent.staff.machine_watch import MachineWatch
-from charger_agent.staff.notifier import Notifier
+from charger_agent.staff.posts import site_notifier
 from charger_agent.staff.station_controls import stations_of
 from ledger_core import InputError, UnavailableError
 from tangleway.negotiation import DialogueState
@@ -37,8 +36,9 @@ class RunningSite:
         """None until the site sells."""
         self.events = EventLog(ports.journal)
         self.kiosk = KioskWatch(settings, ports.clock)
-        self.machine = MachineWatch(settings, ports)
-        self.notifier = Notifier(settings, clock=ports.clock, log=ports.log, record=self.events.add)
+        self.notifier = site_notifier(
+            settings, clock=ports.clock, log=ports.log, record=self.events.add
+        )
         self.closures = Closures(trade, ports.journal, ports.clock)
         self.stations = stations_of(trade.drivers)
         """The controls of each outlet that is a connector of an OCPP station."""

@@ -5,8 +5,10 @@ import signal
 import time
 from collections.abc import Callable, Coroutine
 from contextlib import AsyncExitStack, suppress
+from dataclasses import replace
 from pathlib import Path
 
+from tangleway.basics.heartbeat import FROZEN_S
 from tangleway.cli.lines import say
 from tangleway.cli.part_logs import PartLog
 from tangleway.runtime import run_until_first_done
@@ -41,6 +43,11 @@ class PartRunner:
         self._folder, self._log_folder = folder, logs
         self._logs: list[PartLog] = []
         self._started: set[str] = set()
+        self._keepers: dict[str, Keeper] = {}
+
+    def frozen_s(self, name: str) -> float:
+        """Return for how long a part has sent no heartbeat."""
+        return self._keepers[name].frozen_s if name in self._keepers else 0.0
 
     async def run(self, serve: Callable[[AsyncExitStack], Coroutine[None, None, None]]) -> int:
         """Return the exit code.
@@ -77,9 +84,12 @@ class PartRunner:
         """Start processes together, and wait until all are ready."""
         keepers = list[Keeper]()
         for part in parts:
-            keeper = Keeper(part, folder=self._folder, tell=self._report)
+            keeper = Keeper(
+                replace(part, has_heartbeat=True), folder=self._folder, tell=self._report
+            )
             keeper.log_path = self._log_folder / f"{part.name}.log"
             self._logs.append(PartLog(part.name, keeper.log_path))
+            self._keepers[part.name] = keeper
             keepers.append(keeper)
 
         async def stop() -> None:
@@ -109,6 +119,8 @@ class PartRunner:
                 tell(f"{name} runs{again} (process {process_id})")
             case ProcessDied(name, _, last_line) if is_hopeless(event):
                 warn(f"{name} has stopped, and a restart would not help: {last_line}")
+            case ProcessDied(name, "signal SIGKILL") if self.frozen_s(name) >= FROZEN_S:
+                warn(f"{name} has been frozen for {FROZEN_S:.0f} s; restarting it")
             case ProcessDied(name, how, last_line):
                 reason = "" if how.startswith("signal") else f": {last_line}"
                 warn(f"{name} has died ({how}{reason}); restarting it")

@@ -6,6 +6,7 @@ loses on a usual day, whatever fills it: sales, a ledger, logs or other programs
 
 import asyncio
 import contextlib
+import os
 import shutil
 import statistics
 from collections.abc import Sequence
@@ -33,6 +34,9 @@ ALERT_DAYS = 42
 FREE_MIN_BYTES = 500_000_000
 """With less free space, there is an alert whatever the forecast says: an update of the system, or
 fifty charges at the same time, can use it up."""
+
+FULL_BYTES = 2_000_000
+"""With less free space, the disk counts as full: a site needs about that much to start."""
 
 LOOK_EVERY_S = 60.0
 """Interval between two looks at a disk that has enough space. [real s]"""
@@ -63,6 +67,18 @@ def days_left(samples: Sequence[DiskSample], free_bytes: int) -> int | None:
 
 def _is_low(free_bytes: int, days: int | None) -> bool:
     return free_bytes < FREE_MIN_BYTES or (days is not None and days < ALERT_DAYS)
+
+
+def unusable_disk(folder: Path) -> str:
+    """Return an alert's text if nothing can be written to a folder's disk; otherwise ""."""
+    try:
+        if hasattr(os, "statvfs") and os.statvfs(folder).f_flag & os.ST_RDONLY:
+            return f"the disk with {folder} is read-only, so nothing is sold: repair or replace it"
+        if shutil.disk_usage(folder).free < FULL_BYTES:
+            return f"the disk with {folder} is full, so nothing is sold: delete files"
+    except OSError as error:
+        return f"{folder} cannot be used ({error.strerror}): check its disk"
+    return ""
 
 
 async def disk_problem(folder: Path, journal: NoteStore) -> str:

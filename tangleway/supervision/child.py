@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Self, TypeAlias
 
+from tangleway.basics import heartbeat
 from tangleway.supervision.forking import PARENT_DEATH, ForkedProcess, ForkServer
 
 USER_TIME = 11
@@ -53,6 +54,8 @@ class Part:
     ends_by_itself: bool = False
     """Whether the process normally ends without being stopped, with exit code 0, as a vehicle's
     process does. If False, any end is a failure."""
+    has_heartbeat: bool = False
+    """Whether the process is asked for heartbeats, and restarted if they stop."""
 
     @property
     def arguments(self) -> list[str]:
@@ -93,7 +96,7 @@ def last_line(path: Path) -> str:
             log.seek(0, os.SEEK_END)
             log.seek(max(0, log.tell() - LAST_LINE_SIZE_MAX))
             lines = log.read().decode("utf-8", errors="replace").splitlines()
-    except FileNotFoundError:
+    except OSError:
         return ""
     line = next((text.strip() for text in reversed(lines) if text.strip()), "")
     return _message_of(line)
@@ -150,6 +153,7 @@ class Child:
         steps."""
         self.serves = False
         """Whether the process has reported `ready`. If not, it is starting or on standby."""
+        self.heartbeats = 0
 
         self._process = process
         self._on_message = receive
@@ -186,6 +190,7 @@ class Child:
                 return cls(part, forked, log_path=log_path, receive=receive)
 
         command = [sys.executable, "-I", "-S", str(PARENT_DEATH), str(os.getpid()), *part.command()]
+        variables = {heartbeat.VARIABLE: "1"} if part.has_heartbeat else {}
         with log_path.open("ab") as log:
             process = await asyncio.create_subprocess_exec(
                 *command,
@@ -193,7 +198,7 @@ class Child:
                 stdout=asyncio.subprocess.PIPE,
                 stderr=log,
                 cwd=folder,
-                env=child_environment(os.environ),
+                env=child_environment(os.environ) | variables,
                 # It does not get its own session: Linux shares processors by session, and the
                 # runner's broker would get no more time than one of its clients.
                 process_group=0,
@@ -246,11 +251,14 @@ class Child:
         """Copy the process's output to the log, and handle its messages."""
         assert self._process.stdout is not None, "a child is started with a pipe"
         try:
-            with self.log_path.open("ab", buffering=0) as log:
-                while line := await self._read_line(self._process.stdout):
-                    with suppress(OSError):  # A full disk must not end the supervision.
-                        log.write(line)
-                    self._handle_line(line)
+            while line := await self._read_line(self._process.stdout):
+                if line == heartbeat.HEARTBEAT:
+                    self.heartbeats += 1
+                    continue
+                # A full or read-only disk must not end the supervision.
+                with suppress(OSError), self.log_path.open("ab", buffering=0) as log:
+                    log.write(line)
+                self._handle_line(line)
         finally:
             self._ready.set()
 

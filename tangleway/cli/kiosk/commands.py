@@ -16,6 +16,7 @@ from typer import Argument
 from ledger_core import InputError, TanglewayError
 from tangleway import kiosk
 from tangleway.basics.command_name import install_advice
+from tangleway.basics.heartbeat import start_heartbeat
 from tangleway.basics.staff_link import CheckPlace
 from tangleway.buying import read_card
 from tangleway.cli.kiosk import cards as kiosk_cards
@@ -90,6 +91,7 @@ def run(config: Config) -> None:
             money = read_card(settings.card)
             account = encode_address(money.key_pair.public_key, network=money.network)
             announce("ready", address=settings.address, account=account)
+            start_heartbeat()
 
         # A cancellation from within is an error: suppressed, it would end the kiosk silently.
         await run_until_first_done(run_kiosk(settings, on_ready=on_ready), until_stopped())

@@ -7,6 +7,12 @@ from .directory import (
 from .discovery import (
     Discovery as Discovery,
 )
+from .findings import (
+    FINDINGS_MAX as FINDINGS_MAX,
+    TOWN as TOWN,
+    Findings as Findings,
+    unreachable_alert as unreachable_alert,
+)
 from .home_assistant import (
     announce as announce,
 )

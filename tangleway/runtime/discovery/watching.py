@@ -42,6 +42,7 @@ async def watch_network(
     network: str,
     clock: Clock | None = None,
     hears_telemetry: bool = True,
+    hears_findings: bool = False,
     follower: NetworkFollower | None = None,
 ) -> AsyncGenerator[News | Advert | BrokerNews, None]:
     """Yield the telemetry and adverts of all agents of a network, and the broker's state, forever.
@@ -54,6 +55,7 @@ async def watch_network(
         network: The ledger's network.
         clock: The clock for pauses; by default the machine's clock.
         hears_telemetry: Whether to include telemetry, which is most of the traffic.
+        hears_findings: Whether to include the alerts that `ledger run` publishes.
         follower: Names the next broker after a takeover.
     """
     queue: asyncio.Queue[News | Advert | BrokerNews] = asyncio.Queue(NEWS_MAX)
@@ -74,7 +76,7 @@ async def watch_network(
     )
     link.on_change = lambda is_up, reason: put(BrokerNews(is_up=is_up, reason=reason))
     kinds = (TopicKind.STATE, TopicKind.TELEMETRY) if hears_telemetry else (TopicKind.STATE,)
-    for kind in kinds:
+    for kind in (*kinds, TopicKind.FINDINGS) if hears_findings else kinds:
         link.listen(subscription(network, kind), lambda *message: put(read_news(*message)))
     adverts = subscription(network, TopicKind.ADVERT)
     link.listen(adverts, lambda *message: put(read_advert(*message, now_us=used_clock.now_us())))

@@ -6,9 +6,9 @@ import pytest
 import structlog
 from structlog.testing import capture_logs
 
-from charger_agent.staff import SiteAlert
-from charger_agent.staff.notifier import Notifier
+from charger_agent.staff import posts_in, site_notifier
 from ledger_core import UnavailableError
+from tangleway.basics.alerts import Alert
 from tangleway.devices import HttpClient
 
 ADDRESS = "https://joe:p%40ss@ntfy.example/topic"
@@ -18,7 +18,7 @@ class Bench:
     """A notifier whose time and faults the test sets."""
 
     def __init__(self):
-        self.now_s, self.faults, self.posts, self.is_failing = 0, {}, [], False
+        self.now_s, self.faults, self.posts, self.is_failing = 1, {}, [], False
         self.events = []
         self.restart()
 
@@ -27,8 +27,8 @@ class Bench:
         settings = SimpleNamespace(name="mill", notify=ADDRESS, notify_after_s=120, outlets=outlets)
         clock = SimpleNamespace(now_us=lambda: self.now_s * 10**6)
         log = structlog.get_logger()
-        self.notifier = Notifier(settings, clock=clock, log=log, record=self.events.append)
-        self.notifier.restore({each.target: each for each in self.events}.values())
+        self.notifier = site_notifier(settings, clock=clock, log=log, record=self.events.append)
+        self.notifier.restore(posts_in({each.target: each for each in self.events}.values()))
         self.faults.clear()
 
     def receive(self, url, *, headers, body):
@@ -38,12 +38,12 @@ class Bench:
         self.url, self.headers = url, headers
 
     def fail(self, name, text):
-        self.faults[name] = SiteAlert(about=(name,), text=text, since_us=self.now_s * 10**6)
+        self.faults[name] = Alert(about=name, problem=text, at_us=self.now_s * 10**6)
 
     async def wait(self, seconds, **state):
         for _ in range(seconds // 15):
             self.now_s += 15
-            await self.notifier.update(self.faults, **state)
+            await self.notifier.update(self.faults.values(), **state)
 
 
 @pytest.fixture
@@ -123,3 +123,25 @@ async def test_a_restart_neither_ends_nor_repeats_an_alert(bench):
     await bench.wait(300)
 
     assert bench.posts == ["members: row 3 has no badge"]
+
+
+async def test_a_hidden_alert_is_neither_ended_nor_repeated(bench):
+    bench.fail("1", "too hot")
+    await bench.wait(300)
+    bench.faults.clear()
+    await bench.wait(300, may_last=lambda _: True)
+    bench.fail("1", "too hot")
+    await bench.wait(300)
+
+    assert bench.posts == ["outlet 1: too hot"]
+
+
+async def test_a_post_that_is_too_long_counts_the_rest(bench):
+    for number in range(1_000):
+        bench.fail(f"gate-{number}", f"fault {number}")
+    await bench.wait(300)
+
+    (post,) = bench.posts
+    *named, rest = post.splitlines()
+    assert rest == f"and {1_000 - len(named)} more: see tangleway status"
+    assert len(post) < 4_096

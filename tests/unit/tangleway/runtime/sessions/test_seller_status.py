@@ -20,6 +20,8 @@ def status_of(told: list[dict[str, Any]], **settings: object) -> SellerStatus:
     clock = SystemClock()
     runtime: Any = SimpleNamespace(
         clock=clock,
+        problems={"disk": ""},
+        own=None,
         log=structlog.get_logger(),
         settings=SimpleNamespace(**settings),
         clock_offset=SimpleNamespace(fault="the clock is wrong: set it"),

@@ -1,0 +1,20 @@
+"""Posts the alerts of a car park or a gate."""
+
+from contextlib import AbstractAsyncContextManager, nullcontext
+
+from parking_agent.settings import ParkingSettings, TollSettings
+from tangleway.runtime import BaseSeller, Runtime
+from tangleway.runtime.sessions.seller_status import SellerStatus
+
+
+def posting_alerts(
+    settings: ParkingSettings | TollSettings, runtime: Runtime, trade: BaseSeller
+) -> AbstractAsyncContextManager[None]:
+    """Post a seller's lasting alerts during a block, if its settings have `notify`."""
+    if not settings.notify:
+        return nullcontext()
+    from tangleway.supervision.notifier import Recipient  # Stories start sooner without these.
+    from tangleway.supervision.own_posts import posting
+
+    recipient = Recipient(settings.name, settings.notify, settings.notify_after_s)
+    return posting(runtime, recipient, SellerStatus(runtime, trade, runtime.sales).faults)

@@ -1,0 +1,107 @@
+"""The record of an alert, which screens, `status`, posts and metrics share."""
+
+import re
+from collections.abc import Iterable, Mapping
+from enum import StrEnum
+from typing import Annotated
+from urllib.parse import urlsplit
+
+import msgspec
+from msgspec.structs import replace
+
+NOTIFY_AFTER_S = 120
+"""How long an alert usually lasts before it is posted: longer than a restart. [s]"""
+
+NotifyDelay = Annotated[float, msgspec.Meta(ge=1, le=3_600)]
+
+CAR_PARK, KIOSK_DEBTS = "car park ", "kiosk's debts"
+"""How a charging site names the faults that it passes on for its other parts."""
+
+WARNINGS = frozenset({"card", "debts", "disk", KIOSK_DEBTS})
+"""The faults during which sales go on."""
+
+
+class Level(StrEnum):
+    """Severity of an alert or a log line."""
+
+    INFO = "INFO"
+    """Normal events."""
+    WARN = "WARN"
+    """A possible problem."""
+    ERROR = "ERR"
+    """A problem that needs action."""
+
+
+class AlertCode(StrEnum):
+    """The kinds of alerts, in the order in which they are listed."""
+
+    EVIDENCE = "evidence"
+    """The ledger was seen to be wrong. Only this kind stays until a person clears it."""
+    OFFLINE = "offline"
+    """The node or the broker does not answer."""
+    SILENT = "silent"
+    """An agent that should run does not."""
+    UNSIGNED = "unsigned"
+    """A validator, or the quorum, leaves a record unsigned."""
+    FAULT = "fault"
+    """A running program has a problem."""
+
+
+class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """A present problem."""
+
+    subject: str = ""
+    """The agent, validator or source; empty in a program's own list."""
+    code: AlertCode = AlertCode.FAULT
+    about: str = ""
+    """The subject's part with a fault, such as an outlet or `disk`."""
+    problem: str
+    """The cause, a colon, and the remedy."""
+    level: Level = Level.ERROR
+    at_us: int = 0
+    """Since when it lasts; 0 if unknown. [µs since 1970]"""
+    id: str = ""
+    """A viewer's number for it, such as `A17`."""
+
+    @property
+    def key(self) -> str:
+        """The alert's identity, which stays when its words change."""
+        return f"{self.code} {self.subject} {self.about}".rstrip()
+
+    @property
+    def text(self) -> str:
+        """The problem, after the part that has it."""
+        return f"{self.about}: {self.problem}" if self.about else self.problem
+
+
+def fault_alerts(faults: Mapping[str, str], subject: str = "") -> list[Alert]:
+    """Return an alert for the problem of each part."""
+    return [
+        Alert(
+            subject=subject,
+            about=about,
+            problem=problem.removeprefix(f"outlet {about!r}: "),
+            level=Level.WARN if about in WARNINGS else Level.ERROR,
+        )
+        for about, problem in faults.items()
+    ]
+
+
+def merged(alerts: Iterable[Alert]) -> list[Alert]:
+    """Return alerts for people: a subject's parts with the same problem share one."""
+    by_cause: dict[tuple[str, str], Alert] = {}
+    for each in alerts:
+        first = by_cause.get(cause := (each.subject, each.problem))
+        by_cause[cause] = replace(first, about=f"{first.about}, {each.about}") if first else each
+    return list(by_cause.values())
+
+
+def check_notify(text: str) -> None:
+    """Raise a `ValueError` unless the setting `notify` is empty, or a web address."""
+    try:
+        address = urlsplit(text)
+        is_valid = address.scheme in {"http", "https"} and address.hostname and address.port != 0
+    except ValueError:
+        is_valid = False
+    if text and not (is_valid and re.fullmatch("[!-~]+", text)):
+        raise ValueError("notify must be an address like https://ntfy.example/topic")

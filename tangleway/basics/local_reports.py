@@ -1,0 +1,54 @@
+"""An agent's present state in a file beside its journal, for its owner's commands.
+
+A car publishes nothing, and a seller's telemetry may be off. The file is no stored data: the agent
+replaces it while it runs, and never reads it.
+"""
+
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+CAR = "car"
+"""The name of a car's report in the folder of its card."""
+
+
+class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The state of an agent; a seller reports only its faults."""
+
+    faults: dict[str, str] = {}
+    """Cause and remedy, by the part that has the problem."""
+    at_us: int = 0
+    """When the car has written it; 0 if there is no report. [µs since 1970]"""
+    has_stopped: bool = False
+    activity: str = ""
+    balance: int | None = None
+    """The money on the card, with the unused part of holds; None if unknown. [base units]"""
+    limit_left: int | None = None
+    """What the owner's limits still allow; None without limits. [base units]"""
+    signal_us: int = 0
+    """When the car's source has last reported; 0 for never. [µs since 1970]"""
+
+
+def report_file(folder: Path, name: str) -> Path:
+    """Return the file with an agent's report, given the folder of its journal."""
+    return folder / f".{name}.report"
+
+
+def write_report(file: Path, report: LocalReport) -> None:
+    """Replace a report if the disk allows it, without a sync. An empty report has no file."""
+    with suppress(OSError):
+        if report == LocalReport():
+            file.unlink()
+        else:
+            draft = file.with_suffix(".part")
+            draft.write_bytes(msgspec.json.encode(report))
+            draft.replace(file)
+
+
+def read_local_report(file: Path) -> LocalReport:
+    """Return a report; an empty one if its file is missing, or was torn by a power cut."""
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=LocalReport)
+    except (OSError, ValueError, msgspec.DecodeError):
+        return LocalReport()

@@ -1,0 +1,87 @@
+"""An agent's checks of what it depends on: node, broker, disk, debts and its public address."""
+
+from collections.abc import Callable
+from contextlib import suppress
+
+from ledger_core import RefusedError, TanglewayError, UnavailableError
+from ledger_core.units import US_PER_S
+from tangleway.basics.heartbeat import has_runner
+from tangleway.runtime.discovery import Findings, unreachable_alert
+from tangleway.runtime.disk_watch import disk_problem, unusable_disk
+from tangleway.runtime.runtime import Runtime
+
+CHECK_INTERVAL_S = 5.0
+
+NODE_INTERVAL_US = 15 * US_PER_S
+"""Interval between two questions to a healthy node. A frozen one keeps its connections. [µs]"""
+
+NODE_TIMEOUT_S = 10.0
+
+NO_NODE = "the node does not answer: check that it runs, and the network"
+NO_BROKER = (
+    "the broker does not answer, so cars find no sellers: check that it runs, and the network"
+)
+
+
+class OwnChecks:
+    """Keeps `Runtime.problems` up to date.
+
+    Args:
+        endpoint: Returns a seller's advertised address.
+    """
+
+    def __init__(self, runtime: Runtime, endpoint: Callable[[], str] | None = None) -> None:
+        self._runtime, self._endpoint = runtime, endpoint
+        self._findings = Findings()
+        self._answered_us: dict[str, int] = {}
+        self._lacked_broker: dict[str, bool] = {}
+        if endpoint and runtime.follower is not None and runtime.follower.ordering:
+            runtime.discovery.follow_findings(self._take_findings)
+
+    async def run(self) -> None:
+        """Check until cancelled."""
+        while True:
+            await self.check()
+            await self._runtime.clock.sleep(CHECK_INTERVAL_S)
+
+    async def check(self) -> None:
+        """Check everything that is due."""
+        runtime, problems = self._runtime, self._runtime.problems
+        problems["debts"] = runtime.debts.problem
+        self._take_findings(self._findings)
+
+        if (folder := runtime.folder) is not None:
+            unusable = "" if has_runner() else unusable_disk(folder)  # A runner reports that.
+            with suppress(OSError, TanglewayError):
+                problems["disk"] = unusable or await disk_problem(folder, runtime.journal)
+        for on in runtime.on_each_ledger:
+            whose = "" if on is runtime else "own "
+            self._check_broker(f"{whose}broker", on)
+            await self._check_node(f"{whose}ledger", on)
+
+    def _check_broker(self, about: str, on: Runtime) -> None:
+        """Report a broker that is missing at two checks, so that a start is no fault."""
+        is_missing, was_missing = not on.discovery.has_broker, self._lacked_broker.get(about)
+        self._runtime.problems[about] = NO_BROKER if is_missing and was_missing else ""
+        self._lacked_broker[about] = is_missing
+
+    async def _check_node(self, about: str, on: Runtime) -> None:
+        if abs(on.clock.now_us() - self._answered_us.get(about, 0)) < NODE_INTERVAL_US:
+            return
+        try:
+            with suppress(RefusedError):
+                async with on.clock.timeout(NODE_TIMEOUT_S):
+                    await on.ledger.tips()
+        except (UnavailableError, TimeoutError):
+            self._runtime.problems[about] = NO_NODE
+        else:
+            self._runtime.problems[about], self._answered_us[about] = "", on.clock.now_us()
+
+    def _take_findings(self, findings: Findings) -> None:
+        """Adopt only the finding about the present address, and never a stranger's words."""
+        if self._endpoint is None:
+            return
+        self._findings, own = findings, unreachable_alert("", self._endpoint())
+        alerts = findings.alerts if findings.is_current(self._runtime.clock.now_us()) else ()
+        is_named = any(each.problem == own.problem for each in alerts)
+        self._runtime.problems[own.about] = own.problem if is_named else ""

@@ -1,0 +1,214 @@
+"""Posts lasting alerts, and their end, to the address in the setting `notify`.
+
+A post has plain text as its body, and the headers `Title`, `Priority` and `Tags`, which ntfy shows
+as they are. The address is a secret: whoever knows it can read the alerts. So it is never logged.
+"""
+
+import asyncio
+import base64
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
+from http.client import HTTPException
+from typing import NamedTuple
+from urllib.parse import unquote, urlsplit
+
+from structlog.typing import FilteringBoundLogger
+
+from ledger_core import TanglewayError
+from ledger_core.units import US_PER_S
+from tangleway.basics.alerts import Alert, merged
+from tangleway.basics.visible_text import visible
+from tangleway.devices import HttpClient
+from tangleway.runtime import Clock
+
+STEPS = 8
+"""Alerts are checked this many times within `notify_after_s`. So those that begin at about the same
+time share one post, and an alert that is gone for less than one step has not ended."""
+
+BODY_SIZE_MAX = 4_000
+"""Maximum size of a post: ntfy turns one of more than 4,096 bytes into an attachment. [bytes]"""
+
+UNSENT, OPEN, ENDED = "unsent", "open", "ended"
+"""The states of an alert: its post has failed, it was posted, and its end was posted."""
+
+NOTIFY = "notify"
+"""The subject of the alert about posts that fail, which is not posted itself."""
+
+
+STARTING_US = 30 * US_PER_S
+"""How long a program may need after its start to notice an earlier run's faults again. [µs]"""
+
+
+class Recipient(NamedTuple):
+    """Where alerts are posted."""
+
+    title: str
+    """The sender's name in each post."""
+    url: str
+    after_s: float
+    """How long an alert lasts before it is posted."""
+
+
+class Post(NamedTuple):
+    """An alert, and whether it is `UNSENT`, `OPEN` or `ENDED`."""
+
+    alert: Alert
+    state: str
+
+
+class Notifier:
+    """Posts each alert of a list once, and later its end.
+
+    Args:
+        save: Stores changes, for `restore` after a restart.
+        outlets: The names that posts introduce with the word "outlet".
+    """
+
+    def __init__(
+        self,
+        recipient: Recipient,
+        *,
+        clock: Clock,
+        log: FilteringBoundLogger,
+        save: Callable[[Sequence[Post]], None],
+        outlets: Collection[str] = (),
+    ) -> None:
+        self._recipient, self._clock, self._log = recipient, clock, log
+        self._store, self._outlets = save, outlets
+        self.interval_s = recipient.after_s / STEPS
+        """How often to call `update`. [real s]"""
+        self.faults: dict[str, str] = {}
+        """An alert while posts fail."""
+        self._began_us = clock.now_us()
+        self._since_us: dict[str, int] = {}  # Of each present alert.
+        self._latest: dict[str, Post] = {}  # Of each alert whose end was not posted yet.
+        self._restored: set[str] = set()  # Alerts of an earlier run that this one has not seen.
+        self._missing: set[str] = set()  # Alerts that were gone at the last update.
+
+    @property
+    def is_new(self) -> bool:
+        """Whether its program has only just started."""
+        return self._clock.now_us() - self._began_us < STARTING_US
+
+    def has_posted(self, alert: Alert) -> bool:
+        """Return whether the recipient has got an alert."""
+        return alert.key in self._latest and self._latest[alert.key].state == OPEN
+
+    def restore(self, posts: Iterable[Post]) -> None:
+        """Continue with the latest saved state of each alert."""
+        self._latest = {each.alert.key: each for each in posts if each.state != ENDED}
+        self._restored = set(self._latest)
+
+    async def update(
+        self,
+        alerts: Iterable[Alert],
+        *,
+        is_starting: bool = False,
+        may_last: Callable[[Alert], bool] = lambda _: False,
+    ) -> None:
+        """Post the alerts that have lasted long enough, and the end of those that are gone.
+
+        Args:
+            alerts: All present alerts.
+            is_starting: Whether some parts have not reported yet, so that the alerts of an earlier
+                run may still hold.
+            may_last: Returns whether a missing alert is only hidden, as by a silent broker.
+        """
+        present = {each.key: each for each in alerts}
+        self._restored = self._restored - present.keys() if is_starting else set()
+        due = self._due(present)
+        if not await self._send(OPEN, due):
+            self._save(UNSENT, [each for each in due if each.key not in self._latest])
+            return
+
+        absent = self._latest.keys() - present.keys() - self._restored
+        gone = {key for key in absent if not may_last(self._latest[key].alert)}
+        ended = [self._latest[key].alert for key in sorted(gone & self._missing)]
+        self._missing = gone
+        if await self._send(ENDED, ended):
+            self.faults = {}
+
+    def _due(self, present: Mapping[str, Alert]) -> list[Alert]:
+        """Return the alerts whose post has failed, and the new ones that are old enough."""
+        now_us = self._clock.now_us()
+        self._since_us = {
+            key: min(now_us, self._since_us.get(key) or each.at_us or now_us)
+            for key, each in present.items()
+        }
+        due = {key: each.alert for key, each in self._latest.items() if each.state == UNSENT}
+        for key, each in present.items():
+            is_old = now_us - self._since_us[key] >= self._recipient.after_s * US_PER_S
+            if key in due or (is_old and key not in self._latest and each.about != NOTIFY):
+                due[key] = each
+        return list(due.values())
+
+    async def _send(self, state: str, alerts: Sequence[Alert]) -> bool:
+        """Post that some alerts are open, or have ended; return whether that is done."""
+        if not alerts:
+            return True
+        name = self._recipient.title
+        if state == OPEN:
+            headers = {"Title": f"{name}: needs attention", "Priority": "high", "Tags": "warning"}
+        else:
+            headers = {"Title": f"{name}: alert has ended", "Tags": "white_check_mark"}
+        start = "Ended: " if state == ENDED else ""
+        lines = [visible(start + self._named(each)) for each in merged(alerts)]
+
+        try:
+            await asyncio.to_thread(self._post, headers, _body_of(lines))
+        except (TanglewayError, OSError, HTTPException, ValueError) as error:
+            self._report_failure(_reason_of(error))
+            return False
+        self._save(state, alerts)
+        return True
+
+    def _report_failure(self, reason: str) -> None:
+        if not self.faults:
+            with suppress(OSError):  # The log may be on the disk that is full.
+                self._log.warning("cannot post an alert: check the setting notify", why=reason)
+        advice = "check the setting notify, and the internet connection"
+        self.faults = {NOTIFY: f"alerts cannot be posted ({reason}): {advice}"}
+
+    def _save(self, state: str, alerts: Sequence[Alert]) -> None:
+        if alerts:
+            self._store([Post(each, state) for each in alerts])
+        for each in alerts:
+            if state == ENDED:
+                del self._latest[each.key]
+            else:
+                self._latest[each.key] = Post(each, state)
+
+    def _named(self, alert: Alert) -> str:
+        if alert.subject:
+            return f"{alert.subject}: {alert.text}"
+        is_outlet = alert.about.partition(", ")[0] in self._outlets
+        return f"outlet {alert.text}" if is_outlet else alert.text
+
+    def _post(self, headers: dict[str, str], body: bytes) -> None:
+        address = urlsplit(self._recipient.url)
+        headers = headers | {"Content-Type": "text/plain; charset=utf-8"}
+        if not (title := headers["Title"]).isascii():  # RFC 2047; a car has its file's name.
+            headers["Title"] = f"=?UTF-8?B?{base64.b64encode(title.encode()).decode()}?="
+        login, at, place = address.netloc.rpartition("@")
+        if at:
+            headers["Authorization"] = f"Basic {base64.b64encode(unquote(login).encode()).decode()}"
+        url = address._replace(netloc=place).geturl()
+        HttpClient(self._clock).read(url, headers=headers, body=body)
+
+
+def _body_of(lines: Sequence[str]) -> bytes:
+    """Return as many lines as fit into a post, and the number of the others."""
+    kept = "\n".join(lines).encode()[:BODY_SIZE_MAX].decode(errors="ignore").split("\n")
+    if len(kept) < len(lines):
+        kept = kept[:-1] or kept
+        kept.append(f"and {len(lines) - len(kept):,} more: see tangleway status")
+    return "\n".join(kept).encode()
+
+
+def _reason_of(error: Exception) -> str:
+    """Return why a post has failed, without the address that some errors quote."""
+    if isinstance(error, TanglewayError):
+        return f"HTTP status {str(error).rpartition(' answers ')[2]}"
+    if isinstance(error, OSError):
+        return str(getattr(error, "reason", error))
+    return type(error).__name__

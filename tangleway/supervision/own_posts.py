@@ -1,0 +1,38 @@
+"""Posts the alerts of a toll gate, a car park or a car from its own process."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable, Mapping
+from contextlib import asynccontextmanager
+
+from tangleway.basics.alerts import fault_alerts
+from tangleway.runtime import Runtime, end_tasks
+from tangleway.supervision.notifier import NOTIFY, Notifier, Recipient
+from tangleway.supervision.post_book import PostBook
+
+
+@asynccontextmanager
+async def posting(
+    runtime: Runtime, recipient: Recipient, faults: Callable[[], Mapping[str, str]]
+) -> AsyncIterator[None]:
+    """Post an agent's lasting faults during a block, if it has an address for that."""
+    if not recipient.url or runtime.folder is None:
+        yield
+        return
+    book = PostBook(runtime.folder, runtime.settings.name)
+    notifier = Notifier(recipient, clock=runtime.clock, log=runtime.log, save=book.save)
+    notifier.restore(book.load())
+
+    async def post() -> None:
+        while True:
+            await runtime.clock.sleep(notifier.interval_s)
+            try:
+                await notifier.update(fault_alerts(faults()), is_starting=notifier.is_new)
+            except Exception:  # A driver's status may fail; later alerts must still be posted.
+                runtime.log.exception("background task failed; restarting it")
+            runtime.problems[NOTIFY] = notifier.faults.get(NOTIFY, "")
+
+    task = asyncio.create_task(post())
+    try:
+        yield
+    finally:
+        await end_tasks(task)

@@ -1,0 +1,82 @@
+"""A runner restarts a part that is frozen, and outlasts a disk that takes no log."""
+
+import asyncio
+import os
+import signal
+from contextlib import asynccontextmanager
+
+import pytest
+
+from tangleway.supervision import keeper as keeping
+from tangleway.supervision.child import Part
+from tangleway.supervision.events import ProcessDied, ProcessReady
+from tests.support.patience import PATIENCE_S
+
+pytestmark = pytest.mark.heavy
+
+SLOW_STARTER = """
+import asyncio
+from tangleway.basics import heartbeat
+
+async def serve():
+    await asyncio.sleep(1.5)
+    print('{"event": "ready"}')
+    heartbeat.HEARTBEAT_INTERVAL_S = 0.02
+    heartbeat.start_heartbeat()
+    await asyncio.sleep(1.5)
+    print('{"event": "alarm"}')
+    await asyncio.Event().wait()
+
+asyncio.run(serve())
+"""
+
+
+@asynccontextmanager
+async def kept(folder):
+    """Yield a keeper, and a function that waits for its next event of a kind."""
+    (folder / "slow.py").write_text(SLOW_STARTER)
+    (folder / "logs").mkdir()
+    part = Part(
+        name="slow", role="", agents=("slow",), module="slow", configurations=(), has_heartbeat=True
+    )
+    events = asyncio.Queue()
+    keeper = keeping.Keeper(part, folder=folder, tell=events.put_nowait)
+
+    async def until(kind):
+        async with asyncio.timeout(PATIENCE_S):
+            while not isinstance(await events.get(), kind):
+                pass
+
+    try:
+        await keeper.start()
+        await until(ProcessReady)
+        yield keeper, until
+    finally:
+        await keeper.stop()
+
+
+async def test_only_a_frozen_part_is_restarted(tmp_path, monkeypatch):
+    """Its start, and its work until the alarm, each take longer than it may be frozen."""
+    monkeypatch.setattr(keeping, "FROZEN_S", 1.0)
+    monkeypatch.setattr(keeping, "HEARTBEAT_INTERVAL_S", 0.1)
+    async with kept(tmp_path) as (keeper, until):
+        await until(keeping.LieFound)
+        (first,) = keeper.process_ids
+
+        os.kill(first, signal.SIGSTOP)
+        await until(ProcessReady)
+
+        assert len(keeper.process_ids) == 2
+        assert "heartbeat" not in keeper.log_path.read_text()
+
+
+async def test_a_part_returns_when_its_log_can_be_written_again(tmp_path):
+    async with kept(tmp_path) as (keeper, until):
+        (tmp_path / "logs").rename(tmp_path / "away")
+        keeper.strike(0.01)
+        await until(ProcessDied)
+        await until(ProcessDied)
+
+        (tmp_path / "away").rename(tmp_path / "logs")
+
+        await until(ProcessReady)
