@@ -24,8 +24,8 @@ TopicPart = Annotated[str, msgspec.Meta(min_length=1, max_length=200, pattern=r"
 OFFLINE = frozenset({b"offline", b"stopped", b"disabled"})
 """The payloads with which a camera's status says that it reads nothing, in lower case."""
 
-READINGS_MAX = 16
-"""Number of readings that are kept until they are taken, twice a second: a few in each frame."""
+READINGS_MAX = 256
+"""Number of readings that are kept until they are taken, twice a second: all lanes of a gantry."""
 
 
 class PlateCamera(Protocol):

@@ -28,6 +28,14 @@ class BarrierLocation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=T
     """The direction in which cars drive through; None for any."""
 
 
+class GantryLocation(msgspec.Struct, frozen=True, kw_only=True):
+    """Where a gantry is, as its seller advertises it."""
+
+    location: Location
+    heading: Heading
+    """The direction of the cars that pay."""
+
+
 def distance_m(start: Location, end: Location) -> float:
     """Return the distance between two places in the same region."""
     return math.hypot(*east_and_north_m(start, end))

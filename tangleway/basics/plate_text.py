@@ -1,5 +1,6 @@
 """The text of a number plate, as cars and cameras compare it."""
 
+from hashlib import sha256
 from zlib import crc32
 
 LOOKALIKES = str.maketrans("OQIBSZÄÖÜ", "001852A0U")
@@ -8,6 +9,8 @@ LOOKALIKES = str.maketrans("OQIBSZÄÖÜ", "001852A0U")
 LENGTHS = range(3, 17)
 """The numbers of letters and digits that a plate can have. Shorter texts are mostly parts of a
 plate, and would resemble too many others."""
+
+PLATE_HASH_SIZE = 16
 
 
 def plate_letters(text: str) -> str:
@@ -19,3 +22,9 @@ def plate_letters(text: str) -> str:
 def plate_checksum(text: str) -> int:
     """Return one byte that tells the cars of a queue apart, but identifies none of them."""
     return crc32(plate_letters(text).encode()) % 256
+
+
+def plate_hash(text: str, *, payer: bytes, at_us: int) -> bytes:
+    """Return the hash by which a gantry finds a payer's plate. It differs for each passage."""
+    words = f"tangleway plate 1 {payer.hex()} {at_us} {plate_letters(text)}"
+    return sha256(words.encode()).digest()[:PLATE_HASH_SIZE]

@@ -24,6 +24,7 @@ from tangleway.cli.options import Json, user_name
 from tangleway.cli.processes import settings_class
 from tangleway.cli.site.layout import whole_site
 from tangleway.cli.site_zone import adopt_time_zone
+from tangleway.cli.table_output import PRINTED, TableFile, TableForm
 from tangleway.runtime import ask_agent
 from tangleway.settings import load, read_table
 
@@ -154,6 +155,19 @@ def show(config: Config, *, json: Json = False) -> int:
     return reply.exit_code
 
 
+@verbs.command(epilog="Example: tangleway gate unpaid --config bridge/toll.toml -o unpaid.xlsx")
+def unpaid(
+    config: Config, *, output: TableFile = PRINTED, form: TableForm = None, json: Json = False
+) -> None:
+    """List or export the passages under a gantry that are not paid, with their plates.
+
+    This also works while the gantry is stopped. A car without reception may still pay later.
+    """
+    from tangleway.cli.unpaid_passages import show_unpaid
+
+    show_unpaid(config, output=output, form=form, json=json)
+
+
 def _sessions_named(typed: str, config: Path) -> list[str]:
     """Return all sessions of a receipt if a text is its number or its id; otherwise that text."""
     # Commands that open a barrier start sooner without these modules.
@@ -238,7 +252,7 @@ def _reason_or_ask(reason: str) -> str:
 
 def _status_lines(facts: Mapping[str, Any]) -> list[str]:
     """Return a site's status as lines of text."""
-    lines = [f"barriers  {', '.join(facts['barriers'])}"]
+    lines = [f"barriers  {', '.join(facts['barriers']) or 'none'}"]
     lines += [
         f"FAULT     {name}: {fault}" for name, fault in facts["faults"].items() if name != "site"
     ]

@@ -7,17 +7,13 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from ledger_core import Currency, InputError, KeyPair
+from ledger_core import InputError
 from tangleway.basics.locations import Location
 from tangleway.cli.addresses import check_broker_address
-from tangleway.cli.ledger.new import create_folder_atomically
-from tangleway.cli.ledger.operators import check_name
-from tangleway.cli.lines import remark
 from tangleway.cli.network_folder import POLICY
 from tangleway.node import write_policy
 from tangleway.node.operators import INVITATION, Invitation
-from tangleway.settings import read_table, write_key
-from tangleway.settings.editing import change_settings
+from tangleway.settings import read_table
 
 
 def read_invitation(path: Path) -> Invitation:
@@ -82,30 +78,3 @@ def write_membership(folder: Path, invitation: Invitation) -> None:
     """Write the files that `network_tables` need beside a seller's settings."""
     write_policy(folder / POLICY, invitation.trusted)
     invitation.save(folder)
-
-
-def join_as_toll_gate(name: str, file: Path, *, price: str | None, location: str | None) -> Path:
-    """Return a toll gate's settings in the folder of its name, with this price and location."""
-    check_name(name)
-    invitation, config = read_invitation(file), Path(name, "toll.toml")
-    refuse_other_network(config.parent, invitation)
-    given: dict[str, object] = {"location": read_location(location)} if location else {}
-    if price is not None:
-        if not Currency(invitation.currency).parse(price):
-            raise InputError("a toll must be more than 0: give a --price like 0.25")
-        given["pricing.classes.car"] = price
-
-    if config.exists():
-        change_settings(config, given)
-        return config
-    if price is None:
-        raise InputError("a new toll gate needs its price: add --price, like 0.25")
-    head = [f'name = "{name}"', f'network = "{invitation.network}"', 'key_file = "toll.key"']
-    lines = [f"{key} = {json.dumps(value)}" for key, value in given.items()]
-    text = "\n".join([*head, *lines, listen_line(invitation), network_tables(invitation)])
-    with create_folder_atomically(config.parent, option="--name") as draft:
-        write_key(draft / "toll.key", KeyPair.generate())
-        write_membership(draft, invitation)
-        (draft / config.name).write_text(text, "utf-8")
-    remark(f"{config} has all settings of the gate; its key and its sales are beside it")
-    return config

@@ -210,13 +210,35 @@ def _run_toll_gate(
     name: JoinName = None,
     price: Price = None,
     location: LocationText = None,
+    gantry: Annotated[
+        bool, Option("--gantry", help="With --join: no barrier; cars pay without stopping.")
+    ] = False,
+    heading: Annotated[
+        float | None,
+        Option(metavar="DEGREES", help="With --join: the cars' direction; 0 is north, 90 is east."),
+    ] = None,
+    offline: Annotated[
+        str | None,
+        Option(
+            metavar="AMOUNT",
+            help="With --join: open for known cars while the node is down, up to this sum.",
+        ),
+    ] = None,
     join: JoinFile = None,
 ) -> int:
-    if join or name or price or location:
-        from tangleway.cli.joining import join_as_toll_gate
+    if (gantry or offline) and not (join or name):
+        raise typer.BadParameter(
+            "--gantry and --offline need --name and --join; in a file of your own, write"
+            " gantry = true or the table [offline]"
+        )
+    if join or name or price or location or heading is not None:
+        from tangleway.cli.toll_settings import TollOptions, join_as_toll_gate
 
+        options = TollOptions(
+            price=price, location=location, heading=heading, is_gantry=gantry, offline=offline
+        )
         member = _name_and_invitation(name, join, others=files or config or with_ledger or data)
-        files = [join_as_toll_gate(*member, price=price, location=location)]
+        files = [join_as_toll_gate(*member, options)]
     run = _seller_verb("toll", AGENT_PROGRAMS["toll"].module)
     return run(files, config=config, with_ledger=with_ledger, data=data)
 

@@ -15,7 +15,7 @@ import msgspec
 
 from ledger_core import KeyPair, verify_signature
 from ledger_core.units import US_PER_S
-from tangleway.basics.locations import BarrierLocation, Location
+from tangleway.basics.locations import BarrierLocation, GantryLocation, Location
 from tangleway.runtime.discovery.place_names import PlaceRange, is_in_ranges, names_around
 from tangleway.runtime.errors import AdvertError, EndpointError
 from tangleway.runtime.links import VERSION, Address, check_endpoint
@@ -92,6 +92,14 @@ class Advert(msgspec.Struct, frozen=True, kw_only=True, dict=True):
             return msgspec.convert(self.details.get("barriers"), list[BarrierLocation])
         except msgspec.ValidationError:
             return []
+
+    @cached_property
+    def gantry(self) -> GantryLocation | None:
+        """Where the seller's gantry is; None if it has none, or names no valid place."""
+        try:
+            return msgspec.convert(self.details.get("gantry"), GantryLocation)
+        except msgspec.ValidationError:
+            return None
 
     def has_place(self, name: str) -> bool | None:
         """Return whether a site has an outlet or bay; None if its advert names no places."""

@@ -19,7 +19,8 @@ from parking_agent import (
     UnknownPassageError,
 )
 from parking_agent.settings import OfflineSettings
-from parking_agent.toll_trade import TollTrade, TrustBook, arrears_in
+from parking_agent.toll_trade import TollTrade
+from parking_agent.trust_book import TrustBook
 from tangleway.negotiation import (
     DialogueState,
     Element,
@@ -33,6 +34,7 @@ from tangleway.negotiation import (
     Tariff,
     Terms,
 )
+from tangleway.negotiation.arrears import arrears_in
 from tangleway.runtime import ManualClock
 from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.ledger.signing import signed
@@ -220,6 +222,7 @@ def test_a_plain_toll_clears_no_debt() -> None:
     book.close(passage(ANNA, 2, state=State.SETTLED))
     given_back = passage(ANNA, 3, state=State.SETTLED, arrears=FEE)
     given_back.credited = given_back.paid = 2 * FEE
+    given_back.jammed = "the motor is gone"
     book.close(given_back)
     assert book.lost == FEE
 

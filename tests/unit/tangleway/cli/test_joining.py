@@ -5,7 +5,8 @@ from pathlib import Path
 import pytest
 
 from parking_agent import TollSettings
-from tangleway.cli.joining import join_as_toll_gate, read_invitation
+from tangleway.cli.joining import read_invitation
+from tangleway.cli.toll_settings import TollOptions, join_as_toll_gate
 from tangleway.settings import load, read_table
 from tests.support.processes.running_command import run_here
 
@@ -33,9 +34,12 @@ def test_an_invitation_survives_a_windows_editor():
 
 
 def test_a_gate_that_joins_again_keeps_its_key_and_takes_the_new_price():
-    join_as_toll_gate("bridge", INVITATION, price="0.25", location=None)
+    join_as_toll_gate("bridge", INVITATION, TollOptions(price="0.25"))
     key = Path("bridge/toll.key").read_text()
-    gate = load(join_as_toll_gate("bridge", INVITATION, price="1 €", location="1,2"), TollSettings)
+    gate = load(
+        join_as_toll_gate("bridge", INVITATION, TollOptions(price="1 €", location="1,2")),
+        TollSettings,
+    )
     assert (gate.pricing.classes, gate.location) == ({"car": 1_000_000}, (1, 2))
     assert Path("bridge/toll.key").read_text() == key
 

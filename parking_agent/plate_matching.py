@@ -1,0 +1,118 @@
+"""Matches the plates that a gantry's camera reads with the payments of cars.
+
+Either may come first. A plate waits for its payment on disk, and a payment for its plate in memory.
+"""
+
+import asyncio
+from collections import deque
+from collections.abc import Callable
+
+from ledger_core import UnavailableError
+from ledger_core.units import S_PER_HOUR, US_PER_S
+from parking_agent.drivers.plate_cameras import PlateCamera
+from parking_agent.unpaid_passages import MATCH_US, PaidPassage, SeenPassage, UnpaidPassages
+from tangleway.basics.plate_text import plate_letters
+from tangleway.runtime import Clock
+
+POLL_INTERVAL_S = 0.5
+
+SAME_PASSAGE_US = 60 * US_PER_S
+"""A plate that is read again so soon is the same passage: cameras read it in many frames. [µs]"""
+
+EXPIRY_INTERVAL_US = S_PER_HOUR * US_PER_S
+"""How often old plates are deleted while no car passes. [µs]"""
+
+WAITING_MAX = 10_000
+"""Length of each queue in memory: more than an hour of a full motorway."""
+
+PLATE_LENGTH_MAX = 32
+"""Length to which a camera's text is cut, with its spaces and dashes. [characters]"""
+
+
+class PlateMatching:
+    """Keeps the list of a gantry's unpaid passages up to date.
+
+    Args:
+        is_free: Returns whether no vehicle owes a toll now.
+    """
+
+    def __init__(
+        self,
+        camera: PlateCamera,
+        unpaid: UnpaidPassages,
+        *,
+        clock: Clock,
+        is_free: Callable[[], bool],
+    ) -> None:
+        self.camera = camera
+        self._unpaid, self._clock, self._is_free = unpaid, clock, is_free
+        self._read_us: dict[str, int] = {}
+        """When each plate of the last minute was last read, by its letters."""
+        self._seen: deque[SeenPassage] = deque(maxlen=WAITING_MAX)
+        self._paid: deque[PaidPassage] = deque(maxlen=WAITING_MAX)
+        self._unmatched: deque[PaidPassage] = deque(maxlen=WAITING_MAX)
+        """Payments whose plate the camera may still report."""
+        self._saved_us = 0
+        self._file_fault = ""
+        self._lock = asyncio.Lock()
+
+    @property
+    def faults(self) -> dict[str, str]:
+        """A sentence about the camera and the file, if they do not work."""
+        faults = {"unpaid passages": self._file_fault} if self._file_fault else {}
+        if not self.camera.is_online:
+            faults["camera"] = (
+                "it is offline, so unpaid passages are not listed: check its power and broker"
+            )
+        return faults
+
+    async def run(self) -> None:
+        """Read the camera until cancelled."""
+        while True:
+            await self.save()
+            await self._clock.sleep(POLL_INTERVAL_S)
+
+    def add(self, paid: PaidPassage) -> None:
+        """Add a payment; the next `save` deletes its plate."""
+        self._paid.append(paid)
+
+    async def save(self) -> None:
+        """Write new plates and payments to the file; after a failure, keep them for next time."""
+        async with self._lock:
+            now_us = self._clock.now_us()
+            self._read_camera(now_us)
+            seen, paid = list(self._seen), list(self._paid)
+            if not (seen or paid) and abs(now_us - self._saved_us) < EXPIRY_INTERVAL_US:
+                return
+
+            self._seen.clear()
+            self._paid.clear()
+            try:
+                unmatched = await asyncio.to_thread(self._unpaid.update, seen, paid, now_us=now_us)
+            except UnavailableError as error:
+                self._seen += seen
+                self._paid += paid
+                self._file_fault = str(error)
+            else:
+                self._unmatched += unmatched
+                self._saved_us, self._file_fault = now_us, ""
+
+    def _read_camera(self, now_us: int) -> None:
+        while self._unmatched and self._unmatched[0].at_us < now_us - MATCH_US:
+            self._unmatched.popleft()
+        since_us = now_us - SAME_PASSAGE_US
+        self._read_us = {key: at_us for key, at_us in self._read_us.items() if at_us > since_us}
+
+        take_all = getattr(self.camera, "take_plates", lambda: [self.camera.take_plate()])
+        for text in take_all():
+            plate = "".join(filter(str.isprintable, " ".join(text.split())))[:PLATE_LENGTH_MAX]
+            letters = plate_letters(plate)
+            if letters and letters not in self._read_us and not self._is_free():
+                self._add_seen(SeenPassage(now_us, plate))
+            self._read_us[letters] = now_us
+
+    def _add_seen(self, seen: SeenPassage) -> None:
+        if paid := next((each for each in self._unmatched if each.covers(seen)), None):
+            self._unmatched.remove(paid)
+        else:
+            self._seen.append(seen)

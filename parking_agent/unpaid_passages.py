@@ -1,0 +1,122 @@
+"""A gantry's file of the passages that are not paid, with their number plates as text.
+
+It is apart from the journal, so that no backup keeps a plate. It has no write-ahead log, and SQLite
+overwrites deleted rows, so a deleted plate is no longer in the file.
+"""
+
+import sqlite3
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+from typing import NamedTuple, Self
+
+from sqlalchemy import Connection, NullPool, create_engine, func, select
+from sqlalchemy.exc import DBAPIError
+from sqlalchemy.orm import registry
+from sqlmodel import Field, SQLModel
+
+from ledger_core import UnavailableError
+from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
+from tangleway.basics.plate_text import plate_hash
+from tangleway.basics.private_files import make_private
+
+KEPT_US = 30 * US_PER_DAY
+"""How long an unpaid passage is kept. [µs]"""
+
+MATCH_US = 15 * S_PER_MINUTE * US_PER_S
+"""How much a car's time of a passage may differ from the camera's. The car estimates it from two
+positions, which may be late or far apart. [µs]"""
+
+
+class SeenPassage(NamedTuple):
+    """A passage as the camera has seen it."""
+
+    at_us: int
+    plate: str
+
+
+class PaidPassage(NamedTuple):
+    """A passage as its payer has named it."""
+
+    at_us: int
+    payer: bytes
+    plate_hash: bytes
+
+    def covers(self, seen: SeenPassage) -> bool:
+        """Return whether time and plate fit those of the camera."""
+        if abs(seen.at_us - self.at_us) > MATCH_US:
+            return False
+        return plate_hash(seen.plate, payer=self.payer, at_us=self.at_us) == self.plate_hash
+
+
+class _Row(SQLModel, registry=registry()):
+    """The base class of this file's table."""
+
+
+class _PassageRow(_Row, table=True):
+    __tablename__ = "unpaid_passage"
+
+    at_us: int = Field(primary_key=True)
+    plate: str = Field(primary_key=True)
+
+
+PASSAGES = _Row.metadata.tables["unpaid_passage"]
+
+
+class UnpaidPassages:
+    """The file of one gantry. Its methods block, and may raise an `UnavailableError`."""
+
+    def __init__(self, file: Path) -> None:
+        self.file = file
+        self._engine = create_engine(
+            "sqlite://", creator=lambda: sqlite3.connect(file), poolclass=NullPool
+        )
+
+    @classmethod
+    def beside(cls, journal: Path, *, gantry: str) -> Self:
+        """Return the file of the gantry with a journal and a name."""
+        return cls(journal.with_name(f"{gantry}.plates"))
+
+    def update(
+        self, seen: Sequence[SeenPassage], paid: Sequence[PaidPassage], *, now_us: int
+    ) -> list[PaidPassage]:
+        """Add passages, and delete one for each payment. Return the payments that found none."""
+        with self._transaction(now_us) as file:
+            if seen:
+                rows = [each._asdict() for each in seen]
+                file.execute(PASSAGES.insert().prefix_with("OR IGNORE"), rows)
+            return [each for each in paid if not _delete_nearest(file, each)]
+
+    def all(self, *, now_us: int) -> list[SeenPassage]:
+        """Return the unpaid passages, oldest first."""
+        with self._transaction(now_us) as file:
+            rows = file.execute(select(PASSAGES).order_by(PASSAGES.c.at_us))
+            return [SeenPassage(*each) for each in rows]
+
+    @contextmanager
+    def _transaction(self, now_us: int) -> Iterator[Connection]:
+        """Open the file, and delete the passages that are too old."""
+        try:
+            make_private(self.file)
+            with self._engine.begin() as file:
+                file.exec_driver_sql("PRAGMA secure_delete = ON")
+                _Row.metadata.create_all(file)
+                file.execute(PASSAGES.delete().where(PASSAGES.c.at_us <= now_us - KEPT_US))
+                yield file
+        except (DBAPIError, OSError) as error:
+            cause = error.orig if isinstance(error, DBAPIError) else error.strerror
+            raise UnavailableError(
+                f"cannot use the list of unpaid passages {self.file} ({cause}): check the disk, or"
+                " move the file away"
+            ) from None  # The original error shows its statement, with plates.
+
+
+def _delete_nearest(file: Connection, paid: PaidPassage) -> bool:
+    """Delete the passage that fits a payment best; return whether there was one."""
+    row = PASSAGES.c
+    near = select(PASSAGES).where(row.at_us.between(paid.at_us - MATCH_US, paid.at_us + MATCH_US))
+    for at_us, plate in file.execute(near.order_by(func.abs(row.at_us - paid.at_us))).all():
+        if paid.covers(SeenPassage(at_us, plate)):
+            file.execute(PASSAGES.delete().where(row.at_us == at_us, row.plate == plate))
+            return True
+    return False
