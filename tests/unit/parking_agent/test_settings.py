@@ -104,7 +104,7 @@ def test_a_wrong_car_park_is_refused(tmp_path: Path, text: str, sentence: str) -
             COMMON + LEDGER + "[pricing]\nclasses = {}\n",
             "a toll gate needs a price for at least one vehicle class",
         ),
-        (COMMON + LEDGER + TOLL.replace("1_000", "0"), "pricing.classes.car"),
+        (COMMON + LEDGER + TOLL.replace("1_000", "-1"), "pricing.classes.car"),
         (COMMON + "bays = 1\n" + LEDGER + TOLL, "bays is unknown"),
     ],
 )
