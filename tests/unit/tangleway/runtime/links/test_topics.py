@@ -41,7 +41,7 @@ def test_foreign_topics_are_left_alone(topic: str) -> None:
 def test_nothing_retained_commands_anybody() -> None:
     """Only facts are retained; there is no topic for commands."""
     retained = {kind for kind, manner in PUBLISH_OPTIONS.items() if manner.retained}
-    assert retained == {TopicKind.ADVERT, TopicKind.STATE}
+    assert retained == {TopicKind.ADVERT, TopicKind.STATE, TopicKind.FINDINGS}
     assert set(PUBLISH_OPTIONS) == set(TopicKind)
 
 
