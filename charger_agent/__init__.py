@@ -5,6 +5,7 @@ Read `sale.trade` first: it leads through one charge. The parts are:
 - `agent` runs a site from its `settings`;
 - `sale` offers an outlet, delivers and meters; `visit` is the state of one sale;
 - `policy` has the prices and the slices of energy, as pure functions;
+- `day_ahead` reads the exchange's prices from a file or a feed;
 - `site` has the outlets; `power` calculates their shares and sends these as limits,
   and plans which cars wait;
 - `drivers` has one interface for chargers, a simulated one, and drivers for real ones;

@@ -1,9 +1,10 @@
-"""Sends requests to the HTTP servers of small devices and of grid operators."""
+"""Sends requests to the HTTP servers of small devices, grid operators and price feeds."""
 
 import urllib.request
 from collections.abc import Mapping
 from http import HTTPStatus
 from http.client import HTTPResponse
+from typing import Any
 from urllib.error import HTTPError
 
 from ledger_core import RefusedError, UnavailableError
@@ -31,6 +32,16 @@ class _NoRedirects(urllib.request.HTTPRedirectHandler):
         return None
 
 
+class _WebRedirects(urllib.request.HTTPRedirectHandler):
+    """Follows redirects, but never from HTTPS to a plain connection or to another protocol."""
+
+    def redirect_request(self, *arguments: Any) -> urllib.request.Request | None:  # type: ignore[override] # noqa: ANN401 (urllib passes all six by position)
+        request, response, *_, url = arguments
+        response.close()  # The library would read its body without a limit.
+        is_allowed = url.startswith(("https://", f"{request.type}://"))
+        return super().redirect_request(*arguments) if is_allowed else None
+
+
 class HttpClient:
     """Sends requests to HTTP servers.
 
@@ -38,11 +49,17 @@ class HttpClient:
 
     Args:
         clock: Real time.
+        follows_redirects: Only for requests without a secret in their headers.
     """
 
-    def __init__(self, clock: Clock) -> None:
+    def __init__(
+        self, clock: Clock, *, bytes_max: int = ANSWER_BYTES_MAX, follows_redirects: bool = False
+    ) -> None:
+        self._bytes_max = bytes_max
         self._clock = clock
-        self._opener = urllib.request.build_opener(_NoRedirects)
+        self._opener = urllib.request.build_opener(
+            _WebRedirects if follows_redirects else _NoRedirects
+        )
         self._opener.addheaders = [("User-Agent", "Tangleway")]  # Bot filters refuse Python's own.
 
     def read(
@@ -57,7 +74,7 @@ class HttpClient:
         Raises:
             RefusedError: The server refuses the request.
             UnavailableError: The server reports an error of its own.
-            OSError: There is no answer within the time limit.
+            OSError: There is no whole answer within the limits of time and size.
         """
         until_us = self._clock.now_us() + int(ANSWER_S * US_PER_S)
         request = urllib.request.Request(url, body, dict(headers or {}))  # noqa: S310  (see `url`)
@@ -77,8 +94,12 @@ class HttpClient:
         Stop reading at the time limit, even if more data arrives.
         """
         content = bytearray()
-        while len(content) < ANSWER_BYTES_MAX and (piece := response.read1(READ_SIZE)):
+        while piece := response.read1(READ_SIZE):
             content += piece
+            if len(content) > self._bytes_max:
+                raise OSError(f"the answer has more than {self._bytes_max:,} bytes")
             if self._clock.now_us() > until_us:
                 raise TimeoutError(f"the answer takes longer than {ANSWER_S:g} s")
+        if response.length:
+            raise ConnectionError("the answer is cut off")
         return bytes(content)

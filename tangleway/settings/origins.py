@@ -90,6 +90,6 @@ def _hide_secrets(key: str, value: Any) -> Any:  # noqa: ANN401 (a TOML value)
         return [_hide_secrets(key, item) for item in value]
     if not isinstance(value, str) or not value:
         return value
-    if key == "notify":  # The name of a topic is its password.
+    if key in {"notify", "pricing.prices_url"}:  # Any part of these addresses may be a token.
         return HIDDEN
     return HIDDEN if is_secret(key.rpartition(".")[2]) else without_secrets(value)

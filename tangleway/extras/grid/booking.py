@@ -3,7 +3,7 @@
 from collections.abc import Coroutine, Sequence
 from pathlib import Path
 
-from charger_agent.power.energy_prices import DayAheadPrices
+from charger_agent.day_ahead.price_file import PriceFile
 from charger_agent.power.forecast import QUARTERS_AHEAD
 from charger_agent.sale.trade import ChargingTrade
 from charger_agent.settings import BookingSettings, ChargerSettings
@@ -27,7 +27,7 @@ class BookedSupply:
     def __init__(self, booking: BookingSettings, trade: ChargingTrade, runtime: Runtime) -> None:
         self._minimum_w, self._planner = booking.minimum_w, trade.planner
         file = booking.prices_file
-        self._prices = DayAheadPrices(Path(file), trade.quarters, runtime.log) if file else None
+        self._prices = PriceFile(Path(file), trade.quarters, runtime.log) if file else None
         self.buyer = CapacityBuyer(
             booking, runtime, capacity=trade.power.capacity, needs_w=self._needs_w
         )

@@ -5,6 +5,7 @@ Prices may have the format of IEC 62325: a period with its start and numbered po
 
 import csv
 import io
+from collections import defaultdict
 from contextlib import suppress
 from datetime import datetime, timedelta
 from html.parser import HTMLParser
@@ -14,6 +15,10 @@ from tangleway.records.past.times import duration_s
 
 ROWS = frozenset({"tr", "row"})
 CELLS = frozenset({"td", "th", "cell"})
+
+CONTRACT, DAY_AHEAD = "contract_marketagreement.type", "A01"
+SEQUENCE = "classificationsequence_attributeinstancecomponent.position"
+"""Numbers the auctions of one day. The first is the common one of Europe's exchanges."""
 
 POINTS_MAX = 10_000
 """Maximum number of values in a period. This is enough for three months with a value for each
@@ -30,12 +35,13 @@ def markup_text(text: str) -> str:
     with suppress(AssertionError):  # The library raises this for a damaged declaration.
         reader.feed(text)
         reader.close()
-    if not any(reader.rows):
+    rows = reader.rows + reader.auctions[min(reader.auctions, default=(False, False))]
+    if not any(rows):
         raise PastFileError(
             "this is XML or a web page without a table: save it as CSV, JSON or a workbook"
         )
     lines = io.StringIO()
-    csv.writer(lines, lineterminator="\n").writerows(reader.rows)
+    csv.writer(lines, lineterminator="\n").writerows(rows)
     return lines.getvalue()
 
 
@@ -45,6 +51,8 @@ class _Reader(HTMLParser):
     def __init__(self) -> None:
         super().__init__()
         self.rows: list[list[str]] = []
+        self.auctions: defaultdict[tuple[bool, bool], list[list[str]]] = defaultdict(list)
+        """The rows with prices, by the rank of their auction. Only the lowest rank is used."""
         self._is_cell = False
         self._texts: dict[str, str] = {}
         """The latest text of each element."""
@@ -55,7 +63,9 @@ class _Reader(HTMLParser):
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         self._tag = tag = tag.rpartition(":")[2]
         self._texts[tag] = ""
-        if tag in ROWS:
+        if tag == "timeseries":
+            self._texts |= {CONTRACT: "", SEQUENCE: ""}
+        elif tag in ROWS:
             self.rows.append([])
         elif tag in CELLS and self.rows:
             self.rows[-1].append("")
@@ -85,15 +95,17 @@ class _Reader(HTMLParser):
             begins, ends = (
                 datetime.fromisoformat(texts.get(each, "")) for each in ("start", "end")
             )
-        except (ValueError, TypeError):
+            length_s = (ends - begins).total_seconds()
+        except (ValueError, TypeError):  # The latter if only one end has a time zone.
             return
         if not step_s:
             return
         if not self.rows:
             unit = f"{texts.get('currency_unit.name')}/{texts.get('price_measure_unit.name')}"
             self.rows.append(["start", f"price ({unit})"])
+        rank = texts.get(CONTRACT, "") not in {"", DAY_AHEAD}, texts.get(SEQUENCE, "") > "1"
         price = ""
-        for position in range(min(int((ends - begins).total_seconds() // step_s), POINTS_MAX)):
+        for position in range(min(int(length_s // step_s), POINTS_MAX)):
             price = points.get(position + 1, price)
             at = begins + timedelta(seconds=position * step_s)
-            self.rows.append([at.isoformat(), price])
+            self.auctions[rank].append([at.isoformat(), price])

@@ -10,21 +10,24 @@ from tangleway.records.past.price_columns import PRICE_COLUMNS, TIME_COLUMN, fir
 from tangleway.records.past.price_units import price_unit
 from tangleway.records.past.tables import TableOptions, TextTable
 from tangleway.records.past.times import is_time
-from tangleway.records.past.units import CURRENCIES, money_unit
+from tangleway.records.past.units import CURRENCIES, is_same_currency, money_unit
 from tangleway.records.past.words import words_of
 from tangleway.records.past.zones import named_zone
 
 PREFERRED = "EUR"
-"""The preferred currency if there are several."""
+"""The preferred currency if there are several, and the wanted one is not among them."""
 
 
-def price_columns(sheet: TextTable, options: TableOptions, *, is_zoned: bool) -> dict[str, int]:
+def price_columns(
+    sheet: TextTable, options: TableOptions, *, is_zoned: bool, currency: str
+) -> dict[str, int]:
     """Return the columns with times and prices.
 
     Args:
         sheet: The table.
         options: The user's options for the file.
         is_zoned: Whether to prefer times in UTC, if there are both.
+        currency: The wanted currency, unless the user's unit names one.
 
     Raises:
         PastFileError: Some columns are missing or ambiguous.
@@ -33,7 +36,8 @@ def price_columns(sheet: TextTable, options: TableOptions, *, is_zoned: bool) ->
     if named.get("unit", "") not in {"", *sheet.header}:
         del named["unit"]  # It is the unit itself, not a column.
     unwanted = set() if "time" in named else _columns_of_other_clocks(sheet, is_zoned=is_zoned)
-    unwanted |= set() if "price" in named else _columns_of_other_currencies(sheet)
+    currency = money_unit(words_of(options.columns.get("unit", ""))).currency or currency
+    unwanted |= set() if "price" in named else _columns_of_other_currencies(sheet, currency)
     header = ["" if column in unwanted else name for column, name in enumerate(sheet.header)]
 
     found = find_columns(sheet.with_rows(sheet.rows, header=header), PRICE_COLUMNS, named)
@@ -90,17 +94,15 @@ def _columns_of_other_clocks(sheet: TextTable, *, is_zoned: bool) -> set[int]:
     return {column for column, is_utc in times.items() if is_utc != is_zoned}
 
 
-def _columns_of_other_currencies(sheet: TextTable) -> set[int]:
+def _columns_of_other_currencies(sheet: TextTable, wanted: str) -> set[int]:
     """Return the columns that repeat another column's prices in a different currency."""
     alike: defaultdict[frozenset[str], dict[str, int]] = defaultdict(dict)
     for column, name in enumerate(sheet.header):
         words = words_of(name)
         if currency := money_unit(words).currency:
             alike[frozenset(words) - CURRENCIES][currency] = column
-    return {
-        column
-        for columns in alike.values()
-        for currency, column in columns.items()
-        if len(columns) > 1
-        and currency != (PREFERRED if PREFERRED in columns else next(iter(columns)))
-    }
+
+    def rank(currency: str) -> tuple[bool, bool]:
+        return not is_same_currency(currency, wanted), currency != PREFERRED
+
+    return {columns[each] for columns in alike.values() for each in sorted(columns, key=rank)[1:]}

@@ -12,9 +12,12 @@ from tangleway.records.past.units import PER_EURO, MoneyUnit, money_unit
 from tangleway.records.past.words import words_of
 
 PER_KWH_BELOW = 1.0
-"""If all prices in a file are below this and no unit is given, they are taken as prices per
-kilowatt-hour. Prices per megawatt-hour are higher than this in at least one hour, even on the
-cheapest days. [EUR]"""
+"""If three quarters of a file's prices are below this and no unit is given, they are taken as
+prices per kilowatt-hour. [EUR]"""
+
+SPIKE_BELOW = 5.0
+"""The other prices of such a file must be below this. Prices per megawatt-hour are higher in some
+hours, even on a day on which most are near zero. [EUR]"""
 
 PER_MWH_FROM = 10.0
 """If any price in a file is higher than this and no unit is given, the prices are taken as prices
@@ -34,6 +37,8 @@ class PriceUnit(msgspec.Struct, frozen=True):
     """The currency; empty if unknown."""
     notes: tuple[str, ...] = ()
     """Assumptions that were made."""
+    guessed: str = ""
+    """`kWh` or `MWh` if only the size of the prices shows the unit."""
 
 
 def price_unit(
@@ -71,19 +76,19 @@ def price_unit(
         return PriceUnit(money.factor / (1_000 if energy == "mwh" else 1), money.currency)
 
     # The unit is unknown, but the size of the prices may show it.
-    highest = max(map(abs, values), default=0.0) / PER_EURO.get(money.currency, 1)
+    sizes = sorted(abs(each) / PER_EURO.get(money.currency, 1) for each in values) or [0.0]
+    usual, highest = sizes[-1 - len(sizes) // 4], sizes[-1]
+    if usual < PER_KWH_BELOW and highest < SPIKE_BELOW:
+        note = "the prices have no unit; assuming kilowatt-hour"
+        return PriceUnit(1.0, money.currency, (note,), guessed="kWh")
     is_taxed = bool(TAXES & set(words_of(name)))
-    if highest >= PER_KWH_BELOW and (is_taxed or (not money.currency and highest < PER_MWH_FROM)):
+    if is_taxed or (not money.currency and highest < PER_MWH_FROM):
         raise PastFileError(
             f"column {name!r} has no unit: add it, as in --column unit=ct/kWh, or call the"
             " column 'Price (EUR/MWh)'"
         )
-    unit = "kilowatt-hour" if highest < PER_KWH_BELOW else "megawatt-hour"
-    return PriceUnit(
-        1.0 if highest < PER_KWH_BELOW else 1e-3,
-        money.currency,
-        (f"the prices have no unit; assuming {unit}",),
-    )
+    note = "the prices have no unit; assuming megawatt-hour"
+    return PriceUnit(1e-3, money.currency, (note,), guessed="MWh")
 
 
 def price_numbers(

@@ -1,8 +1,11 @@
 """Names of units of energy and money in columns and cells."""
 
+import re
 from collections.abc import Sequence
 
 import msgspec
+
+from tangleway.records.past.words import words_of
 
 WH = {"wh": 1.0, "kwh": 1e3, "mwh": 1e6, "mj": 1e6 / 3600}
 """Values of energy units by their names. [Wh]"""
@@ -69,6 +72,13 @@ def money_unit(words: Sequence[str]) -> MoneyUnit:
     code = next((word.upper() for word in words if word in CURRENCIES), "")
     sign = next((_SIGNS[word] for word in words if word in _SIGNS), "")
     return MoneyUnit(code or hundredth or sign, 0.01 if hundredth else 1.0)
+
+
+def is_price_unit(text: str) -> bool:
+    """Return whether a text names both money and energy, like `ct/kWh` or `KES/MWh`."""
+    words = words_of(text)
+    has_money = money_unit(words).currency or re.match(r"[A-Z]{3}\b", text)
+    return bool(has_money) and not {"perkwh", "permwh"}.isdisjoint(words)
 
 
 def is_same_currency(one: str, other: str) -> bool:

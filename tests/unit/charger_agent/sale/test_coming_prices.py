@@ -77,7 +77,7 @@ async def test_a_file_without_a_unit_is_an_alert_with_advice_that_a_site_can_fol
 ):
     (path := tmp_path / "p.csv").write_text(f"Time,Price\n2027-01-15 18:00,{price}\n")
     alert = site(prices_file=str(path), prices_plus=0)[0].faults["price file"]
-    assert "Price (EUR/MWh)" in alert
+    assert "prices_unit" in alert
     assert "--" not in alert
 
 

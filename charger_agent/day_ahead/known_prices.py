@@ -1,0 +1,117 @@
+"""The day-ahead prices that a site knows, from all deliveries of their source."""
+
+import asyncio
+import datetime as dt
+import math
+from collections.abc import Mapping, Sequence
+
+from structlog.typing import FilteringBoundLogger
+
+from charger_agent.day_ahead.reading import PAST_KEPT_S, PriceDelivery
+from tangleway.capacity import QUARTERS_A_DAY, QuarterClock
+
+VERSIONS_KEPT = 4
+"""How many versions of the prices are kept, for visitors who have seen an earlier one."""
+
+PROBLEM_LENGTH_MAX = 600
+"""The length to which a problem is cut, since it may quote a whole error page. [characters]"""
+
+
+class KnownPrices:
+    """The prices of the coming quarter hours; the base class of their sources.
+
+    Args:
+        name: The source's name for alerts and logs.
+    """
+
+    advice = ""
+    """What the owner should do if the prices have run out."""
+
+    def __init__(self, name: str, quarters: QuarterClock, log: FilteringBoundLogger) -> None:
+        self._name = name
+        self._quarters = quarters
+        self._log = log
+        self._version = 0
+        self._versions: dict[int, tuple[float, dict[int, float]]] = {0: (-math.inf, {})}
+        """By number: since when each version is known, and its prices. [story s]"""
+        self._notes: tuple[str, ...] = ()
+        self._problem = self._doubt = ""
+        self.changed = asyncio.Event()
+        """Set with each new version."""
+
+    def refresh(self) -> int:
+        """Return the number of the latest version."""
+        return self._version
+
+    async def run(self) -> None:
+        """Get new prices until cancelled, if `refresh` does not do that."""
+
+    def price(self, quarter: int, version: int) -> float:
+        """Return the price of a kWh in a quarter hour; NaN if that version has none."""
+        _, prices = self._versions[version]
+        return prices.get(round(self._quarters.begins(quarter).timestamp()), math.nan)
+
+    def ahead(self) -> Sequence[float]:
+        """Return the prices of one day, starting with the current quarter hour.
+
+        Unknown prices are NaN; if no price is known at all, the result is empty.
+        """
+        version, now = self.refresh(), self._quarters.now()
+        prices = [self.price(now + at, version) for at in range(QUARTERS_A_DAY)]
+        return () if all(map(math.isnan, prices)) else prices
+
+    def version_before(self, ago_s: float) -> int:
+        """Return the version that held some time ago, or the oldest that is kept. [story s]"""
+        then_s = self._quarters.now_s() - ago_s
+        earlier = (number for number, (since_s, _) in self._versions.items() if since_s <= then_s)
+        return max(earlier, default=min(self._versions))
+
+    @property
+    def latest(self) -> Mapping[int, float]:
+        """All prices by the start of their quarter hour. [s since 1970]"""
+        return self._versions[self._version][1]
+
+    @property
+    def alert(self) -> str:
+        """What is wrong with the prices, and what the owner can do; empty if all is well."""
+        is_missing = math.isnan(self.price(self._quarters.now(), self.refresh()))
+        holds = "the posted price holds" if is_missing else "its earlier prices hold"
+        if self._problem:
+            return f"{self._name} cannot be read, so {holds}: {self._problem}"
+        if is_missing:
+            return f"{self._name} has no price for this hour, so {holds}: {self.advice}"
+        return self._doubt and f"{self._name} {self._doubt}"
+
+    def start_with(self, saved: Mapping[int, float]) -> None:
+        """Fill gaps with the prices from before a restart, and make that the oldest version."""
+        prices = {**saved, **self.latest}
+        self._version += 1
+        self._versions = {self._version: (-math.inf, prices)}
+
+    def _now(self) -> dt.datetime:
+        return self._quarters.begins(self._quarters.now())
+
+    def _add(self, delivery: PriceDelivery) -> None:
+        """Replace the prices of the times that a delivery covers, and log new assumptions."""
+        for note in delivery.notes:
+            if note not in self._notes:
+                message = "the energy prices may have been misread: check them"
+                self._log.warning(message, file=self._name, reason=note)
+        self._notes, self._doubt = delivery.notes, delivery.doubt
+        if delivery.by_start_s.items() <= self.latest.items():
+            return
+
+        since_s = self._now().timestamp() - PAST_KEPT_S
+        kept = {start_s: price for start_s, price in self.latest.items() if start_s >= since_s}
+        self._version += 1
+        self._versions[self._version] = (self._quarters.now_s(), kept | delivery.by_start_s)
+        self._versions.pop(self._version - VERSIONS_KEPT, None)
+        self.changed.set()
+
+    def _set_problem(self, problem: str) -> None:
+        """Record why the source cannot be read, or an empty text if it can."""
+        before, self._problem = self._problem, problem[:PROBLEM_LENGTH_MAX]
+        if self._problem not in {"", before}:
+            self._log.warning(
+                "cannot read the energy prices", file=self._name, reason=self._problem
+            )

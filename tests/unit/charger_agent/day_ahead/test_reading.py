@@ -1,0 +1,119 @@
+"""Files in the layouts of public feeds give the right prices, or an alert that names the remedy."""
+
+import datetime as dt
+
+import pytest
+
+from tests.unit.charger_agent.day_ahead import layouts
+from tests.unit.charger_agent.day_ahead.priced_site import DAY, NEXT_DAY, PricedSite, market, posted
+
+SPRING, AUTUMN, AMBIGUOUS = dt.date(2027, 3, 27), dt.date(2027, 10, 30), dt.date(2027, 4, 3)
+GERMANY = "Deutschland/Luxemburg [€/MWh] Originalauflösungen"
+
+
+@pytest.fixture
+def site_with(tmp_path):
+    """Return a function that gives a new site some versions of its file in turn."""
+
+    def site_with(*versions, **keys):
+        site = PricedSite(prices_file=str(tmp_path / "prices"), **keys)
+        for text in versions:
+            (tmp_path / "new").write_text(text, "utf-8")
+            (tmp_path / "new").replace(tmp_path / "prices")
+            site.prices.present_price()
+        return site
+
+    return site_with
+
+
+@pytest.mark.parametrize("day", [DAY, SPRING, AUTUMN, AMBIGUOUS], ids=str)
+@pytest.mark.parametrize("layout", ["plain", "cents", "entsoe_xml", "entsoe_csv", "energy_charts"])
+async def test_a_file_that_names_its_unit_needs_no_setting(site_with, layout, day):
+    site = site_with(getattr(layouts, layout)(day), day=day)
+    site.check()
+    assert not site.alert
+
+
+async def test_an_hourly_price_lasts_four_quarters(site_with):
+    site_with(layouts.awattar(DAY)).check(market(step_s=3600))
+
+
+@pytest.mark.parametrize("other", [("A01", 2), ("A07", 1)])
+@pytest.mark.parametrize("order", [1, -1])
+async def test_the_first_day_ahead_auction_wins(site_with, other, order):
+    site_with(layouts.entsoe_xml(DAY, [other, ("A01", 1)][::order])).check()
+
+
+@pytest.mark.parametrize("unit", ["", "EUR/kWh"])
+@pytest.mark.parametrize("peak", [0.99, 1.01, 4.2])
+async def test_a_spike_changes_no_unit(site_with, peak, unit):
+    site = site_with(layouts.tibber(DAY, peak), prices_unit=unit)
+    site.check(market(plus=0.2))
+    assert ("prices_unit" in site.alert) == (not unit)
+
+
+@pytest.mark.parametrize(
+    ("layout", "keys", "step_s"),
+    [
+        (layouts.nord_pool, {"prices_unit": "EUR/MWh"}, 900),
+        (layouts.octopus, {"prices_column": "value_inc_vat", "prices_unit": "p/kWh"}, 1800),
+        (layouts.smard, {"prices_column": GERMANY}, 900),
+        (lambda day: layouts.cents(day, "Preis"), {"prices_unit": "ct/kWh"}, 900),
+    ],
+)
+async def test_a_doubt_is_not_billed_until_a_setting_settles_it(site_with, layout, keys, step_s):
+    in_doubt = site_with(layout(DAY))
+    in_doubt.check(posted)
+    assert [*keys][-1] in in_doubt.alert
+    assert "--" not in in_doubt.alert
+
+    settled = site_with(layout(DAY), **keys)
+    settled.check(market(step_s=step_s), hours=8)
+    assert not settled.alert
+
+
+async def test_a_column_is_found_in_any_list_and_a_wrong_one_is_an_alert(site_with):
+    text = layouts.nord_pool(DAY)
+    site_with(text, prices_column="entryPerArea NL", prices_unit="EUR/MWh").check(hours=8)
+    alert = site_with(layouts.smard(DAY), prices_column="Germany").alert
+    assert "prices_column" in alert
+    assert GERMANY in alert
+
+
+@pytest.mark.parametrize(
+    ("layout", "keys", "factor", "asks_for"),
+    [
+        (layouts.swedish, {}, 11, ""),
+        (layouts.swedish, {"prices_percent": 1100}, 11, "prices_column"),
+        (layouts.swedish, {"prices_percent": 125, "prices_column": "SEK_per_kWh"}, 13.75, ""),
+        (layouts.swedish, {"prices_percent": 125, "prices_unit": "SEK/kWh"}, 13.75, ""),
+        (layouts.plain, {"prices_percent": 1100}, 11, ""),
+        (layouts.plain, {}, 1, "exchange rate"),
+    ],
+)
+async def test_a_site_in_crowns(site_with, layout, keys, factor, asks_for):
+    site = site_with(layout(DAY), currency="SEK", **keys)
+    site.check(market(factor=factor))
+    assert asks_for in site.alert if asks_for else not site.alert
+
+
+BAD_FILES = {
+    "empty": lambda: "",
+    "error page": lambda: "<html><body><h1>503</h1></body></html>",
+    "half of the JSON": lambda: layouts.energy_charts(DAY)[:2000],
+    "cents without a unit": lambda: layouts.cents(DAY, "Preis"),
+    "a zone at one end": lambda: layouts.entsoe_xml(DAY).replace("Z</end>", "</end>"),
+}
+
+
+@pytest.mark.parametrize("name", BAD_FILES)
+async def test_earlier_prices_outlast_a_bad_file(site_with, name):
+    site = site_with(layouts.plain(DAY), BAD_FILES[name]())
+    site.check()
+    assert "its earlier prices hold" in site.alert
+
+
+async def test_new_prices_replace_only_their_times(site_with):
+    whole = layouts.plain(DAY)
+    site_with(whole, whole.partition("2027-01-15 19:00")[0]).check()
+    site_with(layouts.awattar(DAY), layouts.plain(DAY, 1), layouts.plain(NEXT_DAY, 1)).check()
