@@ -6,43 +6,29 @@ only ever added. All programs of a site use one book, at the same time.
 A book that may lack documents, such as a restored one, begins a new *series*: its numbers start at
 1 again, after a prefix. The book also knows since when each tax rate applies, so a receipt that is
 issued late has the rate of its day.
-
-A book of an earlier release lacks tables and columns. It is read as it is, and gets them with the
-first change.
 """
 
 import datetime as dt
-import sqlite3
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from decimal import Decimal
 from pathlib import Path
 from typing import Any, Self
-from urllib.parse import quote
 
 import msgspec
 from msgspec.structs import replace
 from sqlalchemy import (
     ColumnElement,
     Connection,
-    Index,
     Row,
     Table,
-    UniqueConstraint,
     func,
     insert,
     inspect,
     select,
-    text,
 )
-from sqlalchemy.exc import DBAPIError
-from sqlalchemy.orm import registry
-from sqlalchemy.pool import NullPool
-from sqlmodel import Field, SQLModel, create_engine
 
-from ledger_core import Currency, UnavailableError
+from ledger_core import Currency
 from ledger_core.units import US_PER_S
-from tangleway.basics.private_files import make_private
 from tangleway.negotiation import ElementKind, Service, Usage
 from tangleway.records import (
     IncludedTax,
@@ -51,6 +37,13 @@ from tangleway.records import (
     SalesReceipt,
     TaxSettings,
 )
+from tangleway.runtime.accounts.book_database import (
+    DOCUMENTS,
+    SERIES,
+    TAXES,
+    BookDatabase,
+    document_columns,
+)
 from tangleway.runtime.accounts.documents import SaleDocument, credit_note
 
 BOOK_FILE = "issued.db"
@@ -58,75 +51,6 @@ BOOK_FILE = "issued.db"
 
 SERIES_LETTERS = "BCDFGHJKLMNPQRSTVWXZ"
 """Three of these tell apart the series that begin on one day, which cannot know each other."""
-
-BUSY_S = 10.0
-"""How long to wait for another program that uses the book. [s]"""
-
-
-class _Row(SQLModel, registry=registry()):
-    """A base class with its own registry, so that no other database gets these tables."""
-
-
-class _DocumentRow(_Row, table=True):
-    """The fields of a `SaleDocument` and its `content`; lists are JSON."""
-
-    __tablename__ = "document"
-    __table_args__ = (UniqueConstraint("sale", "refunded"), Index("by_number", "series", "number"))
-
-    running_number: int = Field(primary_key=True)
-    """The order of the rows. Earlier releases print this instead of `number`."""
-    id: str
-    sale: str
-    refunded: int
-    sessions: str
-    """Separated by spaces."""
-    dated_us: int = Field(index=True)
-    dated: str
-    """Like the two other times: ISO 8601, a space, and the name of the zone."""
-    started: str
-    ended: str
-    seller: str
-    address: str
-    tax_numbers: str
-    note: str
-    site: str
-    service: str
-    place: str
-    usage: str
-    currency: str
-    lines: str
-    total: int
-    taxes: str
-    payment_id: str
-    card: str
-    series: str = Field(sa_column_kwargs={"server_default": ""})
-    number: int | None = None
-    member: str | None = None
-
-
-class _SeriesRow(_Row, table=True):
-    """A series after the first one. The latest is the current one."""
-
-    __tablename__ = "series"
-
-    prefix: str = Field(primary_key=True)
-    since_us: int
-
-
-class _TaxRow(_Row, table=True):
-    """The taxes with which a program has started, if they were new."""
-
-    __tablename__ = "tax_period"
-
-    since_us: int = Field(primary_key=True)
-    taxes: str
-    """A JSON list, as in the settings."""
-
-
-_TABLE, _SERIES, _TAXES = (_Row.metadata.tables[n] for n in ("document", "series", "tax_period"))
-
-_WHOLE_ROWS = select(text("*")).select_from(_TABLE)
-"""All columns that the file has."""
 
 TaxPeriods = Sequence[tuple[int, tuple[TaxSettings, ...]]]
 """The start of each period with its taxes, oldest first. [µs since 1970]"""
@@ -154,7 +78,7 @@ class ReceiptBook:
 
     def __init__(self, folder: Path) -> None:
         self.file = folder / BOOK_FILE
-        self._has_existed = False
+        self._database = BookDatabase(self.file)
 
     def issue(self, receipt: SaleDocument, *, refunded: int, at: dt.datetime) -> list[SaleDocument]:
         """Store what is missing of a sale's documents, and return all of them, the receipt first.
@@ -164,8 +88,8 @@ class ReceiptBook:
             refunded: The sum of the sale's refunds. [base units]
             at: The time of the latest refund.
         """
-        with self._transaction(may_write=True) as file:
-            documents = _select(file, _TABLE.c.sale == receipt.sale) or [_add(file, receipt)]
+        with self._database.transaction(may_write=True) as file:
+            documents = _select(file, DOCUMENTS.c.sale == receipt.sale) or [_add(file, receipt)]
             refunded = min(refunded, documents[0].content.total)
             if refunded > documents[-1].refunded:
                 documents.append(_add(file, credit_note(documents, refunded, at)))
@@ -173,31 +97,28 @@ class ReceiptBook:
 
     def of_sale(self, sale: str) -> list[SaleDocument]:
         """Return the documents of a sale, the receipt first."""
-        return self._read(_TABLE.c.sale == sale)
+        return self._read(DOCUMENTS.c.sale == sale)
 
     def of_session(self, beginning: str) -> list[SaleDocument]:
         """Return the documents of all sales with a session whose id starts with some digits."""
-        return self._read((" " + _TABLE.c.sessions).contains(f" {beginning}", autoescape=True))
+        return self._read((" " + DOCUMENTS.c.sessions).contains(f" {beginning}", autoescape=True))
 
     def with_number(self, number: int, *, series: str = "") -> list[SaleDocument]:
         """Return the documents with a number. Earlier releases may have given it twice."""
         if not self.exists():
             return []
-        with self._transaction() as file:
-            row = _TABLE.c
-            if not inspect(file).has_table(_SERIES.name):
-                return [] if series else _select(file, row.running_number == number)
-            printed = func.coalesce(row.number, row.running_number)
-            return _select(file, (row.series == series) & (printed == number))
+        with self._database.transaction() as file:
+            row = document_columns(file)
+            return _select(file, (row["series"] == series) & (row["running_number"] == number))
 
     def with_dates(self, times_us: range) -> list[SaleDocument]:
         """Return the documents of all sales that have one in a period. [µs since 1970]"""
-        is_within = _TABLE.c.dated_us.between(times_us.start, times_us.stop)
-        return self._read(_TABLE.c.sale.in_(select(_TABLE.c.sale).where(is_within)))
+        is_within = DOCUMENTS.c.dated_us.between(times_us.start, times_us.stop)
+        return self._read(DOCUMENTS.c.sale.in_(select(DOCUMENTS.c.sale).where(is_within)))
 
     def sales_by_session(self) -> dict[str, str]:
         """Return the key of the sale for each session that has a receipt."""
-        rows = self._rows(_TABLE, "sessions", "sale")
+        rows = self._rows(DOCUMENTS, "sessions", "sale")
         return {session: row.sale for row in rows for session in row.sessions.split()}
 
     def lacks_documents_of(self, other: Self) -> bool:
@@ -206,25 +127,25 @@ class ReceiptBook:
 
     def adopt(self, other: Self) -> None:
         """Copy another book's documents with their numbers, and its series, if they are new."""
-        theirs = set(other._rows(_TABLE, "sale", "refunded"))
-        series = other._rows(_SERIES, "prefix", "since_us")
+        theirs = set(other._rows(DOCUMENTS, "sale", "refunded"))
+        series = other._rows(SERIES, "prefix", "since_us")
         if not (theirs or series):
             return
-        with self._transaction(may_write=True) as file:
-            missing = theirs - set(file.execute(select(_TABLE.c.sale, _TABLE.c.refunded)))
-            for document in other._read(_TABLE.c.running_number > 0) if missing else ():
+        with self._database.transaction(may_write=True) as file:
+            missing = theirs - set(file.execute(select(DOCUMENTS.c.sale, DOCUMENTS.c.refunded)))
+            for document in other._read(DOCUMENTS.c.row_order > 0) if missing else ():
                 if (document.sale, document.refunded) in missing:
                     _insert(file, document)
             for row in series:
-                file.execute(insert(_SERIES).prefix_with("OR IGNORE").values(row._asdict()))
+                file.execute(insert(SERIES).prefix_with("OR IGNORE").values(row._asdict()))
 
     def begin_series(self, *, now_us: int, prefix: str = "") -> str:
         """Number all further documents from 1, after a prefix, by default a new one; return it."""
         prefix = prefix or _new_prefix(now_us)
-        with self._transaction(may_write=True) as file:
-            latest_us = file.execute(select(func.max(_SERIES.c.since_us))).scalar() or 0
+        with self._database.transaction(may_write=True) as file:
+            latest_us = file.execute(select(func.max(SERIES.c.since_us))).scalar() or 0
             since_us = max(now_us, latest_us + 1)  # The clock of a new machine may be behind.
-            file.execute(insert(_SERIES).values(prefix=prefix, since_us=since_us))
+            file.execute(insert(SERIES).values(prefix=prefix, since_us=since_us))
         return prefix
 
     def note_start(
@@ -239,13 +160,13 @@ class ReceiptBook:
         latest_us = max(periods, default=0)
         if seller is not None and seller.taxes != periods.get(latest_us):
             periods[max(now_us, latest_us + 1)] = seller.taxes
-        with self._transaction(may_write=True) as file:
+        with self._database.transaction(may_write=True) as file:
             for since_us, taxes in periods.items():
                 row = {"since_us": since_us, "taxes": msgspec.json.encode(taxes).decode()}
-                file.execute(insert(_TAXES).prefix_with("OR IGNORE").values(row))
+                file.execute(insert(TAXES).prefix_with("OR IGNORE").values(row))
 
     def tax_periods(self) -> TaxPeriods:
-        rows = sorted(self._rows(_TAXES, "since_us", "taxes"))
+        rows = sorted(self._rows(TAXES, "since_us", "taxes"))
         decode = msgspec.json.Decoder(tuple[TaxSettings, ...]).decode
         return [(row.since_us, decode(row.taxes)) for row in rows]
 
@@ -257,84 +178,44 @@ class ReceiptBook:
         return replace(seller, taxes=taxes_at(periods, at_us))
 
     def exists(self) -> bool:
-        return self.file.is_file() and self.file.stat().st_size > 0
+        return self._database.exists()
+
+    def close(self) -> None:
+        """Close the file, for example to move it. The next use opens it again."""
+        self._database.close()
 
     def _fingerprints(self) -> set[tuple[str, int, str, int]]:
         if not self.exists():
             return set()
-        with self._transaction() as file:
-            return {(row.sale, row.refunded, *_number_of(row)) for row in file.execute(_WHOLE_ROWS)}
+        with self._database.transaction() as file:
+            rows = file.execute(select(*document_columns(file).values()))
+            return {(row.sale, row.refunded, row.series, row.running_number) for row in rows}
 
     def _rows(self, table: Table, *columns: str) -> Sequence[Row[Any]]:
         if not self.exists():
             return []
-        with self._transaction() as file:
+        with self._database.transaction() as file:
             has_table = inspect(file).has_table(table.name)
             return file.execute(select(*table.c[columns])).all() if has_table else []
 
     def _read(self, condition: ColumnElement[bool]) -> list[SaleDocument]:
         if not self.exists():
             return []
-        with self._transaction() as file:
+        with self._database.transaction() as file:
             return _select(file, condition)
-
-    @contextmanager
-    def _transaction(self, *, may_write: bool = False) -> Iterator[Connection]:
-        if self._has_existed and not self.exists():  # A new one would repeat its numbers.
-            raise UnavailableError(
-                f"the book of receipts {self.file} is lost: stop the site and run tangleway restore"
-            )
-
-        # Without a write-ahead log, a copy in a read-only folder can be read. Even a reader opens
-        # the file for writing if it may, to roll back what a killed program has left.
-        address = f"file:{quote(str(self.file.absolute()))}?mode=rw"
-        engine = create_engine(
-            "sqlite://",
-            creator=lambda: sqlite3.connect(address, uri=True, timeout=BUSY_S),
-            poolclass=NullPool,
-        )
-        try:
-            if may_write:
-                self.file.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
-                make_private(self.file)
-            with engine.begin() as connection:
-                if may_write:
-                    connection.exec_driver_sql("BEGIN IMMEDIATE")
-                    _migrate(connection)
-                yield connection
-            self._has_existed = True
-        except (DBAPIError, OSError, msgspec.MsgspecError) as error:
-            cause = getattr(error, "orig", None) or getattr(error, "strerror", None) or error
-            raise UnavailableError(
-                f"cannot use the book of receipts {self.file} ({cause}): check the file, its"
-                " folder and the disk, or restore it"
-            ) from error
-
-
-def _migrate(file: Connection) -> None:
-    """Create the tables and columns that a book lacks."""
-    tables = inspect(file).get_table_names()
-    if _SERIES.name not in tables:
-        if _TABLE.name in tables:
-            file.exec_driver_sql("ALTER TABLE document ADD series VARCHAR NOT NULL DEFAULT ''")
-            file.exec_driver_sql("ALTER TABLE document ADD number INTEGER")
-            file.exec_driver_sql("ALTER TABLE document ADD member VARCHAR")
-            file.exec_driver_sql("CREATE INDEX by_number ON document (series, number)")
-        _Row.metadata.create_all(file)
-    released = _TABLE.update().filter_by(series="", number=None)
-    file.execute(released.values(number=_TABLE.c.running_number))
 
 
 def _select(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocument]:
-    rows = file.execute(_WHOLE_ROWS.where(condition).order_by(_TABLE.c.running_number))
+    whole_rows = select(*document_columns(file).values())
+    rows = file.execute(whole_rows.where(condition).order_by(DOCUMENTS.c.row_order))
     return [_document_of(each) for each in rows]
 
 
 def _add(file: Connection, document: SaleDocument) -> SaleDocument:
     """Store a document with the next number of the current series."""
-    current = select(_SERIES.c.prefix).order_by(_SERIES.c.since_us.desc()).limit(1)
+    current = select(SERIES.c.prefix).order_by(SERIES.c.since_us.desc()).limit(1)
     series = file.execute(current).scalar() or ""
-    highest = select(func.max(_TABLE.c.number)).where(_TABLE.c.series == series)
+    highest = select(func.max(DOCUMENTS.c.running_number)).where(DOCUMENTS.c.series == series)
     number = (file.execute(highest).scalar() or 0) + 1
     _insert(file, numbered := replace(document, series=series, running_number=number))
     return numbered
@@ -347,9 +228,9 @@ def _insert(file: Connection, document: SaleDocument) -> None:
         **{name: getattr(document, name) for name in ("sale", "refunded", "site", "payment_id")},
         **{name: getattr(content, name) for name in ("seller", "note", "place", "total")},
         **{name: msgspec.json.encode(getattr(content, name)).decode() for name in lists},
-        "id": content.number,
+        "receipt_id": content.number,
         "series": document.series,
-        "number": document.running_number,
+        "running_number": document.running_number,
         "member": document.member,
         "card": document.card,
         "sessions": " ".join(document.sessions),
@@ -360,17 +241,13 @@ def _insert(file: Connection, document: SaleDocument) -> None:
         "service": str(content.service),
         "currency": content.currency.code or "",
     }
-    file.execute(insert(_TABLE).values(values))
-
-
-def _number_of(row: Row[Any]) -> tuple[str, int]:
-    return getattr(row, "series", ""), getattr(row, "number", None) or row.running_number
+    file.execute(insert(DOCUMENTS).values(values))
 
 
 def _document_of(row: Any) -> SaleDocument:  # noqa: ANN401 (SQLAlchemy's rows have no types)
     decode, kinds = msgspec.json.decode, {str(each): each for each in ElementKind}
     content = SalesReceipt(
-        number=row.id,
+        number=row.receipt_id,
         seller=row.seller,
         address=tuple(decode(row.address)),
         tax_numbers=tuple(decode(row.tax_numbers)),
@@ -391,7 +268,6 @@ def _document_of(row: Any) -> SaleDocument:  # noqa: ANN401 (SQLAlchemy's rows h
             for each in decode(row.taxes)
         ),
     )
-    series, number = _number_of(row)
     return SaleDocument(
         sale=row.sale,
         sessions=tuple(row.sessions.split()),
@@ -400,10 +276,10 @@ def _document_of(row: Any) -> SaleDocument:  # noqa: ANN401 (SQLAlchemy's rows h
         site=row.site,
         payment_id=row.payment_id,
         card=row.card,
-        member=getattr(row, "member", None) or "",
+        member=row.member or "",
         refunded=row.refunded,
-        running_number=number,
-        series=series,
+        running_number=row.running_number,
+        series=row.series,
     )
 
 

@@ -1,8 +1,12 @@
 """An issued receipt never changes, and each document has the next number."""
 
 import datetime as dt
+import shutil
+import sqlite3
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from msgspec.structs import replace
@@ -126,3 +130,25 @@ def test_a_late_receipt_has_the_rate_of_its_day(tmp_path: Path) -> None:
 
     rates = [book.seller_at(seller, at_us).taxes[0].percentage for at_us in (5, 29, 30)]
     assert rates == ["19", "19", "7"]
+
+
+def test_the_file_is_opened_once_unless_it_is_replaced(tmp_path: Path) -> None:
+    book = ReceiptBook(tmp_path)
+    with mock.patch("sqlite3.connect", wraps=sqlite3.connect) as connect:
+        for sale in ("ab", "cd"):
+            assert book.issue(draft(sale), refunded=0, at=NOW) == book.of_sale(sale)
+    assert connect.call_count == 1
+
+    shutil.copy(book.file, tmp_path / "copy").replace(book.file)
+    assert book.issue(draft("ef"), refunded=0, at=NOW) == ReceiptBook(tmp_path).with_number(3)
+
+
+def test_a_row_that_an_earlier_release_writes_meanwhile_keeps_its_number(tmp_path: Path) -> None:
+    book = ReceiptBook(tmp_path)
+    (first,) = book.issue(draft("ab"), refunded=0, at=NOW)
+    with closing(sqlite3.connect(book.file)) as file, file:
+        change = "UPDATE document SET number = NULL, running_number = 7 WHERE id = ?"
+        file.execute(change, [first.content.number])
+
+    assert book.with_number(7) == [replace(first, running_number=7)]
+    assert book.issue(draft("cd"), refunded=0, at=NOW)[0].running_number == 8
