@@ -7,14 +7,15 @@ import os
 import signal
 import sys
 import tomllib
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from datetime import datetime
+from itertools import starmap
 from pathlib import Path
 from string import Template
 
 import structlog
 
-from ledger_core import InputError
+from ledger_core import InputError, TanglewayError
 from tangleway.basics.private_files import write_new_private
 from tangleway.buying import SOLD_BY, SellerAwayError, find_sellers, read_card
 from tangleway.cli.lines import remark, say
@@ -27,6 +28,8 @@ from vehicle_agent.real import CarSettings, list_entry
 
 TEMPLATE = Path(__file__).with_name("car.toml.template")
 
+RESTART_INTERVAL_S = 60.0
+
 BROKER = 'broker = "mqtt://127.0.0.1:1883"'
 
 SOURCES = {
@@ -37,7 +40,8 @@ SOURCES = {
     "evcc": f"{BROKER}  # evcc's broker\nloadpoint = 1",
     "home_assistant": f"{BROKER}  # Home Assistant's broker; enter your car's entities below\n"
     'plugged = "binary_sensor.car_cable"\ncharging = "binary_sensor.car_charging"\n'
-    'charge = "sensor.car_battery"',
+    'charge = "sensor.car_battery"\n'
+    'reports_every_s = "15 min"  # how often Home Assistant polls your car',
     "mqtt": f'{BROKER}\nroot = "car"  # the first part of the topics below\n'
     + "\n".join(
         f'{key} = "{key}"'
@@ -145,10 +149,11 @@ def _quoted(text: str) -> str:
 
 
 def run_cars(files: Sequence[Path]) -> int:
-    """Run cars until the process is stopped, and print their lines; return the exit code."""
-    for file in files:
-        if load(file, CarSettings, environment={}).data is None:
-            raise InputError(f"{file} has no table [data]: name the source of the car's signals")
+    """Run cars until the process is stopped, and print their lines; return the exit code.
+
+    Raises:
+        TanglewayError: No car is left running; this is the error of the last one.
+    """
     structlog.configure(
         processors=[
             structlog.processors.add_log_level,
@@ -159,16 +164,42 @@ def run_cars(files: Sequence[Path]) -> int:
         wrapper_class=structlog.make_filtering_bound_logger(logging.WARNING),
         logger_factory=structlog.WriteLoggerFactory(sys.stderr),
     )
-    cars = [_run_car(file, f"{file}: " if len(files) > 1 else "") for file in files]
-    asyncio.run(run_until_first_done(_until_terminated(), *cars))
+    asyncio.run(run_until_first_done(_until_terminated(), _run_fleet(files)))
     return 0
 
 
-async def _run_car(file: Path, label: str) -> None:
+async def _run_fleet(files: Sequence[Path]) -> None:
+    """Run each car; one that fails is started again, as long as any other one runs."""
+    failures: dict[int, str] = {}
+
+    async def keep_running(number: int, file: Path) -> None:
+        label = f"{file}: " if len(files) > 1 else ""
+        while True:
+            try:
+                await _run_car(file, label, on_ready=lambda: failures.pop(number, None))
+            except Exception as error:
+                is_new, failures[number] = failures.get(number) != str(error), str(error)
+                if len(failures) == len(files):
+                    raise
+                if is_new and not isinstance(error, TanglewayError):
+                    structlog.get_logger().exception("a car has failed", file=str(file))
+                if is_new:
+                    remark(f"tangleway: {file} does not run, and is tried each minute: {error}")
+            await asyncio.sleep(RESTART_INTERVAL_S)
+
+    await run_until_first_done(*starmap(keep_running, enumerate(files)))
+
+
+async def _run_car(file: Path, label: str, *, on_ready: Callable[[], object]) -> None:
     def tell(line: str) -> None:
         say(f"{datetime.now().astimezone():%Y-%m-%d %H:%M:%S}  {label}{line}")
 
+    if (data := load(file, CarSettings, environment={}).data) is None or data.is_program:
+        raise InputError(
+            f"{file} has no table [data] with a source: name that of the car's signals"
+        )
     async with Vehicle.open(file, tell=tell):
+        on_ready()
         tell("The car is ready, and pays its listed sellers by itself.")
         await asyncio.Event().wait()
 

@@ -12,7 +12,7 @@ from vehicle_agent import Charge
 from vehicle_agent.agent import VehicleAgent
 
 TRIED_WH = 11_000 * 140 / HOUR
-"""What a stranger gets until the proof has failed."""
+"""What a stranger gets until the agent notices the wrong cable."""
 
 
 async def at_site(road, name="anna", **settings):
@@ -81,7 +81,7 @@ async def test_no_cable_is_guessed_at_a_fast_charger(road):
     anna = await at_site(road)
     road.station.plug_in(1, 11_000)
     anna.plug(2)
-    await wait(MINUTE)
+    await wait(3 * MINUTE)
     assert anna.spent == 0
     assert "plug in again" in anna.lines[-1]
 

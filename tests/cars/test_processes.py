@@ -142,7 +142,7 @@ async def test_teslamates_live_values_buy_and_its_retained_ones_do_not(street, s
         )
         await CLOCK.sleep(6)
         await until(lambda: bool(lines))
-        assert lines == ["The car reports no position, so it asks no site by itself."]
+        assert ["has sent only old values" in each for each in lines] == [True]
         lines.clear()
 
         await publish(plugged_in="false", charging_state="Disconnected")

@@ -3,6 +3,7 @@
 import asyncio
 import copy
 import dataclasses
+import math
 from collections.abc import Mapping
 from contextlib import suppress
 from types import MappingProxyType
@@ -26,6 +27,7 @@ from tangleway.buying import (
 from tangleway.negotiation import ElementKind, Opening, Service
 from tangleway.runtime import BuyerSession, JournalNotes, Wallet, physics_s, run_until_first_done
 from vehicle_agent.real.spending import CarBudget
+from vehicle_agent.real.troubles import LowCardError
 
 VISITS_NOTE = "car_visit/"
 """Prefix of the journal keys for a car's visits besides the card's own; see `for_visit`."""
@@ -142,8 +144,40 @@ class CarBuyer(CardBuyer):
         except OverLimitError:
             await self.decline(offer, "it is above the owner's limits")
             raise
+        if offer.terms.service is Service.CHARGE:
+            return await self._affordable_charge(offer, budget)
+        return await self._within(offer, at_most)
+
+    async def _within(self, offer: PricedOffer, at_most: int) -> PricedOffer:
         order = msgspec.structs.replace(offer.order, at_most=at_most)
         return await super()._within_limit(dataclasses.replace(offer, order=order))
+
+    async def _affordable_charge(self, offer: PricedOffer, budget: CarBudget) -> PricedOffer:
+        """Return an offer for as much of a charge as the money allows, without the way home."""
+        balance, left, kept = await self.balance(), budget.left(), budget.way_home()
+        money, wanted = min(balance, left) - kept, offer.order.at_most
+        if not balance or money >= (wanted or offer.terms.limits.amount_max):
+            return await self._within(offer, wanted or left)
+        if money > 0:
+            with suppress(OfferRefusedError):
+                return await self._within(offer, money)
+        if offer.is_open:
+            await self.decline(offer, "the car has too little money")
+
+        detail = f", and {format_cost(kept)} must stay for the way home" if kept else ""
+        if balance <= left:
+            raise LowCardError.of(balance, detail)
+        raise OverLimitError(f"the purse's limits leave only {format_cost(left)}{detail}")
+
+    async def _negotiate_within_limit(
+        self, deal: BuyerSession, order: PurchaseOrder, *, balance: int
+    ) -> None:
+        try:
+            await super()._negotiate_within_limit(deal, order, balance=balance)
+        except OverLimitError as error:
+            if self._budget is not None and balance < (order.at_most or math.inf):
+                raise LowCardError.of(balance) from error
+            raise
 
     async def buy(self, offer: PricedOffer, *, visit: Visit | None = None) -> RunningPurchase:
         """Count a purchase, and make it. Two at the same moment cannot use the same money."""

@@ -66,14 +66,14 @@ class ListedSellers:
     """The owner's list, given as entries or as the name of a file.
 
     Args:
-        tell: Shows the owner a line, unless it is a repetition.
+        tell: Shows the owner a line about a seller, unless it is a repetition.
 
     Raises:
         InputError: The file is invalid.
     """
 
     def __init__(
-        self, sellers: tuple[str, ...] | str, runtime: Runtime, tell: Callable[[str], None]
+        self, sellers: tuple[str, ...] | str, runtime: Runtime, tell: Callable[[str, str], None]
     ) -> None:
         self._runtime, self._tell = runtime, tell
         self._file = Path(sellers) if isinstance(sellers, str) else None
@@ -105,7 +105,8 @@ class ListedSellers:
         line = f"{self._file}: {entry}" if self._file else f'sellers: "{entry}",'
         why = "it is listed with another key" if self.named(advert.agent) else "it is not listed"
         self._tell(
-            f"Nothing bought at {advert.agent}: {why}. If you trust it, add this line to {line}"
+            f"Nothing bought at {advert.agent}: {why}. If you trust it, add this line to {line}",
+            advert.agent,
         )
         return False
 
@@ -115,4 +116,4 @@ class ListedSellers:
                 self._changed_ns = changed_ns
                 self._entries = read_sellers(self._file)
         except (OSError, InputError) as error:
-            self._tell(f"The earlier list of sellers still applies: {error}")
+            self._tell(f"The earlier list of sellers still applies: {error}", "")

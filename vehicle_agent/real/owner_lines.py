@@ -1,5 +1,6 @@
 """The lines that tell a car's owner what it has bought, and what not."""
 
+import re
 from collections.abc import Callable
 
 from ledger_core import format_cost
@@ -7,6 +8,8 @@ from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.basics.visible_text import visible
 from tangleway.buying import Ending, Visit
 from tangleway.negotiation import Service
+from tangleway.runtime import Clock
+from vehicle_agent.real.troubles import CarTrouble, TroubleKind
 
 WH_PER_KWH = 1_000
 
@@ -16,31 +19,66 @@ USUAL_ENDS = frozenset({Ending.CAR_GONE, Ending.STOPPED})
 REMEMBERED_LINES_MAX = 100
 
 
+def seller_name(entry: str) -> str:
+    """Return the name in `name@key`."""
+    return entry.partition("@")[0]
+
+
 class OwnerLines:
     """Words what a car does, and passes each line to `show`. No line has a position or a plate."""
 
-    def __init__(self, show: Callable[[str], object]) -> None:
-        self._show = show
-        self._shown: list[str] = []
+    def __init__(self, show: Callable[[str], object], clock: Clock) -> None:
+        self._show, self._clock = show, clock
+        self._shown: list[tuple[str, str]] = []  # Each line with its seller's name.
+        self.trouble: CarTrouble | None = None
+        """The latest failure, until that seller serves the car or the car leaves."""
+        self.listeners: list[Callable[[CarTrouble], object]] = []
+        """Each is called once for each new trouble."""
 
     def tell(self, line: str) -> None:
         """Show a line."""
         self._show(visible(line))  # It may contain a seller's words.
 
-    def tell_once(self, line: str) -> None:
-        """Show a line, unless it was shown since the latest `allow_repeats`."""
-        if line not in self._shown:
-            self._shown = [*self._shown[-REMEMBERED_LINES_MAX:], line]
+    def tell_once(self, line: str, seller: str = "") -> None:
+        """Show a line, unless it was shown since the latest `allow_repeats` for its seller."""
+        if self._is_new(line, seller):
             self.tell(line)
 
-    def allow_repeats(self) -> None:
-        """Forget what was shown, because the car has left a barrier or a cable."""
-        self._shown.clear()
+    def allow_repeats(self, seller: str = "") -> None:
+        """Forget what was shown about a seller, or about all, because the car has left."""
+        name = seller_name(seller)
+        self._shown = [each for each in self._shown if name and each[1] != name]
+        self.end_trouble(seller)
 
-    def not_bought(self, seller: str, reason: object) -> None:
-        """Show why a purchase was not made."""
-        name = seller.partition("@")[0]
-        self.tell_once(f"Nothing bought at {name}: {str(reason).removeprefix(f'{name}: ')}.")
+    def not_bought(
+        self, seller: str, reason: object, kind: TroubleKind = TroubleKind.REFUSED
+    ) -> None:
+        """Show once why a purchase was not made; an error's own kind replaces `kind`."""
+        name = seller_name(seller)
+        line = f"Nothing bought at {name}: {str(reason).removeprefix(f'{name}: ')}."
+        self.report_trouble(seller, line, TroubleKind.of(reason) or kind)
+
+    def report_trouble(self, seller: str, line: str, kind: TroubleKind) -> None:
+        """Show a failure once, even if the sums in its line change."""
+        is_new = self._is_new(re.sub(r"[\d.,]+", "", line), seller)
+        if is_new or self.trouble is None:
+            name, now_us = seller_name(seller), self._clock.now_us()
+            self.trouble = CarTrouble(kind=kind, seller=name, line=visible(line), since_us=now_us)
+        if is_new:
+            self.tell(line)
+            for listener in self.listeners:
+                listener(self.trouble)
+
+    def end_trouble(self, seller: str = "") -> None:
+        """Record that the trouble at a seller, or at any, is over."""
+        if self.trouble and seller_name(seller) in {"", self.trouble.seller}:
+            self.trouble = None
+
+    def _is_new(self, text: str, seller: str) -> bool:
+        if (key := (text, seller_name(seller))) in self._shown:
+            return False
+        self._shown = [*self._shown[-REMEMBERED_LINES_MAX:], key]
+        return True
 
     def paid(self, visit: Visit) -> None:
         """Show the bill of a visit."""
@@ -62,4 +100,5 @@ class OwnerLines:
             line += ", in all"  # Each earlier agreement has had its line.
         if latest.service is Service.CHARGE and latest.reason and visit.ending not in USUAL_ENDS:
             line += f": {latest.reason}"
+        self.end_trouble(latest.partner_name)
         self.tell(f"{line}.")

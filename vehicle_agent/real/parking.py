@@ -31,9 +31,10 @@ from tangleway.negotiation import (
 from tangleway.negotiation.messages import NO_BAY
 from tangleway.runtime import BuyerSession
 from vehicle_agent.real.car_buyer import CarBuyer
-from vehicle_agent.real.owner_lines import OwnerLines
+from vehicle_agent.real.owner_lines import OwnerLines, seller_name
 from vehicle_agent.real.queueing import OPEN_AGAIN_S
 from vehicle_agent.real.spending import CarBudget
+from vehicle_agent.real.troubles import LowCardError, TroubleKind
 
 HELD_TIMES_S = (4 * S_PER_HOUR, S_PER_HOUR, 15 * S_PER_MINUTE, S_PER_MINUTE)
 """The times that an agreement may put on hold; the first that the car can afford is taken. [s]"""
@@ -136,7 +137,8 @@ class CarParkVisit:
 
     async def _ask_for_time(self, order: PurchaseOrder, *, stay: bytes) -> PricedOffer:
         """Return an offer whose hold leaves money for other purchases, if there is one."""
-        money = min(self._budget.left(), await self._buyer.balance())
+        balance = await self._buyer.balance()
+        money = min(self._budget.left(), balance)
         for time_s in HELD_TIMES_S:
             wanted = msgspec.structs.replace(order, time_s=time_s)
             offer = await self._buyer.price(wanted, stay=stay)
@@ -145,12 +147,15 @@ class CarParkVisit:
             if amount * share <= money or offer.terms.place == NO_BAY:
                 return offer
             await self._buyer.decline(offer, "the car asks for less time")
-        raise OverLimitError(f"the card and the purse's limits leave only {format_cost(money)}")
+        if money == balance:
+            raise LowCardError.of(balance)
+        raise OverLimitError(f"the purse's limits leave only {format_cost(money)}")
 
     async def _begin(self, offer: PricedOffer) -> None:
         purchase = await self._buyer.buy(offer, visit=self.visit)
         async for progress in purchase.progress():
             if progress.has_begun:
+                self._lines.end_trouble(self._order.seller)
                 return
         if not offer.deal.memory.stands_inside:
             raise OfferRefusedError(offer.deal.memory.reason or "the stay has not begun")
@@ -284,12 +289,16 @@ class CarParkVisit:
                 await self._leave(car)
 
     async def _renew(self) -> None:
+        seller = self._order.seller
         try:
             offer = await self._ask_for_time(self._order, stay=self._stay)
+        except LowCardError as error:
+            line = f"The exit of {seller_name(seller)} may stay shut, because {error}."
+            self._lines.report_trouble(seller, line, TroubleKind.CARD)
+            raise
         except OverLimitError:
-            self._lines.not_bought(
-                self._order.seller, "a limit is reached; the rest is due at the exit"
-            )
+            reason = "a limit is reached; the rest is due at the exit"
+            self._lines.not_bought(seller, reason, TroubleKind.LIMIT)
             raise
         except OfferRefusedError as error:
             if error.why is not Ending.EXIT_IS_FREE:

@@ -5,7 +5,7 @@ wish's `at_most`, for a day that begins at its time `by`. After a restart, both 
 from the purchases in the journal.
 """
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from datetime import datetime, time, timedelta
 
 import msgspec
@@ -33,6 +33,9 @@ class CarBudget:
     """The money for the purchases of one car.
 
     A charge that runs when the day of a wish begins counts for both days, by the energy of each.
+
+    Args:
+        passes_barriers: Returns whether the car lists a toll gate or a car park.
     """
 
     def __init__(
@@ -42,7 +45,9 @@ class CarBudget:
         *,
         wish: HomeWish | None = None,
         kwh_price_max: int | None = None,
+        passes_barriers: Callable[[], bool] = lambda: False,
     ) -> None:
+        self._passes_barriers = passes_barriers
         self.purse, self.kwh_price_max = purse, kwh_price_max
         self._wish = wish
         self._clock = runtime.clock
@@ -104,6 +109,15 @@ class CarBudget:
             if began_us <= now_us + US_PER_DAY  # Otherwise the clock was wrong.
         )
         return self._limits.allowed(max(0, self._wish.at_most - spent_today))
+
+    def way_home(self) -> int:
+        """Return what a charge leaves of limit and balance. [base units]
+
+        That is two tolls, but at most half of the lowest limit, so that the car can still charge.
+        """
+        if not self._passes_barriers():
+            return 0
+        return min(2 * self.purse.toll_max, self.purse.room(spent=0, held=0) // 2)
 
     async def add(self, offer: PricedOffer, *, may_exceed: bool = False) -> None:
         """Count a purchase from now on; call this before its offer is accepted.

@@ -67,7 +67,7 @@ class HomeCar:
         self, *, at_most: int = GRANT // 2, by: str = "07:00", poll_s: int = 1, **changes: Any
     ) -> AsyncIterator[None]:
         """Run the car's agent for the length of a block; at its end it vanishes as in a crash."""
-        data = CarDataOptions(plugged="p", charging="c", charge="s", is_slow=poll_s > 1)
+        data = CarDataOptions(plugged="p", charging="c", charge="s", reports_every_s=poll_s)
         wish = HomeWish(seller="mill", outlet="left", at_most=at_most, by=by, data=data)
         values = {"battery": BatteryModel(capacity_wh=CAPACITY_WH), "wish": wish} | changes
         settings = VehicleSettings(

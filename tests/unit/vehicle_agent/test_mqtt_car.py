@@ -195,7 +195,7 @@ async def test_only_a_live_position_counts(options, messages) -> None:
                 broker.say(topic, text, is_retained=is_retained)
             await broker.clock.advance(1)
             await broker.clock.advance(1)
-            assert broker.car.location == location
+            assert (broker.car.location if broker.car.is_fresh else None) == location
 
 
 async def test_an_old_teslamate_tells_by_its_state_that_the_car_charges() -> None:

@@ -1,0 +1,56 @@
+"""Why a real car is not served, as data."""
+
+from enum import StrEnum
+
+import msgspec
+
+from ledger_core import UnavailableError, format_cost, money_noun
+from tangleway.buying import EmptyCardError, OverLimitError
+from vehicle_agent.errors import LossLimitError
+
+
+class LowCardError(OverLimitError):
+    """The card has too little money, whatever the owner's limits are."""
+
+    @classmethod
+    def of(cls, balance: int, detail: str = "") -> "LowCardError":
+        """Return the error for a balance. [base units]"""
+        has = f"has only {format_cost(balance)}{detail}" if balance else "is empty"
+        return cls(f"the card {has}: ask its issuer to add {money_noun()}")
+
+
+class TroubleKind(StrEnum):
+    """What keeps a car from being served."""
+
+    CARD = "card"
+    """The card has too little money."""
+    LIMIT = "limit"
+    """One of the owner's limits forbids the purchase."""
+    OFFLINE = "offline"
+    """The seller or the ledger does not answer."""
+    BARRIER = "barrier"
+    """The car stands at a barrier that stays shut."""
+    NOT_CHARGING = "not_charging"
+    """The car is plugged in, but gets no energy."""
+    REFUSED = "refused"
+    """The seller refuses for another reason."""
+
+    @classmethod
+    def of(cls, reason: object) -> "TroubleKind | None":
+        """Return the kind that an error's type shows, if any."""
+        if isinstance(reason, EmptyCardError | LowCardError):
+            return cls.CARD
+        if isinstance(reason, OverLimitError | LossLimitError):
+            return cls.LIMIT
+        return cls.OFFLINE if isinstance(reason, UnavailableError) else None
+
+
+class CarTrouble(msgspec.Struct, frozen=True, kw_only=True):
+    """A purchase that a car could not make."""
+
+    kind: TroubleKind
+    seller: str
+    """The seller's name."""
+    line: str
+    """The sentence for the owner."""
+    since_us: int
