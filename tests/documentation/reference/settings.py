@@ -72,12 +72,13 @@ DEVICES = {
 def settings() -> str:
     """Return the page on settings files."""
     keys = Keys(
+        links={RecordSettings: "#records"},
         places={
             "records": "#records",
             "kiosk": "#kiosk",
             "car_park": "#car-park",
             "options": "drivers.md",
-        }
+        },
     )
 
     def program(title: str, shape: Shape, read_by: str, skip: tuple[str, ...] = ()) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 import pytest
 
 import parking_agent.toll_trade
-from ledger_core import KeyPair, transfer
+from ledger_core import KeyPair, RefusedError, transfer
 from parking_agent import (
     BarrierSettings,
     DevicePorts,
@@ -20,7 +20,7 @@ from parking_agent import (
 )
 from parking_agent.settings import OfflineSettings
 from parking_agent.toll_trade import TollTrade
-from parking_agent.trust_book import TrustBook
+from parking_agent.trust_book import RecentPayments, TrustBook
 from tangleway.negotiation import (
     DialogueState,
     Element,
@@ -384,3 +384,28 @@ async def test_has_no_meter(lane: Gate) -> None:
     await lane.trade.pause(terms)
     for reading in (await lane.trade.read(terms), await lane.trade.end(terms)):
         assert reading.since(reading).time_s == 0
+
+
+def test_two_offers_cannot_collect_the_same_debt() -> None:
+    book = TrustBook(BOUND)
+    ended(book, trusted(book, passage(ANNA, 1)), State.UNPAID)
+    first, second = (passage(ANNA, number, arrears=FEE) for number in (2, 3))
+    book.begin_payment(first)
+    assert book.due_from(ANNA.public_key) == 0
+    with pytest.raises(RefusedError, match="another toll has paid the debt"):
+        book.begin_payment(second)
+    ended(book, first, State.UNPAID)
+    assert book.due_from(ANNA.public_key) == FEE
+
+
+async def test_an_account_is_known_for_thirty_days_by_what_it_has_paid() -> None:
+    clock, sale = ManualClock(), passage(ANNA, 1, state=State.SETTLED)
+    book = TrustBook(BOUND, known=RecentPayments(clock.now_us))
+    sale.paid, sale.credited = 2 * FEE, FEE
+    book.known.add(sale, at_us=clock.now_us())
+    await clock.advance(30 * 86_400)
+    assert book.why_not(ANNA.public_key, FEE) is None
+    assert "has paid here" in book.why_not(ANNA.public_key, FEE + 1).reason
+    assert "has paid here" in book.why_not(BEN.public_key, 1).reason
+    await clock.advance(86_400)
+    assert "has paid here" in book.why_not(ANNA.public_key, 1).reason

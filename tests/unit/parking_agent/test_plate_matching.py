@@ -1,0 +1,89 @@
+"""A gantry's list of unpaid passages."""
+
+import stat
+
+import pytest
+
+from parking_agent.plate_matching import PlateMatching
+from parking_agent.unpaid_passages import PaidPassage, UnpaidPassages
+from tangleway.basics.plate_text import plate_hash
+from tangleway.runtime import ManualClock
+
+PLATE, NEIGHBOUR, PAYER = "M-TW 10", "M-TW 11", bytes(32)
+
+
+class Gantry:
+    is_online = True
+
+    def __init__(self, file):
+        self.clock, self.file, self.read = ManualClock(), UnpaidPassages(file), []
+        self.matching = PlateMatching(self, self.file, clock=self.clock, is_free=lambda: False)
+
+    def take_plates(self):
+        read, self.read = self.read, []
+        return read
+
+    async def see(self, *plates, after_s=0):
+        await self.clock.advance(after_s)
+        self.read += plates
+        await self.matching.save()
+
+    async def pay(self, plate, *, ago_s=0):
+        at_us = self.clock.now_us() - ago_s * 10**6
+        self.matching.add(PaidPassage(at_us, PAYER, plate_hash(plate, payer=PAYER, at_us=at_us)))
+        await self.matching.save()
+
+    @property
+    def unpaid(self):
+        now_us = self.clock.now_us()
+        return [(plate, (now_us - at_us) // 10**6) for at_us, plate in self.file.all(now_us=now_us)]
+
+
+@pytest.fixture
+def gantry(tmp_path):
+    return Gantry(tmp_path / "ring.plates")
+
+
+async def test_a_paid_plate_and_an_old_one_leave_no_trace_in_the_file(gantry):
+    await gantry.see(PLATE, NEIGHBOUR, "", "?")
+    await gantry.pay("mtw1o")
+    await gantry.see(after_s=29 * 86_400)
+    (file,) = gantry.file.file.parent.iterdir()
+    assert [each.encode() in file.read_bytes() for each in (PLATE, NEIGHBOUR)] == [False, True]
+    assert stat.S_IMODE(file.stat().st_mode) == 0o600
+    await gantry.see(after_s=86_400)
+    assert NEIGHBOUR.encode() not in file.read_bytes()
+
+
+async def test_a_payment_clears_only_the_nearest_passage_around_its_time(gantry):
+    for after_s in (0, 40, 40, 200):
+        await gantry.see(PLATE, after_s=after_s)
+    await gantry.pay(PLATE, ago_s=3_600)
+    assert gantry.unpaid == [(PLATE, 280), (PLATE, 0)]
+    await gantry.pay(PLATE, ago_s=20)
+    assert gantry.unpaid == [(PLATE, 280)]
+
+
+async def test_a_payment_before_the_camera_counts_once(gantry):
+    await gantry.pay(PLATE)
+    await gantry.see(PLATE, after_s=5)
+    await gantry.see(PLATE, after_s=200)
+    assert gantry.unpaid == [(PLATE, 0)]
+
+
+async def test_a_damaged_file_and_a_dead_camera_are_reported_and_no_passage_is_lost(gantry):
+    gantry.file.file.write_text("no database" * 20)
+    gantry.is_online = False
+    await gantry.see(PLATE, f"\x1b{NEIGHBOUR}\n")
+    await gantry.pay(PLATE)
+    assert set(gantry.matching.faults) == {"camera", "unpaid passages"}
+    assert "TW" not in str(gantry.matching.faults)
+
+    gantry.file.file.unlink()
+    gantry.is_online = True
+    await gantry.see()
+    assert (gantry.unpaid, gantry.matching.faults) == ([(NEIGHBOUR, 0)], {})
+
+
+def test_the_hash_is_that_of_the_protocols_example():
+    assert plate_hash("B-OS 123", payer=PAYER, at_us=1).hex() == "9129b9cbc4d66f4d0e16efb194010716"
