@@ -1,19 +1,23 @@
 """How sellers join a network with its invitation."""
 
 import json
-import socket
 from pathlib import Path
 from urllib.parse import urlsplit
 
 import msgspec
 
-from ledger_core import InputError
+from ledger_core import InputError, KeyPair
 from tangleway.basics.locations import Location
 from tangleway.cli.addresses import check_broker_address
+from tangleway.cli.ledger.new import create_folder_atomically
+from tangleway.cli.lines import remark
 from tangleway.cli.network_folder import POLICY
 from tangleway.node import write_policy
 from tangleway.node.operators import INVITATION, Invitation
-from tangleway.settings import read_table
+from tangleway.runtime import is_loopback
+from tangleway.runtime.links import host_towards
+from tangleway.settings import read_table, write_key
+from tangleway.settings.editing import change_settings
 
 
 def read_invitation(path: Path) -> Invitation:
@@ -36,17 +40,10 @@ def refuse_other_network(folder: Path, invitation: Invitation) -> None:
 
 def own_host(invitation: Invitation) -> str:
     """Return the address of this machine on its route to the network's node. Nothing is sent."""
-    node = urlsplit(invitation.operators[0].node.partition(",")[0])
-    family = socket.AF_INET6 if "[" in node.netloc else socket.AF_INET
-    try:
-        with socket.socket(family, socket.SOCK_DGRAM) as probe:
-            probe.connect((node.hostname, node.port))
-            host: str = probe.getsockname()[0]
-    except (OSError, ValueError, TypeError) as error:
-        raise InputError(
-            f"this machine has no route to the node at {node.netloc}: connect it, then join"
-        ) from error
-    return f"[{host}]" if ":" in host else host
+    node = invitation.operators[0].node
+    if (host := host_towards(node)) is None:
+        raise InputError(f"this machine has no route to the node at {node}: connect it, then join")
+    return host
 
 
 def read_location(text: str) -> list[float]:
@@ -59,7 +56,12 @@ def read_location(text: str) -> list[float]:
 
 
 def listen_line(invitation: Invitation) -> str:
-    return f'listen = "tcp://{own_host(invitation)}:*"  # where cars reach this machine\n'
+    """Return the setting with which a seller finds its own address, at each start and later."""
+    node = invitation.operators[0].node.partition(",")[0]
+    if is_loopback(urlsplit(node).hostname):
+        return 'listen = "tcp://127.0.0.1:*"  # the network is only on this machine\n'
+    everywhere = "[::]" if "[" in node else "0.0.0.0"  # noqa: S104 (cars must reach it)
+    return f'listen = "tcp://{everywhere}:*"  # cars get the address that this machine has now\n'
 
 
 def network_tables(invitation: Invitation) -> str:
@@ -78,3 +80,29 @@ def write_membership(folder: Path, invitation: Invitation) -> None:
     """Write the files that `network_tables` need beside a seller's settings."""
     write_policy(folder / POLICY, invitation.trusted)
     invitation.save(folder)
+
+
+def join_again(config: Path, invitation: Invitation) -> None:
+    """Give a member the broker and the operators of a later invitation.
+
+    Its node and policy stay, because it follows takeovers from there.
+    """
+    change_settings(config, {"broker.url": invitation.operators[0].broker})
+    save_invitation(config.parent, invitation)
+
+
+def save_invitation(folder: Path, invitation: Invitation) -> None:
+    try:
+        if Invitation.in_folder(folder) != invitation:
+            invitation.save(folder)
+    except OSError as error:
+        raise InputError(f"cannot write {folder}: {error.strerror}") from error
+
+
+def create_member(config: Path, text: str, invitation: Invitation) -> None:
+    """Create a seller's folder with its settings, and the key file of the same name."""
+    with create_folder_atomically(config.parent, option="--name") as draft:
+        write_key(draft / f"{config.stem}.key", KeyPair.generate())
+        write_membership(draft, invitation)
+        (draft / config.name).write_text(text, "utf-8")
+    remark(f"{config} has all its settings; its key and its sales are beside it")

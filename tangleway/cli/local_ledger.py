@@ -25,7 +25,7 @@ from tangleway.basics.connections import allow_many_files
 from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.basics.whole_files import write_whole
 from tangleway.buying import read_card
-from tangleway.cli.ledger.new import first_record
+from tangleway.cli.ledger.new import OWN_LEDGER_NUMBER, first_record
 from tangleway.cli.network_currency import AGENTS, adopt_currency, settings_currency
 from tangleway.cli.network_folder import CUSTOMERS, POLICY, TREASURY, write_agents, write_broker
 from tangleway.cli.site_folder import (
@@ -94,10 +94,6 @@ from tangleway.supervision.events import (
 from tangleway.supervision.keeper import Keeper
 from tangleway.wallet import encode_address
 from tangleway.wallet.funding import Grant, fund
-
-NETWORK_NUMBER = 1
-"""The network's number, in all its records. Networks with a local ledger all have this number;
-their genesis records differ."""
 
 EVENTS = "tcp://127.0.0.1:*"
 """Address on which the node publishes events, if the settings have none."""
@@ -177,13 +173,18 @@ def check_folder(settings: AgentSettings, folder: Path, key_file: Path) -> None:
     _require_files(folder, key_file)
 
 
-def prepare_folder(settings: AgentSettings, folder: Path, *, settings_file: Path) -> None:
-    """Create a charging site's keys and genesis if they are new, and write its node's files."""
+def prepare_folder(settings: AgentSettings, folder: Path, *, settings_file: Path | None) -> None:
+    """Create a charging site's keys and genesis if they are new, and write its node's files.
+
+    Args:
+        settings_file: The file to note as that of the folder's last start, if any.
+    """
     earlier = last_start(folder)
     _create_files(folder, Path(settings.key_file))
-    named_key = earlier.named_key if earlier else ""
-    start = SiteStart(verb="charger", settings_file=str(settings_file), named_key=named_key)
-    save_start(folder, start)
+    if settings_file is not None:
+        named_key = earlier.named_key if earlier else ""
+        start = SiteStart(verb="charger", settings_file=str(settings_file), named_key=named_key)
+        save_start(folder, start)
     _write_node_files(settings, folder, read_key(folder / NODE_KEY).public_key)
 
 
@@ -340,7 +341,7 @@ def _create_files(folder: Path, key_file: Path) -> None:
     if not (folder / GENESIS).exists():
         create_key_if_missing(folder / TREASURY)
         treasury = read_key(folder / TREASURY)
-        write_genesis(folder / GENESIS, first_record(treasury, network=NETWORK_NUMBER))
+        write_genesis(folder / GENESIS, first_record(treasury, network=OWN_LEDGER_NUMBER))
 
 
 def create_key_if_missing(file: Path) -> None:
@@ -365,7 +366,7 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], key_file: Path) ->
     async with running_node(folder):
         if doubt := clock_doubt(folder / LEDGER):
             structlog.get_logger().warning(doubt)
-        await check_against_ledger(own)
+        await check_against_ledger(own, folder=folder)
         if warning := broker_limit():
             structlog.get_logger().info("broker", message=warning)
         async with local_broker(settings.broker.port) as broker:
@@ -382,7 +383,7 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], key_file: Path) ->
             return await run_all([own], kind)
 
 
-async def check_against_ledger(site: AgentSettings) -> None:
+async def check_against_ledger(site: AgentSettings, *, folder: Path) -> None:
     """Check that a site's key, journal and receipts belong to the present state of its ledger.
 
     While the node doubts its clock, this waits.
@@ -391,7 +392,7 @@ async def check_against_ledger(site: AgentSettings) -> None:
         MissingFileError: The latest key, the journal or the latest ledger is missing.
     """
     journal, node_key = Path(site.journal), bytes.fromhex(site.ledger.node_key)
-    ledger = journal.parent / LEDGER
+    ledger = folder / LEDGER
     async with LedgerClient(site.ledger.endpoint, node_key=node_key) as client:
         if clock_doubt(ledger):
             await _until_node_answers(client, read_key(site.key_file).public_key)

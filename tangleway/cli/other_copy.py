@@ -38,7 +38,8 @@ async def sign_of_life(program: OwnedProgram) -> str:
 
     if bool(program.page) and await asyncio.to_thread(_is_kiosk_at, program.page):
         return f"its page answers at {program.page}"
-    if program.paths(ItemKind.LEDGER) and program.node and await _is_node_online(program):
+    is_own_node = program.paths(ItemKind.LEDGER) and not program.account
+    if is_own_node and program.node and await _is_node_online(program):
         return f"its node answers at {program.node}"
     if program.account and await _is_advertised(program):
         return "it is online on its broker"
@@ -62,8 +63,10 @@ def later_records(program: OwnedProgram, copy: Path, *, receipts: Iterable[Path]
         with suppress(TanglewayError), closing(open_log(original)) as log:  # It may be damaged.
             if log.size > copied and (log.first > copied or log.digest_before(copied) == digest):
                 sizes.append(log.size)
-    if program.node_key:
-        signer = log_key(program.network, bytes.fromhex(program.node_key))
+    own_log = program.own_log if program.account else (program.network, program.node_key)
+    network, node_key = own_log or ("", "")
+    if node_key:
+        signer = log_key(network, bytes.fromhex(node_key))
         latest = filter(None, (ReceiptFolder(folder).latest() for folder in receipts))
         sizes += [each.position + 1 for each in latest if each.note.signatures_of(signer)]
     return max(sizes) - copied

@@ -243,11 +243,38 @@ def _run_toll_gate(
     return run(files, config=config, with_ledger=with_ledger, data=data)
 
 
+def _run_car_park(
+    files: Files = None,
+    *,
+    config: Several = None,
+    with_ledger: WithLedger = False,
+    data: Data = None,
+    name: JoinName = None,
+    price: Annotated[
+        str | None, Option(metavar="AMOUNT", help="With --join: the price of an hour, like 2.")
+    ] = None,
+    bays: Annotated[
+        int | None, Option(metavar="N", min=1, help="With --join: the number of bays.")
+    ] = None,
+    location: LocationText = None,
+    join: JoinFile = None,
+) -> int:
+    if join or name or price or bays or location:
+        from tangleway.cli.parking_settings import join_as_car_park
+
+        member = _name_and_invitation(name, join, others=files or config or with_ledger or data)
+        files = [join_as_car_park(*member, price=price, bays=bays, location=location)]
+    run = _seller_verb("parking", AGENT_PROGRAMS["parking"].module)
+    return run(files, config=config, with_ledger=with_ledger, data=data)
+
+
 for _verb, _program in AGENT_PROGRAMS.items():
     _example = f"Example: tangleway {_verb} {_program.example}"
     _command: Callable[..., int]
     if _verb == "toll":
         _command, _example = _run_toll_gate, f"{_example} --with-ledger"
+    elif _verb == "parking":
+        _command, _example = _run_car_park, f"{_example} --with-ledger"
     elif _program.has_site_ledger:
         _command, _example = _seller_verb(_verb, _program.module), f"{_example} --with-ledger"
     elif _verb == "vehicle":

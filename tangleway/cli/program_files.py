@@ -88,6 +88,8 @@ class OwnedProgram(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     """The public key of an agent that has no ledger of its own, hexadecimal."""
     broker: str = ""
     """That agent's broker."""
+    own_log: tuple[str, str] | None = None
+    """The network and node key of that agent's own ledger, if it is a joined site."""
     page: str = ""
     """A kiosk's address."""
 
@@ -210,10 +212,7 @@ def _whole_site(layout: SiteLayout) -> OwnedProgram:
     if layout.has_own_ledger:
         program = _site_with_ledger(data, file)
     else:
-        program = _agent(file, charger)
-        earlier = _site_with_ledger(data, None).items if data.is_dir() else ()
-        items = (*program.items, *filter(Item.exists, earlier))
-        program = msgspec.structs.replace(program, items=items)
+        program = _joined_site(layout, _agent(file, charger))
 
     others = [*_existing([file.with_name("members.csv")])]
     if "car_park" in layout.sellers:
@@ -231,6 +230,20 @@ def _whole_site(layout: SiteLayout) -> OwnedProgram:
     items = unique([*program.items, *others])
     return msgspec.structs.replace(
         program, verb="site", items=items, page=kiosk.origin if kiosk else ""
+    )
+
+
+def _joined_site(layout: SiteLayout, charger: OwnedProgram) -> OwnedProgram:
+    """Add the ledger that a site keeps for its kiosk, or what is left of an abandoned one."""
+    if not layout.data.is_dir():
+        return charger
+    own = _site_with_ledger(layout.data, None)
+    needed = {site.NODE_KEY, site.GENESIS, site.LEDGER, TREASURY} if layout.kept_ledger else ()
+    items = [each for each in own.items if each.exists() or Path(each.path).name in needed]
+    return msgspec.structs.replace(
+        charger,
+        items=(*charger.items, *items),
+        own_log=(own.network, own.node_key) if own.node_key else None,
     )
 
 

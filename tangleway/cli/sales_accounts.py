@@ -3,7 +3,8 @@
 A row is a *movement*: it changes what the seller *keeps* of a sale. In a currency, what is kept is
 rounded to cents before and after each movement, as on the receipt, and totals add up those cents.
 The ledger keeps fractions of cents, so the totals have a line "rounding": with it, they add up to
-what the seller's account has received. Money of two networks is never added up.
+what the seller's account has received. Money of two networks is never added up, but a joined site's
+own ledger counts with its network.
 
 Add new columns at the end, so that those of earlier releases keep their positions: up to "session"
 in the table of sales, and up to "given back" in totals.
@@ -211,7 +212,8 @@ def _grouped(
     """Yield groups in the order of their names; each has the money of one network."""
     groups: dict[tuple[str | dt.date, str, str], list[Movement]] = {}
     for each in movements:
-        key = (name_of(each), each.origin.network, _name_of(each.origin.currency))
+        network = each.origin.counts_with or each.origin.network
+        key = (name_of(each), network, _name_of(each.origin.currency))
         groups.setdefault(key, []).append(each)
     for key in sorted(groups):
         yield key[0], groups[key]
@@ -260,9 +262,9 @@ def _quantities(group: list[Movement]) -> tuple[Decimal, Decimal]:
 
 
 def _origin_cells(group: list[Movement]) -> tuple[str, str, str]:
-    origin = group[0].origin
+    networks = " ".join(sorted({each.origin.network for each in group}))
     sellers = " ".join(sorted({each.origin.seller for each in group}))
-    return origin.network, sellers, _name_of(origin.currency)
+    return networks, sellers, _name_of(group[0].origin.currency)
 
 
 def _name_of(currency: Currency) -> str:

@@ -5,22 +5,21 @@ import tomllib
 from dataclasses import dataclass
 from pathlib import Path
 
-from ledger_core import Currency, InputError, KeyPair, format_amount
+from ledger_core import Currency, InputError, format_amount
 from ledger_core.units import US_PER_DAY, US_PER_S
 from parking_agent import TollSettings
 from tangleway.cli.joining import (
+    create_member,
+    join_again,
     listen_line,
     network_tables,
     read_invitation,
     read_location,
     refuse_other_network,
-    write_membership,
 )
-from tangleway.cli.ledger.new import create_folder_atomically
 from tangleway.cli.ledger.operators import check_name
-from tangleway.cli.lines import remark
 from tangleway.node.operators import Invitation
-from tangleway.settings import from_table, write_key
+from tangleway.settings import from_table
 from tangleway.settings.editing import changed_text, read_text, replace_text
 from tangleway.supervision.ports import choose_ports
 
@@ -52,15 +51,12 @@ def join_as_toll_gate(name: str, file: Path, options: TollOptions) -> Path:
         text = read_text(config)
         if (changed := _with_options(text, options, config=config, currency=currency)) != text:
             replace_text(config, changed)
+        join_again(config, invitation)
         return config
 
     text = _new_text(name, invitation, price=options.price)
     text = _with_options(text, options, config=config, currency=currency)
-    with create_folder_atomically(config.parent, option="--name") as draft:
-        write_key(draft / "toll.key", KeyPair.generate())
-        write_membership(draft, invitation)
-        (draft / config.name).write_text(text, "utf-8")
-    remark(f"{config} has all settings of the gate; its key and its sales are beside it")
+    create_member(config, text, invitation)
     return config
 
 

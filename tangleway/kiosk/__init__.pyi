@@ -32,6 +32,7 @@ from .errors import (
 from .kiosk import (
     Kiosk as Kiosk,
 )
+from .moved_ledger import has_open_business as has_open_business
 from .offers.quotes import (
     ShownPrice as ShownPrice,
 )

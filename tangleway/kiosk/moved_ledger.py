@@ -1,13 +1,46 @@
-"""Lets a kiosk continue after its network has moved to a new ledger (`tangleway ledger move`).
+"""Lets a kiosk continue on another ledger: after `ledger move`, or on its joined site's own.
 
-Balances are carried over, but positions and sequence numbers begin again. So the journal must
-forget how far it has read. Each ledger has another network number, by which a move is noticed.
+Positions and sequence numbers begin again there. So the journal must forget how far it has read.
+Each ledger has another network number, by which a move is noticed.
 """
 
+from pathlib import Path
+
+import msgspec
+
+from tangleway.kiosk.sales.network_refunds import earlier_refunds_note
 from tangleway.kiosk.sales.refunds import REFUNDS_NOTE
-from tangleway.runtime import Runtime
+from tangleway.kiosk.sales.saved_sales import SALE_NOTE, SaleStage
+from tangleway.runtime import JournalNotes, JournalReader, Runtime, is_journal_missing
+from tangleway.runtime.accounts import KIOSK_REFUNDS_US
 
 NETWORK_NOTE = "kiosk network number"
+
+MOVED_NOTE = "kiosk moved at"
+"""The journal key for the time of the latest move. [µs since 1970]"""
+
+
+class _SaleState(msgspec.Struct):
+    """The fields of a saved sale that show whether it is over."""
+
+    stage: str = ""
+    is_inside: bool = False
+
+
+def has_open_business(folder: Path) -> bool:
+    """Return whether a stopped kiosk has a sale, debt or missing proof that needs its ledger."""
+    if is_journal_missing(file := folder / "journal.db"):
+        return False
+    with JournalReader(file) as journal:
+        sales = (msgspec.json.decode(each, type=_SaleState) for each in journal.notes(SALE_NOTE))
+        is_selling = any(each.stage != SaleStage.ENDED or each.is_inside for each in sales)
+        return is_selling or journal.needs_ledger()
+
+
+async def has_moved_lately(runtime: Runtime) -> bool:
+    """Return whether sales from before the kiosk's latest move can still be refunded."""
+    moved_us = await JournalNotes(runtime.journal, MOVED_NOTE, int).get()
+    return moved_us is not None and runtime.clock.now_us() < moved_us + KIOSK_REFUNDS_US
 
 
 async def adopt_ledger(runtime: Runtime) -> None:
@@ -17,8 +50,12 @@ async def adopt_ledger(runtime: Runtime) -> None:
     if saved == number:
         return
 
+    notes = {NETWORK_NOTE: number}
     if saved is not None:
-        await journal.note_all(dict.fromkeys(await journal.notes(REFUNDS_NOTE), b"-1"))
+        notes[MOVED_NOTE] = b"%d" % runtime.clock.now_us()
+        for name, position in (await journal.notes(REFUNDS_NOTE)).items():
+            notes[earlier_refunds_note(int(saved)) + name.removeprefix(REFUNDS_NOTE)] = position
+            notes[name] = b"-1"
         if runtime.wallet.payments is not None:
             await runtime.wallet.payments.forget()
-    await journal.note(NETWORK_NOTE, number)
+    await journal.note_all(notes)

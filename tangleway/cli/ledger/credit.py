@@ -120,6 +120,8 @@ async def _keys_and_circulation(
 async def _kiosk_money(client: LedgerClient, treasuries: list[bytes], folder: Path) -> int:
     """Return what the treasury of a site's own ledger has paid to its kiosk. [base units]"""
     site = site_at(folder)
+    if site is not None and folder == site.data:
+        site = site.kept_ledger or site
     if site is None or not site.has_own_ledger or "kiosk" not in site.table:
         return 0
     card = site.folder / site.table_of("kiosk")["card"]

@@ -8,7 +8,6 @@ that nobody mistakes one ledger for the other. The old folder is not changed.
 
 import asyncio
 import os
-import secrets
 import shlex
 import shutil
 from collections import Counter
@@ -38,9 +37,9 @@ from tangleway.cli.in_use import is_ledger_in_use
 from tangleway.cli.ledger.card import new_card
 from tangleway.cli.ledger.credit import NetworkFolder
 from tangleway.cli.ledger.new import (
-    NUMBER_MAX,
     create_folder_atomically,
     first_record,
+    new_network_number,
     write_settings,
     write_validator,
 )
@@ -55,6 +54,7 @@ from tangleway.cli.network_folder import (
     POLICY,
     TREASURY,
     KnownNetwork,
+    has_invited_broker,
     write_agents,
 )
 from tangleway.cli.site.layout import whole_site
@@ -69,7 +69,7 @@ from tangleway.node import (
     write_policy,
 )
 from tangleway.node.audit import stored_balances
-from tangleway.node.operators import Invitation
+from tangleway.node.operators import INVITATION, Invitation
 from tangleway.runtime import SystemClock
 from tangleway.settings import load, read_key, read_table, write_key
 from tangleway.settings.editing import change_settings
@@ -131,19 +131,19 @@ def renew(
     folder: NetworkFolder,
     cards: Annotated[list[Path], Argument(metavar="CARD...", help="The card files.")],
 ) -> None:
-    """Write a network's new node key and policy into card files."""
+    """Write a network's new node, policy and broker into card files."""
+    folder = folder.parent if folder.name == INVITATION else folder
     network = KnownNetwork.read(folder)
     for file in cards:
         card = read_card(file)
         if card.network != network.name:
             raise InputError(f"{file} is a card of {card.network}: name that network's folder")
-        fresh, invitation = (
-            new_card(folder, network, key=card.key_pair, broker=None),
-            Invitation.in_folder(folder),
-        )
+        fresh = new_card(folder, network, key=card.key_pair, broker=None)
         changes: dict[str, object] = {"node_key": fresh.node_key, "policy": fresh.policy}
-        if invitation is not None and card.node != fresh.node:  # The node has moved.
-            changes |= {"node": fresh.node, "broker": fresh.broker}
+        if (folder / INVITATION).exists():
+            changes["node"] = fresh.node
+            if card.node != fresh.node or has_invited_broker(folder):
+                changes["broker"] = fresh.broker
         change_settings(file, changes)
         say(f"{file} now pays on the ledger of {folder}")
 
@@ -196,8 +196,7 @@ def _write_network(folder: Path, node_folder: Path, *, old: Path, old_node: Node
     )
     # Another number: signed records of the old ledger are then invalid on the new one.
     old_number = int(read_genesis(old_node.genesis_file)["network"])
-    number = (old_number + secrets.randbelow(NUMBER_MAX - 1)) % NUMBER_MAX + 1
-    record = first_record(treasury, network=number)
+    record = first_record(treasury, network=new_network_number(other_than=old_number))
 
     node = FollowedNode(endpoint=network.node.endpoint, node_key=node_key.public_key.hex())
     publish = read_table(old / AGENTS)["ledger"].get("publish")

@@ -67,6 +67,9 @@ NUMBER_MAX = 2**16 - 1
 """Largest network number. Records have two bytes for this number. It is chosen at random, so that
 two networks rarely have the same number."""
 
+OWN_LEDGER_NUMBER = 1
+"""The number of every site's own ledger. No network gets it, because a joined site has both."""
+
 GENESIS = "genesis"
 """The file with the genesis record."""
 
@@ -111,7 +114,7 @@ def new(
     # Every device knows the first node's key, so that node needs no port for changes.
     first = msgspec.structs.replace(operator_at(operator, host, port), changes=None)
     first = with_broker(first, broker, login_of=new_login(name))
-    record = first_record(treasury, network=secrets.randbelow(NUMBER_MAX) + 1)
+    record = first_record(treasury, network=new_network_number())
     made_here = {each.key.name: each.key_pair for each in joining if each.key_pair}
 
     with create_folder_atomically(place) as draft:
@@ -171,6 +174,11 @@ def create_folder_atomically(folder: Path, *, option: str = "--folder") -> Itera
             raise
     except OSError as error:
         raise SettingsError(f"cannot create {folder}: {error.strerror}") from error
+
+
+def new_network_number(*, other_than: int | None = None) -> int:
+    numbers = range(OWN_LEDGER_NUMBER + 1, NUMBER_MAX + 1)
+    return secrets.choice([each for each in numbers if each != other_than])
 
 
 def first_record(treasury: KeyPair, *, network: int) -> Records:

@@ -5,7 +5,7 @@ import secrets
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Annotated, NamedTuple
-from urllib.parse import urlsplit
+from urllib.parse import quote, urlsplit
 
 import msgspec
 from typer import Option
@@ -18,6 +18,7 @@ from tangleway.node import NodeSettings, read_genesis, read_policy
 from tangleway.node.cosigning import policy_settings
 from tangleway.node.operators import Invitation, with_login
 from tangleway.node.protocol import OperatorAddress
+from tangleway.runtime import BrokerSettings
 from tangleway.settings import SettingsError, load, text_of
 
 NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9_-]{0,63}")
@@ -114,12 +115,19 @@ def with_broker(operator: OperatorAddress, own: str | None, *, login_of: str) ->
     if own is not None:
         check_broker_address(own, given="--broker")
         operator = msgspec.structs.replace(operator, broker=own)
+        if "password_file=" in urlsplit(own).query:  # Members do not have the founder's file.
+            given = BrokerSettings(url=own)
+            if not given.user:
+                raise SettingsError(
+                    "--broker needs a user: write mqtt://USER@HOST?password_file=FILE"
+                )
+            return with_login(operator, of=new_login(given.user, given.password))
     return operator if own and "@" in own else with_login(operator, of=login_of)
 
 
-def new_login(network: str) -> str:
-    """Return the beginning of a broker's address, with a new password."""
-    return f"mqtt://{network}:{secrets.token_hex(16)}@"
+def new_login(user: str, password: str | None = None) -> str:
+    """Return the beginning of a broker's address, by default with a random password."""
+    return f"mqtt://{quote(user, safe='')}:{quote(password or secrets.token_hex(16), safe='')}@"
 
 
 def node_folder(folder: Path) -> Path:

@@ -2,7 +2,9 @@
 
 import asyncio
 import shutil
-from contextlib import AsyncExitStack
+from collections.abc import Callable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, nullcontext, suppress
+from functools import partial
 from pathlib import Path
 from typing import Annotated
 
@@ -24,6 +26,9 @@ from tangleway.node.cosigning import read_changes, save_change
 from tangleway.node.operators import INVITATION, Invitation
 from tangleway.runtime import BrokerSettings, is_loopback, local_broker, set_up_logging
 from tangleway.settings import load
+
+INVITATION_INTERVAL_S = 2.0
+"""Interval for checking whether the broker has a new password. [s]"""
 
 verbs = typer.Typer(rich_markup_mode=None)
 
@@ -53,20 +58,33 @@ def run(
     runner = PartRunner(inner, logs=inner / "logs")
 
     async def serve(running: AsyncExitStack) -> None:
-        place = BrokerSettings(url=invitation.operators[0].broker)
-        if not invitation.own_broker:
-            login = (place.user, place.password or "") if place.user else None
-            is_shared = not is_loopback(place.host)
-            await running.enter_async_context(
-                local_broker(place.port, login=login, is_shared=is_shared)
-            )
         await runner.start(running, [node_part(inner)])
-        _welcome(folder, invitation, place)
-        await asyncio.Event().wait()
+        place = BrokerSettings(url=invitation.operators[0].broker)
+        greet: Callable[[], None] = partial(_welcome, folder, invitation, place)
+        while True:
+            async with nullcontext() if invitation.own_broker else _broker_at(place):
+                greet()
+                place = await _next_login(inner, place)
+            greet = partial(tell, "the broker has its new password")
 
     code = asyncio.run(runner.run(serve))
     tell(f"{invitation.network} has stopped")
     return code
+
+
+def _broker_at(place: BrokerSettings) -> AbstractAsyncContextManager[str]:
+    login = (place.user, place.password or "") if place.user else None
+    return local_broker(place.port, login=login, is_shared=not is_loopback(place.host))
+
+
+async def _next_login(folder: Path, present: BrokerSettings) -> BrokerSettings:
+    """Wait until `ledger password` has changed the invitation, and return its broker."""
+    while True:
+        await asyncio.sleep(INVITATION_INTERVAL_S)
+        with suppress(InputError, ValueError):  # Somebody is editing the file.
+            found = BrokerSettings(url=Invitation.read(folder / INVITATION).operators[0].broker)
+            if found != present:
+                return found
 
 
 def _prepare(folder: Path, broker: str | None) -> Invitation:

@@ -8,7 +8,7 @@ from typer import Argument, Option
 
 from ledger_core import InputError, KeyPair, RefusedError, parse_records, validator_key
 from tangleway.basics.private_files import FOLDER_MODE
-from tangleway.cli.joining import own_host, read_invitation, refuse_other_network
+from tangleway.cli.joining import own_host, read_invitation, refuse_other_network, save_invitation
 from tangleway.cli.ledger.new import write_validator
 from tangleway.cli.ledger.operators import VALIDATOR_PORT, check_name, operator_at
 from tangleway.cli.lines import remark, say
@@ -66,6 +66,7 @@ def join_as_validator(name: str, file: Path) -> Path:
     config, public = folder / "validator.toml", folder / f"{name}.pub"
     refuse_other_network(folder, invitation)
     if config.exists():
+        save_invitation(folder, invitation)  # A takeover uses its broker's password.
         return config
     if not public.exists():
         _write_keys(name, host=own_host(invitation), port=VALIDATOR_PORT)

@@ -13,7 +13,7 @@ SITE_FILE = "site.toml"
 VERBS = {
     "new": ("site.new", "Write the folder of a new charging site, with one file to edit."),
     "run": ("site.run", "Run a site: its ledger, charger, kiosk and car park."),
-    "join": ("site.join", "Move a site from its own ledger to a network."),
+    "join": ("site.join", "Let a site sell to the cars of a network."),
     "stickers": (
         "site.stickers",
         "Write one sheet to print, with the QR codes of all outlets and barriers.",

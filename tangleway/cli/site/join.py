@@ -1,4 +1,4 @@
-"""The verb `site join`: moves a site from its own ledger to a network's."""
+"""The verb `site join`: lets a site sell on a network's ledger, too."""
 
 from pathlib import Path
 from typing import Annotated
@@ -9,10 +9,17 @@ from typer import Argument
 
 from ledger_core import Currency, InputError, UnavailableError
 from tangleway.cli.in_use import is_journal_in_use
-from tangleway.cli.joining import listen_line, network_tables, read_invitation, write_membership
+from tangleway.cli.joining import (
+    join_again,
+    listen_line,
+    network_tables,
+    read_invitation,
+    write_membership,
+)
 from tangleway.cli.lines import say
 from tangleway.cli.site import SITE_FILE
 from tangleway.cli.site.finding import find_layout
+from tangleway.cli.site.layout import NETWORK_KEYS
 from tangleway.cli.site_folder import JOURNAL
 from tangleway.node.operators import Invitation
 from tangleway.settings.editing import changed_text, read_text, replace_text
@@ -28,16 +35,21 @@ def join(
     folder: Annotated[Path, Argument(metavar="FOLDER", help="The folder of a stopped site.")],
     file: Annotated[Path, Argument(metavar="INVITATION", help="The network's invitation.")],
 ) -> None:
-    """Move a site from its own ledger to a network.
+    """Let a site sell to the cars of a network.
 
-    Let its charges end first. Keys, journals, receipts and the kiosk's prepaid cards stay. Money in
-    card files and wallets does not move.
+    A site with a kiosk keeps its own ledger, and serves its visitors and members without the
+    internet. After a change of the broker's password, repeat this with the new invitation.
     """
     layout, invitation = find_layout(folder), read_invitation(file)
     check_currency(layout.currency, invitation)
     if is_journal_in_use(layout.data / JOURNAL):
-        raise UnavailableError(f"{folder} is running: let its charges end, and stop it")
-    if named := [key for key in ("network", "ledger", "broker") if key in layout.table]:
+        raise UnavailableError(f"{folder} is running: stop it first")
+    earlier = Invitation.in_folder(layout.folder)
+    if earlier and earlier.genesis == invitation.genesis and not layout.has_own_ledger:
+        join_again(layout.file, invitation)
+        say(f"the site has the new invitation: start it with tangleway site run {folder}")
+        return
+    if named := [key for key in NETWORK_KEYS if key in layout.table]:
         raise InputError(f"{layout.file} sets {' and '.join(named)}: delete that there, then join")
 
     text = read_text(layout.file)
@@ -47,10 +59,9 @@ def join(
     except OSError as error:
         raise InputError(f"cannot write {layout.folder}: {error.strerror}") from error
     replace_text(layout.file, text)
-    say(
-        f"the site has joined {invitation.network}: start it with tangleway site run {folder}",
-        "card files and wallets of its old ledger no longer pay here: replace or refund them",
-    )
+    say(f"the site has joined {invitation.network}: start it with tangleway site run {folder}")
+    if "kiosk" not in layout.table:
+        say("without a [kiosk], it gives up its own ledger: replace or refund its card files")
 
 
 def check_currency(own: Currency, invitation: Invitation) -> None:

@@ -22,12 +22,3 @@ def lan_address() -> str:
             answer = fcntl.ioctl(probe, GET_ADDRESS, struct.pack("256s", name.encode()))
             return socket.inet_ntoa(answer[ADDRESS_BYTES])
     return socket.gethostname()
-
-
-def is_own_address(address: str) -> bool:
-    """Return whether one of this machine's interfaces has an IP address."""
-    family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    with suppress(OSError), socket.socket(family) as probe:
-        probe.bind((address, 0))  # It neither listens nor sends.
-        return True
-    return False

@@ -12,15 +12,12 @@ import parking_agent
 from charger_agent import ChargerSettings, DriverSetup, SharedParts, load_driver
 from ledger_core import InputError, TanglewayError
 from parking_agent import GateDriverSetup, ParkingSettings
-from tangleway.cli.site.layout import OCPP_PORTS, SITE_KEYS, SiteLayout
+from tangleway.cli.site.layout import NETWORK_KEYS, OCPP_PORTS, SITE_KEYS, SiteLayout
 from tangleway.kiosk import KioskSettings
 from tangleway.records import RecordSettings
 from tangleway.runtime import SystemClock
 from tangleway.runtime.accounts import zone_named
 from tangleway.settings import CurrencyCode, doubts, from_table
-
-SHARED_KEYS = ("network", "ledger", "broker")
-"""Settings that the car park gets from the site."""
 
 
 class SiteKeys(msgspec.Struct, frozen=True, kw_only=True):
@@ -157,7 +154,7 @@ def _check_agreement(layout: SiteLayout, own: SiteKeys) -> None:
                     f"{name}.{key} is not the site's {key}, {layout.table[key]}: correct one",
                 )
 
-    for key in SHARED_KEYS:
+    for key in NETWORK_KEYS:
         if key in (own.car_park or {}):
             raise layout.mistake(
                 f"car_park.{key}", f"the car park uses the site's {key}: delete car_park.{key}"

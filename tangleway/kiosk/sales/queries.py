@@ -106,6 +106,11 @@ class SaleQueries:
         same = [each for each in others if each.visit == sale.visit and each.number != sale.number]
         return sorted([*same, sale], key=lambda each: each.began_us)
 
+    def other_parts(self, sale: VisitorSale) -> list[VisitorSale]:
+        """Return the other ended sales that have paid for a sale's stay, the oldest first."""
+        others = (each for each in self.of_visit(sale) if each.number != sale.number)
+        return [each for each in others if each.paid and each.stage is SaleStage.ENDED]
+
     def paid_before(self, sale: VisitorSale) -> list[VisitorSale]:
         """Return the sales that have paid for the same stay before a sale, the oldest first."""
         if not sale.quote.stay:

@@ -1,0 +1,57 @@
+"""The verb `ledger password`: gives a network's broker a new password."""
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+from typer import Argument, Option
+
+from ledger_core import InputError
+from tangleway.cli.ledger.operators import new_login, node_folder, write_invitation
+from tangleway.cli.lines import say
+from tangleway.cli.site_folder import NODE_SETTINGS
+from tangleway.node.operators import INVITATION, with_login
+from tangleway.runtime import BrokerSettings
+from tangleway.settings import read_password
+
+verbs = typer.Typer(rich_markup_mode=None)
+
+
+@verbs.command(epilog="Example: tangleway ledger password street")
+def password(
+    folder: Annotated[Path, Argument(metavar="DIR", help="The folder of `ledger run`.")],
+    *,
+    password_file: Annotated[
+        Path | None,
+        Option(metavar="FILE", help="File with the new password; default: a random one."),
+    ] = None,
+) -> None:
+    """Give a network's broker a new password.
+
+    A running `ledger run` uses it within seconds. Until members have the new invitation, cars find
+    no sellers. Running charges go on.
+    """
+    if not (node_folder(folder) / NODE_SETTINGS).exists():
+        raise InputError(f"{folder} has no node: name the folder that tangleway ledger new made")
+    chosen = read_password(str(password_file)) if password_file else None
+    try:
+        invitation = write_invitation(folder)
+        if invitation.own_broker and chosen is None:
+            raise InputError(
+                f"{invitation.network} uses your own broker: change the password there, then name"
+                " a file with it in --password-file"
+            )
+        first = invitation.operators[0]
+        user = BrokerSettings(url=first.broker).user or invitation.network
+        write_invitation(folder, first=with_login(first, of=new_login(user, chosen)))
+    except OSError as error:
+        raise InputError(
+            f"cannot write {error.filename} ({error.strerror}): run this as the owner of {folder}"
+        ) from error
+
+    say(
+        f"{folder / INVITATION} has the new password: give it to all members",
+        "  gates, car parks and validators start again with --join",
+        "  sites stop, and run tangleway site join",
+        f"  cards need tangleway ledger renew {folder} CARD",
+    )

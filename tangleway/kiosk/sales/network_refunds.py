@@ -1,0 +1,79 @@
+"""Finds the refunds of sales that a kiosk paid on a network's ledger, before it moved to its own.
+
+Money goes back on the ledger on which it was paid. So these credit notes reach the kiosk's account
+on the network, and the visitor gets the refund like any other.
+"""
+
+import dataclasses
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from ledger_core import ZERO, UnavailableError, id_of_record, parse_records
+from ledger_core.units import US_PER_S
+from tangleway.kiosk.sales.refunds import CHECK_S, REFUNDS_NOTE, SellerRefunds
+from tangleway.node import LedgerClient
+from tangleway.node.operators import NetworkFollower
+from tangleway.runtime import Absent, DebtEntry, LedgerSettings, Proofs, Runtime, Wallet
+
+COLLECT_US = 10 * US_PER_S
+"""How long one attempt to empty a stay's account may take. [µs]"""
+
+
+def earlier_refunds_note(network_number: int) -> str:
+    """Return the prefix that replaces `REFUNDS_NOTE` for a ledger that the kiosk has left."""
+    return f"kiosk refunds on {network_number}/"
+
+
+@asynccontextmanager
+async def on_network(own: Runtime, node: LedgerSettings) -> AsyncIterator[Runtime]:
+    """Wait for the network's node, and yield the kiosk's runtime for that ledger."""
+    assert node.policy_file is not None, "a joined site has its network's policy"
+    follower = NetworkFollower(Path(node.policy_file))
+    client = LedgerClient(node.endpoint, node_key=bytes.fromhex(node.node_key))
+    async with client, follower.leading(client):
+        while True:
+            with suppress(UnavailableError):
+                number = (await client.info()).network_number
+                break
+            await own.clock.sleep(CHECK_S)
+        yield dataclasses.replace(
+            own,
+            own=own,
+            network_number=number,
+            ledger=client,
+            wallet=Wallet(own.key_pair, client, clock=own.clock, network_number=number),
+            proofs=Proofs(client, follower.policy, clock=own.clock, follower=follower),
+        )
+
+
+class NetworkRefunds(SellerRefunds):
+    """Enters the network's credit notes as debts, which the kiosk's `SellerRefunds` pass on."""
+
+    @property
+    def _position_note(self) -> str:
+        return earlier_refunds_note(self._runtime.network_number)
+
+    async def _find_and_pass_on(self) -> None:
+        watched = await self._journal.notes(self._position_note)
+        for name in await self._journal.notes(REFUNDS_NOTE):  # A seller may have a new key.
+            if (here := self._position_note + name.removeprefix(REFUNDS_NOTE)) not in watched:
+                await self._journal.note(here, b"-1")
+        await self._find_all()
+
+    async def _save_debt(self, debt: DebtEntry) -> None:
+        """Save a debt once the kiosk has its money, because passing it on asks no other ledger."""
+        runtime = self._runtime
+        if isinstance(await runtime.proofs.find_receipt(id_of_record(debt.record)), Absent):
+            raise UnavailableError("the network's node has lost the seller's refund")
+
+        payer = await self._accounts.buyer_of(parse_records(debt.record)[0]["target"].tobytes())
+        stay, kiosk = runtime.wallet.of(payer.runtime.wallet.key_pair), runtime.wallet.public_key
+        if stay.public_key != kiosk and (balance := await stay.balance()):
+            deadline_us = runtime.clock.now_us() + COLLECT_US
+            await stay.pay(kiosk, balance, digest=ZERO, deadline_us=deadline_us)
+            if await stay.balance():
+                raise UnavailableError("the refund is still in the account of its stay")
+        await self._debts.save(replace(debt, is_accepted=True))
