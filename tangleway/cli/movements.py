@@ -22,8 +22,8 @@ from tangleway.runtime.accounts import (
     taxes_at,
 )
 
-DEBT, DIFFERENCE = "debt", "difference"
-"""Money that is on no document: a debt from an earlier sale, or anything else."""
+DEBT, LOST, DIFFERENCE = "debt", "lost", "difference"
+"""Money that is on no document: an earlier sale's debt, a lost payment, or anything else."""
 
 
 class Movement(NamedTuple):
@@ -46,7 +46,7 @@ class Movement(NamedTuple):
     debt: int = 0
     """The debt from an earlier sale that its payment includes. [base units]"""
     other: str = ""
-    """`DEBT` or `DIFFERENCE` for money that is neither a sale nor its refund, and has no taxes."""
+    """The kind of money that is neither a sale nor its refund, such as `DEBT`. It has no taxes."""
 
     @property
     def kind(self) -> str:
@@ -165,7 +165,9 @@ def _without_documents(payment: Movement, days: Days) -> Iterator[Movement]:
     sale = payment.sale
     if 0 < sale.paid <= payment.debt:
         payment = payment._replace(other=DEBT)
-    if sale.paid or sale.is_free:
+    if sale.is_lost:
+        yield payment._replace(other=LOST)
+    elif sale.paid or sale.is_free:
         yield payment
     if sale.refund:
         yield _refund(payment, sale.refund, days)
@@ -193,6 +195,7 @@ def _of_documents(
     )
     if extra:
         other = DEBT if any(each.debt for each in parts) else DIFFERENCE
+        other = LOST if any(each.is_lost for each in sales) else other
         yield whole._replace(sale=whole.sale._replace(paid=extra), other=other)
     yield whole._replace(document=receipt, stated=(0, total))
 

@@ -10,11 +10,12 @@ from pathlib import Path
 
 import msgspec
 
-from ledger_core import InputError
+from ledger_core import InputError, parse_records
 from tangleway.basics.whole_files import write_whole
 from tangleway.cli.network_folder import TREASURY
 from tangleway.node import LedgerClient, read_genesis
 from tangleway.node.client import Found, successions
+from tangleway.node.operators import Invitation
 from tangleway.runtime import PublicKey
 from tangleway.settings import KeyFileError, dump, load, read_key
 
@@ -76,4 +77,6 @@ async def _first_key(client: LedgerClient, folder: Path) -> bytes:
     for name in GENESIS_FILES:
         if (folder / name).exists():
             return bytes(read_genesis(folder / name)["target"].tobytes())
+    if invitation := Invitation.in_folder(folder):
+        return bytes(parse_records(bytes.fromhex(invitation.genesis))[0]["target"].tobytes())
     raise InputError("this node does not have the first record of the ledger: ask another node")

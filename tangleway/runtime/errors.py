@@ -100,7 +100,7 @@ class RecordMissingError(UnavailableError):
 
 
 class PaymentLostError(UnavailableError):
-    """The node's disk has lost a payment that was not final; the message names the debtor."""
+    """A node's disk or a takeover has lost a payment that was not final."""
 
 
 class DeviceFailedError(UnavailableError):

@@ -71,8 +71,8 @@ def _read_private(path: Path) -> bytes:
             return file.read(KEY_FILE_SIZE_MAX + 1)
     except FileNotFoundError as error:
         raise KeyFileError(
-            f"{path}: this key file does not exist: name another one, or create it with (umask"
-            f" 077; openssl rand -hex {SEED_SIZE} > {path})"
+            f"{path}: this key file does not exist: name another one, or create it with tangleway"
+            f" key new {path}"
         ) from error
     except OSError as error:
         raise KeyFileError(f"{path}: cannot read the key file: {error.strerror}") from error

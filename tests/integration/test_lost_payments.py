@@ -16,9 +16,10 @@ from ledger_core import (
     parse_records,
     validator_key,
 )
-from tangleway.negotiation import Service, verify_session_receipt
+from tangleway.negotiation import DialogueState, Service, verify_session_receipt
 from tangleway.node import PrunedError, Transaction
 from tangleway.runtime import BuyerSession, DeviceFailedError, ReceiptNote, ReceiptState, Refunds
+from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 from tangleway.runtime.sessions.refunds import Refund
@@ -57,6 +58,13 @@ async def proved(town: Town, name: str) -> Kind:
     ((_, content),) = town.receipts[name].kept.items()
     assert not await town.journals[name].notes("renewed/")
     return Kind(int(verify_session_receipt(content, POLICY).ledger.record["kind"]))
+
+
+async def booked(town: Town, name: str) -> int:
+    """Return what a seller's accounts say about its only sale."""
+    (entry,) = await town.entries(name)
+    accounts = SellerAccounts.of(await town.journals[name].notes(*ACCOUNT_NOTES))
+    return accounts.booked(entry, DialogueState.decode(entry.snapshot)).paid
 
 
 def lose(town: Town) -> None:
@@ -120,7 +128,7 @@ async def test_a_number_that_was_used_since_lets_the_buyer_pay(
 
 
 @pytest.mark.heavy
-async def test_who_has_lost_a_payment_knows_from_whom_to_claim_it(town: Town) -> None:
+async def test_a_lost_toll_is_booked_as_lost_until_its_buyer_pays_again(town: Town) -> None:
     """The buyer is not there; when it is back, it pays."""
     async with town.playing(limit_s=4_000), open_shop(town, gate()):
         async with shopper(town) as anna:
@@ -131,10 +139,12 @@ async def test_who_has_lost_a_payment_knows_from_whom_to_claim_it(town: Town) ->
         while not (found := await note(town, "gate")).reason:
             await town.clock.sleep(1)
         assert found.state is ReceiptState.DUE
-        assert f"claim it from {key_of('anna').public_key.hex()}" in found.reason
+        assert "not the buyer's fault" in found.reason
+        assert await booked(town, "gate") == 0
         async with shopper(town):
             assert await proved(town, "gate") is Kind.TRANSFER
 
+    assert await booked(town, "gate") == TOLL
     assert town.balance("gate") == GRANT + TOLL
 
 
@@ -179,6 +189,17 @@ async def test_a_lost_charge_comes_back(town: Town) -> None:
         town.ledger.away = 0
         assert [await proved(town, name) for name in ("anna", "mill")] == [Kind.SETTLE] * 2
         cost = deal.memory.paid
+
+    assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
+
+
+async def test_a_seller_brings_back_the_lost_hold_of_a_buyer_that_has_gone(town: Town) -> None:
+    async with town.playing(limit_s=2_000), open_shop(town, charger()):
+        async with shopper(town) as anna:
+            cost = (await charged(anna)).memory.paid
+        lose(town)
+        town.ledger.away = 0
+        assert await proved(town, "mill") is Kind.SETTLE
 
     assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
 

@@ -1,6 +1,9 @@
 """The verb `ledger card`: makes a prepaid card, one file with everything needed to buy."""
 
 import re
+import shlex
+from contextlib import ExitStack
+from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from typing import Annotated
 
@@ -18,18 +21,26 @@ from ledger_core import (
 from tangleway.basics.private_files import write_new_private
 from tangleway.buying import PrepaidCard, write_card
 from tangleway.cli.addresses import check_broker_address
-from tangleway.cli.ledger.credit import NetworkFolder, current_network
+from tangleway.cli.ledger.account_names import AccountNames, checked_name
+from tangleway.cli.ledger.credit import NetworkFolder
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, provisional_amount
-from tangleway.cli.network_folder import CUSTOMERS, POLICY, TREASURY, KnownNetwork, usual_broker
+from tangleway.cli.network_folder import (
+    CUSTOMERS,
+    POLICY,
+    TREASURY,
+    KnownNetwork,
+    current_broker,
+)
 from tangleway.cli.options import Json
 from tangleway.cli.owners_network import network_at
-from tangleway.cli.wallet.node import pay_written, run_with_node
+from tangleway.cli.wallet.finality import NoWait, pay_finally
+from tangleway.cli.wallet.node import pay_written
 from tangleway.node.cosigning import policy_settings
 from tangleway.node.operators import INVITATION, Invitation, NetworkFollower
 from tangleway.pricing import KIOSK
 from tangleway.settings import KeyFileError, dump, read_key
-from tangleway.wallet import PaymentUnknownError, encode_address
+from tangleway.wallet import Payment, PaymentUnknownError, Teller, encode_address
 
 QR_SCALE = 4
 """Width of a module (a single square) of the QR code; a card of 600 characters then fills the width
@@ -50,6 +61,12 @@ Broker = Annotated[
 Group = Annotated[
     str | None, Option(metavar="NAME", help="The card gets the prices of this group.")
 ]
+HolderName = Annotated[
+    str | None,
+    Option(
+        "--name", metavar="NAME", help="The card's holder. The name stays in DIR, off the ledger."
+    ),
+]
 ForKiosk = Annotated[
     bool, Option("--kiosk", help="The card is for the site's own kiosk, which the site trusts.")
 ]
@@ -65,6 +82,7 @@ def card(
     ],
     *,
     output: CardFile,
+    name: HolderName = None,
     qr: CodeFile = None,
     broker: Broker = None,
     treasury: Annotated[
@@ -72,13 +90,15 @@ def card(
     ] = None,
     group: Group = None,
     kiosk: ForKiosk = False,
+    no_wait: NoWait = False,
     json: Json = False,
 ) -> None:
     """Make a card file, which has everything needed to buy.
 
     It contains network, node, policy, broker, and a new key with the money: whoever has the file
     can spend it with tangleway buy. DIR is a network's folder, or the folder of a site that runs
-    its own ledger (--with-ledger).
+    its own ledger (--with-ledger). If the validators do not sign the payment within seconds, the
+    exit code is 3, and the file is kept.
     """
     network, folder = network_at(folder)
     adopt_currency(network.currency)
@@ -89,56 +109,102 @@ def card(
     if broker is not None:
         check_broker_address(broker, given="--broker")
 
-    payer, key = read_key(treasury or folder / TREASURY), KeyPair.generate()
-    network, _ = current_network(folder)
-    made = new_card(folder, network, key=key, broker=broker)
-
-    written = [output]
-    write_card(output, made)  # before the payment, because a lost key is lost money
+    holder = None if name is None else checked_name(name, network=network.name)
+    sale = _CardSale(folder, network, output=output, qr=qr, holder=holder, broker=broker)
+    address = sale.address
     try:
-        if qr is not None:
-            write_qr(qr, made)
-            written.append(qr)
-        run_with_node(
-            network.node,
-            network.name,
-            lambda _, bank: pay_written(bank, payer, key.public_key, amount=amount),
-        )
-    except PaymentUnknownError:
-        raise
-    except TanglewayError:  # Nothing was paid.
-        for file in written:
-            file.unlink()
-        raise
+        sale.sell(read_key(treasury or folder / TREASURY), amount, no_wait=no_wait)
+    finally:
+        if listed_as and sale.card:
+            _add_customer(folder, address, listed_as)
 
-    address = encode_address(key.public_key, network=network.name)
-    if listed_as:
-        _add_customer(folder, address, listed_as)
-    if json:
-        facts = {"card": str(output), "address": address, "amount": tokens, "broker": made.broker}
+    if json and sale.card:
+        facts = {
+            "card": str(output),
+            "address": address,
+            "amount": tokens,
+            "broker": sale.card.broker,
+        }
         say_json({"schema": "tangleway.ledger.card/1", **facts}, indent=2)
         return
-    spent = "it" if currency_in_use() else "them"
-    say(f"{output} holds {format_money(tokens)}: anybody who has this file can spend {spent}")
+    spent, holds = "it" if currency_in_use() else "them", "was sent" if no_wait else "holds"
+    say(f"{output} {holds} {format_money(tokens)}: anybody who has this file can spend {spent}")
+    say(f"top it up: {sale.top_up_command('AMOUNT')}")
     say(*_advice(output, address, listed_as=listed_as, folder=folder))
+
+
+@dataclass
+class _CardSale:
+    """A new card: its files, its holder's name, and its first payment."""
+
+    folder: Path
+    network: KnownNetwork
+    _: KW_ONLY
+    output: Path
+    qr: Path | None
+    holder: str | None
+    broker: str | None
+    key: KeyPair = field(default_factory=KeyPair.generate)
+    card: PrepaidCard | None = None
+    """The card, while its file exists."""
+
+    @property
+    def address(self) -> str:
+        return encode_address(self.key.public_key, network=self.network.name)
+
+    def top_up_command(self, amount: str) -> str:
+        payee = self.holder or self.address
+        return shlex.join(["tangleway", "ledger", "credit", str(self.folder), payee, amount])
+
+    def sell(self, treasury: KeyPair, amount: str, *, no_wait: bool) -> None:
+        """Save the card and pay it. It is removed again only if certainly nothing was paid."""
+        undo = ExitStack()
+
+        async def pay(teller: Teller) -> Payment:
+            self._save(undo)  # before the payment, because a lost key is lost money
+            return await pay_written(teller, treasury, self.key.public_key, amount=amount)
+
+        try:
+            pay_finally(self.network.node, self.network.name, pay, no_wait=no_wait)
+        except PaymentUnknownError:
+            renew = shlex.join(["tangleway", "ledger", "renew", str(self.folder), str(self.output)])
+            remark(
+                f"tangleway: keep {self.output}, but do not hand it out yet; if its payment turns"
+                f" out to be lost, run {self.top_up_command(amount)}, then {renew}"
+            )
+            raise
+        except TanglewayError:
+            undo.close()
+            self.card = None
+            raise
+
+    def _save(self, undo: ExitStack) -> None:
+        self.card = new_card(self.folder, self.network, key=self.key, broker=self.broker)
+        write_card(self.output, self.card)
+        undo.callback(self.output.unlink)
+        if self.qr is not None:
+            write_qr(self.qr, self.card)
+            undo.callback(self.qr.unlink)
+        if self.holder is not None:
+            AccountNames(self.folder).give(self.key.public_key, self.holder)
+            undo.callback(AccountNames(self.folder).forget, self.key.public_key)
 
 
 def new_card(
     folder: Path, network: KnownNetwork, *, key: KeyPair, broker: str | None
 ) -> PrepaidCard:
     """Return a card with a network's current node, broker and policy."""
-    usual = usual_broker(folder, network.node.endpoint)
-    if (folder / POLICY).exists():
-        follower = NetworkFollower(folder / POLICY)
-        policy, usual = follower.policy, follower.broker(usual)
+    node = network.node.current()
+    if (policy_file := node.policy_file or folder / POLICY).exists():
+        policy = NetworkFollower(policy_file).policy
     else:
         policy = Invitation.read(folder / INVITATION).trusted
     return PrepaidCard(
         network=network.name,
         currency=network.currency.code,
-        node=network.node.endpoint,
-        node_key=network.node.key.hex(),
-        broker=broker or usual,
+        node=node.endpoint,
+        node_key=node.key.hex(),
+        broker=broker or current_broker(folder, network),
         policy=dump(policy_settings(policy)),
         key=key.seed.hex(),
     )

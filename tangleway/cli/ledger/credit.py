@@ -9,19 +9,32 @@ from typer import Argument, Option
 
 from ledger_core import format_money
 from tangleway.buying import read_card
+from tangleway.cli.ledger.account_names import AccountNames, is_address
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency
-from tangleway.cli.network_folder import TREASURY, KnownNetwork
+from tangleway.cli.network_folder import TREASURY
 from tangleway.cli.options import Json
 from tangleway.cli.owners_network import network_at, site_at
 from tangleway.cli.treasury_keys import TREASURY_KEYS, owners_treasury_keys, treasury_keys
 from tangleway.cli.wallet import commands as wallet
+from tangleway.cli.wallet.finality import NoWait
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
-from tangleway.wallet import Circulation, Teller, circulation, encode_address, statement
+from tangleway.settings import read_key
+from tangleway.wallet import (
+    Circulation,
+    Teller,
+    circulation,
+    decode_address,
+    encode_address,
+    statement,
+)
 
 NetworkFolder = Annotated[
     Path, Argument(metavar="DIR", help="The folder of a network, or one with its invitation.toml.")
+]
+AccountText = Annotated[
+    str, Argument(metavar="ADDRESS", help="The account's address, or the name of its holder.")
 ]
 
 verbs = typer.Typer(rich_markup_mode=None)
@@ -30,26 +43,32 @@ verbs = typer.Typer(rich_markup_mode=None)
 @verbs.command(epilog="Example: tangleway ledger credit street street1… 20")
 def credit(
     folder: NetworkFolder,
-    payee: Annotated[str, Argument(metavar="ADDRESS", help="The payee's address.")],
+    payee: AccountText,
     amount: Annotated[str, Argument(metavar="AMOUNT", help="The amount, like 1.25.")],
     *,
     treasury: Annotated[
         Path | None, Option(metavar="FILE", help="The treasury's key; default: DIR/treasury.key.")
     ] = None,
+    no_wait: NoWait = False,
     json: Json = False,
 ) -> None:
-    """Issue prepaid credit from the network's treasury."""
-    network, folder = current_network(folder)
+    """Issue prepaid credit from the network's treasury.
+
+    If the network's validators do not sign it within seconds, the exit code is 3.
+    """
+    network, folder = network_at(folder)
     adopt_currency(network.currency)
-    wallet.send(
-        payee,
-        amount,
-        node=network.node.endpoint,
-        node_key=network.node.key.hex(),
-        key_file=treasury or folder / TREASURY,
-        network=network.name,
-        json=json,
-    )
+    wallet.check_amount(amount)
+    account = account_of(payee, folder, network=network.name)
+    payer = read_key(treasury or folder / TREASURY)
+    wallet.pay_and_report(network, payer, account, amount=amount, no_wait=no_wait, json=json)
+
+
+def account_of(typed: str, folder: Path, *, network: str) -> bytes:
+    """Return the key for an address, or for a name in the treasurer's folder."""
+    if is_address(typed.strip(), network=network):
+        return decode_address(typed, network=network)
+    return AccountNames(folder).key_of(typed)
 
 
 @verbs.command(epilog="Example: tangleway ledger supply street --json")
@@ -91,19 +110,6 @@ def supply(folder: NetworkFolder, *, json: Json = False) -> None:
         )
         if not (folder / TREASURY_KEYS).exists():
             say(f"if the treasury's key was replaced before, ask its owner for {TREASURY_KEYS}")
-
-
-def current_network(path: Path) -> tuple[KnownNetwork, Path]:
-    """Return a folder's network like `network_at`, after looking for a takeover."""
-    network, _ = network_at(path)
-    if network.node.policy_file is not None:
-        run_with_node(network.node, network.name, _wait_for_node)
-    return network_at(path)
-
-
-async def _wait_for_node(client: LedgerClient, _: Teller) -> None:
-    await client.info()
-    await client.checkpoint()  # The node answers in order, so it has named its operators by now.
 
 
 async def _keys_and_circulation(

@@ -51,6 +51,7 @@ from tangleway.cli.network_folder import (
     AGENTS,
     BROKER,
     CUSTOMERS,
+    NAMES,
     POLICY,
     TREASURY,
     KnownNetwork,
@@ -69,7 +70,7 @@ from tangleway.node import (
     write_policy,
 )
 from tangleway.node.audit import stored_balances
-from tangleway.node.operators import INVITATION, Invitation
+from tangleway.node.operators import INVITATION, Invitation, NetworkFollower
 from tangleway.runtime import SystemClock
 from tangleway.settings import load, read_key, read_table, write_key
 from tangleway.settings.editing import change_settings
@@ -116,6 +117,8 @@ def move(
     with create_folder_atomically(to, option="--to") as draft:
         _write_network(draft, draft / node_folder, old=folder, old_node=node)
         asyncio.run(_pay_balances(draft, draft / node_folder, carried))
+        if (folder / NAMES).exists():
+            copy_file(folder / NAMES, draft / NAMES)
         if site.is_site_folder(folder):
             _copy_seller(folder, draft)
 
@@ -134,6 +137,8 @@ def renew(
     """Write a network's new node, policy and broker into card files."""
     folder = folder.parent if folder.name == INVITATION else folder
     network = KnownNetwork.read(folder)
+    if network.node.policy_file is not None:
+        asyncio.run(NetworkFollower(network.node.policy_file).ask_known_operators())
     for file in cards:
         card = read_card(file)
         if card.network != network.name:

@@ -11,6 +11,8 @@ from tangleway.buying import TripAccounts
 from tangleway.cli.check_output import log_to_stderr
 from tangleway.cli.lines import say, say_json
 from tangleway.cli.options import Config, Json
+from tangleway.cli.wallet.finality import NoWait, require_final_account
+from tangleway.node import LedgerClient
 from tangleway.runtime import open_runtime
 from tangleway.settings import load
 from vehicle_agent import VehicleSettings
@@ -19,21 +21,24 @@ verbs = typer.Typer(rich_markup_mode=None)
 
 
 @verbs.command("cash-in", epilog="Example: tangleway wallet cash-in --config vehicle.toml")
-def cash_in(config: Config, *, json: Json = False) -> None:
+def cash_in(config: Config, *, no_wait: NoWait = False, json: Json = False) -> None:
     """Return a car's anonymous trip tokens to its own account.
 
     Also returns the money in the accounts of single trips. Stop the car first. The amount is
     visible on the ledger.
     """
     log_to_stderr()
-    balance, currency = asyncio.run(_cash_in(load(config, VehicleSettings)))
+    balance, currency = asyncio.run(_cash_in(load(config, VehicleSettings), no_wait=no_wait))
     if json:
         say_json({"balance": balance})
     else:
         say(f"the car's account has {currency.format_sum(balance)}")
 
 
-async def _cash_in(settings: VehicleSettings) -> tuple[int, Currency]:
+async def _cash_in(settings: VehicleSettings, *, no_wait: bool) -> tuple[int, Currency]:
     async with open_runtime(settings, role="vehicle") as runtime:
         accounts = TripAccounts(runtime, till=settings.till, till_key=settings.till_key)
-        return await accounts.cash_in(), runtime.currency
+        balance, client = await accounts.cash_in(), runtime.wallet.ledger
+        if not no_wait and isinstance(client, LedgerClient):
+            await require_final_account(client, runtime.key_pair.public_key)
+        return balance, runtime.currency

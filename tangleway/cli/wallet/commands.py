@@ -3,7 +3,6 @@
 No option accepts a secret. Each verb raises the errors of the wallet, its files and the node.
 """
 
-import asyncio
 import os
 from collections.abc import Sequence
 from pathlib import Path
@@ -17,11 +16,13 @@ from tangleway.basics.add_ons import ADD_ONS
 from tangleway.buying import PrepaidCard, read_card
 from tangleway.cli.addresses import NodeAddress, node_address, public_key as public_key_of
 from tangleway.cli.lazy_verbs import lazy_group
-from tangleway.cli.lines import remark, say, say_json
+from tangleway.cli.lines import say, say_json
 from tangleway.cli.network_currency import adopt_currency, provisional_amount
+from tangleway.cli.network_folder import KnownNetwork
 from tangleway.cli.options import Json
 from tangleway.cli.owners_network import network_of_key
 from tangleway.cli.wallet import report, secrets
+from tangleway.cli.wallet.finality import NoWait, pay_finally
 from tangleway.cli.wallet.node import node_of_card, pay_written, run_with_node
 from tangleway.node import Account, LedgerClient
 from tangleway.settings import SettingsError, read_key, write_key
@@ -110,6 +111,7 @@ verbs = typer.Typer(
                 "wallet.cash_in",
                 "Return a car's anonymous trip tokens to its own account.",
             ),
+            "check": ("wallet.check", "Tell whether a payment is final, still open, or lost."),
             "purchases": ("wallet.purchases", "List a car's purchases and their sellers."),
             "till": (
                 ADD_ONS["till"]["commands"],
@@ -320,16 +322,16 @@ def send(
     card: CardFile = None,
     wallet: WalletFile = None,
     password_file: PasswordFile = None,
+    no_wait: NoWait = False,
     json: Json = False,
 ) -> None:
-    """Pay, and wait until the payment is durable."""
+    """Pay, and wait until the payment is final.
+
+    If the network's validators do not sign it within seconds, the exit code is 3.
+    """
     server = _chosen_node(node, node_key, card, key_file=key_file)
     adopt_currency(Currency(card.currency if card else None))
-    base_units = None if amount == ALL else provisional_amount(amount)
-    if base_units == 0:
-        raise AmountError(
-            f"a payment needs more than 0 {currency_in_use().unit}: give an amount like 1.25"
-        )
+    check_amount(amount)
     network = card.network if card else _network_name(network, wallet, key_file)
     # Report a mistyped address before asking for the password.
     target = decode_address(payee, network=network)
@@ -340,11 +342,31 @@ def send(
     else:
         _, opened = _open_network_and_purse(wallet, password_file, network=network, purse=purse)
         payer = opened.account(index)
-    payment = run_with_node(
-        server, network, lambda _, teller: _pay(teller, payer, target, amount=amount)
+    pay_and_report(
+        KnownNetwork(network, server), payer, target, amount=amount, no_wait=no_wait, json=json
     )
-    facts = report.payment_facts(payment, payer.public_key, target, network=network)
-    _print_facts("send", facts, report.payment_lines(facts), json=json)
+
+
+def check_amount(amount: str) -> None:
+    if amount != ALL and not provisional_amount(amount):
+        raise AmountError(
+            f"a payment needs more than 0 {currency_in_use().unit}: give an amount like 1.25"
+        )
+
+
+def pay_and_report(
+    network: KnownNetwork, payer: KeyPair, payee: bytes, *, amount: str, no_wait: bool, json: bool
+) -> None:
+    """Pay an amount as it was typed, and print the result."""
+
+    async def pay(teller: Teller) -> Payment | None:
+        if amount == ALL:
+            return await teller.sweep(payer, payee)
+        return await pay_written(teller, payer, payee, amount=amount)
+
+    payment = pay_finally(network.node, network.name, pay, no_wait=no_wait)
+    facts = report.payment_facts(payment, payer.public_key, payee, network=network.name)
+    _print_facts("send", facts, report.payment_lines(facts, is_final=not no_wait), json=json)
 
 
 @verbs.command(epilog="Example: tangleway wallet history --node tcp://127.0.0.1:5600 --node-key …")
@@ -523,16 +545,6 @@ async def _fetch_accounts(
     """Return the state of accounts, after checking that the node belongs to the same network."""
     await teller.network_number()  # Raises if the node has another network's ledger.
     return [await client.account(key) for key in keys]
-
-
-async def _pay(teller: Teller, payer: KeyPair, payee: bytes, *, amount: str) -> Payment | None:
-    try:
-        if amount == ALL:
-            return await teller.sweep(payer, payee)
-        return await pay_written(teller, payer, payee, amount=amount)
-    except asyncio.CancelledError:
-        remark("tangleway: interrupted: check `tangleway wallet history` before you pay again")
-        raise
 
 
 def _print_new_wallet(

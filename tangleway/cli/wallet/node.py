@@ -26,11 +26,16 @@ _T = TypeVar("_T")
 
 @asynccontextmanager
 async def open_client(node: NodeAddress) -> AsyncIterator[LedgerClient]:
-    """Yield a client of a node, or of the node that takes over from it."""
-    async with LedgerClient(node.endpoint, node_key=node.key) as client:
-        follower = None if node.policy_file is None else NetworkFollower(node.policy_file)
-        async with follower.leading(client) if follower else nullcontext():
-            yield client
+    """Look for a takeover, and yield a client of the node that orders the records now."""
+    follower = None if node.policy_file is None else NetworkFollower(node.policy_file)
+    policy = follower.policy if follower and follower.policy.validators else None
+    async with (
+        LedgerClient(node.endpoint, node_key=node.key, policy=policy) as client,
+        follower.leading(client) if follower else nullcontext(),
+    ):
+        if follower:
+            await follower.look_now()
+        yield client
 
 
 def node_of_card(card: PrepaidCard) -> NodeAddress:
@@ -63,11 +68,13 @@ def run_with_node(
     """
 
     async def connected() -> _T:
+        wait = f"tangleway: waiting for the node at {node.endpoint} …"
+        notice = asyncio.get_running_loop().call_later(SILENCE_S, remark, wait)
         async with open_client(node) as client:
-            wait = f"tangleway: waiting for the node at {node.endpoint} …"
-            notice = asyncio.get_running_loop().call_later(SILENCE_S, remark, wait)
             teller = Teller(client, network=network)
             try:
+                await teller.network_number()
+                notice.cancel()
                 return await work(client, teller)
             finally:
                 adopt_currency(teller.currency)

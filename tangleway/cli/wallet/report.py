@@ -69,11 +69,11 @@ def payment_facts(
     }
 
 
-def payment_lines(facts: dict[str, Any]) -> list[str]:
+def payment_lines(facts: dict[str, Any], *, is_final: bool = True) -> list[str]:
     if facts["id"] is None:
         return ["the account is empty"]
     return [
-        f"paid      {format_money(facts['amount'])} to {facts['to']}",
+        f"{'paid' if is_final else 'sent'}      {format_money(facts['amount'])} to {facts['to']}",
         f"id        {facts['id']}",
         f"position  {facts['position']}",
     ]

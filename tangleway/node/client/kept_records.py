@@ -7,6 +7,7 @@ records.
 """
 
 import asyncio
+import math
 from collections.abc import Iterable, Mapping, Sequence
 
 from ledger_core import RECORD_SIZE, Records, Verdict, parse_records
@@ -68,7 +69,7 @@ class KeptRecords:
         Calling this again is harmless.
         """
         self._lost = self._records.copy()
-        self._repeated_until_s = asyncio.get_running_loop().time() + REPEATED_FOR_S
+        self._repeated_until_s = math.inf  # The time counts from the node's first verdicts.
 
     def lost(self) -> tuple[Records, list[tuple[int, bytes]]] | None:
         """Return the records that the node has lost, to submit them again; None if there are none.
@@ -88,6 +89,9 @@ class KeptRecords:
 
         Records that are refused only temporarily will be submitted once more.
         """
+        if any(answer.verdict is not Verdict.BUSY for answer in found):
+            until_s = asyncio.get_running_loop().time() + REPEATED_FOR_S
+            self._repeated_until_s = min(self._repeated_until_s, until_s)
         for record, answer in zip(_split_records(records), found, strict=True):
             if answer.verdict not in NOT_YET:
                 self._lost.pop(record, None)

@@ -158,12 +158,30 @@ class NetworkFollower:
         ):
             yield
 
+    async def ask_known_operators(self) -> None:
+        """Follow a takeover by one of the known operators, if there was one."""
+        await asyncio.gather(*map(self._ask_operator, self._operators))
+
+    async def look_now(self) -> None:
+        """Look for a takeover within `leading`: a short command would end before the first look.
+
+        Raises:
+            UnavailableError: The current node is offline.
+        """
+        known = self._operators
+        await self.ask_known_operators()
+        with suppress(RequestRefusedError):  # Nodes of earlier releases do not know the question.
+            await self._learn_from(self._clients[0])
+        await asyncio.gather(
+            *(self._ask_operator(each) for each in self._operators if each not in known)
+        )
+
     async def _ask_operators(self) -> None:
         client = self._clients[0]
         await asyncio.sleep(CONNECT_S)
         while True:
             await asyncio.gather(
-                *map(self._ask_operator, self._operators),
+                self.ask_known_operators(),
                 _pause(unless=lambda: client.is_silent or not self.is_broker_up()),
             )
 

@@ -19,6 +19,7 @@ from tangleway.negotiation import VIA, DamagedMemoryError, DialogueState, State,
 from tangleway.runtime.accounts.proved import proved_sales, write_given_back
 from tangleway.runtime.accounts.rules import (
     ACCOUNT_NOTES,
+    LOST_NOTE,
     PAID_REFUND_NOTE,
     BookedSale,
     PaidRefund,
@@ -92,6 +93,7 @@ class SalesBook:
 
         # Only sales with money given back are read whole, because that takes long.
         whole = {name for name, each in accounts.paid_refunds.items() if each.at_us >= monday_us}
+        whole |= accounts.lost
         whole |= accounts.open_refunds | {name for name in entries if _is_credited(entries[name])}
         for name, entry in entries.items():
             if (entry.paid or is_free_sale(entry)) and accounts.is_current(entry.changed_at_us):
@@ -114,6 +116,18 @@ class SalesBook:
             self._sales[name] = _Sum(_rounded(paid), now_us, sale.terms.bay if sale.terms else "")
         if sale.credited > advance:  # A toll whose gate has not opened.
             self._add_refund(name, paid, PaidRefund(at_us=now_us, amount=sale.credited - advance))
+
+    async def book_lost(self, dialogue: str) -> None:
+        """Take a sale out of the accounts, because the ledger has lost its payment."""
+        if not await self._journal.notes(LOST_NOTE + dialogue):
+            await self._journal.note(LOST_NOTE + dialogue, b"1")
+        self._sales.pop(dialogue, None)
+
+    async def book_recovered(self, dialogue: str) -> None:
+        """Count a sale again if it was booked as lost, because its payment is final now."""
+        if await self._journal.notes(LOST_NOTE + dialogue):
+            await self._journal.note(LOST_NOTE + dialogue, None)
+            await self.load()
 
     def refund_notes(self, sale: DialogueState) -> dict[str, bytes]:
         """Add the refund of an ended sale; return the journal entries that give it today's date."""

@@ -6,6 +6,7 @@ So the seller submits only the last one. Like every record, it names earlier one
 """
 
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
@@ -25,6 +26,7 @@ from tangleway.negotiation import (
     check_hold,
 )
 from tangleway.negotiation.messages import IssuedReceipt
+from tangleway.node.client import Found
 from tangleway.runtime.clock import physics_s
 from tangleway.runtime.debts import DebtEntry, DebtKind
 from tangleway.runtime.errors import (
@@ -96,12 +98,21 @@ class PaymentCollector:
     async def look_up(self, hold: bytes) -> None:
         """Look up a hold (reserved money) on the ledger, and pass the result to the dialogue."""
         open_hold = await self._checks.open_hold(hold, self._dialogue.terms.hold_until_us)
+        if open_hold is not None and self._runtime.proofs.policy.quorum:
+            await self._keep_hold_record(hold)
 
         def pass_on(now: Instant) -> list[Command]:
             # The large hold may have replaced that of the deposit meanwhile.
             return self._dialogue.hold_seen(open_hold, now) if hold == self._memory.hold else []
 
         self._session.post(pass_on)
+
+    async def _keep_hold_record(self, hold: bytes) -> None:
+        """Keep the signed hold: a takeover may lose it when its buyer has gone."""
+        with suppress(TanglewayError):
+            answer = await self._runtime.questions.transaction(hold)
+            if isinstance(answer, Found) and hold == self._memory.hold:
+                self._memory.hold_record = answer.value.record.tobytes()
 
     async def check_voucher(self, record: bytes) -> bool:
         """Check what only the ledger knows of a voucher; return whether to pass it on.
@@ -155,6 +166,9 @@ class PaymentCollector:
 
     async def _collect_once(self, debt: DebtEntry) -> SubmissionOutcome:
         outcome = await self._collect(debt.record)
+        if outcome.verdict is Verdict.UNKNOWN_HOLD and self._memory.hold_record:
+            await self._runtime.questions.submit(parse_records(self._memory.hold_record))
+            outcome = await self._collect(debt.record)
         is_early = outcome.verdict is Verdict.NOT_YET_VALID
         if is_early and self._runtime.clock.now_us() < self._memory.hold_until_us:
             raise UnavailableError("the node's clock is behind: ask its operator to set it")

@@ -1,9 +1,9 @@
-"""Recovers payments that a node's disk has lost before they were final.
+"""Recovers payments that a node's disk or a takeover has lost before they were final.
 
 Both sides have saved the signed records in their journals, and submit them again. If a record can
 no longer be accepted, because it has expired or names lost records, the buyer makes a new transfer
-for the same terms. The seller looks for that transfer. Until it finds the transfer, it reports the
-buyer's debt to its owner.
+for the same terms. The seller looks for that transfer. Until it finds the transfer, it books the
+payment as lost.
 
 Nobody pays twice, even if a node denies a payment. An account has only one record for each sequence
 number. So a new payment is signed only with the old number, or after a quorum has signed another
@@ -85,9 +85,11 @@ class LostPayments:
 
         # First, submit the lost records again; this may need records of other agents.
         signed = await self._saved_payment_records(memory)
-        answers = await self._runtime.questions.submit(signed)
-        if answers[-1].verdict in ACCEPTED:
-            return _id_of(signed[-1])
+        # A buyer's record may be a new payment that the ledger has accepted before it expired.
+        if memory.role is Role.BUYER or not self._has_expired(signed[-1]):
+            answers = await self._runtime.questions.submit(signed)
+            if answers[-1].verdict in ACCEPTED:
+                return _id_of(signed[-1])
         if now_s < lost_since_s + OTHERS_S and not self._has_expired(signed[-1]):
             self.others_until_s = max(self.others_until_s, lost_since_s + OTHERS_S)
             raise UnavailableError(
@@ -234,17 +236,17 @@ class LostPayments:
 
 
 def _lost_payment_error(memory: DialogueState) -> PaymentLostError:
-    """Return the error for the owner: the missing amount, and who owes it."""
+    """Return the error for the owner: the missing amount, and what happens next."""
     assert memory.terms is not None, "a paid dialogue has terms"
     amount = format_money(memory.paid)
     if memory.role is Role.BUYER:
         return PaymentLostError(
-            f"the node's disk has lost a payment of {amount} before it was final: "
+            f"the ledger has lost a payment of {amount} before it was final: "
             f"{memory.terms.seller.hex()} can claim it"
         )
     return PaymentLostError(
-        f"the node's disk has lost a payment of {amount} before it was final: claim it from "
-        f"{memory.terms.buyer.hex()}, whose signature the journal has"
+        f"the ledger has lost a payment of {amount} before it was final, which is not the buyer's"
+        " fault: it is booked as lost, unless the buyer's device pays it again"
     )
 
 

@@ -74,8 +74,8 @@ def test_names_a_missing_file(tmp_path: Path) -> None:
     """A key file that is not there, or is a folder, is named."""
     with pytest.raises(
         KeyFileError,
-        match=r"car.key: this key file does not exist: name another one, or create it with \(umask"
-        r" 077; openssl rand -hex",
+        match=r"car.key: this key file does not exist: name another one, or create it with"
+        r" tangleway key new ",
     ):
         read_key(tmp_path / "car.key")
     with pytest.raises(KeyFileError, match=r"cannot read .*: Is a directory"):

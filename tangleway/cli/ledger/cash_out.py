@@ -1,0 +1,154 @@
+"""The verb `ledger cash-out`: returns money to the treasury, whose owner pays it by bank."""
+
+from functools import partial
+from pathlib import Path
+from typing import Annotated, NamedTuple
+
+import msgspec
+import typer
+from typer import Argument
+
+from ledger_core import (
+    AmountError,
+    InputError,
+    KeyPair,
+    RefusedError,
+    currency_in_use,
+    format_money,
+)
+from tangleway.buying import read_card
+from tangleway.cli.ledger.month_books import REFERENCE_DIGITS
+from tangleway.cli.lines import say, say_json
+from tangleway.cli.network_folder import KnownNetwork, node_in
+from tangleway.cli.options import Json
+from tangleway.cli.owners_network import joined_network
+from tangleway.cli.site.layout import whole_site
+from tangleway.cli.treasury_keys import treasury_keys
+from tangleway.cli.wallet.finality import NoWait, pay_finally
+from tangleway.cli.wallet.node import node_of_card, run_with_node
+from tangleway.cli.wallet.report import payment_facts
+from tangleway.node import LedgerClient
+from tangleway.runtime import LedgerSettings
+from tangleway.settings import FilePath, load, read_key, read_table
+from tangleway.wallet import Teller
+
+verbs = typer.Typer(rich_markup_mode=None)
+
+
+class _Seller(msgspec.Struct, frozen=True, kw_only=True):
+    """The settings of a seller that a cash-out needs."""
+
+    name: str
+    network: str
+    key_file: FilePath
+    ledger: LedgerSettings
+
+
+class _Owner(NamedTuple):
+    network: KnownNetwork
+    folder: Path
+    accounts: dict[str, KeyPair]
+    """The keys by the names of their sellers; a site with a car park has two."""
+
+
+@verbs.command("cash-out", epilog="Example: tangleway ledger cash-out mill 250")
+def cash_out(
+    seller: Annotated[
+        Path, Argument(metavar="SELLER", help="A seller's folder or settings, or a card file.")
+    ],
+    amount: Annotated[
+        str, Argument(metavar="[AMOUNT]", help="The amount; default: all whole cents.")
+    ] = "all",
+    *,
+    no_wait: NoWait = False,
+    json: Json = False,
+) -> None:
+    """Return a seller's money to the treasury, to get it by bank transfer.
+
+    The seller may be running. Refunds are paid from the same account, so leave enough for them.
+    """
+    owner = _owner_at(seller)
+    node, network = owner.network.node, owner.network.name
+    treasury, balances = run_with_node(node, network, partial(_look_up, owner=owner))
+
+    made = []
+    for name, share in _shares(amount, balances).items():
+        payer = owner.accounts[name]
+        pay = partial(Teller.pay, payer=payer, payee=treasury, amount=share)
+        payment = pay_finally(node, network, pay, no_wait=no_wait)
+        facts = payment_facts(payment, payer.public_key, treasury, network=network)
+        reference = facts["id"][:REFERENCE_DIGITS]
+        made.append({"name": name, "reference": reference, **facts})
+        if not json:
+            verb = "sent" if no_wait else "cashed out"
+            say(f"{name} has {verb} {format_money(share)}, with the reference {reference}")
+
+    if json:
+        say_json({"schema": "tangleway.ledger.cash-out/1", "cash_outs": made}, indent=2)
+    elif made:
+        say("the treasurer finds it in the month's statement, and owes you a bank transfer")
+    else:
+        say("there is nothing to cash out")
+
+
+def _shares(typed: str, balances: dict[str, int]) -> dict[str, int]:
+    """Divide an amount among accounts, emptying one after the other. [base units]"""
+    money = currency_in_use()
+    available = {name: money.round_down(each) for name, each in balances.items()}
+    total = sum(available.values())
+    wanted = total if typed == "all" else money.parse(typed)
+    if typed != "all" and (not wanted or wanted != money.round(wanted)):
+        raise AmountError(f"no bank can transfer {typed!r}: give an amount like 12.50")
+    if wanted > total:
+        raise RefusedError(f"only {format_money(total)} can be cashed out: ask for that, or less")
+
+    shares = {}
+    for name, balance in available.items():
+        if share := min(balance, wanted):
+            shares[name] = share
+            wanted -= share
+    return shares
+
+
+async def _look_up(
+    client: LedgerClient, teller: Teller, *, owner: _Owner
+) -> tuple[bytes, dict[str, int]]:
+    """Return the treasury's current key, and the owner's balances."""
+    await teller.network_number()
+    treasury = (await treasury_keys(client, owner.folder))[-1]
+    if 2 * (await client.account(treasury)).balance < (await client.info()).supply:
+        raise RefusedError(  # The node may have pruned the announcement of its new key.
+            "the treasury's money is not in its known account, so nothing was sent: ask the"
+            f" treasurer for treasury.toml, and put it into {owner.folder}"
+        )
+    keys = owner.accounts.items()
+    return treasury, {name: (await client.account(key.public_key)).balance for name, key in keys}
+
+
+def _owner_at(path: Path) -> _Owner:
+    if (site := whole_site(path)) is not None:
+        if site.has_own_ledger:
+            raise InputError(f"{path} has joined no network, so no treasurer owes it anything")
+        sellers = [site.load(each, _Seller, is_part=True) for each in site.sellers]
+        return _Owner(
+            *joined_network(site), {each.name: read_key(each.key_file) for each in sellers}
+        )
+
+    file = _settings_in(path) if path.is_dir() else path
+    if "key" in read_table(file):
+        card = read_card(file)
+        network = KnownNetwork(card.network, node_of_card(card))
+        return _Owner(network, file.parent, {file.name: card.key_pair})
+    seller = load(file, _Seller, is_part=True)
+    seller.ledger.check_node_key()
+    network = KnownNetwork(seller.network, node_in(seller.ledger))
+    return _Owner(network, file.parent, {seller.name: read_key(seller.key_file)})
+
+
+def _settings_in(folder: Path) -> Path:
+    files = [
+        each for each in folder.glob("*.toml") if {"key_file", "ledger"} <= {*read_table(each)}
+    ]
+    if len(files) != 1:
+        raise InputError(f"{folder} is not the folder of one seller: name its settings file")
+    return files[0]

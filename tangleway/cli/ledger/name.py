@@ -1,0 +1,42 @@
+"""The verb `ledger name`: records who owns an account that exists already."""
+
+from typing import Annotated
+
+import typer
+from typer import Argument, Option
+
+from ledger_core import InputError
+from tangleway.cli.ledger.account_names import AccountKind, AccountNames, checked_name
+from tangleway.cli.ledger.credit import AccountText, NetworkFolder, account_of
+from tangleway.cli.lines import say
+from tangleway.cli.owners_network import network_at
+from tangleway.wallet import encode_address
+
+verbs = typer.Typer(rich_markup_mode=None)
+
+
+@verbs.command(epilog='Example: tangleway ledger name street street1… "Anna Berg"')
+def name(
+    folder: NetworkFolder,
+    account: AccountText,
+    new_name: Annotated[str | None, Argument(metavar="[NAME]", help="Its owner's name.")] = None,
+    *,
+    seller: Annotated[bool, Option("--seller", help="The owner is a seller.")] = False,
+    forget: Annotated[bool, Option("--forget", help="Delete the account's name.")] = False,
+) -> None:
+    """Record, change or delete the name of an account's owner.
+
+    Names stay in DIR, and never reach the ledger.
+    """
+    if forget == (new_name is not None):
+        raise InputError("give either a name or --forget")
+    network, folder = network_at(folder)
+    key, names = account_of(account, folder, network=network.name), AccountNames(folder)
+    address = encode_address(key, network=network.name)
+    if new_name is None:
+        names.forget(key)
+        say(f"{address} has no name")
+    else:
+        owner = checked_name(new_name, network=network.name)
+        names.give(key, owner, AccountKind.SELLER if seller else None)
+        say(f"{address} belongs to {owner}")

@@ -1,0 +1,155 @@
+"""The verb `ledger statement`: what the treasury owes to each seller and card holder."""
+
+import asyncio
+import calendar
+import datetime as dt
+from collections.abc import Collection
+from contextlib import aclosing, suppress
+from functools import partial
+from pathlib import Path
+from typing import Annotated
+
+import typer
+from typer import Option
+
+from ledger_core import InputError, Policy, RefusedError, TanglewayError, log_key, parse_records
+from tangleway.cli.ledger.account_names import AccountKind, AccountNames
+from tangleway.cli.ledger.credit import NetworkFolder
+from tangleway.cli.ledger.month_books import PRUNED, MonthBooks
+from tangleway.cli.ledger.statement_tables import Statement
+from tangleway.cli.lines import remark, say, say_json
+from tangleway.cli.network_currency import adopt_currency
+from tangleway.cli.network_folder import current_broker
+from tangleway.cli.options import Json
+from tangleway.cli.owners_network import network_at
+from tangleway.cli.sold_sessions import Days
+from tangleway.cli.table_output import (
+    PRINTED,
+    TableFile,
+    TableForm,
+    TableFormat,
+    format_of,
+    write_sheets,
+    write_table,
+)
+from tangleway.cli.treasury_keys import treasury_keys
+from tangleway.cli.wallet.node import run_with_node
+from tangleway.node import LedgerClient
+from tangleway.runtime import Advert, BrokerNews, watch_network
+from tangleway.runtime.accounts import zone_named
+from tangleway.wallet import Teller
+
+ADVERTS_S = 2.0
+"""How long to listen for the adverts that name new sellers. [s]"""
+
+verbs = typer.Typer(rich_markup_mode=None)
+
+
+@verbs.command(epilog="Example: tangleway ledger statement street --month 2026-11 -o november.xlsx")
+def statement(
+    folder: NetworkFolder,
+    *,
+    month: Annotated[
+        str | None, Option(metavar="YYYY-MM", help="The month; default: this one so far.")
+    ] = None,
+    time_zone: Annotated[
+        str, Option(metavar="ZONE", help="Where the month begins; default: this machine's zone.")
+    ] = "",
+    output: TableFile = PRINTED,
+    form: TableForm = None,
+    json: Json = False,
+) -> None:
+    """List what each seller and card holder has got, paid and is owed.
+
+    Asks the network's node, and counts only final payments. The cash-outs are listed with their
+    references, for your bank transfers.
+    """
+    if json and (form or output != PRINTED):
+        raise InputError("--json is printed: leave out -o and --format")
+    days = _days_of(month, time_zone)
+    network, folder = network_at(folder)
+    adopt_currency(network.currency)
+
+    names = AccountNames(folder)
+    sellers = [key for key, each in names.all().items() if each.kind == AccountKind.SELLER]
+    read = partial(_read_books, folder=folder, month_us=days.times_us, sellers=sellers)
+    books = run_with_node(network.node, network.name, read)
+    if unnamed := {*map(books.current_key, books.sellers)} - names.all().keys():
+        broker = current_broker(folder, network)
+        try:
+            names.add_advertised(asyncio.run(_advertised(unnamed, broker, network.name)))
+        except InputError as error:
+            remark(f"tangleway: new sellers have no names: {error}")
+
+    result = Statement(books, names.all(), network=network.name, days=days)
+    if json:
+        say_json({"schema": "tangleway.ledger.statement/1", **result.facts()}, indent=2)
+    elif (form or format_of(output)) is TableFormat.XLSX:
+        write_sheets([result.accounts_table(), result.cash_outs_table()], output)
+    elif form or output != PRINTED:
+        write_table(result.accounts_table(), output, form)
+    else:
+        say(*result.lines())
+    if output != PRINTED:
+        say(f"wrote {output}")
+
+
+def _days_of(month: str | None, time_zone: str) -> Days:
+    try:
+        zone = zone_named(time_zone)
+    except ValueError as error:
+        raise InputError(f"--time-zone: {error}") from error
+    today = dt.datetime.now(zone).date()
+    try:
+        first = today.replace(day=1) if month is None else dt.date.fromisoformat(f"{month}-01")
+    except ValueError as error:
+        raise InputError(f"{month!r} is no month: write --month {today:%Y-%m}") from error
+    return Days(first, first.replace(day=calendar.monthrange(first.year, first.month)[1]), zone)
+
+
+async def _read_books(
+    client: LedgerClient, teller: Teller, *, folder: Path, month_us: range, sellers: list[bytes]
+) -> MonthBooks:
+    """Add up the final records that the node has."""
+    await teller.network_number()
+    info, finality = await client.info(), await client.checkpoint()
+    end = finality.final_size if finality.quorum else info.size
+    snapshot = None
+    if info.first:
+        signed = await client.snapshot(
+            client.policy or Policy(log_key(info.network, client.node_key))
+        )
+        oldest = await client.log(info.first)
+        if signed is None or (oldest[0].at_us if oldest else signed[0].at_us) >= month_us.start:
+            raise RefusedError(PRUNED)
+        snapshot, end = signed[0], max(end, signed[0].size)
+
+    treasuries = await treasury_keys(client, folder)
+    books = MonthBooks(month_us, treasuries=treasuries, snapshot=snapshot, sellers=sellers)
+    position, unsigned = info.first, 0
+    while position < max(end, info.size) and (batches := await client.log(position)):
+        for batch in batches:
+            records = parse_records(batch.records)
+            final = records[: max(0, end - batch.first)]
+            books.add(final, first=batch.first, at_us=batch.at_us)
+            unsigned += len(records) - len(final) if batch.at_us < month_us.stop else 0
+            position = batch.first + len(records)
+    if unsigned:
+        remark(
+            f"tangleway: records that the validators have not signed yet are left out: {unsigned}"
+        )
+    return books
+
+
+async def _advertised(keys: Collection[bytes], broker: str, network: str) -> dict[bytes, str]:
+    """Return the names under which some accounts advertise now."""
+    found: dict[bytes, str] = {}
+    watch = watch_network(broker, network=network, hears_telemetry=False)
+    with suppress(TimeoutError, TanglewayError):
+        async with asyncio.timeout(ADVERTS_S), aclosing(watch):
+            async for news in watch:
+                if isinstance(news, Advert) and news.public_key in keys:
+                    found[news.public_key] = news.agent
+                if len(found) == len(keys) or (isinstance(news, BrokerNews) and not news.is_up):
+                    break
+    return found

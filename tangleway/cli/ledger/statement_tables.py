@@ -1,0 +1,152 @@
+"""A treasurer's statement as text, as tables for a workbook, and as JSON."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from decimal import Decimal
+from typing import NamedTuple
+
+from ledger_core import TOKEN, currency_in_use
+from tangleway.basics.text_table import table_lines
+from tangleway.basics.workbooks import SalesTable
+from tangleway.cli.ledger.account_names import AccountKind, NamedAccount
+from tangleway.cli.ledger.month_books import CashOut, Column, MonthBooks
+from tangleway.cli.sold_sessions import Days
+from tangleway.wallet import encode_address
+
+HEADINGS = tuple(each.replace("_", "-") for each in Column)
+
+ADDRESS_END = 8
+"""How many of its last characters stand for an address in a terminal."""
+
+
+class _Row(NamedTuple):
+    name: str
+    kind: str
+    address: str
+    sums: Counter[Column]
+
+    @property
+    def label(self) -> str:
+        return self.name or f"…{self.address[-ADDRESS_END:]}"
+
+
+class Statement:
+    """A month's books with the names of their accounts: sellers first, then holders."""
+
+    def __init__(
+        self, books: MonthBooks, names: Mapping[bytes, NamedAccount], *, network: str, days: Days
+    ) -> None:
+        self._network, self._days = network, days
+        # A new key has the name of the one that it replaces, until it has its own.
+        owners = {books.current_key(key): each for key, each in names.items()} | dict(names)
+        holders = books.holders | {each.account for each in books.cash_outs}
+        kinds = dict.fromkeys(map(books.current_key, holders), str(AccountKind.HOLDER))
+        kinds |= {key: each.kind for key, each in owners.items()}
+        kinds |= dict.fromkeys(map(books.current_key, books.sellers), str(AccountKind.SELLER))
+
+        rows: dict[bytes, _Row] = {}
+        others = _Row("other accounts", "other", "", Counter())  # of single trips and stays
+        self._total = _Row("total", "", "", Counter())
+        for key, sums in books.accounts().items():
+            self._total.sums.update(sums)
+            if key not in kinds and not (sums[Column.OPENING] or sums[Column.CLOSING]):
+                others.sums.update(sums)
+            elif key in owners or any(sums.values()):
+                name, address = (
+                    owners[key].name if key in owners else "",
+                    encode_address(key, network=network),
+                )
+                rows[key] = _Row(name, kinds.get(key, str(AccountKind.HOLDER)), address, sums)
+
+        self._rows = sorted(rows.values(), key=_rank)
+        self._rows += [others] if any(others.sums.values()) else []
+        self._cash_outs: list[tuple[CashOut, _Row]] = [
+            (each, rows[books.current_key(each.account)]) for each in books.cash_outs
+        ]
+
+    def lines(self) -> Iterator[str]:
+        """Yield the statement for a terminal, rounded to cents."""
+        money = currency_in_use()
+        yield f"{self._network}, {self._days.first:%Y-%m}, in {money.code or 'tokens'}"
+        yield ""
+        rows = [
+            (row.label, row.kind, *(_rounded(row.sums[each]) for each in Column))
+            for row in (*self._rows, self._total)
+        ]
+        yield from table_lines([("name", "kind", *HEADINGS), *rows], numbers=HEADINGS)
+
+        cash_outs = [
+            (
+                row.label,
+                f"{self._days.local(each.at_us):%Y-%m-%d %H:%M}",
+                _rounded(each.amount),
+                each.reference,
+            )
+            for each, row in self._cash_outs
+        ]
+        if cash_outs:
+            head = ("cash-out of", "time", "amount", "reference")
+            yield from ("", *table_lines([head, *cash_outs], numbers={"amount"}))
+        if not all(row.name for row in self._rows):
+            yield ""
+            yield "To name an account, take its address from --format csv, and run `ledger name`."
+
+    def accounts_table(self) -> SalesTable:
+        """Return a row for each account and the total, with exact amounts, so that all add up."""
+        unit = currency_in_use().code or "tokens"
+        rows = [
+            (row.name, row.kind, *(_exact(row.sums[each]) for each in Column), unit, row.address)
+            for row in (*self._rows, self._total)
+        ]
+        head = ("name", "kind", *HEADINGS, "currency", "address")
+        return SalesTable(f"{self._days.first:%Y-%m}", head, rows, has_cents=True)
+
+    def cash_outs_table(self) -> SalesTable:
+        rows = []
+        for each, row in self._cash_outs:
+            time = self._days.local(each.at_us).replace(microsecond=0, tzinfo=None)
+            rows.append((row.name, time, _exact(each.amount), each.reference, row.address))
+        head = ("name", "time", "amount", "reference", "address")
+        return SalesTable("cash-outs", head, rows, has_cents=True)
+
+    def facts(self) -> dict[str, object]:
+        """Return the statement for JSON, with amounts in base units."""
+        return {
+            "network": self._network,
+            "month": f"{self._days.first:%Y-%m}",
+            "currency": currency_in_use().code,
+            "accounts": [
+                {"name": row.name, "kind": row.kind, "address": row.address, **_sums(row)}
+                for row in self._rows
+            ],
+            "total": _sums(self._total),
+            "cash_outs": [
+                {
+                    "name": row.name,
+                    "address": row.address,
+                    "at_us": each.at_us,
+                    "amount": each.amount,
+                    "reference": each.reference,
+                }
+                for each, row in self._cash_outs
+            ],
+        }
+
+
+def _rank(row: _Row) -> tuple[bool, bool, str, str]:
+    return row.kind != AccountKind.SELLER, not row.name, row.name.casefold(), row.address
+
+
+def _sums(row: _Row) -> dict[str, int]:
+    return {str(each): row.sums[each] for each in Column}
+
+
+def _rounded(amount: int) -> str:
+    money = currency_in_use()
+    sign = "-" if amount < 0 and money.round(-amount) else ""
+    return sign + money.sum_digits(abs(amount))
+
+
+def _exact(amount: int) -> Decimal:
+    """Return an amount with two decimals, or with all that it needs."""
+    return Decimal(amount) / TOKEN + Decimal("0.00")
