@@ -14,13 +14,16 @@ SUCCESSOR_NOTE = "successor/"
 hexadecimal."""
 
 
-async def follow_seller(runtime: Runtime, seller: str, *, seen: bytes | None = None) -> str:
+async def follow_seller(
+    runtime: Runtime, seller: str, *, seen: bytes | None = None, asks_node: bool = True
+) -> str:
     """Return a seller's name with the digits of its new key; unchanged if it has no new key.
 
     Args:
         runtime: The buyer's connections and journal.
         seller: The seller's name, which may be followed by `@` and the first digits of a key.
         seen: The key in the seller's advert, in case the buyer has not bought there yet.
+        asks_node: Whether to look for successors that the journal does not have yet.
 
     Raises:
         UnavailableError: The node is offline.
@@ -37,7 +40,7 @@ async def follow_seller(runtime: Runtime, seller: str, *, seen: bytes | None = N
     keys = [first]
     while (saved := successors.get(keys[-1])) and saved not in keys:
         keys.append(saved)
-    for succession in await runtime.questions.successions(keys[-1]):
+    for succession in await runtime.questions.successions(keys[-1]) if asks_node else ():
         await journal.note(SUCCESSOR_NOTE + keys[-1].hex(), succession.key)
         keys.append(succession.key)
     if len(keys) == 1:

@@ -1,6 +1,6 @@
 """A street for trials with real cars: its sellers are processes, and their devices are emulated.
 
-`examples/drive` has the settings of its three sellers. The caller says where its cars are, and the
+`examples/drive` has the settings of its sellers. The caller says where its cars are, and the
 street lets loops and cameras see them.
 """
 
@@ -39,6 +39,9 @@ PORTS = {"node": 5600, "events": 5601, "broker": 1883, "stations": 9016}
 BARRIERS = {"gate": "bridge", "entry": "square", "exit": "square"}
 """The table of each barrier, and its seller."""
 
+GANTRY = "ring"
+"""The seller of the gantry."""
+
 START = (48.0, 11.0)
 """Where the street begins; it runs to the east."""
 
@@ -68,11 +71,18 @@ class EmulatedStreet:
         self._ports = dict(zip(PORTS, choose_ports(0, 0, 0, 0), strict=True))
         self._devices: dict[str, Any] = {}
         self._on_loop: dict[str, str] = {}
+        self._gantry: Location | None = None
+        self._before_gantry: set[str] = set()
 
     @classmethod
     @asynccontextmanager
     async def open(
-        cls, settings: Path, *, runs: Path, changes: Mapping[str, dict[str, Any]] | None = None
+        cls,
+        settings: Path,
+        *,
+        runs: Path,
+        changes: Mapping[str, dict[str, Any]] | None = None,
+        has_gantry: bool = False,
     ) -> AsyncIterator[Self]:
         """Run the street during a block. Cars keep their journals in its folder meanwhile.
 
@@ -80,6 +90,7 @@ class EmulatedStreet:
             settings: The folder with the sellers' files.
             runs: Gets a new folder for this run.
             changes: Keys that replace those in a seller's file, by seller.
+            has_gantry: Whether to run the gantry `ring` too.
 
         Raises:
             UnavailableError: A seller does not start.
@@ -90,6 +101,8 @@ class EmulatedStreet:
             stack.enter_context(patch.dict(os.environ, XDG_STATE_HOME=str(street.folder)))
             async with asyncio.timeout(START_TIMEOUT_S):
                 await street._start(settings, changes or {})
+                if has_gantry:
+                    await street._start_gantry(settings, (changes or {}).get(GANTRY, {}))
             yield street
 
     async def new_card(self, name: str) -> Path:
@@ -114,6 +127,12 @@ class EmulatedStreet:
                 if plate:
                     await self._mqtt.publish(f"plate/{barrier}", plate)
                 await self._mqtt.publish(f"loop/{barrier}", "1" if plate else "0")
+
+        if self._gantry is not None:
+            before = {plate for plate, (_, east) in cars.items() if east < self._gantry[1]}
+            for plate in sorted((cars.keys() - before) & self._before_gantry):
+                await self._mqtt.publish(f"plate/{GANTRY}", plate)
+            self._before_gantry = before
 
     def is_switched_on(self, barrier: str) -> bool:
         """Return whether a barrier's relay lets it open."""
@@ -155,8 +174,7 @@ class EmulatedStreet:
             self._emulate("tasmota", barrier, broker)
 
         for name in ("bridge", "square"):
-            write_key(self.folder / tables[name]["key_file"], KeyPair.generate())
-            tables[name]["ledger"] = read_table(self.folder / "agents.toml")["ledger"]
+            self._join_ledger(tables[name])
         await asyncio.gather(
             self._start_seller("toll", tables["bridge"]),
             self._start_seller("parking", tables["square"]),
@@ -170,6 +188,17 @@ class EmulatedStreet:
         for seller in self.sellers:
             await self._bank.find(seller)
         await self.see({})
+
+    async def _start_gantry(self, settings: Path, changes: dict[str, Any]) -> None:
+        table = self._read(settings / f"{GANTRY}.toml") | changes
+        self._join_ledger(table)
+        await self._start_seller("toll", table)
+        await self._bank.find(self.sellers[-1])
+        self._gantry = tuple(table["gate"]["location"])
+
+    def _join_ledger(self, table: dict[str, Any]) -> None:
+        write_key(self.folder / table["key_file"], KeyPair.generate())
+        table["ledger"] = read_table(self.folder / "agents.toml")["ledger"]
 
     def _read(self, file: Path) -> dict[str, Any]:
         text = file.read_text("utf-8")

@@ -5,7 +5,7 @@ import datetime as dt
 import math
 import os
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Self
@@ -36,6 +36,13 @@ OFFER_TIMEOUT_S = 5.0
 
 PAYMENT_TIMEOUT_S = 2.0
 """How long a car at an open gate waits for the ledger, which may be offline. [real s]"""
+
+GATE_TIMEOUT_S = 75.0
+"""How long a call waits at a shut gate for the result of its payment, which goes on. [real s]"""
+
+FREE_PASSAGE = "the passage is free"
+
+PAID_LATER = "the gantry or the node is offline, so the car pays later"
 
 File = str | os.PathLike[str]
 
@@ -88,7 +95,7 @@ class Vehicle:
         own = _read_settings(file, settings)
         card = read_card(own.card)
         with files_for_car():
-            async with CarBuyer.open(card, folder=folder_of(card)) as buyer:
+            async with CarBuyer.open(card, folder=folder_of(card), starts_offline=True) as buyer:
                 car = RealCar(own, buyer, tell=tell or buyer.runtime.log.info)
                 async with car.running():
                     yield cls(car)
@@ -130,21 +137,43 @@ class Vehicle:
             self._car.signals.report_motion(location, speed_kmh=speed_kmh, heading=heading)
 
     async def toll(self, seller: str, *, at_most: str | float | None = None) -> Bought:
-        """Pay a toll, and return when the gate has opened.
+        """Pay a toll, and return when the gate has opened, or the gantry is paid.
 
-        A toll of the last five minutes whose result no call has returned counts as paid.
+        A toll of the last five minutes whose result no call has returned counts as paid. If a
+        gantry or the node is offline, `paid` is 0, and the car pays later by itself.
         """
-        places, limit = self._car.places, self._amount(at_most)
+        limit = self._amount(at_most)
         with self._telling_failure(seller):
-            gate = places.gate(await self._find(seller, Service.TOLL))
-            has_paid = await self._car.new_turn().take(
-                lambda car: places.complete(gate.pay(car, at_most=limit))
-            )
-        assert gate.latest is not None, "the gate has opened"
+            advert = await self._advert_of(seller, Service.TOLL)
+            pay = self._pay_gantry if advert.is_gantry else self._pay_gate
+            return await pay(advert, limit)
+
+    async def _pay_gate(self, advert: Advert, limit: int | None) -> Bought:
+        gate = self._car.places.gate(list_entry(advert))
+
+        async def ask(car: CarDetails) -> bool:
+            with suppress(TimeoutError):
+                async with self._runtime.clock.timeout(GATE_TIMEOUT_S):
+                    return await self._car.places.complete(gate.pay(car, at_most=limit))
+            raise UnavailableError("the node has not confirmed the toll: wait, or call the staff")
+
+        has_paid = await self._car.new_turn().take(ask)
+        if gate.latest is None or not (has_paid or gate.has_just_paid):
+            return _toll_without_payment(advert, FREE_PASSAGE)
         await self._buyer.await_payment(gate.latest, within_s=PAYMENT_TIMEOUT_S)
         bought = await bought_in(gate.latest, self._runtime)
         await gate.close_visit()
         return bought if has_paid else replace(bought, paid=0.0, reason="the gate opens again")
+
+    async def _pay_gantry(self, advert: Advert, limit: int | None) -> Bought:
+        crossing = await self._car.crossings.add_called(advert, at_most=limit)
+        is_paid = crossing.saved.is_paid
+        if is_paid and crossing.visit.cost:
+            bought = await bought_in(crossing.visit, self._runtime)
+        else:
+            bought = _toll_without_payment(advert, FREE_PASSAGE if is_paid else PAID_LATER)
+        await self._car.crossings.close_call(crossing, is_paid=is_paid)
+        return bought
 
     async def park(self, seller: str) -> Bought:
         """Begin a stay without an end, and return when the entry opens."""
@@ -259,7 +288,8 @@ class Vehicle:
         until: Watch | None = None,
     ) -> Bought:
         """Buy an item, for up to 20 by default; or anything else, as `tangleway.buy` does."""
-        if self._car.places.has_met_gate(seller):  # Reports may have paid this toll already.
+        # Reports may have paid this toll already.
+        if self._car.places.has_met_gate(seller) or self._car.crossings.has_met(seller):
             return await self.toll(seller, at_most=at_most)
         order = PurchaseOrder(
             seller=self._listed_as(seller),
@@ -294,14 +324,16 @@ class Vehicle:
             is_meant = service is Service.PARK and seller in {entry, entry.partition("@")[0]}
             if is_meant and park.is_inside:
                 return entry
+        return list_entry(await self._advert_of(seller, service))
 
+    async def _advert_of(self, seller: str, service: Service) -> Advert:
         advert = await self._buyer.find(await self._car.sellers.current(self._listed_as(seller)))
         if (sold := SOLD_BY[advert.role]) is not service:
             raise InputError(
                 f"{advert.agent} sells {SERVICES[sold].goods}: name a"
                 f" {SERVICES[service].seller_name}"
             )
-        return list_entry(advert)
+        return advert
 
     def _time_us(self, when: str | dt.time | dt.datetime | None) -> int:
         return 0 if when is None else next_time_us(when, after_us=self._runtime.clock.now_us())
@@ -317,6 +349,20 @@ class Vehicle:
         except (RefusedError, UnavailableError) as error:
             self._car.lines.not_bought(seller, error)
             raise
+
+
+def _toll_without_payment(gate: Advert, reason: str) -> Bought:
+    return Bought(
+        service=Service.TOLL,
+        seller=gate.agent,
+        place=gate.agent,
+        energy_wh=0,
+        time_s=0,
+        paid=0.0,
+        reason=reason,
+        receipt=None,
+        is_inside=False,
+    )
 
 
 def _unless_empty(bought: Bought) -> Bought:

@@ -6,6 +6,7 @@ import dataclasses
 import math
 from collections.abc import Mapping
 from contextlib import suppress
+from functools import cached_property
 from types import MappingProxyType
 from typing import Self
 
@@ -25,7 +26,16 @@ from tangleway.buying import (
     VisitRecord,
 )
 from tangleway.negotiation import ElementKind, Opening, Service
-from tangleway.runtime import BuyerSession, JournalNotes, Wallet, physics_s, run_until_first_done
+from tangleway.negotiation.arrears import arrears_in
+from tangleway.runtime import (
+    Advert,
+    BuyerSession,
+    JournalNotes,
+    Wallet,
+    physics_s,
+    run_until_first_done,
+)
+from vehicle_agent.real.saved_tolls import SavedTollAdverts, sells_offline
 from vehicle_agent.real.spending import CarBudget
 from vehicle_agent.real.troubles import LowCardError
 
@@ -50,10 +60,16 @@ class CarBuyer(CardBuyer):
     _budget: CarBudget | None = None
     _has_own_visit = False
 
+    @cached_property
+    def toll_adverts(self) -> SavedTollAdverts:
+        """The sellers that are found without a broker; none until `resume` is called."""
+        return SavedTollAdverts(self.runtime)
+
     async def resume(self, budget: CarBudget) -> list[BuyerSession]:
         """Apply the owner's limits from now on, and return the interrupted dialogues, reopened."""
         self.go_on_after_restarts()
         self._sessions.start_percent = budget.purse.start_percent
+        await self.toll_adverts.load()
         resumed = await self.reopen()
         await budget.load(resumed)
         self._budget, self._accepting = budget, asyncio.Lock()
@@ -67,6 +83,10 @@ class CarBuyer(CardBuyer):
                 self._watched_since_s = physics_s(self.runtime.clock)
 
         await run_until_first_done(*map(watch, SOLD_BY))
+
+    async def find(self, name: str) -> Advert:
+        """Return a seller's advert; for a toll, it may be a saved one."""
+        return self.toll_adverts.instead_of_live(name) or await super().find(name)
 
     # Several visits at once.
 
@@ -146,6 +166,9 @@ class CarBuyer(CardBuyer):
             raise
         if offer.terms.service is Service.CHARGE:
             return await self._affordable_charge(offer, budget)
+        if offer.advert is not None and sells_offline(offer.advert):
+            await self.toll_adverts.save(offer.advert)
+            offer.deal.pays_offline = not await self.reaches_ledger()
         return await self._within(offer, at_most)
 
     async def _within(self, offer: PricedOffer, at_most: int) -> PricedOffer:
@@ -208,7 +231,8 @@ def _allowed_for(offer: PricedOffer, budget: CarBudget) -> int:
         )
 
     price = 1 if terms.service.on_hold else terms.limits.amount_max
-    if terms.service is Service.TOLL and price > budget.purse.toll_max:
+    owed = min(arrears_in(offer.deal.memory), budget.owed_to(terms.seller))
+    if terms.service is Service.TOLL and price - owed > budget.purse.toll_max:
         raise OverLimitError(
             f"the toll is {format_cost(price)}, but toll_max is"
             f" {format_cost(budget.purse.toll_max)}"

@@ -90,7 +90,7 @@ class ListedSellers:
         with suppress(TimeoutError, UnavailableError):
             async with self._runtime.clock.timeout(SUCCESSOR_TIMEOUT_S):
                 return await follow_seller(self._runtime, entry)
-        return entry
+        return await follow_seller(self._runtime, entry, asks_node=False)
 
     async def has(self, advert: Advert) -> bool:
         """Return whether a seller is listed."""

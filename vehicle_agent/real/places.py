@@ -10,7 +10,7 @@ from tangleway.basics.locations import Location
 from tangleway.basics.plate_text import plate_checksum
 from tangleway.buying import PurchaseOrder
 from tangleway.negotiation import CarDetails
-from tangleway.runtime import end_tasks
+from tangleway.runtime import Advert, end_tasks
 from vehicle_agent.real.car_buyer import CarBuyer
 from vehicle_agent.real.listed_sellers import list_entry
 from vehicle_agent.real.owner_lines import OwnerLines
@@ -55,6 +55,10 @@ class BarrierPlaces:
                 await self.car_park(key.removeprefix(STAY_KEY)).load()
         self._keep_stays()
 
+    def adverts(self) -> list[Advert]:
+        """Return the latest advert of each seller that may be online."""
+        return self._buyer.toll_adverts.with_heard()
+
     def gate(self, seller: str) -> TollRoad:
         """Return the car's side of a toll gate."""
         if seller not in self._gates:
@@ -95,6 +99,8 @@ class BarrierPlaces:
                     self._keep_stays()
 
         task = asyncio.create_task(take_step())
+        # Without this, asyncio prints the error of a step whose caller no longer waits.
+        task.add_done_callback(lambda _: task.cancelled() or task.exception())
         self._steps.add(task)
         return await asyncio.shield(task)
 

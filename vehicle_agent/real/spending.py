@@ -13,6 +13,7 @@ import msgspec
 from ledger_core.units import US_PER_DAY, US_PER_S, ceil_div
 from tangleway.buying import OverLimitError, PricedOffer, TripAccounts, cost_of
 from tangleway.negotiation import DialogueState, Role, Service, at_stake, needed_usage
+from tangleway.negotiation.arrears import arrears_after
 from tangleway.runtime import BuyerSession, Entry, Runtime
 from vehicle_agent.budget import MONTH_S, SPEND_MAX, Budget, Expenses, SpendingLimits
 from vehicle_agent.wish import HomeWish
@@ -118,6 +119,10 @@ class CarBudget:
         if not self._passes_barriers():
             return 0
         return min(2 * self.purse.toll_max, self.purse.room(spent=0, held=0) // 2)
+
+    def owed_to(self, gate: bytes) -> int:
+        """Return the tolls that a gate has taken on trust, and never received. [base units]"""
+        return arrears_after(each for _, each in self._charges if each.partner == gate)
 
     async def add(self, offer: PricedOffer, *, may_exceed: bool = False) -> None:
         """Count a purchase from now on; call this before its offer is accepted.

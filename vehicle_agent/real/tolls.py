@@ -20,6 +20,8 @@ from vehicle_agent.real.queueing import OPEN_AGAIN_S
 COUNTS_AS_PAID_US = 5 * S_PER_MINUTE * US_PER_S
 """How long an unreported toll counts: longer than a restart, and shorter than a round trip. [µs]"""
 
+SHUT_WHILE_OFFLINE = "the node is offline, and the gate has not opened: call the staff"
+
 
 def is_recent_toll(purchase: DialogueState, *, now_us: int) -> bool:
     """Return whether a purchase is a toll for which the car may still be at the gate."""
@@ -42,6 +44,12 @@ class TollRoad:
         """The latest toll that was paid here."""
         self.opened_us = 0
         """When the gate has last opened; 0 once the car has driven on. [µs since the Unix epoch]"""
+
+    @property
+    def has_just_paid(self) -> bool:
+        """Whether the car may still be at the gate for its `latest` toll."""
+        toll = self.latest.latest if self.latest else None
+        return toll is not None and is_recent_toll(toll, now_us=self._clock.now_us())
 
     async def pay(self, car: CarDetails, *, at_most: int | None = None) -> bool:
         """Open the gate; return whether a toll is due to be reported.
@@ -98,6 +106,8 @@ class TollRoad:
 
         visit, toll = self._buyer.new_visit(self._order), offer.deal.memory
         purchase = await self._buyer.buy(offer, visit=visit)
+        if offer.deal.pays_offline and not toll.opened:
+            self._lines.not_bought(order.seller, SHUT_WHILE_OFFLINE)
         if not toll.opened and not (await purchase.result()).paid:
             raise OfferRefusedError(toll.reason or "the gate has not taken the payment")
         self.latest, self.opened_us = visit, self._clock.now_us()

@@ -93,9 +93,16 @@ class Advert(msgspec.Struct, frozen=True, kw_only=True, dict=True):
         except msgspec.ValidationError:
             return []
 
+    @property
+    def is_gantry(self) -> bool:
+        """Whether the seller takes tolls without a barrier."""
+        return self.role == "toll" and "gantry" in self.details
+
     @cached_property
     def gantry(self) -> GantryLocation | None:
         """Where the seller's gantry is; None if it has none, or names no valid place."""
+        if not self.is_gantry:
+            return None
         try:
             return msgspec.convert(self.details.get("gantry"), GantryLocation)
         except msgspec.ValidationError:

@@ -1,0 +1,155 @@
+"""A real car passes under a gantry at 130 km/h."""
+
+import msgspec
+import pytest
+
+from ledger_core import TOKEN, RefusedError
+from parking_agent import TollPricing
+from tests.cars.road import TOLL, entry_of, place, trip
+from tests.cars.toll_road import GantryCamera, TollSeller, outage
+from tests.visits.virtual_time import MINUTE, wait
+
+GANTRY_M, STEP_M, STRANGER = 1_080, 36, "F-RE 2024"
+
+
+async def gantry_and_car(road, *, gantry=None, **settings):
+    seller = await TollSeller.gantry(road, at_m=GANTRY_M, **(gantry or {}))
+    car = await road.car(**({"sellers": [entry_of("ring")]} | settings))
+    car.report_nothing()
+    await wait(1)
+    return seller, car
+
+
+async def drive(car, from_m=0, to_m=2 * GANTRY_M, *, every_s=1):
+    step_m = STEP_M if to_m > from_m else -STEP_M
+    for second, at_m in enumerate(range(from_m, to_m, step_m)):
+        if at_m == GANTRY_M and step_m > 0:
+            GantryCamera.passing.append(car.plate.replace("-", " ").lower())
+        if second % every_s == 0:
+            report(car, at_m)
+        await wait(1)
+
+
+def report(car, at_m):
+    car.agent.report(latitude=place(at_m)[0], longitude=place(at_m)[1])
+
+
+@trip
+@pytest.mark.parametrize("every_s", [1, 15])
+async def test_each_passage_is_paid_once_and_only_a_stranger_is_listed(road, every_s):
+    gantry, car = await gantry_and_car(road)
+    GantryCamera.passing += [STRANGER, STRANGER]
+    await drive(car, every_s=every_s)
+    await drive(car, 2 * GANTRY_M, 0, every_s=every_s)
+    assert car.spent == TOLL
+    await drive(car, every_s=every_s)
+    assert (car.spent, gantry.unpaid) == (2 * TOLL, [STRANGER])
+    assert [line.split()[0] for line in car.lines] == ["Paid", "Paid"]
+
+
+@trip
+async def test_a_position_that_jumps_back_pays_nothing_more(road):
+    _, car = await gantry_and_car(road)
+    for at_m in (900, 1_000, 1_100, 1_000, 1_200, 1_300):
+        report(car, at_m)
+        await wait(3)
+    assert car.spent == TOLL
+
+
+@trip
+async def test_a_gantry_that_is_not_listed_gets_nothing(road):
+    gantry, car = await gantry_and_car(road, sellers=[])
+    await drive(car)
+    assert (car.spent, gantry.unpaid) == (0, ["m an 4711"])
+    assert "it is not listed" in car.lines[0]
+
+
+@trip
+async def test_a_car_that_starts_and_passes_without_reception_pays_after_a_restart(road):
+    gantry, car = await gantry_and_car(road)
+    async with outage(road.town):
+        await car.restart()
+        await drive(car)
+        assert car.lines == ["The toll at ring will be paid later: the car cannot reach the node."]
+        await gantry.stop()
+        await car.restart(after_s=20 * MINUTE)
+    await wait(MINUTE)
+    assert (car.spent, len(gantry.unpaid)) == (0, 1)
+    await gantry.start()
+    await wait(MINUTE)
+    await car.restart()
+    await wait(MINUTE)
+    assert (car.spent, gantry.unpaid) == (TOLL, [])
+
+
+@trip
+@pytest.mark.parametrize("is_accepted", [True, False])
+async def test_a_crash_and_an_outage_during_the_payment_cost_one_toll(road, is_accepted):
+    gantry, car = await gantry_and_car(road)
+    gantry.link.is_cut, road.town.ledger.lost_transfer = not is_accepted, 10**9 * is_accepted
+    await drive(car, to_m=GANTRY_M + 200)
+    await car.restart()
+    await wait(2 * MINUTE)
+    gantry.link.is_cut, road.town.ledger.away = False, 0
+    await wait(2 * MINUTE)
+    assert (car.spent, gantry.unpaid) == (TOLL, [])
+
+
+@trip
+@pytest.mark.parametrize("price", [0, 1])
+async def test_a_late_payment_has_the_price_of_its_passage(road, price):
+    """The road's clock begins at 18:00 UTC."""
+    rate = {"from_time": "18:00", "until_time": "18:03", "classes": {"car": price * TOKEN}}
+    pricing = msgspec.convert({"classes": {"car": 3 * TOKEN}, "rates": [rate]}, TollPricing)
+    gantry, car = await gantry_and_car(road, gantry={"pricing": pricing})
+    async with outage(road.town):
+        await drive(car)
+        assert len(gantry.unpaid) == price
+        await wait(4 * MINUTE)
+    await wait(MINUTE)
+    assert (car.spent, gantry.unpaid) == (price, [])
+
+
+@trip
+async def test_a_toll_above_the_owners_limit_waits_until_it_is_raised(road):
+    _, car = await gantry_and_car(road, purse={"toll_max": "1"})
+    await drive(car)
+    (line,) = car.lines
+    assert (car.spent, "toll_max" in line) == (0, True)
+    del car.settings["purse"]
+    await car.restart()
+    await car.until(lambda: car.spent == TOLL)
+
+
+@trip
+@pytest.mark.parametrize("call_at_m", [GANTRY_M - 360, GANTRY_M + 360])
+async def test_a_call_and_the_positions_pay_one_toll_together(road, call_at_m):
+    gantry, car = await gantry_and_car(road)
+    await drive(car, to_m=call_at_m)
+    bought = await car.agent.toll("ring")
+    await drive(car, call_at_m)
+    assert (bought.paid, car.spent, gantry.unpaid) == (TOLL, TOLL, [])
+    assert bought.receipt.is_file()
+    await car.agent.toll("ring")
+    assert car.spent == 2 * TOLL
+
+
+@trip
+async def test_a_refused_call_is_over_but_one_in_an_outage_is_paid_later(road):
+    _, car = await gantry_and_car(road)
+    with pytest.raises(RefusedError, match="limit"):
+        await car.agent.toll("ring", at_most=1)
+    async with outage(road.town):
+        for _ in range(2):
+            bought = await car.agent.toll("ring")
+            assert (bought.paid, "pays later" in bought.reason) == (0, True)
+    await wait(MINUTE)
+    assert car.spent == TOLL
+
+
+@trip
+async def test_an_agent_says_once_that_its_source_is_too_slow(road):
+    _, car = await gantry_and_car(road)
+    await drive(car, -12_000, 0, every_s=60)
+    (line,) = car.lines
+    assert "gantry ring without paying: its source is too slow" in line

@@ -1,0 +1,173 @@
+"""A real car at toll gates while node and broker are down."""
+
+import pytest
+
+from ledger_core import TOKEN, RefusedError, UnavailableError
+from parking_agent import TollPricing
+from parking_agent.settings import OfflineSettings
+from tangleway.runtime import Wallet
+from tests.cars.road import MONEY, TOLL, trip
+from tests.cars.toll_road import TollSeller, outage
+from tests.support.town.memory_ledger import NETWORK
+from tests.support.town.town import key_of
+from tests.visits.virtual_time import MINUTE, wait
+
+
+async def offline_gate(road, name="bridge", *, within_s=86_400, **settings):
+    limits = OfflineSettings(
+        max_total=50 * TOKEN, max_account=10 * TOKEN, known_only=True, within_s=within_s
+    )
+    seller = TollSeller(road, name, offline=limits, listen=f"tcp://{name}:7410", **settings)
+    return await seller.start()
+
+
+async def known_car(road, *gates, **settings):
+    car = await road.car(**({"plate": ""} | settings))
+    await pay(car, *gates)
+    return car
+
+
+async def pay(car, *gates):
+    for gate in gates:
+        assert (await car.agent.toll(gate)).paid == TOLL
+
+
+async def pay_from_second_device(road, amount):
+    wallet = Wallet(key_of("anna"), road.town.ledger, clock=road.clock, network_number=NETWORK)
+    shop, until_us = key_of("shop").public_key, road.clock.now_us() + 10**7
+    await wallet.pay(shop, int(amount * TOKEN), digest=bytes(32), deadline_us=until_us)
+
+
+@trip
+async def test_two_gates_open_for_a_known_car_and_collect_in_the_wrong_order(road):
+    bridge, _ = await offline_gate(road), await offline_gate(road, "tunnel")
+    car, stranger = (
+        await known_car(road, "bridge", "bridge", "tunnel"),
+        await road.car("ben", plate=""),
+    )
+    await wait(1)
+    async with outage(road.town):
+        await pay(car, "bridge", "tunnel")
+        await bridge.stop()
+        await bridge.start()
+        await car.restart()
+        await pay(car, "bridge")
+        for each in (car, stranger):
+            with pytest.raises(RefusedError, match="only what it has paid here"):
+                await each.agent.toll("bridge")
+        restarting, bridge.link.is_cut = road.beside(car.restart(after_s=2 * MINUTE)), True
+        await wait(1)
+
+    await wait(30)
+    bridge.link.is_cut = False
+    await wait(30)
+    assert (road.earned("bridge"), road.earned("tunnel")) == (4 * TOLL, 2 * TOLL)
+    await restarting
+    await pay(car, "tunnel")
+    assert (car.spent, stranger.spent) == (7 * TOLL, 0)
+
+
+@trip
+async def test_a_nearly_empty_card_pays_by_position_and_each_toll_once_after_a_top_up(road):
+    await offline_gate(road, gate=road._barrier("bridge", True))
+    car = await road.car()
+    await pay_from_second_device(road, MONEY - 2 * TOLL - 1)
+
+    async def go_round(times):
+        for _ in range(times):
+            await car.pass_barrier("bridge")
+            await car.drive_to(0)
+
+    await go_round(2)
+    async with outage(road.town):
+        await car.restart()
+        await go_round(2)
+    await wait(40)
+    await road.town.grant("anna", 20 * TOKEN)
+    await wait(25)
+    await go_round(1)
+    await wait(30)
+    assert (road.earned("bridge"), road.lanes["bridge"].openings) == (5 * TOLL, 5)
+
+
+@trip
+async def test_expired_tolls_join_the_next_one_even_beyond_toll_max(road):
+    await offline_gate(road, within_s=30)
+    car = await known_car(road, "bridge", "bridge", purse={"toll_max": "3"})
+    async with outage(road.town):
+        await pay(car, "bridge", "bridge")
+        await wait(3 * MINUTE)
+    await wait(30)
+    await car.restart()
+    assert (await car.agent.toll("bridge")).paid == 3 * TOLL
+    async with outage(road.town):
+        await pay(car, "bridge")
+    await wait(30)
+    assert car.spent == 6 * TOLL
+
+
+@trip
+async def test_a_toll_whose_number_a_second_device_has_used_is_paid_once(road):
+    await offline_gate(road)
+    car = await known_car(road, "bridge", "bridge")
+    await pay_from_second_device(road, 1)
+    async with outage(road.town):
+        await pay(car, "bridge", "bridge")
+    await wait(30)
+    assert (await car.agent.toll("bridge")).paid == 2 * TOLL
+    await pay(car, "bridge")
+    assert road.earned("bridge") == 6 * TOLL
+
+
+@trip
+async def test_a_toll_whose_parents_return_after_a_takeover_is_paid_once(road):
+    await offline_gate(road)
+    car, ledger = await known_car(road, "bridge"), road.town.ledger
+    kept = len(ledger.records)
+    await road.town.grant("ben")
+    await pay(car, "bridge")
+    lost = [each.record for each in ledger.records.values()][kept:]
+    async with outage(road.town):
+        await pay(car, "bridge")
+        ledger.lose(kept)
+    await wait(20)
+    for record in lost:  # as the node's clients do
+        await ledger.submit(record.reshape(1))
+    await car.restart()
+    await wait(20)
+    await pay(car, "bridge")
+    assert car.spent == 4 * TOLL
+
+
+@trip
+async def test_the_owners_limits_and_other_gates_stay_shut(road):
+    await offline_gate(road)
+    await TollSeller(road, "tunnel").start()
+    car = await known_car(road, "bridge", "bridge", "tunnel", purse={"daily_spend_max": "11"})
+    async with outage(road.town, of_broker=False):
+        with pytest.raises(UnavailableError, match="node is offline"):
+            await car.agent.toll("tunnel")
+        await pay(car, "bridge")
+        with pytest.raises(RefusedError, match="limits"):
+            await car.agent.toll("bridge")
+
+
+@trip
+async def test_a_car_that_has_signed_in_vain_is_told_and_can_pay_after_the_outage(road):
+    bridge, _ = await offline_gate(road), await offline_gate(road, "tunnel")
+    car = await known_car(road, "tunnel")
+    bridge.link.notices, bridge.link.is_cut = False, True
+    async with outage(road.town):
+        with pytest.raises(UnavailableError, match="call the staff"):
+            await car.agent.toll("bridge")
+    await wait(30)
+    bridge.link.is_cut = False
+    await pay(car, "bridge")
+    assert road.earned("bridge") == TOLL
+
+
+@trip
+async def test_a_call_at_a_free_gate_pays_nothing(road):
+    await TollSeller(road, "bridge", pricing=TollPricing(classes={"car": 0})).start()
+    bought = await (await known_car(road)).agent.toll("bridge")
+    assert (bought.paid, bought.reason) == (0, "the passage is free")

@@ -1,0 +1,119 @@
+"""Adds gantries, gates that sell offline, and outages to a `Road`."""
+
+import math
+from contextlib import asynccontextmanager, nullcontext
+from dataclasses import replace
+from pathlib import Path
+from typing import ClassVar
+from unittest.mock import patch
+
+from ledger_core import TOKEN, UnavailableError
+from parking_agent import BarrierSettings, TollPricing
+from parking_agent.settings import CameraSettings
+from parking_agent.toll import TollAgent
+from parking_agent.unpaid_passages import UnpaidPassages
+from tangleway.runtime import MemoryLink, Wallet, end_tasks
+from tests.cars.road import TOLL, place
+from tests.support.town.shops import gate
+from tests.visits.virtual_time import wait
+
+
+class GantryCamera:
+    """Reads the plates that are added to `passing`."""
+
+    is_online = True
+    passing: ClassVar[list[str]] = []
+
+    def __init__(self, _):
+        self.passing.clear()
+
+    async def open(self):
+        pass
+
+    async def close(self):
+        pass
+
+    def take_plate(self):
+        return self.passing.pop(0) if self.passing else ""
+
+
+class NodeLink:
+    """One seller's connection to the node, which notices an outage and can be cut."""
+
+    def __init__(self, ledger):
+        self._ledger, self.is_cut, self.notices = ledger, False, True
+
+    @property
+    def trouble(self):
+        return "the node is offline" if self.notices and (self.is_cut or self._ledger.away) else ""
+
+    async def submit(self, records):
+        if self.is_cut:
+            raise UnavailableError("there is no link")
+        return await self._ledger.submit(records)
+
+    def __getattr__(self, name):
+        return getattr(self._ledger, name)
+
+
+class TollSeller:
+    """A toll agent that can be stopped, and started again with its journal."""
+
+    def __init__(self, road, name, **settings):
+        usual = {"pricing": TollPricing(classes={"car": int(TOLL * TOKEN)})}
+        self.settings = gate(name, journal=str(road.folder / "journal.db"), **(usual | settings))
+        self.road, self.link = road, NodeLink(road.town.ledger)
+
+    @classmethod
+    async def gantry(cls, road, *, at_m, has_camera=True, **settings):
+        camera = CameraSettings(driver=f"{__name__}:GantryCamera") if has_camera else None
+        where = BarrierSettings(location=place(at_m), heading=90, camera=camera)
+        return await cls(road, "ring", gantry=True, gate=where, **settings).start()
+
+    async def start(self):
+        async def run():
+            async with self.road.town.runtime(self.settings, "toll") as runtime:
+                wallet = Wallet(
+                    runtime.key_pair,
+                    self.link,
+                    clock=runtime.clock,
+                    network_number=runtime.network_number,
+                )
+                await TollAgent(
+                    self.settings, replace(runtime, ledger=self.link, wallet=wallet)
+                ).run()
+
+        self._running = self.road.beside(run())
+        await wait(2)
+        return self
+
+    async def stop(self):
+        await end_tasks(self._running)
+
+    @property
+    def unpaid(self):
+        file = UnpaidPassages.beside(Path(self.settings.journal), gantry=self.settings.name)
+        return [each.plate for each in file.all(now_us=self.road.clock.now_us())]
+
+
+@asynccontextmanager
+async def outage(town, *, of_broker=True):
+    """Stop the node during a block, and the broker too, even for agents that start meanwhile."""
+    waiting = [*town.broker._links] if of_broker else []
+    for link in waiting:
+        town.broker.part(link)
+    for link in waiting:
+        link.lose()
+
+    async def leave(link, *_):
+        waiting.remove(link)
+
+    without_broker = {"find_again": lambda link: waiting.append(link), "__aexit__": leave}
+    town.ledger.away = math.inf
+    with patch.multiple(MemoryLink, **without_broker) if of_broker else nullcontext():
+        try:
+            yield
+        finally:
+            town.ledger.away = 0
+    for link in waiting:
+        link.find_again()
