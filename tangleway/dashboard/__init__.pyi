@@ -3,7 +3,7 @@ from . import (
     site_link as site_link,
     terminal as terminal,
 )
-from .drawing.city import (
+from .drawing.streets import (
     Streets as Streets,
 )
 from .observed import (

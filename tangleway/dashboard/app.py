@@ -186,6 +186,10 @@ class DashboardApp(ViewApp):
         self._update_frame()
         self.pane.take_focus()
 
+    def key_of(self, name: str) -> int:
+        """Return the number that opens a screen."""
+        return self._tabs.index(name) + 1
+
     def action_go_to_tab(self, index: int) -> None:
         """Show the screen with a key's number, if there is one."""
         if index < len(self._tabs):
@@ -269,8 +273,9 @@ class DashboardApp(ViewApp):
         return _palette_commands(self, self._tabs)
 
     def _update_frame(self) -> None:
-        """Update the lines above the screens."""
+        """Update the lines above and below the screens."""
         self.screen_stack[0].query_one(Frame).update_content()
+        self.screen_stack[0].query_one(KeyLine).update_content()
 
     def _fatal_error(self) -> None:
         """Report the crash without local variables, because some of them are keys.

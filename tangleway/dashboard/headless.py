@@ -17,6 +17,7 @@ from tangleway.dashboard.model import (
     deal_words,
     quantity,
 )
+from tangleway.dashboard.model.purchase_words import PurchaseFacts, entry_words, purchase_steps
 from tangleway.dashboard.observed import AgentNews, Observation, write_line
 from tangleway.dashboard.plain_lines import line_of
 from tangleway.dashboard.recording import Recorder, Recording
@@ -35,6 +36,7 @@ __all__ = [
     "Observation",
     "OwnSeller",
     "Owner",
+    "PurchaseFacts",
     "Recorder",
     "Recording",
     "RecordingError",
@@ -47,10 +49,12 @@ __all__ = [
     "collect",
     "count",
     "deal_words",
+    "entry_words",
     "is_live",
     "is_sound",
     "line_of",
     "listen",
+    "purchase_steps",
     "quantity",
     "relate",
     "status_of",

@@ -6,6 +6,7 @@ Ctrl+C stops the run. To stop the run, it ends with a special exit code, and the
 everything. Because it is a separate process, its faults cannot harm the run.
 """
 
+import asyncio
 import os
 import signal
 import sys
@@ -17,7 +18,8 @@ from typing import ClassVar
 from textual.binding import Binding, BindingType
 from textual.events import Event, InputEvent
 
-from tangleway.dashboard.drawing.followed_deal import followed
+from tangleway.dashboard.run_files import RECORDING_FILE
+from tangleway.dashboard.screens.overview import OverviewPane
 from tangleway.dashboard.terminal import (
     SIGNALLED,
     DashboardApp,
@@ -30,6 +32,8 @@ from tangleway.dashboard.terminal import (
 STOP_THE_RUN = SIGNALLED + signal.SIGINT
 """Exit code that asks the runner to stop, as Ctrl+C does without a dashboard."""
 
+RECORDED_AFTER_S = 1.5
+"""How long after the end of a run the runner may need to complete its recording. [s]"""
 
 LAST_LOOK_S = 60.0
 """How long the dashboard stays open after the end of a run. If no key is pressed in this time, it
@@ -41,13 +45,30 @@ class RunWindowApp(DashboardApp):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("q", "quit", "Leave"),
-        Binding("x", "kill", "Kill one"),
-        Binding("ctrl+c", "stop_run", "Stop run", key_display="^c", priority=True),
+        Binding("x", "kill", "Kill a process"),
+        Binding("ctrl+c", "stop_run", "Stop", key_display="^c", priority=True),
     ]
+
+    ONLY_IN_REPLAY = "A live run keeps its --speed. At its end, r replays it at any speed."
 
     _runner = os.getppid()
     _is_touched = False
     """Whether a key was pressed after the end of the run."""
+
+    def __init__(self, viewer: Viewer, folder: Path, *, state: Path | None = None) -> None:
+        super().__init__(viewer, state=state)
+        self._folder = folder
+
+    @property
+    def can_replay(self) -> bool:
+        """Whether the run is over."""
+        return super().can_replay or bool(self.viewer.shown.run.ended_us)
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
+        """Return whether a key works now. An old picture's process ids may belong to others."""
+        if action == "kill":
+            return not self.can_replay and not self.viewer.is_paused
+        return super().check_action(action, parameters)
 
     async def on_event(self, event: Event) -> None:
         """Record whether the user is active."""
@@ -59,18 +80,41 @@ class RunWindowApp(DashboardApp):
 
         The run restarts it, which demonstrates that a crash costs nobody money.
         """
-        model = self.viewer.shown
-        deal = followed(model)
-        name = self.pane.agent or (deal.seller if deal else "")
-        process = model.run.processes.get(name)
-        if model.run.ended_us or process is None or process.state != "ready":
+        overview = self.screen_stack[0].query_one(OverviewPane)
+        selected = "" if self.pane is overview else self.pane.agent
+        name = selected or (deal.seller if (deal := overview.purchase) else "")
+        process = self.viewer.shown.run.processes.get(name)
+        if process is None or process.state != "ready":
             self.notify(
                 f"{name} is not running now: try again" if name else "select an agent first"
             )
             return
         with suppress(ProcessLookupError):  # It has just ended.
             os.kill(process.process_id, signal.SIGKILL)
-        self.notify(f"{name} is killed (kill -9). It restarts and continues from its journal.")
+        if self.pane is not overview:  # which tells it anyway
+            self.notify(f"{name} is killed (kill -9). It restarts and continues from its journal.")
+
+    def action_pause(self) -> None:
+        """Pause a replay, or freeze the screen of a live run."""
+        super().action_pause()
+        if self.viewer.is_paused and not self.can_replay:
+            self.notify("Only the screen stands still. The replay at the end can really pause.")
+
+    async def action_replay(self) -> None:
+        """Play the finished run again, from its recording."""
+        from tangleway.dashboard.headless import Recording, RecordingError, ReplayViewer
+        from tangleway.runtime import SystemClock
+
+        if not self.viewer.shown.replayed:
+            over_s = (self.viewer.shown.now_us - self.viewer.shown.run.ended_us) / 1e6
+            await asyncio.sleep(RECORDED_AFTER_S - over_s)
+        try:
+            recording = Recording(self._folder / RECORDING_FILE)
+        except RecordingError as error:
+            self.notify(str(error), severity="error", markup=False)
+            return
+        await self._replace_viewer(ReplayViewer(recording, clock=SystemClock()))
+        self.update_view()
 
     def action_stop_run(self) -> None:
         """Close the dashboard, and ask the runner to stop."""
@@ -93,7 +137,7 @@ def main(folder: Path) -> int:
     """Show a run until the dashboard is closed, and return the exit code."""
     viewer = OpeningViewer(partial(_open_run, folder))
     try:
-        return show(RunWindowApp(viewer, state=prepare_state_folder(os.environ)))
+        return show(RunWindowApp(viewer, folder, state=prepare_state_folder(os.environ)))
     except Exception as error:
         from ledger_core import TanglewayError
 

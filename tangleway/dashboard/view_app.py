@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import datetime as dt
+import math
 from abc import abstractmethod
 from collections.abc import Callable
 from pathlib import Path
@@ -36,6 +37,7 @@ class ViewApp(App[int]):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("space", "pause", "Pause"),
+        Binding("r", "replay", "Replay"),
         Binding("left_square_bracket", "seek(-1)", "1 s back", show=False),
         Binding("right_square_bracket", "seek(1)", "1 s on", show=False),
         Binding("left_curly_bracket", "seek(-10)", "10 s back", show=False),
@@ -46,6 +48,8 @@ class ViewApp(App[int]):
         Binding("t", "window", "Time", show=False),
         Binding("e", "export", "Export", show=False),
     ]
+
+    ONLY_IN_REPLAY: ClassVar[str] = "only a recording can be rewound: open one with --replay FILE"
 
     def __init__(
         self,
@@ -78,6 +82,21 @@ class ViewApp(App[int]):
     @abstractmethod
     def update_view(self) -> None:
         """Update what is visible, even while the display is frozen."""
+
+    @property
+    def can_replay(self) -> bool:
+        """Whether a key plays the run again from its beginning."""
+        return self.viewer.shown.replayed
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
+        """Return whether a key works now, and is therefore shown."""
+        return action != "replay" or self.can_replay
+
+    async def action_replay(self) -> None:
+        """Play a recording from its beginning."""
+        if self.viewer.is_paused:
+            self.viewer.toggle_pause()
+        self._finish_seek(is_done=self.viewer.seek(-math.inf))
 
     def action_pause(self) -> None:
         """Freeze the display, or continue it.
@@ -144,9 +163,12 @@ class ViewApp(App[int]):
 
         newer = self._newer()
         if newer is not None:
-            await self._stop_viewer()
-            self.viewer = newer
-            self._viewer_task = asyncio.create_task(self._run_viewer())
+            await self._replace_viewer(newer)
+
+    async def _replace_viewer(self, viewer: Viewer) -> None:
+        await self._stop_viewer()
+        self.viewer = viewer
+        self._viewer_task = asyncio.create_task(self._run_viewer())
 
     async def on_unmount(self) -> None:
         """Disconnect from the sources."""
@@ -169,4 +191,4 @@ class ViewApp(App[int]):
         if is_done:
             self.update_view()
         else:
-            self.notify("only a recording can be rewound: open one with --replay FILE")
+            self.notify(self.ONLY_IN_REPLAY)

@@ -35,18 +35,6 @@ def bars(
     return lines
 
 
-def chart(values: Sequence[float | None], *, columns: int, rows: int, signs: Signs) -> list[Line]:
-    """Return a bar chart with a base line; the line has gaps where values are missing."""
-    *above, lowest = bars(values, columns=columns, rows=rows, signs=signs) or [""]
-    has_value = [value is not None for value in _column_heights(values, columns)]
-    ground = (signs.bars[1], Tone.EDGE)
-    marks = (
-        ground if is_known and sign == " " else (sign, Tone.BAR)
-        for sign, is_known in zip(lowest, has_value, strict=False)
-    )
-    return [*((Span(line, Tone.BAR),) for line in above), spans_of(marks)]
-
-
 def bars_below(
     values: Sequence[float | None],
     limits: Sequence[float | None],
@@ -92,8 +80,8 @@ def gauge(value: float, total: float, *, columns: int, signs: Signs) -> tuple[Sp
         signs: The characters of this terminal.
     """
     cells = min(columns, round(value * columns / total)) if total > 0 else 0
-    rest = signs.bars[1] * (columns - cells)
-    return Span(signs.bars[4] * cells, Tone.BAR), Span(rest, Tone.EDGE)
+    full, empty = "#-" if signs.is_ascii else "■─"
+    return Span(full * cells, Tone.OK), Span(empty * (columns - cells), Tone.EDGE)
 
 
 def _column_heights(values: Sequence[float | None], columns: int) -> list[float | None]:

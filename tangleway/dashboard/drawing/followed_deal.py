@@ -1,128 +1,134 @@
-"""One purchase of a run, from negotiation to receipt, in the few lines of the first screen."""
+"""The purchase that the first screen explains, in four steps."""
 
-from collections.abc import Iterator
+from itertools import chain
 
 from tangleway.dashboard.drawing.bars import gauge
-from tangleway.dashboard.drawing.page import row
-from tangleway.dashboard.drawing.signs import BUYER, CHECKED, SELLER, STANDINGS, Signs
-from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone
-from tangleway.dashboard.model import (
-    Model,
-    ShownSession,
-    TransactionStage,
-    money,
-    price,
-    quantity,
-)
-from tangleway.dashboard.model.deal_words import price_words
+from tangleway.dashboard.drawing.paragraphs import paragraph
+from tangleway.dashboard.drawing.signs import Sign, Signs
+from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone, cut, width
+from tangleway.dashboard.model import Model, ShownSession, quantity
+from tangleway.dashboard.model.purchase_words import PurchaseFacts, PurchaseStep, purchase_steps
+from tangleway.dashboard.model.sessions import STAGES, stage
 from tangleway.negotiation import SERVICES, describe
 
 STAYS_S = 4.0
-"""How long a purchase is still shown after it was paid, so that its price can be read. [s]"""
+"""How long a purchase is still shown after its end, so that its price can be read. [s]"""
 
-BAR = 20
-"""Width of a progress bar. [characters]"""
-
-OFFERS_SHOWN = 4
-"""Maximum number of offers that a line shows. Few negotiations have more."""
-
-OFFERS = frozenset({"propose", "counter"})
-"""Messages that contain a new price. An acceptance only repeats the last price."""
-
-BARGAINING = frozenset({"new", "called", "offered", "countered"})
-"""States before an agreement."""
+NOT_AGREED = frozenset({"asks", "bargains", "agrees", "no deal"})
+"""Stages of sessions that are not followed: a car asks several sellers, and chooses one."""
 
 RANKS: dict[str, int] = {service: rank for rank, service in enumerate(SERVICES)}
-"""Services by priority, the lowest number first: if several purchases are in progress, this decides
-which one is shown."""
+"""If several purchases are in progress, the one with the lowest rank is shown."""
+
+HOLD, DELIVER, SETTLE, OVER = 1, 2, 3, 4
+"""A purchase's present step, which is also the number of steps that are done."""
+
+DONE, PRESENT = Sign("✓", "+", Tone.OK), Sign("▶", ">", Tone.INFO)
+COMING, FAILED = Sign("○", "o", Tone.DIM), Sign("✗", "x", Tone.ERROR)
+
+INDENT = len("✓ Settle ")
+
+BAR_MIN, BAR_MAX = 6, 24
+"""Width of the progress bar. [characters]"""
 
 
-def followed(model: Model) -> ShownSession | None:
-    """Return the purchase to show: one in progress, or else the last one paid."""
+def followable(model: Model) -> list[ShownSession]:
+    """Return the purchases in progress, the most instructive first; or else the last one paid."""
     fresh_us = model.now_us - round(STAYS_S * 1e6)
-    purchases = [
+    agreed = [
         session
         for session in model.sessions.values()
-        if session.seller and session.asked is not None
+        if session.seller and STAGES.get(session.state) not in NOT_AGREED
     ]
-    paid = [session for session in purchases if session.paid]
-    current = [
-        session
-        for session in purchases
-        if not session.ended or (session.paid and session.since_us > fresh_us)
-    ]
-    if current:
-        return min(
-            current, key=lambda session: (RANKS.get(session.service, len(RANKS)), session.opened_us)
-        )
-    return max(paid, key=lambda session: session.since_us, default=None)
+    if current := [each for each in agreed if not each.ended or each.since_us > fresh_us]:
+        return sorted(current, key=lambda each: RANKS.get(each.service, len(RANKS)))
+    return sorted((each for each in agreed if each.paid), key=lambda each: each.since_us)[-1:]
 
 
-def deal_lines(model: Model, session: ShownSession, signs: Signs) -> Iterator[Line]:
-    """Yield buyer, seller and service, the negotiation, the delivery, the payment and the proof."""
-    yield (
-        Span(f" {session.buyer or 'somebody'}", Tone.STRONG, PageLink("session", session.dialogue)),
-        Span(f" buys {describe(session.service).goods} from "),
-        Span(session.seller, Tone.STRONG),
+def deal_lines(
+    model: Model, session: ShownSession, signs: Signs, *, columns: int, rows: int
+) -> list[Line]:
+    """Return who pays whom, and the four steps in as many words as fit."""
+    facts, present = _facts(model, session), _present_step(session)
+    steps = purchase_steps(facts)
+    marks = [DONE] * present + [PRESENT] + [COMING] * len(steps)
+    if facts.failure:
+        reached = (True, session.hold or session.paid, session.quantity)
+        marks = [*(DONE if each else COMING for each in reached), FAILED]
+
+    def block(index: int, text: str) -> list[Line]:
+        tone = Tone.DIM if marks[index] is COMING else Tone.PLAIN
+        lines = paragraph(text, columns - INDENT, tone, marked=steps[index].entered)
+        if index == DELIVER and not describe(session.service).paid_at_once:
+            lines.insert(0, _progress(session, signs, columns - INDENT))
+        return _labelled(steps[index], marks[index], lines, signs=signs)
+
+    blocks = [block(index, step.text) for index, step in enumerate(steps)]
+    if sum(map(len, blocks)) >= rows:
+        blocks = [block(index, step.brief) for index, step in enumerate(steps)]
+    if sum(map(len, blocks)) >= rows:
+        blocks = [lines[: max(1, (rows - 1) // len(steps))] for lines in blocks]
+
+    spare = rows - 1 - sum(map(len, blocks))
+    for lines in blocks if spare >= len(blocks) else blocks[: spare > 0]:
+        lines.insert(0, ())
+    return signs.show([_heading(session, columns), *chain.from_iterable(blocks)])
+
+
+def _facts(model: Model, session: ShownSession) -> PurchaseFacts:
+    hold = model.tangle.transactions.get(session.hold)
+    has_failed = session.ended and session.state not in {"settled", "released"}
+    return PurchaseFacts(
+        service=session.service,
+        price=session.price,
+        asked=session.asked,
+        fee=session.extras.fee,
+        held=hold.amount if hold else 0,
+        vouched=session.vouched,
+        parts=0 if session.forgotten else len(session.vouchers),
+        paid=session.paid,
+        is_over=session.ended,
+        failure=(session.reason or stage(session)) if has_failed else "",
     )
-    yield row("bargain", *_offer_spans(session, signs))
+
+
+def _present_step(session: ShownSession) -> int:
+    if session.ended:
+        return OVER
     if describe(session.service).paid_at_once:
-        result = "gets the item" if session.service == "item" else "the gate opens"
-        payment = f"{money(session.paid)}, and {result}" if session.paid else "is due"
-        yield row("pays", Span(payment))
-    else:
-        yield row("gets", *_delivery_spans(session, signs))
-        yield row("pays", *_payment_spans(session, signs))
-    yield row("proof", *_proof_spans(model, session, signs))
+        return DELIVER if session.paid else HOLD
+    if session.state in {"confirmed", "holding"}:
+        return HOLD
+    return SETTLE if session.state in {"stopping", "closing"} else DELIVER
 
 
-def _offer_spans(session: ShownSession, signs: Signs) -> Iterator[Span]:
-    """Yield the offered prices in order, and whether both sides agree."""
-    offers = [
-        (BUYER, "offers", named) if move.by == "buyer" else (SELLER, "asks", named)
-        for move in session.moves
-        if move.name in OFFERS and (named := move.price(session.service)) is not None
+def _heading(session: ShownSession, columns: int) -> Line:
+    buyer = cut(session.buyer or "somebody", columns // 2)
+    seller = cut(session.seller, columns - len(f"{buyer} pays "))
+    link = PageLink("session", session.dialogue)
+    line = (Span(buyer, Tone.FOLLOWED), Span(" pays "), Span(seller, Tone.STRONG, link))
+    whole = (*line, Span(f" for {describe(session.service).goods}"))
+    return whole if session.service and width(whole) <= columns else line
+
+
+def _labelled(step: PurchaseStep, mark: Sign, lines: list[Line], *, signs: Signs) -> list[Line]:
+    name = Span(f"{step.name:{INDENT - 2}}", Tone.DIM if mark is COMING else Tone.STRONG)
+    first, *rest = lines or [()]
+    return [
+        (Span(f"{signs.of(mark)} ", mark.tone), name, *first),
+        *((Span(" " * INDENT), *line) for line in rest),
     ]
-    for sign, verb, named in offers[-OFFERS_SHOWN:]:
-        yield Span(f"{signs.of(sign)} ", sign.tone)
-        yield Span(f"{verb} {price(named)}  ")
-    if session.price is not None and session.state not in BARGAINING:
-        yield Span(f"agreed {price_words(session)}", Tone.STRONG)
 
 
-def _delivery_spans(session: ShownSession, signs: Signs) -> Iterator[Span]:
-    """Yield how much of the wanted amount has been delivered."""
-    wanted = session.wanted
-    yield from gauge(session.quantity, wanted or session.quantity, columns=BAR, signs=signs)
-    yield Span(f" {quantity(session.quantity, session.unit)}" if session.unit else " nothing yet")
-    if wanted and not session.ended:
-        yield Span(f" of {quantity(wanted, session.unit)}" if session.unit else "", Tone.DIM)
-
-
-def _payment_spans(session: ShownSession, signs: Signs) -> Iterator[Span]:
-    """Yield what the car has paid or signed for."""
-    if session.paid:
-        yield from gauge(1, 1, columns=BAR, signs=signs)
-        yield Span(f" {money(session.paid)}", Tone.STRONG)
-        yield Span(", fee 0")
-        return
-    yield from gauge(session.vouched, max(session.billed, 1), columns=BAR, signs=signs)
-    yield Span(f" {money(session.vouched)}", Tone.STRONG)
-    yield Span(" so far, signed slice by slice", Tone.DIM)
-
-
-def _proof_spans(model: Model, session: ShownSession, signs: Signs) -> Iterator[Span]:
-    """Yield the state of the payment, and where to look it up."""
-    if not session.paid or not session.transactions:
-        yield Span("a receipt, when all is paid", Tone.DIM)
-        return
-    name = session.transactions[-1]
-    tx, quorum = model.tangle.transactions.get(name), model.ledger.quorum
-    is_final = tx is not None and model.tangle.standing(tx) is TransactionStage.FINAL
-    is_awaited = model.tangle.has_quorum and not is_final
-    sign = STANDINGS[TransactionStage.ACCEPTED] if is_awaited else CHECKED
-    yield Span(f"{signs.of(sign)} ", sign.tone)
-    yield Span(f"final, {quorum} operators have signed " if is_final else "on the ledger as ")
-    yield Span(name[:8], Tone.PLAIN, PageLink("transaction", name))
-    hint = "; its operators sign now" if is_awaited else "; the receipt proves it to anybody"
-    yield Span(hint, Tone.DIM)
+def _progress(session: ShownSession, signs: Signs, columns: int) -> Line:
+    """Return how much has been delivered, with a bar if the buyer has said how much it wants."""
+    unit = session.unit or describe(session.service).unit
+    text = quantity(session.quantity, unit)
+    if not session.wanted:
+        return (Span(text, Tone.STRONG),)
+    wanted = quantity(session.wanted, unit)
+    if columns >= BAR_MIN + len(f" {wanted} of {wanted}"):
+        text = f"{text:>{len(wanted)}} of {wanted}"
+    wide = min(BAR_MAX, columns - 1 - len(text))
+    bar = gauge(session.quantity, session.wanted, columns=wide, signs=signs)
+    return (*bar, Span(f" {text}", Tone.STRONG))

@@ -3,7 +3,7 @@
 import textwrap
 from itertools import islice
 
-from tangleway.dashboard.drawing.bar import clock
+from tangleway.dashboard.drawing.bar import shown_time
 from tangleway.dashboard.drawing.signs import LEVELS, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
 from tangleway.dashboard.model import Alert, Level, LogLine, Model
@@ -28,7 +28,7 @@ def happenings(model: Model, signs: Signs, *, rows: int, columns: int) -> list[L
         columns: Available width. An alert that is wider goes on in the next lines.
     """
     newest = (alert for alert in reversed(model.alerts.open) if not alert.over_us)
-    alerts = sorted(newest, key=lambda alert: not alert.is_on_top)[: rows // 2]
+    alerts = sorted(newest, key=lambda alert: not alert.is_on_top)[: (rows + 1) // 2]
     shown = {(alert.at_us, alert.subject) for alert in alerts}
 
     # The log repeats the alerts.
@@ -40,14 +40,19 @@ def happenings(model: Model, signs: Signs, *, rows: int, columns: int) -> list[L
     first = [
         line
         for alert in alerts
-        for line in _alert_lines(alert, signs, rows=rows // len(alerts), columns=columns)
+        for line in _alert_lines(model, alert, signs, rows=rows // len(alerts), columns=columns)
     ]
-    return [*first, *(_text_line(line, signs) for line in islice(lines, max(0, rows - len(first))))]
+    return [
+        *first,
+        *(_text_line(model, line, signs) for line in islice(lines, max(0, rows - len(first)))),
+    ]
 
 
-def _alert_lines(alert: Alert, signs: Signs, *, rows: int, columns: int) -> list[Line]:
+def _alert_lines(
+    model: Model, alert: Alert, signs: Signs, *, rows: int, columns: int
+) -> list[Line]:
     """Return an alert in lines that break between words, because its end says what to do."""
-    *start, text = _text_line(_as_log_line(alert), signs, mark="! ")
+    *start, text = _text_line(model, _as_log_line(alert), signs, mark="! ")
     indent = " " * width(tuple(start))
     first, *rest = textwrap.wrap(
         text.text,
@@ -66,12 +71,12 @@ def _as_log_line(alert: Alert) -> LogLine:
     return LogLine(alert.at_us, alert.level, alert.subject, f"{alert.text}{times}")
 
 
-def _text_line(line: LogLine, signs: Signs, *, mark: str = "") -> Line:
+def _text_line(model: Model, line: LogLine, signs: Signs, *, mark: str = "") -> Line:
     """Return a log line as a sentence with time, level, source and text."""
     level = "" if line.level is Level.INFO else f"{line.level} "
     source = "" if line.who == RUNNER else f"{line.who} "
     return (
-        Span(f" {clock(line.at_us)}  ", Tone.DIM),
+        Span(f"{shown_time(model, line.at_us):5}  ", Tone.DIM),
         Span(f"{mark}{level}", LEVELS[line.level]),
         Span(signs.plain(source), Tone.STRONG),
         Span(signs.plain(line.text), Tone.PLAIN),

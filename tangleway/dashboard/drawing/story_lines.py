@@ -1,123 +1,113 @@
-"""An explanation of a run for first-time viewers: what it is, its progress, and its result."""
+"""A run for first-time viewers: its totals, its start, its recovery from a crash, and its result."""
 
-from collections.abc import Iterator
-from itertools import chain, islice
+import re
 
 from ledger_core import currency_in_use
-from tangleway.basics.command_name import command_name
 from tangleway.dashboard.drawing.bars import gauge
-from tangleway.dashboard.drawing.followed_deal import deal_lines, followed
-from tangleway.dashboard.drawing.page import LABEL_COLUMNS, row
+from tangleway.dashboard.drawing.paragraphs import paragraph
 from tangleway.dashboard.drawing.signs import CHECKED, WRONG, Signs
-from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
-from tangleway.dashboard.model import Model, SourceState, money, tokens
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, fit, width
+from tangleway.dashboard.model import Model, SourceState, count, money, money_in_sentence
 
-STORY_LINES = 6
-"""Available lines on the smallest terminal."""
-
-MEANING = "Nobody controls this: cars find sellers, negotiate and pay them. No fees."
-"""The explanation, in a line of 80 characters."""
-
-BAR = 20
-"""Width of the progress bar while agents start. [characters]"""
+MEANING = "Cars find sellers, agree on a price and pay by themselves, without fees."
+"""The explanation of a story that has no description."""
 
 START_S = 2.5
 """Usual time that a process needs to start. If a process takes longer, the user is told that other
 programs use the processors. [s]"""
 
+BACK_S = 8.0
+"""How long the screen tells that a process has recovered. [s]"""
 
-def story_lines(model: Model, signs: Signs, *, columns: int) -> list[Line]:
-    """Return the explanation of a run's current state.
+TITLE_COLUMNS = 22
+"""The part of a title that is more important than the totals beside it."""
 
-    Args:
-        model: The dashboard's model; it has a run.
-        signs: The characters of this terminal.
-        columns: Width. [characters]
-    """
-    if model.run.ended_us:
-        lines = _summary_lines(model, signs, columns)
-    else:
-        deal = followed(model)
-        explanation = _start_lines(model, signs) if deal is None else deal_lines(model, deal, signs)
-        lines = chain(((Span(f" {MEANING}", Tone.INFO),),), explanation)
-    return signs.show(islice(lines, STORY_LINES))
+REPLAY_POSITION = re.compile(r" [\d:]+/[\d:]+$")
+"""The real minutes and seconds in a playback state, which would be a second clock."""
 
 
-def _start_lines(model: Model, signs: Signs) -> Iterator[Line]:
-    """Yield how many agents have started, and which are still missing."""
-    agents = list(model.agents.values())
-    awaited = [agent.name for agent in agents if agent.state(model.now_us) is SourceState.WAIT]
-    online = len(agents) - len(awaited)
-    yield ()
+def story_bar(model: Model, signs: Signs, *, playback_state: str, columns: int) -> Line:
+    """Return the top line: the story's title and clock, and as many totals as fit."""
+    run, paid = model.run, _payments(model)
+    state = REPLAY_POSITION.sub("", playback_state)
+    clock = (
+        Span(f"  {run.clock:5}  "),
+        Span(f" {state} ", Tone.CHOSEN) if state else Span(f"{run.speed:g}x speed", Tone.DIM),
+    )
+    totals = [
+        Span(f"  {count(len(paid), 'purchase')} "),
+        Span(f" {money(sum(paid))} ", Tone.STRONG),
+        Span(" no fees "),
+    ]
+    if alerts := model.alerts.open:
+        totals.insert(0, Span(f"  ! {count(len(alerts), 'alert')} ", Tone.ERROR))
+    elif model.ledger.is_conserved:
+        totals.append(Span(f" {signs.of(CHECKED)} no money is missing ", CHECKED.tone))
 
-    bar = gauge(online, len(agents), columns=BAR, signs=signs)
-    yield row("starting", *bar, Span(f" {online} of {len(agents)} are online"))
-    yield row("now", Span(model.run.step or "the first process starts", Tone.PLAIN))
-    if model.now_us - model.run.began_us > START_S * 1e6 * (1 + len(model.run.processes)):
-        hint = "this machine is busy, so starting takes longer; nothing is wrong"
-        yield row("", Span(hint, Tone.DIM))
+    while totals and width((*clock, *totals)) + min(len(run.title), TITLE_COLUMNS) >= columns:
+        totals.pop()
+    room = columns - width((*clock, *totals))
+    title = cut(f" {run.title}", room)
+    line = (Span(title, Tone.STRONG), *clock, Span(" " * (room - len(title))), *totals)
+    return signs.show([line])[0]
 
 
-def _summary_lines(model: Model, signs: Signs, columns: int) -> Iterator[Line]:
-    """Yield the run's totals, the earnings, and what to try next."""
+def start_lines(model: Model, signs: Signs, *, columns: int) -> list[Line]:
+    """Return how many agents have started, and what the story is about."""
+    run, agents = model.run, model.agents.values()
+    online = sum(agent.state(model.now_us) is not SourceState.WAIT for agent in agents)
+    lines: list[Line] = [
+        gauge(online, len(agents), columns=columns, signs=signs),
+        *paragraph(f"{online} of {len(agents)} are online.", columns),
+    ]
+    is_late = model.now_us - run.began_us > START_S * 1e6 * (1 + len(run.processes))
+    if is_late and online < len(agents):
+        lines += paragraph("This machine is busy, so starting takes longer.", columns, Tone.DIM)
+    return signs.show([*lines, (), *paragraph(run.about or MEANING, columns)])
+
+
+def recovery_line(model: Model) -> Line | None:
+    """Return how the town recovers from its latest crash; None if there was none lately."""
+    for process in sorted(model.run.processes.values(), key=lambda each: -each.since_us):
+        name, age_s = process.name, (model.now_us - process.since_us) / 1e6
+        if process.state in {"died", "struck", "restarts"}:
+            text = "Its journal keeps every payment for the restart."
+            return (Span(f"{name} is down. ", Tone.ERROR), Span(text))
+        if process.state == "ready" and process.starts > 1 and age_s < BACK_S:
+            text = "No money is missing." if model.ledger.is_conserved else ""
+            return (Span(f"{name} is back, and goes on from its journal. ", Tone.OK), Span(text))
+    return None
+
+
+def result_lines(model: Model, signs: Signs, *, columns: int, rows: int) -> list[Line]:
+    """Return whether all is paid, and the earnings of as many sellers as fit."""
     run = model.run
-    paid = [session for session in model.sessions.values() if session.paid]
-    total = money(sum(currency_in_use().round(session.paid) for session in paid))
-    sums = f"{len(paid)} purchase{'' if len(paid) == 1 else 's'}, {total}, fee 0"
-
     if run.ok:
-        head = Span(f" {signs.of(CHECKED)} All is paid: ", CHECKED.tone)
-        verdict = f"nothing missing{_killed_processes(model)}."
-        whole = (head, Span(f"{sums}, {verdict}", Tone.STRONG))
-        yield whole if width(whole) <= columns else (head, Span(verdict, Tone.STRONG))
+        verdict = f"{signs.of(CHECKED)} All is paid, and nothing is missing{_despite(model)}."
+        lines = paragraph(verdict, columns, CHECKED.tone)
     elif run.ok is None:
-        yield (Span(f" {run.end or 'the run was stopped'}: {sums}", Tone.STRONG),)
+        lines = paragraph(run.end or "the run was stopped", columns, Tone.STRONG)
     else:
-        yield (Span(f" {signs.of(WRONG)} {run.end}", WRONG.tone),)
+        lines = paragraph(f"{signs.of(WRONG)} {run.end}", columns, WRONG.tone)
 
-    yield from _earnings_lines(model, columns)
-    yield from _advice_lines(columns)
-    yield row("", Span("q closes this; the run's page replays it in any browser", Tone.DIM))
-
-
-def _advice_lines(columns: int) -> Iterator[Line]:
-    """Yield commands to try next. One that would be cut off could not be pasted."""
-    lost = "cent" if currency_in_use() else "token"
-    for label, words, purpose in (
-        ("try next", "receipt verify", "the last payment, proved offline"),
-        ("", "run four_operators", f"one fails, one lies, no {lost} lost"),
-    ):
-        command = Span(f"{command_name()} {words}", Tone.STRONG)
-        choices = [row(label, command, Span(f"   {purpose}")), row(label, command)]
-        if fitting := [line for line in choices if width(line) <= columns]:
-            yield fitting[0]
-        elif label:
-            yield row(label, Span("the commands that are printed when this closes"))
+    earners = [agent for agent in model.agents.values() if agent.earned]
+    earnings: list[Line] = []
+    for agent in sorted(earners, key=lambda agent: -agent.earned):
+        amount = Span(money_in_sentence(agent.earned), Tone.STRONG)
+        name = fit(f"{agent.name} earned", columns - len(amount.text) - 1)
+        earnings.append((Span(f"{name} "), amount))
+    if len(earnings) > (room := max(1, rows - len(lines) - 1)):
+        earnings[room - 1 :] = [(Span(f"and {len(earnings) - room + 1} more", Tone.DIM),)]
+    return signs.show([*lines, (), *earnings])
 
 
-def _killed_processes(model: Model) -> str:
+def _payments(model: Model) -> list[int]:
+    return [currency_in_use().round(each.paid) for each in model.sessions.values() if each.paid]
+
+
+def _despite(model: Model) -> str:
     """Return which processes were killed and restarted, as the end of a sentence."""
     restarted = [process.name for process in model.run.processes.values() if process.starts > 1]
-    others = f" and {len(restarted) - 1} more" if len(restarted) > 1 else ""
-    return f", although {restarted[0]}{others} was killed" if restarted else ""
-
-
-def _earnings_lines(model: Model, columns: int) -> Iterator[Line]:
-    """Yield the earnings by agent, the highest first, in at most two lines."""
-    earned = sorted(model.agents.values(), key=lambda agent: -agent.earned)
-    entries = [f"{agent.name} {tokens(agent.earned)}" for agent in earned if agent.earned]
-    label = "earned"
-    for _ in range(EARNED_LINES):
-        line = ""
-        while entries and len(line) + len(entries[0]) + len(GAP) < columns - LABEL_COLUMNS:
-            line += f"{GAP if line else ''}{entries.pop(0)}"
-        if line:
-            yield row(label, Span(line))
-        label = ""
-
-
-EARNED_LINES = 2
-"""Maximum number of lines with agents' earnings; a large city has more agents than fit."""
-
-GAP = "   "
-"""Separator between two names."""
+    if len(restarted) > 1:
+        return f", although {len(restarted)} processes were killed"
+    return f", although {restarted[0]} was killed" if restarted else ""

@@ -8,6 +8,7 @@ from textual.containers import Vertical
 
 from tangleway.dashboard.drawing.bar import banner, ending, filtering, status_bar, tab_at, tabs
 from tangleway.dashboard.drawing.spans import Line
+from tangleway.dashboard.drawing.story_lines import story_bar
 from tangleway.dashboard.screens.pane import Dashboard
 from tangleway.dashboard.widgets.painted import Painted
 
@@ -35,20 +36,23 @@ class Frame(Vertical):
         """Update the lines; old values are dimmed on every screen."""
         viewer, signs = self._dashboard.viewer, self._dashboard.signs
         columns = self._dashboard.size.width
-        bar = status_bar(viewer.shown, signs, playback_state=viewer.playback_state, columns=columns)
+        pane = self._dashboard.pane
+        draw_bar = story_bar if pane.tells_story else status_bar
+        bar = draw_bar(viewer.shown, signs, playback_state=viewer.playback_state, columns=columns)
         self.query_one("#bar", Painted).show([bar])
         self.query_one("#tabs", Painted).show([self._tabs_line()])
+        self.query_one("#tabs").display = not pane.tells_story  # Its frames show the keys.
 
         trouble = banner(viewer.shown, signs)
-        message = trouble or ending(viewer.shown, signs)
-        pane = self._dashboard.pane
+        message = trouble or (None if pane.tells_story else ending(viewer.shown, signs))
         if trouble is None and pane.wanted:
             message = filtering(pane.wanted, pane.matches)
 
         field = self.query_one("#banner", Painted)
         field.display = message is not None
         field.show([] if message is None else [message])
-        self.screen.set_class(viewer.is_paused or trouble is not None, "dimmed")
+        is_frozen = viewer.is_paused and not viewer.shown.replayed
+        self.screen.set_class(is_frozen or trouble is not None, "dimmed")
 
     def on_click(self, event: events.Click) -> None:
         """Open the screen whose name was clicked."""

@@ -22,12 +22,12 @@ KEYS = (
     ("Find", "/ text   !without   column:text"),
     ("Hold", "Space freezes the screen; data still comes in"),
     ("Curves", "t shows the last 1, 5 or 15 minutes"),
-    ("Replay", "[ ] 1 s back, on   { } 10 s   ( ) slower, faster   Ctrl+End end"),
+    ("Replay", "r again  [ ] 1 s  { } 10 s  ( ) slower, faster  Ctrl+End end"),
     ("Data", "y copy the id or name   e write the table as XLSX, CSV and JSON"),
     ("Alerts", "a acknowledge the selected alert, or all"),
     ("Palette", ": or Ctrl+P: all of this by name, and other colours"),
     ("Leave", "q, Ctrl+C: the run continues (beside a run Ctrl+C stops it)"),
-    ("Run", "x kills the process of the selected agent; the run survives it"),
+    ("Run", "n next purchase   x kills its seller, or the selected agent"),
 )
 """The keys by subject, one line for each."""
 

@@ -1,97 +1,179 @@
-"""The first screen: whether everything works, current rates, and the latest events."""
+"""The first screen: the town, one purchase in four steps, the growing Tangle, and the news."""
 
-from dataclasses import replace
+from typing import ClassVar
 
 from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
-from tangleway.dashboard.drawing.figures import figure_lines, health
+from tangleway.dashboard.drawing.city import short_legend
+from tangleway.dashboard.drawing.followed_deal import deal_lines, followable
 from tangleway.dashboard.drawing.happenings import happenings
+from tangleway.dashboard.drawing.health import health
+from tangleway.dashboard.drawing.labelled_tangle import tangle_legend, tangle_lines
 from tangleway.dashboard.drawing.sales_lines import sales_lines
-from tangleway.dashboard.drawing.spans import PageLink
-from tangleway.dashboard.drawing.story_lines import story_lines
+from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone
+from tangleway.dashboard.drawing.story_lines import recovery_line, result_lines, start_lines
 from tangleway.dashboard.model import ShownSession
-from tangleway.dashboard.screens.pane import Pane
-from tangleway.dashboard.screens.sessions import session_table
+from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.widgets.city_map import CityMap
-from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.painted import Painted
+from tangleway.dashboard.widgets.titled_frame import TitledFrame
 
-FIGURE_ROWS = 2
-"""Number of rows in which the six key figures are shown."""
-
-FUTILE = frozenset({"refused", "rejected", "expired"})
-"""Sessions in these states are hidden on this screen. There are many, because a car asks eight
-sellers and chooses only one."""
-
-RANKS = {"sess": 99, "rnd": 99, "for": 5, "price": 6, "last": 7}
-"""Ranks for some columns of the session table. In a narrow terminal, columns with a high rank are
-hidden first. These columns matter less here than on the screen of sessions, so their ranks
-differ."""
+TANGLE_NOTES = (
+    "is the shared record of all payments. Each new entry refers to two earlier ones.",
+    "records all payments; each entry refers to two earlier ones",
+)
 
 
-class OverviewPane(Pane):
-    """Six key figures, the latest purchases, the map if it fits, and the latest log lines."""
+class OverviewPane(Pane, can_focus=True):
+    """Four frames. Outside a story, the network's health and the owner's earnings come first."""
 
     NAME = "overview"
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("n", "next_purchase", "Next purchase", show=False),
+        Binding("2", "second_screen", "Screens", key_display="2-7"),
+        Binding("right_parenthesis", "faster", "Speed", key_display="( )"),
+        # These work as everywhere, but leave their space in the line of keys to the others.
+        Binding("enter", "app.open", "Open", show=False),
+        Binding("slash", "app.find", "Find", show=False),
+    ]
+
+    def __init__(self, dashboard: Dashboard) -> None:
+        super().__init__(dashboard)
+        self._picked = ""
+        """The dialogue that the user has chosen to follow."""
+        self._map = CityMap(self, id="small-city")
+        self._map.can_focus = False
+        self._town = TitledFrame(dashboard, self._map, leads_to="map", id="town-frame")
+        self._deal = TitledFrame(dashboard, Painted(), leads_to="sessions", id="purchase-frame")
+        self._tangle = TitledFrame(
+            dashboard, Painted(classes="values"), leads_to="tangle", id="tangle-frame"
+        )
+        self._news = TitledFrame(dashboard, Painted(), leads_to="log", id="news-frame")
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""
         yield Painted(id="health", classes="values")
-        yield Painted(id="story")
-        yield Painted(id="figures", classes="values")
-        table = session_table(self)
-        table.columns = tuple(
-            replace(column, rank=RANKS.get(column.name, column.rank)) for column in table.columns
-        )
-        with Horizontal():
-            yield LiveTable(table, self._purchases, id="newest-table")
-            city = CityMap(self, id="small-city")
-            city.can_focus = False
-            yield city
-        yield Painted(id="happenings")
+        yield Painted(id="earnings", classes="values")
+        yield Horizontal(self._town, self._deal)
+        yield self._tangle
+        yield self._news
 
-    def update_content(self) -> None:
-        """Update everything."""
-        super().update_content()
-        model, signs = self.model, self.signs
-        checks = self.query_one("#health", Painted)
-        checks.show([health(model, signs, columns=checks.size.width)])
+    @property
+    def tells_story(self) -> bool:
+        """Whether a story is shown."""
+        return bool(self.model.run.began_us)
 
-        has_run = bool(model.run.began_us)
-        is_opening = not model.now_us
-        self.set_class(is_opening, "opening")
-        self.set_class(has_run or bool(model.own_sellers()), "story")
+    @property
+    def purchase(self) -> ShownSession | None:
+        """The purchase that is followed through all frames."""
+        choice = [] if self.model.run.ended_us else followable(self.model)
+        return min(choice, key=lambda each: each.dialogue != self._picked, default=None)
 
-        story = self.query_one("#story", Painted)
-        if story.size.height:
-            columns = story.size.width
-            lines = story_lines(model, signs, columns=columns) if has_run else None
-            story.show(lines or sales_lines(model, signs, columns=columns))
-
-        curves = self.query_one("#figures", Painted)
-        columns, rows = curves.size
-        bars = rows // FIGURE_ROWS - 1
-        curves.show(
-            figure_lines(model, columns=columns, rows=bars, signs=signs, window_s=self.window_s)
-        )
-
-        city = self.query_one(CityMap)
-        if city.display:
-            city.draw()
-
-        newest = self.query_one("#happenings", Painted)
-        newest.show(happenings(model, signs, rows=newest.size.height, columns=newest.size.width))
+    @property
+    def subject(self) -> str:
+        """The id of that purchase."""
+        return purchase.dialogue if (purchase := self.purchase) else ""
 
     @property
     def chosen(self) -> PageLink | None:
-        """The selected session."""
-        return PageLink("session", self.subject) if self.subject else None
+        """The page of that purchase."""
+        return PageLink("session", subject) if (subject := self.subject) else None
+
+    def update_content(self) -> None:
+        """Update everything."""
+        model, purchase = self.model, self.purchase
+        positions = {agent.position_m for agent in model.agents.values()} - {None}
+        self.set_class(not model.now_us, "opening")
+        self.set_class(self.tells_story, "story")
+        self.set_class(not model.city.places and len(positions) <= 1, "no-town")
+
+        self._show_owners_lines()
+        self._show_town(purchase)
+        self._show_purchase(purchase)
+        self._show_tangle(purchase)
+        self._show_news()
+
+    def take_focus(self) -> None:
+        """Receive the keys."""
+        self.focus()
+
+    def on_titled_frame_resized(self) -> None:
+        """Fit the frames' content to their new size, even during a pause."""
+        if self.display and self.dashboard.is_running:
+            self.update_content()
 
     def on_city_map_chosen(self, message: CityMap.Chosen) -> None:
         """Show an agent on the large map after a click on the small one."""
         self.dashboard.locate(message.name)
 
-    def _purchases(self) -> list[ShownSession]:
-        """Return the sessions that have led to a purchase, or still may."""
-        return [session for session in self.model.sessions.values() if session.state not in FUTILE]
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
+        """Return whether this screen offers a key now."""
+        return {"faster": self.model.replayed, "second_screen": self.tells_story}.get(action, True)
+
+    def action_next_purchase(self) -> None:
+        """Follow another purchase."""
+        if subject := self.subject:
+            names = [each.dialogue for each in followable(self.model)]
+            self._picked = names[(names.index(subject) + 1) % len(names)]
+            self.update_content()
+
+    async def action_second_screen(self) -> None:
+        """Open the next screen, whose tabs name all others."""
+        await self.run_action("app.go_to_tab(1)")
+
+    async def action_faster(self) -> None:
+        """Play a recording faster."""
+        await self.run_action("app.hurry(1)")
+
+    def _show_owners_lines(self) -> None:
+        model, signs, columns = self.model, self.signs, self.size.width
+        earnings = self.query_one("#earnings", Painted)
+        has_earnings = not self.tells_story and model.own_sellers()
+        lines = sales_lines(model, signs, columns=columns) if has_earnings else []
+        earnings.styles.height = len(lines)
+        earnings.show(lines)
+        if not self.tells_story:
+            self.query_one("#health", Painted).show([health(model, signs, columns=columns)])
+
+    def _show_town(self, purchase: ShownSession | None) -> None:
+        legend = short_legend(self.model, self.signs, columns=self._map.size.width - 2)
+        self._town.label("The town", "where cars pay by themselves", foot=legend)
+        self._map.followed = purchase.buyer if purchase else ""
+        self._map.draw()
+
+    def _show_purchase(self, purchase: ShownSession | None) -> None:
+        model, signs, frame = self.model, self.signs, self._deal
+        columns, rows = frame.size
+        if purchase is not None:
+            frame.label("One purchase", "step by step", foot=_key_hint("n", "next"))
+            lines = deal_lines(model, purchase, signs, columns=columns, rows=rows)
+        elif model.run.ended_us:
+            foot = _key_hint("r", "replays the run") if self.dashboard.can_replay else ()
+            frame.label("The result", foot=foot)
+            lines = result_lines(model, signs, columns=columns, rows=rows)
+        else:
+            frame.label("No purchase yet")
+            lines = start_lines(model, signs, columns=columns) if self.tells_story else []
+        frame.inside.show(lines)
+
+    def _show_tangle(self, purchase: ShownSession | None) -> None:
+        model, signs, frame = self.model, self.signs, self._tangle
+        columns, rows = frame.size
+        ours = (purchase.hold, *purchase.transactions) if purchase else ()
+        frame.label("The Tangle", *TANGLE_NOTES, foot=tangle_legend(model, signs))
+        frame.inside.show(tangle_lines(model, signs, columns=columns, rows=rows, followed=ours))
+
+    def _show_news(self) -> None:
+        model, frame = self.model, self._news
+        columns, rows = frame.size
+        recovery = None if model.run.ended_us else recovery_line(model)
+        lines = self.signs.show([recovery] if recovery else [])
+        lines += happenings(model, self.signs, rows=max(0, rows - len(lines)), columns=columns)
+        frame.label("Just now")
+        frame.inside.show(lines)
+
+
+def _key_hint(key: str, text: str) -> Line:
+    return Span(key, Tone.MARK), Span(f" {text}", Tone.DIM)

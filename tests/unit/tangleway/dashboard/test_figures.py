@@ -1,7 +1,8 @@
 """The overview's figures, on bars that stand on zero, and whether all is well."""
 
-from tangleway.dashboard.drawing.bars import chart
 from tangleway.dashboard.drawing.figures import figure_lines, figures, health
+
+from tangleway.dashboard.drawing.bars import chart
 from tangleway.dashboard.drawing.happenings import happenings
 from tangleway.dashboard.drawing.signs import ASCII, Signs
 from tangleway.dashboard.drawing.spans import Span, Tone, width

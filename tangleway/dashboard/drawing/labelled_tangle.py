@@ -1,0 +1,113 @@
+"""The Tangle's newest entries in two lanes: lines to their parents inside, and words outside."""
+
+from collections.abc import Collection
+from itertools import islice
+
+from tangleway.dashboard.drawing.canvas import Canvas, Cell
+from tangleway.dashboard.drawing.signs import STANDINGS, Signs
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
+from tangleway.dashboard.drawing.transaction_words import CLOSING
+from tangleway.dashboard.model import Model, Tangle, TransactionStage, Tx
+from tangleway.dashboard.model.purchase_words import entry_words
+
+STEP = 11
+"""Distance between two entries, which are in different lanes. [columns]"""
+
+LABEL_COLUMNS, LABEL_ROWS = 2 * STEP - 2, 2
+
+NEW, FINAL = STANDINGS[TransactionStage.TIP], STANDINGS[TransactionStage.FINAL]
+
+
+def tangle_lines(
+    model: Model, signs: Signs, *, columns: int, rows: int, followed: Collection[str] = ()
+) -> list[Line]:
+    """Return the newest entries that fit, from left to right.
+
+    Args:
+        followed: Ids of the entries to highlight. The last one stays in the picture.
+    """
+    canvas = Canvas(columns, rows, signs)
+    cells = entry_cells(model.tangle, followed, columns=columns, rows=rows)
+    entries = [model.tangle.transactions[name] for name in cells]
+
+    for tx in sorted(entries, key=lambda tx: tx.id in followed):
+        if tx.kind != "genesis":
+            _draw_parents(canvas, tx, cells, is_followed=tx.id in followed)
+    for tx in entries:
+        sign = FINAL if _is_confirmed(model.tangle, tx) else NEW
+        tone = Tone.FOLLOWED_EDGE if tx.id in followed else Tone.OK
+        canvas.write(cells[tx.id], signs.of(sign), tone)
+        _write_label(canvas, _label(model, tx), cells[tx.id], is_followed=tx.id in followed)
+    return signs.show(canvas.lines())
+
+
+def tangle_legend(model: Model, signs: Signs) -> Line:
+    """Return the meaning of the entries' two signs."""
+    ledger, meaning = model.ledger, "a later entry refers to it"
+    if model.tangle.has_quorum:
+        among = f" of {len(ledger.validators)}" if ledger.validators else ""
+        meaning = f"final: checked by {ledger.quorum}{among} validators"
+    return (
+        *(Span(signs.of(NEW), Tone.OK), Span(" new  ", Tone.DIM)),
+        *(Span(signs.of(FINAL), Tone.OK), Span(f" {meaning}", Tone.DIM)),
+    )
+
+
+def entry_cells(
+    tangle: Tangle, followed: Collection[str], *, columns: int, rows: int
+) -> dict[str, Cell]:
+    """Return the cell of each entry that is shown, by id."""
+    room = max(1, (columns - LABEL_COLUMNS) // STEP + 1)
+    accepted = (tx for tx in reversed(tangle.transactions.values()) if tx.position >= 0)
+    newest = list(islice(accepted, room))[::-1]
+    if not newest:
+        return {}
+
+    names = [tx.id for tx in newest]
+    ours = [name for name in followed if name in tangle.transactions]
+    if ours and ours[-1] not in names:
+        names[0] = ours[-1]
+    lanes = (LABEL_ROWS, rows - 1 - LABEL_ROWS)
+    left = (columns - (room - 1) * STEP) // 2
+    return {
+        name: (left + index * STEP, lanes[(newest[0].position + index) % 2])
+        for index, name in enumerate(names)
+    }
+
+
+def _draw_parents(canvas: Canvas, tx: Tx, cells: dict[str, Cell], *, is_followed: bool) -> None:
+    column, row = cell = cells[tx.id]
+    inwards = (canvas.rows - 1) / 2 - row
+    tone = Tone.FOLLOWED_EDGE if is_followed else Tone.BAR
+    for number, name in enumerate(tx.parents, 1):
+        parent = cells.get(name)
+        if parent is None:  # It has left the picture, so its line ends in the open.
+            stub = (column - STEP * 0.7, row + inwards * number / 3)
+            canvas.straight(stub, cell, tone if is_followed else Tone.EDGE)
+        elif parent[1] == row and column - parent[0] > 2 * STEP:  # around the entries between
+            bend = ((column + parent[0]) / 2, row + inwards)
+            canvas.straight(parent, bend, tone)
+            canvas.straight(bend, cell, tone)
+        else:
+            canvas.straight(parent, cell, tone)
+
+
+def _is_confirmed(tangle: Tangle, tx: Tx) -> bool:
+    return tangle.standing(tx) is TransactionStage.FINAL if tangle.has_quorum else tx.children > 0
+
+
+def _label(model: Model, tx: Tx) -> tuple[str, str]:
+    opening = model.tangle.transactions.get(tx.target) if tx.kind in CLOSING else tx
+    payee = model.name_of(opening.target) if opening else ""
+    payer = model.name_of(tx.issuer)
+    who, deed, below = entry_words(tx.kind, payer=payer, payee=payee, amount=tx.amount)
+    above = f"{cut(who, LABEL_COLUMNS - 1 - len(deed))} {deed}"
+    return cut(above, LABEL_COLUMNS), cut(below, LABEL_COLUMNS)
+
+
+def _write_label(canvas: Canvas, label: tuple[str, str], cell: Cell, *, is_followed: bool) -> None:
+    column, row = cell
+    top = 0 if row == LABEL_ROWS else row + 1
+    tones = (Tone.FOLLOWED, Tone.FOLLOWED_EDGE) if is_followed else (Tone.PLAIN, Tone.DIM)
+    for line, (text, tone) in enumerate(zip(label, tones, strict=True), top):
+        canvas.write((column - len(text) // 2, line), text, tone)
