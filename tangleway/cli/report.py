@@ -7,6 +7,7 @@ that are as wide as necessary, so that other programs can read it.
 import os
 import shlex
 import sys
+from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 from typing import TextIO
@@ -24,8 +25,10 @@ from scenarios import (
 from tangleway.basics.command_name import command_name
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.visible_text import visible
+from tangleway.cli.lines import say
 from tangleway.dashboard import state_folder
 from tangleway.dashboard.headless import count, quantity
+from tangleway.negotiation import describe
 
 SESSION_COLUMNS = ("buyer", "seller", "service", "delivered", "agreed", "paid", "verdict")
 """Headings of the table of sessions."""
@@ -63,6 +66,38 @@ def print_report(result: RunResult, stream: TextIO | None = None) -> None:
     else:
         for line in plain_lines(result):
             print(visible(line), file=stream)
+
+
+def print_summary(result: RunResult) -> None:
+    """Print a run's result in a few sentences."""
+    for line in summary_lines(result):
+        say(visible(line))
+
+
+def summary_lines(result: RunResult) -> Iterable[str]:
+    """Yield what was bought and earned, the checks that failed, and what to try next."""
+    paid = [row for row in result.sessions if row.paid]
+    bought = Counter(describe(row.service).noun for row in paid)
+    yield verdict(result)
+    yield from (f"BROKEN {each.name}: {each.detail}" for each in result.invariants if not each.ok)
+    yield from skipped_lines(result.skipped)
+
+    if paid:
+        goods = ", ".join(count(number, noun) for noun, number in sorted(bought.items()))
+        yield ""
+        yield f"{count(len({row.buyer for row in paid}), 'buyer')} paid for {goods}."
+        for name, amount in earnings(paid).most_common(NAMED_MAX):
+            yield f"  {name} earned {amount / TOKEN:,.2f} {currency_in_use().unit}"
+    if result.ok:
+        checkers = count(len(result.validators), "validator")
+        checked = f" checked by {checkers}" if result.validators else ""
+        yield f"Each payment is an entry on the Tangle, a shared record{checked}."
+        yield f"All {len(result.invariants)} checks passed; --tables lists them, and each purchase."
+
+    yield ""
+    yield from _receipt_lines(result)
+    yield f"see one operator fail and one lie: {_command('run', 'four_operators')}"
+    yield f"data and logs: {result.data}"
 
 
 def plain_lines(result: RunResult) -> Iterable[str]:
@@ -151,10 +186,7 @@ def closing_lines(result: RunResult) -> Iterable[str]:
             f"{alarm.reason}"
         )
 
-    if receipt := _first_receipt(result):
-        is_known = Path(result.data).parent == state_folder(os.environ) / "runs"
-        options = () if is_known else (receipt, "--policy", Path(result.data) / POLICY_FILE)
-        yield f"prove a payment: {_command('receipt', 'verify', *options)}"
+    yield from _receipt_lines(result)
     yield f"data and logs: {result.data}"
     if result.finality is not None:
         store, policy = Path(result.validators[-1].data).parent, result.finality.policy
@@ -164,6 +196,13 @@ def closing_lines(result: RunResult) -> Iterable[str]:
     broken = sum(not finding.ok for finding in result.invariants)
     checked = len(result.invariants)
     yield f"all {checked} checks passed" if not broken else f"BROKEN: {broken} of {checked} checks"
+
+
+def _receipt_lines(result: RunResult) -> Iterable[str]:
+    if receipt := _first_receipt(result):
+        is_known = Path(result.data).parent == state_folder(os.environ) / "runs"
+        options = () if is_known else (receipt, "--policy", Path(result.data) / POLICY_FILE)
+        yield f"prove a payment: {_command('receipt', 'verify', *options)}"
 
 
 def _command(*words: object) -> str:

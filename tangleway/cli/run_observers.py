@@ -59,6 +59,13 @@ class RunObservers:
             self._recorder = self._wanted_recorder or Recorder(self._own_file)
             self._recording = asyncio.create_task(self._record(happening.folder, self._recorder))
 
+    async def finish_recording(self) -> None:
+        """Wait until the run's folder has the whole recording."""
+        if self._recording is not None:
+            recording, self._recording = self._recording, None
+            with suppress(TimeoutError):
+                await asyncio.wait_for(recording, LAST_WORD_S)
+
     async def wait_until_closed(self) -> None:
         """Keep the dashboard open at the end of the run until the user closes it."""
         await self._window.wait_until_closed()
@@ -66,14 +73,9 @@ class RunObservers:
     async def close(self) -> None:
         """Restore the terminal and finish the recording."""
         await self._window.close()
-        if self._recording is None or self._recorder is None:
+        await self.finish_recording()
+        if self._recorder is None or self._wanted_recorder is None:
             return
-        with suppress(TimeoutError):
-            await asyncio.wait_for(self._recording, LAST_WORD_S)
-        if self._wanted_recorder is None:
-            return
-        with suppress(OSError):
-            shutil.copyfile(self._wanted_recorder.path, self._own_file)
         replay = f"{self._recorder.path}: replay it with `tangleway dashboard --replay`"
         self._progress.say(self._recorder.trouble or f"recorded in {replay}")
 
@@ -93,6 +95,9 @@ class RunObservers:
             feeding.cancel()
             with suppress(asyncio.CancelledError):
                 await feeding
+            if recorder is self._wanted_recorder:  # The dashboard replays the run's own file.
+                with suppress(OSError):
+                    shutil.copyfile(recorder.path, self._own_file)
 
 
 def _pass_telemetry(viewer: LiveViewer, message: AgentSaid, at_us: int) -> None:

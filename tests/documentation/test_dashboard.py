@@ -10,6 +10,7 @@ from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.run_window import RunWindowApp
 from tangleway.dashboard.screens.help import KEYS, SITE_KEYS
 from tangleway.dashboard.screens.outlets import OutletsPane
+from tangleway.dashboard.screens.overview import OverviewPane
 from tangleway.dashboard.screens.page import PagePane
 from tangleway.dashboard.screens.site_keys import SitePane
 from tangleway.dashboard.screens.tangle import TanglePane
@@ -23,6 +24,7 @@ ALL_KEYS = (*KEYS, *SITE_KEYS.values())
 
 WITH_KEYS = (
     OutletsPane,
+    OverviewPane,
     SitePane,
     DashboardApp,
     ViewApp,

@@ -8,11 +8,12 @@ and is drawn with fine dots.
 import bisect
 import itertools
 import math
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
+from operator import itemgetter
 
 from tangleway.dashboard.drawing.canvas import DOWN, LEFT, RIGHT, UP, Canvas
 from tangleway.dashboard.drawing.signs import Signs
-from tangleway.dashboard.drawing.spans import Tone
+from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.streets import Location, Position, RoadSpot, Streets
 
 Cell = tuple[int, int]
@@ -33,7 +34,8 @@ all distances the same."""
 SCHEME_PLACES_MAX = 40
 """A map with more places is a street graph, whose junctions are not named."""
 
-WATER: Mark = ("~", Tone.WATER)
+WAVE: Mark = ("~", Tone.BAR)
+"""Waves show a river on a terminal without colours, too."""
 
 COLUMNS_PER_RIVER = 20
 """A map is this many times as wide as its river."""
@@ -123,6 +125,7 @@ class Ground:
         self.marks = [[EMPTY] * columns for _ in range(rows)]
         """The character and tone of each cell, by row."""
         self._signs = signs
+        self._water_cells: set[Cell] = set()
         self._road_cells: set[Cell] = set()
         self._text_cells: set[Cell] = set()
 
@@ -140,9 +143,15 @@ class Ground:
         for begin, end in itertools.pairwise(cells):
             for row, middle in _path_between(begin, end):
                 first = max(0, middle - wide // 2)
-                for column in range(first, min(self.columns, first + wide)):
-                    if 0 <= row < self.rows and self.marks[row][column] == EMPTY:
-                        self.marks[row][column] = WATER
+                last = min(self.columns, first + wide)
+                self._water_cells.update((row, column) for column in range(first, last))
+        for row, column in self._water_cells:
+            if 0 <= row < self.rows and (row + column) % 2 and self.marks[row][column] == EMPTY:
+                self.marks[row][column] = WAVE
+
+    def lines(self, moving: Mapping[Cell, Mark]) -> list[Line]:
+        """Return the ground with these marks on it."""
+        return [tuple(self._row_spans(row, moving)) for row in range(self.rows)]
 
     def cell(self, where: Location) -> Cell:
         """Return the cell of a point."""
@@ -208,6 +217,14 @@ class Ground:
         row, column = cell
         for index, sign in enumerate(text[: self.columns - column]):
             self.marks[row][column + index] = (sign, tone)
+
+    def _row_spans(self, row: int, moving: Mapping[Cell, Mark]) -> Iterator[Span]:
+        cells = (
+            (*moving.get((row, column), mark), (row, column) in self._water_cells)
+            for column, mark in enumerate(self.marks[row])
+        )
+        for (tone, is_on_water), same in itertools.groupby(cells, itemgetter(1, 2)):
+            yield Span("".join(cell[0] for cell in same), tone, is_on_water=is_on_water)
 
     def _draw_street_graph(self, places: dict[str, Position], streets: Streets) -> None:
         """Draw roads as dots. Text may cover them, because they leave no space for it."""

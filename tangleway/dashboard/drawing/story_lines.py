@@ -1,4 +1,4 @@
-"""A run for first-time viewers: its totals, its start, its recovery from a crash, and its result."""
+"""A run for first-time viewers: its totals, start, recovery from a crash, and result."""
 
 import re
 

@@ -110,7 +110,7 @@ def _settle(facts: PurchaseFacts, buyer: str) -> PurchaseStep:
         return PurchaseStep("Settle", f"One entry pays {paid}.", f"{paid} paid", paid)
     back = money_in_sentence(rest)
     text = f"One entry pays {paid}. The {buyer} gets {back} back."
-    return PurchaseStep("Settle", text, f"{paid} paid, {back} back", paid)
+    return PurchaseStep("Settle", text, f"one entry pays {paid}; {back} back", paid)
 
 
 def _pay_at_once(facts: PurchaseFacts, buyer: str) -> list[PurchaseStep]:

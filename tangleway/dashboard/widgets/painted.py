@@ -13,6 +13,9 @@ from tangleway.dashboard.drawing.spans import Line, Span, Tone, link_at
 from tangleway.dashboard.plain_text import plain
 from tangleway.dashboard.themes import Palette
 
+Look = tuple[Tone, bool, bool]
+"""A piece's tone, whether it is a link, and whether it is on water."""
+
 LINK = Style(underline=True)
 """The style of links."""
 
@@ -38,7 +41,7 @@ class Brush:
     def __init__(self, palette: Palette, ground: Style) -> None:
         self.palette = palette
         self.ground = ground
-        self._styles: dict[tuple[Tone, bool], Style] = {}
+        self._styles: dict[Look, Style] = {}
 
     def on(self, ground: Style) -> "Brush":
         """Return a copy of this brush with another background, drawn over the current one."""
@@ -58,19 +61,21 @@ class Brush:
                 segments.append(Segment(clean, self._style(look)))
         return Strip(segments).adjust_cell_length(columns, self.ground)
 
-    def _style(self, look: tuple[Tone, bool]) -> Style:
+    def _style(self, look: Look) -> Style:
         """Return the style for a tone on this background; cached."""
         style = self._styles.get(look)
         if style is None:
-            tone, is_link = look
+            tone, is_link, is_on_water = look
             style = self.ground + self.palette.style(tone)
+            if is_on_water:
+                style += self.palette.water
             self._styles[look] = style = style + LINK if is_link else style
         return style
 
 
-def _style_key(span: Span) -> tuple[Tone, bool]:
+def _style_key(span: Span) -> Look:
     """Return the properties that determine a piece's style."""
-    return span.tone, span.link is not None
+    return span.tone, span.link is not None, span.is_on_water
 
 
 class Lined(Widget):

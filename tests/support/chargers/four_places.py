@@ -1,7 +1,6 @@
 """What a site says of itself on the screen, in `status`, in its metrics and to a buyer."""
 
-from tangleway.dashboard.drawing.figures import health
-
+from tangleway.dashboard.drawing.health import health
 from tangleway.dashboard.drawing.signs import ASCII
 from tangleway.dashboard.model import advance
 from tangleway.dashboard.status import status_of

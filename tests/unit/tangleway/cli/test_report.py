@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from scenarios import Alarm, Latency, RunFinality, RunResult, ValidatorRow
-from tangleway.cli.report import plain_lines, print_report
+from tangleway.cli.report import plain_lines, print_report, summary_lines
 from tests.unit.tangleway.cli.run_results import result, session
 
 
@@ -38,6 +38,14 @@ def test_broken_report() -> None:
     assert lines[3].endswith("unpaid: no voucher came")
     assert "BROKEN  paid_is_billed    as billed" in lines
     assert lines[-1] == "BROKEN: 1 of 2 checks"
+
+
+def test_a_summary_names_only_the_checks_that_failed():
+    summary = "\n".join(summary_lines(result(session(), ok=False)))
+    assert "BROKEN paid_is_billed: as billed" in summary
+    assert "1 buyer paid for 1 charge.\n  mill-charger earned 1.52 tokens" in summary
+    assert "supply_conserved" not in summary
+    assert "passed" not in summary
 
 
 def trusted(quiet: RunResult) -> RunResult:

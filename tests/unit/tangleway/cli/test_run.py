@@ -82,3 +82,36 @@ def test_a_page_that_was_asked_for_fails_behind_the_result(
         "tangleway: the page can not be written: No space left on device"
     )
     assert report.with_suffix(".json").exists()
+
+
+@pytest.mark.usefixtures("_full_disk")
+@pytest.mark.parametrize(
+    ("command", "has_tables"),
+    [("demo", False), ("demo --tables", True), ("run demo", True), ("run demo --summary", False)],
+)
+def test_only_tables_name_the_checks_that_passed(command, has_tables, tmp_path, capsys):
+    assert run_command([*command.split(), "--data", str(tmp_path / "run")]) == 0
+    assert ("supply_conserved" in capsys.readouterr().out) == has_tables
+
+
+@pytest.mark.usefixtures("_full_disk")
+@pytest.mark.parametrize(("speed", "limit_s"), [(10, 720), (80, 180)])
+def test_a_slower_story_gets_more_time(speed, limit_s, tmp_path, monkeypatch):
+    played = []
+
+    async def play(story, _options, _tell):
+        played.append((story.title, story.speed, story.time_limit_s))
+        return result(session())
+
+    monkeypatch.setattr("scenarios.run_story", play)
+    assert run_command(["demo", "--speed", str(speed), "--data", str(tmp_path / "run")]) == 0
+    assert played == [("A morning by the river", speed, limit_s)]
+
+
+@pytest.mark.parametrize(
+    ("story", "speed"), [("demo", "0"), ("demo", "nan"), ("demo", "inf"), ("real_people", "5")]
+)
+def test_an_impossible_speed_starts_nothing(story, speed, tmp_path, capsys):
+    assert run_command(["run", story, "--speed", speed, "--data", str(tmp_path / "run")]) == 2
+    assert "--speed" in capsys.readouterr().err
+    assert not (tmp_path / "run").exists()

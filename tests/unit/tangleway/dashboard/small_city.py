@@ -1,11 +1,24 @@
-"""A small city for the map."""
+"""A small city for the map, and a charge."""
 
 from tangleway.dashboard.model import Model, take
 from tangleway.dashboard.observed import AdvertSeen, AgentNews, MapPoint
-from tests.support.dashboard.heard import at, began, key, model_of, news
+from tests.support.dashboard.heard import at, began, key, model_of, news, said, session
 
 PLACES = (MapPoint("west", -3000, 0), MapPoint("centre", 0, 0), MapPoint("north", 0, 4000))
 """A corner with a gate on its way to the north."""
+
+
+DEAL = (
+    began(),
+    said(1, "cfp", 0, service="charge", energy_wh=5_000),
+    said(1.1, "propose", 0, agent="berta", prices={"energy": 420_000}),
+    said(1.2, "counter", 1, prices={"energy": 360_000}),
+    said(1.3, "propose", 1, agent="berta", prices={"energy": 380_000}),
+    session(2, "confirmed"),
+    session(3, "delivering", unit="Wh", quantity=1_000, billed=380_000, vouched=380_000),
+    session(4, "settled", unit="Wh", quantity=5_000, paid=1_900_000, ended=True),
+)
+"""What is heard of a charge."""
 
 
 def advert(name: str, role: str, position_m: tuple[float, float]) -> AdvertSeen:

@@ -226,7 +226,7 @@ async def test_help_fits_a_small_terminal() -> None:
 )
 async def test_leaving(keys: tuple[str, ...]) -> None:
     """Two keys leave, with exit code 0; Ctrl+C does wherever one is."""
-    app = app_of(city())
+    app = app_of(city(), start="agents")
     async with app.run_test(size=(80, 24)) as pilot:
         for key in keys[:-1]:
             await pilot.press(key)

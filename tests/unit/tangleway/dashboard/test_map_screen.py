@@ -104,12 +104,12 @@ async def test_finding_on_the_map() -> None:
 @pytest.mark.heavy
 async def test_clicking_on_a_screen_s_name() -> None:
     """The upper line leads to the screens, also where it has room for keys alone."""
-    app = app_of("overview")
+    app = app_of("log")
     async with app.run_test(size=(80, 24)) as pilot:
         await pilot.click("#tabs", offset=(15, 0))
         assert app.pane.NAME == "agents"
         await pilot.resize_terminal(40, 12)
-        await pilot.click("#tabs", offset=(2, 0))
-        assert app.pane.NAME == "overview"
         await pilot.click("#tabs", offset=(39, 0))
+        assert app.pane.NAME == "agents"
+        await pilot.click("#tabs", offset=(2, 0))
         assert app.pane.NAME == "overview"

@@ -1,11 +1,8 @@
-"""The overview's figures, on bars that stand on zero, and whether all is well."""
+"""The overview says whether all is well, and what has just happened."""
 
-from tangleway.dashboard.drawing.figures import figure_lines, figures, health
-
-from tangleway.dashboard.drawing.bars import chart
 from tangleway.dashboard.drawing.happenings import happenings
-from tangleway.dashboard.drawing.signs import ASCII, Signs
-from tangleway.dashboard.drawing.spans import Span, Tone, width
+from tangleway.dashboard.drawing.health import health
+from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.model import Model, take
 from tangleway.dashboard.model.alert_rules import evaluate_alert_rules
 from tests.support.dashboard.heard import (
@@ -38,44 +35,8 @@ def city(*, quorum: int = 0) -> Model:
     return until(model, 5)
 
 
-def test_the_six_figures() -> None:
-    """A steady rate is a number; what happened once is a mean of the last seconds."""
-    told = {one.name: one.value for one in figures(city(quorum=1))}
-    assert told == {
-        "records/s": "2.0",
-        "final/s": "0.7",
-        "payments/s": "0.7",
-        "final after": "250 ms",
-        "charging": "22 kW",
-        "under way": "1",
-    }
-
-
-def test_where_nobody_signs() -> None:
-    """Finality is no figure there; what was paid and how soon records are durable are."""
-    names = [one.name for one in figures(city())]
-    assert names[1] == "tokens/min"
-    assert names[3] == "recorded after"
-
-
 def test_nothing_is_known() -> None:
-    """A dash is no zero."""
-    assert {one.value for one in figures(model_of())} == {"-"}
     assert "no data yet" in text([health(model_of(), Signs())])
-
-
-def test_the_lines_fill_their_room() -> None:
-    """Three figures beside each other, as wide as the screen, down to no width at all."""
-    for columns in (0, 5, 20, 80, 200):
-        lines = figure_lines(city(), columns=columns, rows=2, signs=ASCII)
-        assert all(width(line) <= columns for line in lines)
-        assert text(lines).isascii()
-
-
-def test_bars_stand_on_a_line() -> None:
-    """Where nothing happened there is a line, where nothing was heard there is none."""
-    [line] = chart([None, 0, 4, 8], columns=4, rows=1, signs=Signs())
-    assert line == (Span(" ", Tone.BAR), Span("▁", Tone.EDGE), Span("▄█", Tone.BAR))
 
 
 def test_whether_all_is_well() -> None:
