@@ -70,8 +70,7 @@ def print_report(result: RunResult, stream: TextIO | None = None) -> None:
 
 def print_summary(result: RunResult) -> None:
     """Print a run's result in a few sentences."""
-    for line in summary_lines(result):
-        say(visible(line))
+    say(*summary_lines(result))
 
 
 def summary_lines(result: RunResult) -> Iterable[str]:

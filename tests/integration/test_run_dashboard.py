@@ -21,7 +21,7 @@ def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
     with on_a_screen("run", "one_charge", "--data", str(folder), state=tmp_path) as typist:
         before = typist.wait_for(DRAWN)
         assert "q closes it, Ctrl+C stops the run" in before
-        typist.wait_for("the ledger adds up")
+        typist.wait_for("The Tangle")
         typist.press("q")
         typist.wait_for("the run continues; Ctrl+C stops it")
         with all_gone(list(processes(folder).values())):
@@ -36,13 +36,13 @@ def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
 async def test_a_run_that_has_ended_leaves_its_page(tmp_path: Path, monkeypatch) -> None:
     """It is there while the end is still looked at, also for who closes the terminal then.
 
-    The shell does not find `tangleway`, so dashboard and page name it by its path.
+    The shell does not find `tangleway`, so the page names it by its path.
     """
     folder = tmp_path / "run"
     monkeypatch.setenv("PATH", os.defpath)
     monkeypatch.chdir(Path(COMMAND).parents[1])
     with on_a_screen("run", "one_charge", "--data", str(folder), state=tmp_path) as typist:
-        assert "bin/tangleway receipt verify" in typist.wait_for("q closes this")
+        typist.wait_for("replays the run")
         page = folder / "report.html"
         await until(page.exists, "the run's page")
         typist.process.send_signal(signal.SIGHUP)
@@ -56,10 +56,12 @@ def test_a_key_kills_a_process_and_nothing_is_lost(tmp_path: Path) -> None:
     """The charger's process ends in the middle of a charge; the last card says who died."""
     folder = tmp_path / "run"
     with on_a_screen("run", "one_charge", "--data", str(folder), state=tmp_path) as typist:
-        typist.wait_for("signed slice by slice")
+        typist.wait_for("signed for")
         typist.press("x")
-        typist.wait_for("is killed (kill -9)")
-        typist.wait_for("nothing missing, although")
+        typist.wait_for("is back, and goes on")
+        typist.wait_for("although")
+        typist.press("r")
+        typist.wait_for("REPLAY x1")
         typist.press("q")
         code, _ = typist.read_to_the_end()
     assert code == 0
