@@ -13,9 +13,10 @@ from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import GRANT, Town
 
 
-async def test_a_charge_goes_on_after_the_upgrade_with_its_proof_and_its_limit(monkeypatch):
+@pytest.mark.parametrize("release", ["efeec6e3", "7744058d"])
+async def test_a_charge_goes_on_after_the_upgrade_with_its_proof_and_limit(release, monkeypatch):
     night = msgspec.json.decode(
-        Path(__file__).with_name("wishes_efeec6e3.jsonl").read_bytes(), type=Night
+        Path(__file__).with_name(f"wishes_{release}.jsonl").read_bytes(), type=Night
     )
     town = await Town.of("anna", speed=1)
     car = HomeCar(town, monkeypatch, is_there=False)  # It sleeps, so it could give no new proof.
