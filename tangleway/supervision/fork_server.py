@@ -29,6 +29,9 @@ MESSAGE_SIZE_MAX = 65_536
 """Maximum size of a message. This is enough for some hundred paths of settings files, more than any
 process has. [bytes]"""
 
+STREAMS = (1, 2, 0)
+"""The files that come with a request: output, errors and, optionally, input."""
+
 SINGLE_THREAD = {"OPENBLAS_NUM_THREADS": "1"}
 """Environment variable that keeps NumPy from starting threads, because they would not survive a
 fork."""
@@ -98,7 +101,7 @@ def _fork_on_request(channel: socket.socket, wake: int) -> dict[str, Any]:
         if channel.fileno() not in ready:
             continue
 
-        message, files, _, _ = socket.recv_fds(channel, MESSAGE_SIZE_MAX, 2)
+        message, files, _, _ = socket.recv_fds(channel, MESSAGE_SIZE_MAX, len(STREAMS))
         if not message:
             sys.exit(0)
         wanted: dict[str, Any] = json.loads(message)
@@ -116,11 +119,11 @@ def _fork_on_request(channel: socket.socket, wake: int) -> dict[str, Any]:
 
 
 def _set_up_child(wanted: dict[str, Any], files: Sequence[int], server: int) -> None:
-    """Set up a child: its process group, output files, and working folder."""
+    """Set up a child: its process group, standard streams, and working folder."""
     os.setpgid(0, 0)
     if not tie_to_parent(server):
         os._exit(EXIT_CODE_ORPHAN)
-    for number, own in zip(files, (1, 2), strict=True):
+    for number, own in zip(files, STREAMS, strict=False):
         os.dup2(number, own)
         os.close(number)
     os.chdir(wanted["folder"])

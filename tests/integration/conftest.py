@@ -8,11 +8,20 @@ import pytest
 from tangleway.runtime import embedded_broker
 from tests.integration.charging_street import Bank, story_speed
 from tests.integration.mill import Mill, open_mill
+from tests.support.processes.forked_parts import forking_parts
+from tests.support.processes.forked_process import template
 from tests.support.processes.mosquitto_server import MosquittoServer
 from tests.support.processes.servers import LiveNode, free_port, live_node, mosquitto
 
 BANKS: dict[str, Bank] = {}
 """The bank of each node: its cars get their money once."""
+
+
+@pytest.fixture(autouse=True, scope="module")
+def forked_parts():
+    """Let a story or a site that runs in the test's own process fork its parts, too."""
+    with forking_parts(template):
+        yield
 
 
 @pytest.fixture(scope="session")

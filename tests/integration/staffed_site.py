@@ -10,6 +10,7 @@ from tangleway.runtime import SystemClock
 from tangleway.settings import load
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.patience import PATIENCE_S, until
+from tests.support.processes import forked_process
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop
 from tests.support.processes.running_command import COMMAND
 from tests.support.processes.servers import free_port
@@ -83,7 +84,7 @@ class StaffedSite(Shop):
     def connect(self, name):
         device, connectors = STATIONS[name]
         url = f"ws://127.0.0.1:{self.ports[device]}/ocpp"
-        self._stations[name] = subprocess.Popen(
+        self._stations[name] = forked_process.start(
             [
                 COMMAND,
                 "fake",

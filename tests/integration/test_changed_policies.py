@@ -17,6 +17,7 @@ from tangleway.cli.network_folder import KnownNetwork
 from tangleway.node import LedgerClient
 from tangleway.wallet import encode_address
 from tests.integration.example_site import config, said, site
+from tests.support.processes import forked_process
 from tests.support.processes.running_command import END_S
 from tests.support.processes.servers import two_ports
 
@@ -31,7 +32,7 @@ def running(*parties: str) -> Iterator[None]:
             verb = "node" if Path(folder, "node.toml").exists() else "validator"
             command = (*PROGRAM, verb, "--config", f"{folder}/{verb}.toml")
             process = stack.enter_context(
-                subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+                forked_process.start(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
             )
             stack.callback(process.terminate)
             assert process.stdout is not None

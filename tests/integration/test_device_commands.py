@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tangleway.cli.command import run_command
+from tests.support.processes import forked_process
 from tests.support.processes.mosquitto_server import MosquittoServer
 from tests.support.processes.running_command import COMMAND
 from tests.support.processes.servers import free_port
@@ -85,7 +86,7 @@ def test_fakes_are_listed_and_unknown_ones_refused(capsys: pytest.CaptureFixture
 def test_a_fake_says_where_it_is_and_obeys(device: str, server: MosquittoServer) -> None:
     """It prints one line with where it is, takes lines, and ends by SIGTERM."""
     command = [COMMAND, "fake", device, "--broker", server.url]
-    with subprocess.Popen(
+    with forked_process.start(
         command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
     ) as process:
         assert process.stdin is not None
@@ -107,7 +108,7 @@ def test_a_fake_needs_nobody_who_types() -> None:
     """With `/dev/null` as standard input, as under systemd, it lives on without a traceback."""
     address = f"mqtt://127.0.0.1:{free_port()}"
     words = [COMMAND, "fake", "openevse", "--broker", address]
-    process = subprocess.Popen(
+    process = forked_process.start(
         words, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
     )
     assert process.stdout is not None

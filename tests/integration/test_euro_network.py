@@ -13,6 +13,7 @@ import pytest
 
 import scenarios
 from tangleway.settings import read_key
+from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, END_S, run_command, run_here
 from tests.support.processes.servers import free_port
 
@@ -95,7 +96,7 @@ class Site(NamedTuple):
         """Run the site until the stack is closed; return its line "ready"."""
         log = stack.enter_context(self.file.with_name("site.log").open("w"))
         words = [COMMAND, "charger", self.file, "--with-ledger", "--data", self.data]
-        process = subprocess.Popen(words, stdout=subprocess.PIPE, stderr=log, text=True)
+        process = forked_process.start(words, stdout=subprocess.PIPE, stderr=log, text=True)
         stack.callback(process.communicate, timeout=END_S)
         stack.callback(process.terminate)
         return next(json.loads(line) for line in process.stdout if '"ready"' in line)

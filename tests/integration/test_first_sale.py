@@ -11,6 +11,7 @@ from typing import IO, Any
 import pytest
 
 from tangleway.cli.example import EXAMPLES
+from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, END_S, run_command, run_here
 from tests.support.processes.servers import free_port
 
@@ -18,9 +19,9 @@ PORTS = (9016, 19016, 19017, 19018)
 """Those of the example; the test takes free ones."""
 
 
-def started(stack: ExitStack, *words: str) -> "subprocess.Popen[str]":
+def started(stack: ExitStack, *words: str) -> "forked_process.ForkedProcess":
     """Start the command until the test ends."""
-    process = subprocess.Popen(
+    process = forked_process.start(
         [COMMAND, *words],
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,

@@ -11,6 +11,7 @@ from ledger_core import KeyPair
 from tangleway.cli.command import run_command
 from tangleway.settings import read_key
 from tangleway.wallet import encode_address
+from tests.support.processes import forked_process
 from tests.support.processes.servers import two_ports
 
 PROGRAM = (sys.executable, "-m", "tangleway")
@@ -31,7 +32,7 @@ def test_from_nothing_to_a_final_payment(tmp_path, capsys, monkeypatch):
         for verb, name in (("node", "node"), *(("validator", name) for name in names)):
             command = (*PROGRAM, verb, "--config", f"street/{name}/{verb}.toml")
             process = running.enter_context(
-                subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
+                forked_process.start(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)
             )
             running.callback(process.terminate)
             assert json.loads(process.stdout.readline())["event"] == "ready"

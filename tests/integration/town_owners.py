@@ -4,12 +4,12 @@ import json
 import re
 import shlex
 import signal
-import subprocess
 import sys
 from pathlib import Path
 
 from tests.integration.whole_site import page_commands, wait_for
 from tests.support.patience import PATIENCE_S
+from tests.support.processes import forked_process
 from tests.support.processes.running_command import run_here
 from tests.support.processes.servers import four_ports
 
@@ -54,7 +54,9 @@ class TownOwners:
         log = Path(f"{name}.log")
         with log.open("w") as output:
             command = [sys.executable, "-m", "tangleway", *words]
-            process = self._running[name] = subprocess.Popen(command, stdout=output, stderr=output)
+            process = self._running[name] = forked_process.start(
+                command, stdout=output, stderr=output
+            )
         wait_for(lambda: process.poll() is not None or READY.search(log.read_text()), name)
         assert process.poll() is None, log.read_text()
         return log.read_text()

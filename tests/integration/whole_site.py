@@ -19,6 +19,7 @@ from tangleway.runtime import SystemClock
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.manual_pages import FENCE, ROOT
 from tests.support.patience import until
+from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, END_S, run_here
 from tests.support.processes.servers import free_port
 
@@ -69,7 +70,7 @@ class Owner:
 
     def launch(self, words=("site", "run"), **options):
         with self._log.open("w") as log:
-            self.process = subprocess.Popen(
+            self.process = forked_process.start(
                 [COMMAND, *words], cwd=self.folder, stdout=log, stderr=log, **options
             )
 

@@ -16,7 +16,7 @@ from tangleway.kiosk import KioskSettings
 from tangleway.settings import load, read_key
 from tests.support.kiosk.visitor_phone import Phone, phone_of
 from tests.support.patience import until
-from tests.support.processes.forked_process import ForkedProcess, template
+from tests.support.processes.forked_process import COMMAND, ForkedProcess, start
 from tests.support.processes.running_command import END_S, run_here
 from tests.support.processes.servers import free_port
 
@@ -40,7 +40,6 @@ address = "http://127.0.0.1:{page}"
 listen = "127.0.0.1:{page}"
 """
 
-FORKED = "tests.support.processes.forked_command"
 
 START_SITE = "tangleway charger site.toml --with-ledger --data data"
 START_KIOSK = "tangleway kiosk run kiosk.toml"
@@ -104,7 +103,9 @@ class Shop:
         words = shlex.split(command)[1:]
         with self._log_file(words[0]).open("w") as log, chdir(self.folder):
             if self.sources is None:
-                self.running[words[0]] = template().fork(FORKED, *words, errors=log)
+                self.running[words[0]] = start(
+                    [COMMAND, *words], stdout=subprocess.PIPE, stderr=log, text=True
+                )
             else:
                 self.running[words[0]] = self._earlier_version(words, errors=log)
         return self.running[words[0]]

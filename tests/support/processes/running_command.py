@@ -5,7 +5,6 @@ import json
 import os
 import select
 import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from pathlib import Path
@@ -13,9 +12,8 @@ from typing import Any
 
 from tangleway.cli import command
 from tests.support.patience import PATIENCE_S
-
-COMMAND = str(Path(sys.executable).with_name("tangleway"))
-"""The command that is installed beside this Python."""
+from tests.support.processes import forked_process
+from tests.support.processes.forked_process import COMMAND, ForkedProcess
 
 END_S = PATIENCE_S
 """How long a process that should be gone may take to go. [s]"""
@@ -47,15 +45,13 @@ def run_command(*arguments: str, within_s: float = RUN_S) -> subprocess.Complete
     Args:
         arguments: What follows `tangleway`.
     """
-    return subprocess.run(
-        [COMMAND, *arguments], capture_output=True, text=True, check=False, timeout=within_s
-    )
+    return forked_process.run([COMMAND, *arguments], timeout=within_s)
 
 
 @contextmanager
-def running_command(*arguments: str) -> Iterator[subprocess.Popen[str]]:
+def running_command(*arguments: str) -> Iterator[ForkedProcess]:
     """Start the command, give it while the block lasts, and kill it if it is still there."""
-    process = subprocess.Popen([COMMAND, *arguments], stderr=subprocess.PIPE, text=True)
+    process = forked_process.start([COMMAND, *arguments], stderr=subprocess.PIPE, text=True)
     try:
         yield process
     finally:
@@ -63,7 +59,7 @@ def running_command(*arguments: str) -> Iterator[subprocess.Popen[str]]:
         process.communicate()
 
 
-def read_until(process: subprocess.Popen[str], words: str) -> str:
+def read_until(process: ForkedProcess, words: str) -> str:
     """Read a process's progress until a line has these words, and return that line."""
     assert process.stderr is not None
     seen = []
