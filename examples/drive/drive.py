@@ -1,4 +1,4 @@
-"""Replay track.gpx. The car only reports its signals, and pays three sellers by itself."""
+"""Replay track.gpx. The car only reports its signals, and pays four sellers by itself."""
 
 import asyncio
 from datetime import datetime
@@ -10,6 +10,7 @@ from tangleway.lab.street import EmulatedStreet
 
 HERE = Path(__file__).resolve().parent
 PLATE, OUTLET = "M-AN 4711", 2
+RECEIPTS = "tangleway/cards/*/receipts/*.json"
 
 
 async def replay(street, car):
@@ -37,18 +38,23 @@ async def replay(street, car):
 
 
 async def main():
-    print("Starting a ledger, a toll gate, a car park and a charging site ...", flush=True)
-    async with EmulatedStreet.open(HERE, runs=HERE) as street:
+    print(
+        "Starting a ledger, a toll gate, a car park, a charging site and a gantry ...", flush=True
+    )
+    async with EmulatedStreet.open(HERE, runs=HERE, has_gantry=True) as street:
         street.plug_in(1)  # A stranger's cable, which the car must not pay for.
         card = await street.new_card("anna")
         async with tw.Vehicle.open(
             card=card, plate=PLATE, sellers=street.sellers, tell=print
         ) as car:
             await replay(street, car)
+            async with asyncio.timeout(120):  # A gantry is paid after the car has passed it.
+                while len(receipts := list(street.folder.glob(RECEIPTS))) < len(street.sellers):  # noqa: ASYNC110
+                    await asyncio.sleep(0.5)
 
     run = street.folder.relative_to(HERE)
     print(f"Check a receipt with: tangleway receipt verify --policy {run}/policy.toml FILE")
-    for receipt in street.folder.glob("tangleway/cards/*/receipts/*.json"):
+    for receipt in receipts:
         print(f"Receipt: {receipt.relative_to(HERE)}")
 
 

@@ -15,7 +15,7 @@ from tests.support.project import ROOT
 
 @pytest.mark.heavy
 @pytest.mark.timeout(400)
-def test_one_command_ends_with_three_receipts(tmp_path):
+def test_one_command_ends_with_four_receipts(tmp_path):
     """Only the project's own packages come from the wheel; their dependencies are this Python's."""
     environment = os.environ | {"UV_SYSTEM_CERTS": "true"}
 
@@ -38,10 +38,19 @@ def test_one_command_ends_with_three_receipts(tmp_path):
     lines = run(*shlex.split(command), folder=folder)
 
     (policy,) = folder.glob("run-*/policy.toml")
-    receipts = [folder / each.removeprefix("Receipt: ") for each in lines[-3:]]
+    receipts = [folder / each.removeprefix("Receipt: ") for each in lines[-4:]]
     proofs = [run_here("receipt", "verify", each, "--policy", policy).stdout for each in receipts]
-    for service in ("toll", "park", "charge"):
-        (proof,) = [each for each in proofs if f"a session of {service}" in each]
-        assert proof.startswith("valid: ")
+    assert all(each.startswith("valid: ") for each in proofs)
+    for service, count in (("toll", 2), ("park", 1), ("charge", 1)):
+        assert sum(f"a session of {service}" in each for each in proofs) == count
+    (proof,) = [each for each in proofs if "a session of charge" in each]
     (told,) = [each for each in lines if "from outlet 2 at mill" in each]
     assert f"{told.split()[1]} € for" in proof
+
+    assert "Paid 1.20 € for the toll at ring (receipt 1)." in lines
+    shown = [run_here("receipt", "show", each).stdout for each in receipts]
+    (of_gantry,) = [each for each in shown if "Ring Road Ltd" in each]
+    assert ", no. 1\n" in of_gantry
+    assert "includes 19 % VAT 0.19 €" in " ".join(of_gantry.split())
+    unpaid = run_here("gate", "unpaid", "--config", policy.with_name("ring.toml"))
+    assert unpaid.stdout == "no passage is unpaid\n"
