@@ -1,5 +1,6 @@
 """The commands and replies on a charging site's operator socket, one line of JSON each."""
 
+import os
 from enum import StrEnum
 from pathlib import Path
 from typing import Any
@@ -215,6 +216,8 @@ def runner_socket(socket: Path) -> Path:
 
 def runner_alerts(socket: Path) -> dict[str, str]:
     """Return the alerts of `site run` by subject, given the site's socket; none without it."""
+    if not os.path.exists(runner_socket(socket)):  # noqa: PTH110 (its folder may be private)
+        return {}
     try:
         answer = ask_agent(runner_socket(socket), b"alerts", within_s=RUNNER_TIMEOUT_S)
     except PeerUnreachableError:

@@ -18,10 +18,14 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     faults: dict[str, str] = {}
     """Cause and remedy, by the part that has the problem."""
+    runner_faults: dict[str, str] = {}
+    """The faults that `site run` sees from outside."""
     at_us: int = 0
     """When the car has written it; 0 if there is no report. [µs since 1970]"""
     has_stopped: bool = False
+    """Whether the car's agent has ended."""
     activity: str = ""
+    """What the car does, in a few words."""
     balance: int | None = None
     """The money on the card, with the unused part of holds; None if unknown. [base units]"""
     limit_left: int | None = None

@@ -69,10 +69,15 @@ def _is_low(free_bytes: int, days: int | None) -> bool:
     return free_bytes < FREE_MIN_BYTES or (days is not None and days < ALERT_DAYS)
 
 
+def is_read_only(folder: Path) -> bool:
+    """Return whether a folder's disk is mounted read-only, as Linux does after its errors."""
+    return hasattr(os, "statvfs") and bool(os.statvfs(folder).f_flag & os.ST_RDONLY)
+
+
 def unusable_disk(folder: Path) -> str:
     """Return an alert's text if nothing can be written to a folder's disk; otherwise ""."""
     try:
-        if hasattr(os, "statvfs") and os.statvfs(folder).f_flag & os.ST_RDONLY:
+        if is_read_only(folder):
             return f"the disk with {folder} is read-only, so nothing is sold: repair or replace it"
         if shutil.disk_usage(folder).free < FULL_BYTES:
             return f"the disk with {folder} is full, so nothing is sold: delete files"

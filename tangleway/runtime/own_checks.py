@@ -19,7 +19,8 @@ NODE_TIMEOUT_S = 10.0
 
 NO_NODE = "the node does not answer: check that it runs, and the network"
 NO_BROKER = (
-    "the broker does not answer, so cars find no sellers: check that it runs, and the network"
+    "the broker does not answer, so cars find no sellers: check that it runs; if it has a new"
+    " password, join again with the new invitation, or renew the card"
 )
 
 
@@ -35,7 +36,7 @@ class OwnChecks:
         self._findings = Findings()
         self._answered_us: dict[str, int] = {}
         self._lacked_broker: dict[str, bool] = {}
-        if endpoint and runtime.follower is not None and runtime.follower.ordering:
+        if endpoint and runtime.follower is not None and runtime.follower.node:
             runtime.discovery.follow_findings(self._take_findings)
 
     async def run(self) -> None:

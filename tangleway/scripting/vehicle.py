@@ -28,7 +28,14 @@ from tangleway.scripting.checkout import (
 )
 from tangleway.settings import from_table, read_table
 from vehicle_agent.drivers import CarValue
-from vehicle_agent.real import CarBuyer, CarSettings, RealCar, files_for_car, list_entry
+from vehicle_agent.real import (
+    CarBuyer,
+    CarSettings,
+    OwnerReport,
+    RealCar,
+    files_for_car,
+    list_entry,
+)
 
 SITES_ASKED_MAX = 16
 
@@ -97,7 +104,8 @@ class Vehicle:
         with files_for_car():
             async with CarBuyer.open(card, folder=folder_of(card), starts_offline=True) as buyer:
                 car = RealCar(own, buyer, tell=tell or buyer.runtime.log.info)
-                async with car.running():
+                report = OwnerReport(car, title=Path(file or own.card).stem)
+                async with car.running(), report.running():
                     yield cls(car)
 
     def report(

@@ -55,8 +55,10 @@ class GpsdReceiver:
 
     async def _receive(self) -> None:
         host, _, port = self._address.rpartition(":")
+        self._signals.receiver_problem = f"gpsd does not answer at {self._address}: start it"
         async with self._clock.timeout(SILENCE_S):
             reader, writer = await asyncio.open_connection(host.strip("[]"), int(port))
+        self._signals.receiver_problem = ""
         with closing(writer):
             writer.write(WATCH)
             while not reader.at_eof():

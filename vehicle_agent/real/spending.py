@@ -7,16 +7,19 @@ from the purchases in the journal.
 
 from collections.abc import Callable, Collection
 from datetime import datetime, time, timedelta
+from itertools import pairwise
 
 import msgspec
 
-from ledger_core.units import US_PER_DAY, US_PER_S, ceil_div
+from ledger_core.units import S_PER_DAY, US_PER_DAY, US_PER_S, ceil_div
 from tangleway.buying import OverLimitError, PricedOffer, TripAccounts, cost_of
 from tangleway.negotiation import DialogueState, Role, Service, at_stake, needed_usage
 from tangleway.negotiation.arrears import arrears_after
 from tangleway.runtime import BuyerSession, Entry, Runtime
 from vehicle_agent.budget import MONTH_S, SPEND_MAX, Budget, Expenses, SpendingLimits
 from vehicle_agent.wish import HomeWish
+
+WEEK_DAYS = 7
 
 BUDGET_NOTE = "wish"
 """Name of the journal's entry about the money spent."""
@@ -110,6 +113,31 @@ class CarBudget:
             if began_us <= now_us + US_PER_DAY  # Otherwise the clock was wrong.
         )
         return self._limits.allowed(max(0, self._wish.at_most - spent_today))
+
+    @property
+    def has_limit(self) -> bool:
+        """Whether the owner has limited what the car may spend."""
+        return self._wish is not None or self.purse.room(spent=0, held=0) < SPEND_MAX
+
+    def daily_need(self) -> int:
+        """Return the cost of the dearest of the last seven days, or of two tolls. [base units]"""
+        sums = [self._expenses.spent_within(days * S_PER_DAY) for days in range(1, WEEK_DAYS + 1)]
+        least = min(2 * self.purse.toll_max, self.purse.room(spent=0, held=0))
+        return max(least, *(more - less for less, more in pairwise([0, *sums])))
+
+    def unused_holds(self) -> int:
+        """Return the money on hold that running purchases have not used yet. [base units]"""
+        running = (each.memory for each in self._expenses.open_deals())
+        return sum(
+            max(0, each.terms.limits.amount_max - each.bill.total)
+            for each in running
+            if each.hold and each.terms and each.service.on_hold and each.hold != each.deposit_hold
+        )
+
+    def charging_site(self) -> str:
+        """Return the name of the site at which the car buys energy now; empty if there is none."""
+        running = (each.memory for each in self._expenses.open_deals())
+        return next((each.partner_name for each in running if each.service is Service.CHARGE), "")
 
     def way_home(self) -> int:
         """Return what a charge leaves of limit and balance. [base units]

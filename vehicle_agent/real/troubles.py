@@ -30,6 +30,8 @@ class TroubleKind(StrEnum):
     """The seller or the ledger does not answer."""
     BARRIER = "barrier"
     """The car stands at a barrier that stays shut."""
+    QUEUE = "queue"
+    """The car waits for its turn at a barrier."""
     NOT_CHARGING = "not_charging"
     """The car is plugged in, but gets no energy."""
     REFUSED = "refused"

@@ -1,0 +1,117 @@
+"""What a car's owner sees of it: its row in `status` and the dashboard, and its alerts.
+
+The report is a file beside the card's journal. Nothing of it is published.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
+
+from msgspec.structs import replace
+
+from ledger_core import TanglewayError
+from ledger_core.units import US_PER_S
+from tangleway.basics.local_reports import CAR, LocalReport, report_file, write_report
+from tangleway.runtime import end_tasks
+from tangleway.runtime.own_checks import OwnChecks
+from tangleway.supervision.notifier import Recipient
+from tangleway.supervision.own_posts import posting
+from vehicle_agent.drivers import CarValue
+from vehicle_agent.real.car import RealCar
+from vehicle_agent.real.owner_lines import seller_name
+from vehicle_agent.real.troubles import LowCardError, TroubleKind
+
+REPORT_INTERVAL_S = 5.0
+
+BALANCE_INTERVAL_S = 10.0
+
+CONNECTING_US = 10 * US_PER_S
+"""How long the source of a car's signals may take to connect. [µs]"""
+
+
+class OwnerReport:
+    """Reports about a running car.
+
+    Args:
+        title: The car's name in posts.
+    """
+
+    def __init__(self, car: RealCar, *, title: str) -> None:
+        self._car, self._runtime, self._title = car, car.buyer.runtime, title
+        self._balance: int | None = None
+        self._began_us = self._runtime.clock.now_us()
+
+    @asynccontextmanager
+    async def running(self, name: str = CAR) -> AsyncIterator[None]:
+        """Write the report with a name, and post its alerts, during a block."""
+        runtime, settings = self._runtime, self._car.settings
+        if runtime.folder is None:
+            yield
+            return
+        file = report_file(runtime.folder, name)
+
+        async def keep_writing() -> None:
+            while True:
+                write_report(file, self.present())
+                await runtime.clock.sleep(REPORT_INTERVAL_S if self._balance is not None else 1)
+
+        recipient = Recipient(self._title, settings.notify, settings.notify_after_s)
+        chores = (keep_writing, self._follow_balance, OwnChecks(runtime).run)
+        tasks = [asyncio.create_task(chore()) for chore in chores]
+        try:
+            async with posting(runtime, recipient, self.faults):
+                yield
+        finally:
+            await end_tasks(*tasks)
+            write_report(file, replace(self.present(), has_stopped=True))
+
+    def present(self) -> LocalReport:
+        """Return the car's state."""
+        signals, budget = self._car.signals, self._car.budget
+        return LocalReport(
+            at_us=self._runtime.clock.now_us(),
+            faults=self.faults(),
+            activity=self._activity(),
+            balance=self._balance,
+            limit_left=budget.left() if budget.has_limit else None,
+            signal_us=max(signals.heard_us, signals.located_us),
+        )
+
+    def faults(self) -> dict[str, str]:
+        """Return what the owner must mend. Waits that end by themselves are no faults."""
+        car, faults = self._car, dict(self._runtime.problems)
+        if self._balance is not None and self._balance < car.budget.daily_need():
+            faults["card"] = str(LowCardError.of(self._balance, ", less than a day may need"))
+        if self._runtime.clock.now_us() - self._began_us >= CONNECTING_US:
+            faults["signals"] = car.signals.source_problem
+        if (trouble := car.lines.trouble) and trouble.kind is not TroubleKind.QUEUE:
+            faults[trouble.seller or "purchase"] = trouble.line.rstrip(".")
+        return {about: text for about, text in faults.items() if text}
+
+    async def read_balance(self) -> None:
+        """Ask the node for the balance. Money on hold counts as far as it will come back."""
+        held = self._car.budget.unused_holds()
+        with suppress(TanglewayError):  # The node has its own alert.
+            account = await self._runtime.questions.account(self._runtime.wallet.public_key)
+            self._balance = account.balance + max(held, self._car.budget.unused_holds())
+
+    async def _follow_balance(self) -> None:
+        while True:
+            await self.read_balance()
+            await self._runtime.clock.sleep(BALANCE_INTERVAL_S)
+
+    def _activity(self) -> str:
+        car, signals = self._car, self._car.signals
+        parks = [seller for seller, each in car.places.car_parks.items() if each.is_inside]
+        if site := car.budget.charging_site():
+            doing = f"{'waits' if signals.last(CarValue.CHARGING) == 0 else 'charges'} at {site}"
+        elif parks:
+            doing = f"parked at {seller_name(parks[0])}"
+        elif signals.last(CarValue.PLUGGED):
+            doing = "plugged in"
+        elif signals.is_standing:
+            doing = "stands"
+        else:
+            doing = "drives" if signals.is_fresh else "ready"
+        percent = signals.last(CarValue.CHARGE)
+        return doing if percent is None else f"{doing}, {percent:.0f} %"
