@@ -36,9 +36,12 @@ demo: | python $(filter .uv/bin/uv,$(UV))  ## run the main story: cars charge, p
 	@echo "Starting the demo ..."
 	@$(BIN)/tangleway demo
 
+# Workers take whole files, in the order of tests/costs.py.
+BY_FILE := --dist loadfile --no-loadscope-reorder
+
 # tests/tiers.py says which test is of which tier.
 test: $(SETUP)  ## run the quick tests: every package, and one whole sale of each service
-	@$(BIN)/pytest -n 2 --dist worksteal --tier first
+	@$(BIN)/pytest -n 2 $(BY_FILE) --tier first
 
 check: lint manual test second-tier plain  ## run all that decides about a change
 
@@ -46,7 +49,7 @@ check: lint manual test second-tier plain  ## run all that decides about a chang
 # real time have failed, the machine may have been too busy: they are named, and repeated alone.
 REPEATED := .venv/repeated-tests
 define test_and_repeat
-rm -f $(REPEATED); $1 -n 4 --dist worksteal --repeat-list=$(REPEATED) $2 || \
+rm -f $(REPEATED); $1 -n 4 $(BY_FILE) --repeat-list=$(REPEATED) $2 || \
 	{ test -s $(REPEATED) && sed 's/^/REPEATED /' $(REPEATED) && $1 --last-failed $2; }
 endef
 

@@ -1,6 +1,6 @@
 """The two tiers of tests, and the failures that may be repeated. A plugin of pytest.
 
-A test's tier follows from its folder and from what it uses, so no list names single tests.
+A test in one of `FIRST_FOLDERS` is of the first tier, unless it is marked `heavy` or `slow`.
 `--tier first` does not even load the files of the second tier. Without `--tier`, both run.
 """
 
@@ -13,56 +13,20 @@ import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
 
-FIRST_FOLDERS = ("unit", "transcripts")
-"""Their tests are of the first tier, unless they use one of the following."""
-
-STAGES = (
-    "tests.support.community.community_folder",
-    "tests.support.ledger.compiled_kernels",
-    "tests.support.node.small_street",
-    "tests.support.node.stored_town",
-    "tests.support.processes",
-    "tests.support.town.town",
-    "tests.integration",
-)
-"""Helpers that set up a whole town or street, processes, servers or the compiler."""
-
-STAGE_FIXTURES = {"town", "server_program"}
-
-SECOND_MARKS = {"heavy", "slow", "skipif"}
-"""The first tier runs on every Linux machine, so it has no test that may be skipped."""
-
-SALES_FOLDER = "sales"
-"""Whole sales with real processes. They are of the first tier, whatever they import."""
-
-REAL_TIME = ("subprocess", "socket", "zmq", "websockets", "tests.support.patience", "textual")
-"""Modules by which a test depends on the machine's speed."""
+FIRST_FOLDERS = ("unit", "transcripts", "cars", "sales")
+SECOND_MARKS = {"heavy", "slow"}
 
 VIRTUAL_TIME = {
     "tangleway.runtime.clock": "ManualClock",
     "scenarios.simulation.loop": "VirtualLoop",
+    "tests.visits.virtual_time": "SkippingLoop",
 }
 """The classes with which a test keeps its own time, by module."""
 
-IMPORT = re.compile(r"^(?:from|import) ([\w.]+)", re.MULTILINE)
 MARKED_FILE = re.compile(r"^pytestmark = .*\b(heavy|slow)\b", re.MULTILINE)
 
 MAY_REPEAT = ("may_repeat", True)
 """A property of a test's report, because that gets from a worker to the main process."""
-
-
-@cache
-def imports_of(file: Path) -> frozenset[str]:
-    """Return the modules that a file imports, itself or through helpers of the tests."""
-    found = set(IMPORT.findall(file.read_text("utf-8")))
-    helpers = (ROOT / f"{name.replace('.', '/')}.py" for name in found if name.startswith("tests."))
-    return frozenset(found.union(*(imports_of(each) for each in helpers if each.exists())))
-
-
-def uses(file: Path, modules: tuple[str, ...]) -> bool:
-    """Return whether a file imports one of these modules, or a part of one."""
-    prefixes = tuple(f"{name}." for name in modules)
-    return any(f"{name}.".startswith(prefixes) for name in imports_of(file))
 
 
 def folder_of(path: Path) -> str:
@@ -74,18 +38,12 @@ def folder_of(path: Path) -> str:
 @cache
 def is_first_file(file: Path) -> bool:
     """Return whether a file can have tests of the first tier, without loading it."""
-    if folder_of(file) not in FIRST_FOLDERS:
-        return folder_of(file) == SALES_FOLDER
-    return not uses(file, STAGES) and not MARKED_FILE.search(file.read_text("utf-8"))
+    return folder_of(file) in FIRST_FOLDERS and not MARKED_FILE.search(file.read_text("utf-8"))
 
 
 def tier_of(test: pytest.Item) -> str:
-    is_first = (
-        is_first_file(test.path)
-        and SECOND_MARKS.isdisjoint(mark.name for mark in test.iter_markers())
-        and STAGE_FIXTURES.isdisjoint(getattr(test, "fixturenames", ()))
-    )
-    return "first" if is_first else "second"
+    marks = {mark.name for mark in test.iter_markers()}
+    return "first" if is_first_file(test.path) and not marks & SECOND_MARKS else "second"
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -106,7 +64,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     if config.getoption("tier") != "first" or not folder_of(collection_path):
         return None
     if collection_path.is_dir():
-        return folder_of(collection_path) not in (*FIRST_FOLDERS, SALES_FOLDER) or None
+        return folder_of(collection_path) not in FIRST_FOLDERS or None
     return (collection_path.match("test_*.py") and not is_first_file(collection_path)) or None
 
 
@@ -122,7 +80,7 @@ def pytest_pycollect_makeitem(collector: pytest.Collector):
 class Repeats:
     """Lists the failed tests, unless one of them cannot blame a busy machine.
 
-    That is a test of the first tier, one in virtual time, and one that never waits.
+    That is a test of the first tier, or one in virtual time.
     """
 
     def __init__(self, file: Path) -> None:
@@ -152,8 +110,7 @@ class Repeats:
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, item: pytest.Item):
         report = yield
-        is_real = report.failed and not self._is_virtual and uses(item.path, REAL_TIME)
-        if is_real and tier_of(item) == "second":
+        if report.failed and not self._is_virtual and tier_of(item) == "second":
             report.user_properties.append(MAY_REPEAT)
         return report
 

@@ -35,7 +35,6 @@ ALLOWED = {
 """Files that may ask the machine, and why."""
 
 
-@pytest.mark.heavy
 def test_time_and_chance_are_arguments() -> None:
     """No simulated package asks the machine for the time or for chance."""
     findings = [

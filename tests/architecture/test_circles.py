@@ -32,7 +32,6 @@ def module_of(path):
     return ".".join(parts[:-1] if is_package else parts), is_package
 
 
-@pytest.mark.heavy
 def test_modules_stand_in_no_circle():
     """Whoever reads a module from below meets nothing that leads back to it."""
     texts = {module_of(path): path.read_text("utf-8") for path in sources(*PACKAGES)}

@@ -8,7 +8,6 @@ from tests.architecture.tidy import FUNCTION_LINES_MAX, check
 from tests.support.project import PACKAGES, ROOT, folder_of, sources
 
 
-@pytest.mark.heavy
 def test_the_sources_are_tidy() -> None:
     """No file of the project breaks a house rule."""
     findings = [

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from tests.support.project import PACKAGES, ROOT
-from tests.tiers import is_first_file, uses
+from tests.tiers import is_first_file
 
 FILES = {
     "unit/test_small.py": """
@@ -15,19 +15,19 @@ FILES = {
         def test_quick(): ...
         @pytest.mark.parametrize("size", [1, pytest.param(2, marks=pytest.mark.heavy)])
         def test_sizes(size): ...
-        @pytest.mark.skipif(False, reason="not on every machine")
-        def test_needy(): ...
     """,
-    "unit/test_town.py": "import tests.helper\ndef test_in_town(): ...",
-    "helper.py": "import tests.support.town.town",
-    "support/town/town.py": "print('the town is loaded')",
+    "unit/test_town.py": """
+        import pytest
+        pytestmark = pytest.mark.heavy
+        print("the town is loaded")
+        def test_in_town(): ...
+    """,
     "trading/test_real.py": """
         import subprocess
         from tangleway.runtime import ManualClock
         def test_in_real_time(): assert subprocess.run("false").returncode == 0
         def test_in_virtual_time(): assert ManualClock().now_us() == 0
     """,
-    "trading/test_pure.py": "def test_sum(): assert 1 + 1 == 3",
     "sales/test_sale.py": "import subprocess\ndef test_sale(): assert False",
 }
 
@@ -53,7 +53,8 @@ def run_pytest(tmp_path):
 
 def test_the_first_tier_covers_every_package():
     files = [each for each in (ROOT / "tests/unit").rglob("test_*.py") if is_first_file(each)]
-    assert [name for name in PACKAGES if not any(uses(each, (name,)) for each in files)] == []
+    text = "".join(each.read_text("utf-8") for each in files)
+    assert [name for name in PACKAGES if f"from {name}" not in text] == []
 
 
 def test_each_test_is_of_one_tier(run_pytest):
@@ -71,7 +72,6 @@ def test_each_test_is_of_one_tier(run_pytest):
     [
         ("in_real_time", "tests/trading/test_real.py::test_in_real_time\n"),
         ("in_real_time or in_virtual_time", ""),
-        ("test_sum", ""),
         ("test_sale", ""),
     ],
 )

@@ -8,7 +8,6 @@ import pytest
 from tests.support.project import ROOT
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("flow", ["payment", "bargain", "metering"])
 def test_a_flow_stays_short(flow: str) -> None:
     """It is played in a process of its own, where nothing else has run."""

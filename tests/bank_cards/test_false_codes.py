@@ -10,8 +10,6 @@ from charger_agent.settings import OutletSettings
 from tests.support.kiosk.bank_card_town import MILL, Street, open_street
 from tests.support.town.shops import charger
 
-pytestmark = pytest.mark.heavy
-
 TWO_OUTLETS = charger(
     outlets=(OutletSettings(name="left"), OutletSettings(name="right")), pricing=MILL.pricing
 )

@@ -7,8 +7,6 @@ import pytest
 
 from tests.support.kiosk.bank_card_town import SQUARE, open_street
 
-pytestmark = pytest.mark.heavy
-
 FORM = b"POST /card HTTP/1.1\r\nContent-Type: application/x-www-form-urlencoded; charset=utf-7"
 
 

@@ -11,8 +11,6 @@ from tangleway.kiosk.old_names import payment_links
 from tests.support.kiosk.bank_card_town import MILL, SECRET, Street, Visitor, open_street
 from tests.support.kiosk.stripe_checkout import Session
 
-pytestmark = pytest.mark.heavy
-
 MARK = hmac.digest(SECRET, b"bank links ", "sha256").hex()[:32]
 """What a1c7b6cc has stored with the links of this kiosk."""
 

@@ -16,8 +16,6 @@ from tests.support.kiosk.stripe_checkout import GOOD_CARD, Checkout, checkout_in
 from tests.support.patience import until
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop, new_shop
 
-pytestmark = pytest.mark.heavy
-
 RECORDS = 'operator = "Mill"\naddress = "Weir 1, Brook"\ntaxes = [{{ percentage = {} }}]\n'
 
 REFUND = "tangleway site refund {} --reason test"

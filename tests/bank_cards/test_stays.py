@@ -22,8 +22,6 @@ from tests.support.patience import beside
 from tests.support.town.bad_luck import LONG_HOLDS
 from tests.support.town.shops import car_park, tariff
 
-pytestmark = pytest.mark.heavy
-
 ENTRY = "/at/square"
 
 FOREVER = 10**9

@@ -14,8 +14,6 @@ from tangleway.runtime import SqlJournal
 from tests.support.kiosk.bank_card_town import Street, Visitor
 from tests.support.kiosk.stripe_checkout import KEY
 
-pytestmark = pytest.mark.heavy
-
 
 async def charging(street: Street, cents: int) -> Visitor:
     visitor = await street.visitor()

@@ -37,7 +37,6 @@ def paid_s(outlet):
     return (outlet.sold.paid - price_of(outlet.sold.wh)) / SECOND_PRICE
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("device", ["goe", "ocpp16", "everest"])
 def test_a_charged_car_pays_from_its_hold_and_owes_the_rest(device):
     async def story(outlet):
@@ -50,7 +49,6 @@ def test_a_charged_car_pays_from_its_hold_and_owes_the_rest(device):
     assert paid_s(outlet) + outlet.owed_s == pytest.approx(600 - UNPLUG_S, abs=40), outlet.told()
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("silent", "wanted_wh", "due_s"), [("car", 700, 120), ("car", 200, 120), ("site", 700, 0)]
 )

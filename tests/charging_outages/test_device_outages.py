@@ -35,7 +35,6 @@ def check_one_exact_bill(outlet):
     assert -ROUNDING_WH <= outlet.delivered_wh - outlet.sold.wh <= 2 * BEYOND_WH, about
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("device", "off_s"),
     [
@@ -69,7 +68,6 @@ def test_a_charge_goes_on_after_three_hours(device, monkeypatch):
     check_one_exact_bill(play(device, story, wanted_wh=WANTED_WH, buy=command))
 
 
-@pytest.mark.heavy
 def test_what_evcc_delivers_without_its_site_is_paid():
     async def story(outlet):
         await charge_a_while(outlet, "evcc")

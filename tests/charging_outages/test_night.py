@@ -94,7 +94,6 @@ def seeds(count):
     return [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, count))]
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", seeds(8))
 def test_a_night_with_everything(seed):
     """Eight hours of power, 12 restarts, 10 lost connections, and a clock that is set twice."""
@@ -111,7 +110,6 @@ def test_a_night_with_everything(seed):
     check_undisturbed_price(outlet, 8 * power_w)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", seeds(3))
 @pytest.mark.parametrize("device", TELLS_CARS)
 def test_a_short_night_at_each_device(device, seed):
@@ -133,7 +131,6 @@ def test_a_short_night_at_each_device(device, seed):
     assert -ROUNDING_WH <= outlet.delivered_wh - outlet.sold.wh <= 2 * BEYOND_WH, outlet.told()
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("device", ["alfen", "heidelberg"])
 def test_other_devices_end_with_an_exact_bill(device):
     """Nothing is billed that has not flowed, and the site loses less than a slice."""
@@ -150,7 +147,6 @@ def test_other_devices_end_with_an_exact_bill(device):
     assert outlet.sold.paid <= outlet.sold.billed
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("whose", "by_s"), [("site", -S_PER_HOUR), ("site", S_PER_HOUR), ("car", S_PER_HOUR)]
 )
@@ -165,7 +161,6 @@ def test_a_charge_goes_on_after_restarts_with_a_clock_that_was_set(whose, by_s):
     check_undisturbed_price(play("simulated", story, wanted_wh=1_000), 1_000)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("by_s", [S_PER_HOUR, -S_PER_HOUR])
 def test_a_site_that_returns_before_the_node_with_a_wrong_clock_charges_on(by_s):
     """After a power cut, nobody can tell the site the time at first."""

@@ -12,8 +12,6 @@ from tests.support.chargers.virtual_site import BEYOND_WH, NEAR_WH, ROUNDING_WH
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
 
-pytestmark = pytest.mark.heavy
-
 
 class ShortQueue(ChargePoint):
     """It queues ten values and drops later ones. After an outage, its queue starts 20 s late.

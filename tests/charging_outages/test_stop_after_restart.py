@@ -34,7 +34,6 @@ def stop_after_restart(device, *, back_after_s, early_s=0):
         return play(device, story, wanted_wh=5_000, buy=kiosk)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("device", "back_after_s", "early_s"),
     [("ocpp16", 2, 0), ("ocpp201", 60, 0), ("ocpp16", 2, 200)],
@@ -45,6 +44,5 @@ def test_the_energy_of_the_outage_is_billed(device, back_after_s, early_s):
     assert outlet.sold.wh == pytest.approx(outlet.delivered_wh, abs=2), outlet.told()
 
 
-@pytest.mark.heavy
 def test_the_sale_ends_although_its_station_stays_away():
     assert stop_after_restart("ocpp16", back_after_s=330).was_over

@@ -19,7 +19,6 @@ from tests.support.ocpp.meter_habits import (
 )
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     "kind", [FromZero, ZeroStop, Replays, Minute, WholeKilowattHours, Intervals]
 )
@@ -34,7 +33,6 @@ def test_an_odd_meter_is_billed_once_across_a_restart(kind):
     assert -ROUNDING_WH <= outlet.delivered_wh - outlet.sold.wh < SLICE_WH, outlet.told()
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("device", ["ocpp16", "ocpp201"])
 def test_a_sale_that_ends_before_its_station_is_back(device):
     """The energy of the outage is counted, and then the session ends.
@@ -69,7 +67,6 @@ def test_a_sale_that_ends_before_its_station_is_back(device):
     play(device, story, wanted_wh=400, limit_s=900.0)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("device", ["ocpp16", "goe"])
 def test_energy_that_was_not_saved_is_billed_after_a_crash(device):
     """A kiosk's bill grows only by half slices, and nothing else saves the reading."""

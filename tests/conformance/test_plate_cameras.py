@@ -128,7 +128,6 @@ def test_wrong_options_are_named() -> None:
         new_camera("frigate", {})
 
 
-@pytest.mark.heavy
 async def test_the_exit_opens_for_the_car_that_frigate_saw_enter(frigate: FakeFrigate) -> None:
     def barrier(camera: str) -> BarrierSettings:
         settings = CameraSettings(driver="frigate", options=frigate.options(camera))

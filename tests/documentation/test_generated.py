@@ -17,7 +17,6 @@ README_FIGURES = {
 """README's figures by the document and the name that they come from."""
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("name", PAGES)
 def test_pages_are_up_to_date(name: str) -> None:
     """Each generated page is what the code gives now."""

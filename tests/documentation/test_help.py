@@ -7,8 +7,6 @@ from tests.documentation.reference.commands import contexts
 
 COLUMNS = 80
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.fixture
 def help_of(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch):

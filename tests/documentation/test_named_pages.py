@@ -30,7 +30,6 @@ def lost_pages(text: str) -> Iterator[str]:
             yield found[0]
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("folder", FOLDERS)
 def test_named_pages_exist(folder: str) -> None:
     files = [

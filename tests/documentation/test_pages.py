@@ -143,7 +143,6 @@ def runnable(command: str) -> list[str] | None:
         for command in commands(page.read_text("utf-8"))
     ],
 )
-@pytest.mark.heavy
 def test_documented_commands_exist(page: str, command: str) -> None:
     """Each command in README and CONTRIBUTING is one that make or tangleway knows."""
     if (arguments := runnable(command)) is None:

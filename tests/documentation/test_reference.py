@@ -56,7 +56,6 @@ def test_values_are_written_as_toml() -> None:
     assert tomllib.loads(f"key = {toml(value)}")["key"] == value
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("package", ["books", "simulation"])
 def test_checks_are_documented(package: str) -> None:
     """The page has each check that the sources make, and no other."""

@@ -32,7 +32,6 @@ def failures(folder: Path, *, inputs: int, seed: int) -> list[str]:
     return found
 
 
-@pytest.mark.heavy
 def test_good_inputs_are_taken(tmp_path: Path) -> None:
     """Each decoder takes its samples, so that what is fuzzed is close to what it knows."""
     for target in all_targets(tmp_path):
@@ -43,7 +42,6 @@ def test_good_inputs_are_taken(tmp_path: Path) -> None:
                 pytest.fail(f"{target.name}: {error}")
 
 
-@pytest.mark.heavy
 def test_no_parser_is_left_out(tmp_path: Path) -> None:
     """Whatever is called parse, decode or unseal is entered by some decoder's samples."""
     wanted = {
@@ -69,7 +67,6 @@ def test_no_parser_is_left_out(tmp_path: Path) -> None:
     assert wanted - entered == set()
 
 
-@pytest.mark.heavy
 def test_every_decoder_names_its_errors(tmp_path: Path) -> None:
     """A bad input gives a value or a named error, in time, and memory stays what it is."""
     assert failures(tmp_path, inputs=SAMPLE, seed=1) == []

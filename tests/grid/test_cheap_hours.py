@@ -4,8 +4,6 @@ from collections import Counter
 from itertools import pairwise
 from pathlib import Path
 
-import pytest
-
 from scenarios.simulation.empty_world import BEGAN_US
 from scenarios.simulation.play import simulate
 from scenarios.story.loading import load_story
@@ -15,7 +13,6 @@ CHEAP = range(2, 4)
 """Hours of the day."""
 
 
-@pytest.mark.heavy
 def test_cars_that_stay_charge_in_cheap_hours(tmp_path: Path) -> None:
     """Who is in a hurry charges in the evening; the others get all they want at night."""
     rows = [

@@ -14,7 +14,6 @@ MANY = [pytest.param(range(at, at + 10), marks=pytest.mark.slow) for at in range
 """Fifty seeds, for a night."""
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("story", [SITE, FEEDER], ids=lambda path: path.stem)
 @pytest.mark.parametrize("seeds", [range(1, 3), *MANY], ids=lambda seeds: f"from {seeds[0]}")
 def test_limits_hold_in_trouble(story, seeds):
@@ -24,7 +23,6 @@ def test_limits_hold_in_trouble(story, seeds):
         assert [(seed, each) for each in outcome.findings if not each.ok] == []
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("story", "mistake", "broken"),
     [

@@ -13,7 +13,6 @@ STORY = Path(__file__).with_name("devices.toml")
 SILENT = Path(__file__).with_name("silent.toml")
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [1, 2, 4])
 def test_odd_devices(seed):
     """All invariants hold, and every car gets what it came for; more seeds by `simulate`."""
@@ -22,7 +21,6 @@ def test_odd_devices(seed):
     assert outcome.unfinished == ()
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("seed", "mistake", "invariant"),
     [
@@ -38,7 +36,6 @@ def test_a_site_that_misjudges_its_devices_is_found(seed, mistake, invariant):
     assert any(each.name == invariant and not each.ok for one in outcomes for each in one.findings)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("mistake", ["", "trusts_expiry", "trusts_silence"])
 def test_a_silent_wallbox_that_goes_on_is_counted(mistake):
     """Its limit does not expire, so a site that assumes so gives its power away twice."""

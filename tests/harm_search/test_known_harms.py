@@ -25,7 +25,6 @@ KNOWN_BY_TWIN = [
 ]
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("known", KNOWN_BY_TWIN)
 def test_only_open_harm_is_there(known):
     """Each script shows its harm if it is listed as open, and no such harm if it was mended."""
@@ -34,7 +33,6 @@ def test_only_open_harm_is_there(known):
         pytest.fail("\n".join(corrections), pytrace=False)
 
 
-@pytest.mark.heavy
 def test_a_script_shows_its_harm_without_the_fix(monkeypatch):
     """A site that forgets what buyers have left unpaid gives a slice away for each call."""
     known = next(each for each in known_harms() if each.name.startswith("a slice for each call"))

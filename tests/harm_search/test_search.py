@@ -148,7 +148,6 @@ def test_reasons_are_compared_without_numbers():
     assert general("nothing came for 301.5 s in 8b85f2") == "nothing came for … s in …"
 
 
-@pytest.mark.heavy
 def test_a_search_plays_real_agents():
     """Messages of a dishonest buyer reach an honest gate, and a second search does the same."""
 
@@ -163,7 +162,6 @@ def test_a_search_plays_real_agents():
     assert (received, dialogues, finds) == searched()
 
 
-@pytest.mark.heavy
 def test_what_has_not_arrived_is_named():
     """A value counts once it has reached the gate; a value that its type refuses never does."""
     search = Search("buyer at a gate", Causes())
@@ -178,7 +176,6 @@ def test_what_has_not_arrived_is_named():
     assert "mallory sends.cfp" not in search.missing()
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("scene", "variant", "choices"),
     [

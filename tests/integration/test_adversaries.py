@@ -132,7 +132,6 @@ async def test_a_seller_that_does_not_look_is_robbed(
     assert lost > one_slice
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("behaviour", ["stops_paying", "replays_vouchers"])
 @pytest.mark.parametrize("service", ["charge", "park"])
 async def test_a_car_that_does_not_pay_is_stopped_within_a_slice(
@@ -241,7 +240,6 @@ async def test_a_seller_that_counts_bad_vouchers_is_robbed(
     assert GRANT + memory.delivered - town.balance("mill") > memory.terms.slice_amount
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("behaviour", ["over_reads", "forges_bills"])
 async def test_a_bill_that_can_not_be_is_not_paid(town: Town, behaviour: str) -> None:
     """The car stops and says why; what it loses is one slice at most, of a forged price nothing."""
@@ -259,7 +257,6 @@ async def test_a_bill_that_can_not_be_is_not_paid(town: Town, behaviour: str) ->
     assert not [hold for hold in town.ledger.holds.values() if hold.open]
 
 
-@pytest.mark.heavy
 async def test_a_car_that_believes_any_meter_is_robbed(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -275,7 +272,6 @@ async def test_a_car_that_believes_any_meter_is_robbed(
     assert lost > one_slice
 
 
-@pytest.mark.heavy
 async def test_a_hold_that_is_kept_comes_back_at_its_end(town: Town) -> None:
     """Whatever the seller does not do, the buyer has its money again when the hold ends."""
     await play(
@@ -304,7 +300,6 @@ async def test_a_gate_that_denies_is_paid_once(town: Town) -> None:
     assert town.receipts["anna"].kept
 
 
-@pytest.mark.heavy
 def messages_by_buyer(monkeypatch: pytest.MonkeyPatch) -> Counter[bytes]:
     """Count the messages that sellers process from now on; their journals omit mere calls."""
     counts, receive = Counter[bytes](), SellerDialogue.receive

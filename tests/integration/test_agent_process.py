@@ -98,7 +98,6 @@ async def ending(agents: Agents) -> tuple[int, list[str]]:
     return code, agents.said()
 
 
-@pytest.mark.heavy
 async def test_an_agent_says_that_it_is_ready_and_ends(street: Street) -> None:
     """One line says ready; an agent that ends by itself ends its process with code 0."""
     agents = street.start(street.config("north", then="end"))

@@ -45,7 +45,6 @@ async def worked(folder: Path) -> None:
         await asyncio.to_thread(site.end, signal.SIGTERM)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("place", [".", "data", "city", "auditor/data"])
 def test_every_operators_ledger_is_right(town: Path, place: str) -> None:
     """The node's ledger passes, and so does each validator's own."""
@@ -119,7 +118,6 @@ def test_a_receipt_for_other_judges_is_refused(town: Path, tmp_path: Path) -> No
     assert (code, found["ok"]) == (6, False)
 
 
-@pytest.mark.heavy
 def test_a_ledger_says_what_it_holds(town: Path) -> None:
     """Facts are told as they stand on the disk."""
     code, output, _ = tangleway("ledger", "info", town / "data", "--json")

@@ -137,7 +137,6 @@ def test_a_backup_leads_nowhere_else(street: Shop) -> None:
     assert "has other files" in refusal(street, "tangleway backup square.toml -o street", 2)
 
 
-@pytest.mark.heavy
 def test_the_unit_copies_everything_and_a_newer_ledger_is_not_given_up(street: Shop) -> None:
     unit = (ROOT / "deployment/tangleway-backup.service").read_text()
     (command,) = re.findall(r"ExecStart=/opt/tangleway/bin/(.*)", unit)
@@ -161,7 +160,6 @@ def test_the_unit_copies_everything_and_a_newer_ledger_is_not_given_up(street: S
     assert street.ask("tangleway ledger supply street")["circulating"] == 0
 
 
-@pytest.mark.heavy
 async def test_a_seller_on_a_shared_ledger_is_found_from_another_machine(street: Shop) -> None:
     """It is online at first, and then it has paid since the backup."""
     settings = load(street.folder / "square.toml", AgentSettings, is_part=True)
@@ -188,7 +186,6 @@ async def test_a_seller_on_a_shared_ledger_is_found_from_another_machine(street:
     assert "later payments on the ledger: 1" in await asyncio.to_thread(refusal, street, restore, 4)
 
 
-@pytest.mark.heavy
 def test_an_interrupted_change_of_a_key_loses_nothing(
     street: Shop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -219,7 +216,6 @@ def test_an_interrupted_change_of_a_key_loses_nothing(
     assert street.ask(f"tangleway wallet show --key-file square.key {show}")["balance"] == 7 * TOKEN
 
 
-@pytest.mark.heavy
 def test_a_network_moves_away_from_a_thief_who_was_first(street: Shop) -> None:
     """The thief has taken the treasury with the owner's own command, and has paid a friend."""
     street.start(START_NODE)
@@ -255,7 +251,6 @@ def test_a_backup_is_private_and_follows_no_link(street: Shop) -> None:
     assert "is a link" in refusal(street, "tangleway backup square.toml -o ../b", 5)
 
 
-@pytest.mark.heavy
 def test_the_owner_is_warned_of_a_thiefs_successors(street: Shop) -> None:
     """As the treasury's successor he names a customer, whose money the move must not drop."""
     street.start(START_NODE)
@@ -297,7 +292,6 @@ async def announce(shop: Shop, key: KeyPair, successor: bytes) -> None:
     assert answer.is_accepted
 
 
-@pytest.mark.heavy
 def test_the_treasury_is_followed_and_moved_on_a_pruned_node(street: Shop) -> None:
     """After the pruning, the node no longer has the first announcement, but a thief's second."""
     folder, honest = street.folder / "street", address_of(street.key("square.key"))
@@ -328,7 +322,6 @@ async def pay_often(shop: Shop, count: int) -> None:
         await fund(client, read_key(shop.folder / treasury), grants, now_us=SystemClock().now_us())
 
 
-@pytest.mark.heavy
 def test_a_ledger_on_postgresql_comes_back_as_restore_says(
     street: Shop, postgres_server: PostgresServer
 ) -> None:

@@ -5,8 +5,6 @@ import json
 import signal
 from pathlib import Path
 
-import pytest
-
 from ledger_core import Verdict
 from tangleway.node.audit import audit
 from tangleway.node.exports import back_up
@@ -88,7 +86,6 @@ async def test_who_is_ahead_is_said(tmp_path: Path) -> None:
     assert "has no backup" in str(said["complaint"])
 
 
-@pytest.mark.heavy
 async def test_a_ledger_moves_to_a_server_and_back(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:

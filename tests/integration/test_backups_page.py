@@ -94,7 +94,6 @@ def cards(shop: Shop) -> dict[str, int]:
     return shop.ask("tangleway kiosk cards kiosk.toml")
 
 
-@pytest.mark.heavy
 def test_a_card_buys_after_each_step_of_the_page(tmp_path: Path) -> None:
     thief = encode_address(KeyPair.generate().public_key, network="pilot")
     backup, new = tmp_path / "backup/mill", tmp_path / "new"
@@ -219,7 +218,6 @@ def test_a_broker_gets_another_password(
     assert (user, base64.b64decode(digest)) == ("mill:", expected)
 
 
-@pytest.mark.heavy
 def test_a_database_gets_another_password(
     postgres_server: PostgresServer, server_program: Callable[[str], Path]
 ) -> None:
@@ -241,7 +239,6 @@ def test_a_database_gets_another_password(
         psycopg.connect(remote, password="old")
 
 
-@pytest.mark.heavy
 async def test_open_sales_are_only_given_up_on_request(tmp_path: Path) -> None:
     """The site is killed during a charge. Its kiosk is started as systemd would start it."""
     unit = (ROOT / "deployment/tangleway@kiosk.service.d/command.conf").read_text()

@@ -29,7 +29,6 @@ async def test_silent_clients_make_room(monkeypatch: pytest.MonkeyPatch) -> None
             writer.close()
 
 
-@pytest.mark.heavy
 async def test_a_packet_beyond_measure_is_not_read() -> None:
     """Who announces 50 MB is cut before sending them; a client that stays within limits goes on."""
     async with embedded_broker() as url:

@@ -72,7 +72,6 @@ def refusals(lines) -> list[tuple[str, str]]:
     return [(line["user"], line["topic"]) for line in lines if "refuses" in line["event"]]
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("request_", ["retain", "publish", "listen"])
 async def test_a_topic_that_closes_the_connection_is_left_out(request_: str) -> None:
     with capture_logs() as lines:
@@ -114,7 +113,6 @@ async def test_the_fault_of_a_device_names_user_and_topic(strict_mosquitto: str)
             await link.send("box/do", "on")
 
 
-@pytest.mark.heavy
 async def test_a_subscription_that_closes_the_connection_of_a_device_is_named() -> None:
     with capture_logs() as lines:
         async with closing_broker(b"box/") as url:

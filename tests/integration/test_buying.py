@@ -44,7 +44,6 @@ async def flowing(purchase: RunningPurchase, energy_wh: int = 1) -> None:
             return
 
 
-@pytest.mark.heavy
 async def test_each_pays_for_its_own_car(mill: Mill) -> None:
     """The neighbour has plugged in first; nobody gets the other's power or bill."""
     await mill.plug(1)
@@ -61,7 +60,6 @@ async def test_each_pays_for_its_own_car(mill: Mill) -> None:
         assert mill.charged_wh(outlet) == pytest.approx(result.energy_wh, abs=SLICE_WH)
 
 
-@pytest.mark.heavy
 async def test_power_flows_within_seconds_of_plugging_in(mill: Mill) -> None:
     """The purchase comes first, then the cable."""
     async with mill.buyer(mill.card()) as anna:
@@ -77,7 +75,6 @@ async def test_power_flows_within_seconds_of_plugging_in(mill: Mill) -> None:
     assert mill.station.all("began", outlet=1) == []
 
 
-@pytest.mark.heavy
 async def test_at_most_buys_what_it_pays_for(mill: Mill) -> None:
     """An order that is dearer than its limit is delivered as far as the money lasts."""
     await mill.plug(2)
@@ -89,7 +86,6 @@ async def test_at_most_buys_what_it_pays_for(mill: Mill) -> None:
     assert result.reason == "the agreed amount is reached"
 
 
-@pytest.mark.heavy
 async def test_a_full_car_ends_the_charge(mill: Mill, monkeypatch: pytest.MonkeyPatch) -> None:
     """Nobody has said how much fits into it."""
     monkeypatch.setattr(purchases, "FULL_S", 5.0)
@@ -100,7 +96,6 @@ async def test_a_full_car_ends_the_charge(mill: Mill, monkeypatch: pytest.Monkey
     assert (result.energy_wh, result.reason) == (pytest.approx(150, abs=2), purchases.CAR_IS_FULL)
 
 
-@pytest.mark.heavy
 async def test_who_drives_off_pays_for_nobody_else(mill: Mill) -> None:
     """Somebody plugs in at the same outlet: nothing flows until that one has bought."""
     await mill.plug(2)
@@ -116,7 +111,6 @@ async def test_who_drives_off_pays_for_nobody_else(mill: Mill) -> None:
         assert his.energy_wh == pytest.approx(100, abs=60)
 
 
-@pytest.mark.heavy
 async def test_the_same_order_goes_on_after_a_crash(mill: Mill) -> None:
     """What was delivered is paid once, and only the rest is bought."""
     await mill.plug(2)
@@ -142,7 +136,6 @@ async def test_the_same_order_goes_on_after_a_crash(mill: Mill) -> None:
     assert mill.charged_wh(2) == pytest.approx(500, abs=60 + SLICE_WH)
 
 
-@pytest.mark.heavy
 async def test_a_site_of_an_earlier_version_is_asked_until_it_offers_the_outlet(
     mill: Mill, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -156,7 +149,6 @@ async def test_a_site_of_an_earlier_version_is_asked_until_it_offers_the_outlet(
             await anna.decline(offer, "only a look")
 
 
-@pytest.mark.heavy
 async def test_an_agent_of_an_earlier_version_never_charges_the_neighbour(mill: Mill) -> None:
     """It names no outlet, and gets one without a cable."""
     await mill.plug(1)
@@ -175,7 +167,6 @@ async def test_an_agent_of_an_earlier_version_never_charges_the_neighbour(mill: 
     assert mill.station.all("began", outlet=1) == []
 
 
-@pytest.mark.heavy
 async def test_a_person_is_asked_whose_car_it_is(
     real_mill: Mill, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -207,7 +198,6 @@ async def test_a_person_is_asked_whose_car_it_is(
     assert "Receipt: " in told
 
 
-@pytest.mark.heavy
 async def test_a_wrong_car_is_paid_for_no_longer_than_said(
     mill: Mill, monkeypatch: pytest.MonkeyPatch
 ) -> None:

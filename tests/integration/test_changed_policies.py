@@ -62,7 +62,6 @@ def verdict(receipt: str, policy: str) -> int:
     return run_command(["receipt", "verify", receipt, "--policy", policy])
 
 
-@pytest.mark.heavy
 def test_old_receipts_survive_a_new_key_and_another_validator(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -96,7 +95,6 @@ def test_old_receipts_survive_a_new_key_and_another_validator(
     assert "the policy was changed after the first 2 records" in capsys.readouterr().out
 
 
-@pytest.mark.heavy
 def test_a_sites_own_ledger_becomes_a_shared_one(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -1,13 +1,10 @@
 """The benchmark of data channels, with a load that any machine carries."""
 
-import pytest
-
 from tangleway.lab.benchmarks import channels
 from tangleway.lab.benchmarks.channel_tape import Tape
 from tangleway.runtime import MemoryBroker, MemoryLink
 
 
-@pytest.mark.heavy
 def test_it_tells_how_late_messages_are() -> None:
     """Readers that decode messages later receive the same, and miss none."""
     load = channels._Load("few", 50, 3, reading=1)

@@ -133,7 +133,6 @@ SHELL = {
 """What shells do with standard output and standard error, the exit code, and what is said."""
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("case", SHELL)
 def test_streams_that_lead_nowhere(case: str) -> None:
     """A closed, full or abandoned stream ends no command in a trace."""

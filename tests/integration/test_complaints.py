@@ -114,7 +114,6 @@ def failures(findings: tuple[Finding, ...]) -> list[str]:
     return [f"{each.name}: {each.detail}" for each in findings if not each.ok]
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("name", COMPLAINTS)
 def test_what_must_hold_holds(name: str) -> None:
     """The story comes to what it must, on its own seed."""
@@ -123,7 +122,6 @@ def test_what_must_hold_holds(name: str) -> None:
     assert not failures(outcome.findings), "\n".join(outcome.told)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [1])
 @pytest.mark.parametrize("name", one_in(4, COMPLAINTS))
 def test_invariants_hold_whenever_it_strikes(name: str, seed: int) -> None:
@@ -133,7 +131,6 @@ def test_invariants_hold_whenever_it_strikes(name: str, seed: int) -> None:
     assert not failures(simulate(story, seed).findings)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(("name", "where", "what", "spoilt", "found"), PLANTED)
 def test_a_planted_fault_is_found(
     monkeypatch: pytest.MonkeyPatch,

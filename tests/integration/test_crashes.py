@@ -14,7 +14,6 @@ SHORT_SEED = 59
 ROUNDS = 2
 
 
-@pytest.mark.heavy
 def test_a_few_rounds(tmp_path: Path) -> None:
     """Node and validator are killed and come back, and everything that was told is still true."""
     heard = []

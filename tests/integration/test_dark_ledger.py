@@ -22,14 +22,12 @@ def story() -> Story:
     return load_story(find_story("dark_ledger"))
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [7, 43, 420])
 def test_whoever_delivered_before_an_outage_is_paid_after_it(story: Story, seed: int) -> None:
     """After a minute, and after holds have ended; snapshots get their quorum on an old disk too."""
     assert not failures(simulate(story, seed))
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("name", PLANTS)
 def test_a_planted_fault_is_found(story: Story, name: str) -> None:
     """Each costs a seller its money, or keeps snapshots from counting."""

@@ -68,7 +68,6 @@ def recording(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-@pytest.mark.heavy
 def test_a_run_that_is_over_is_shown_whole(recording: Path, tmp_path: Path) -> None:
     """Who looks too late sees all that there was, at its end."""
     runner = subprocess.Popen([sys.executable, "-c", ""])
@@ -95,7 +94,6 @@ def send(typist: Typist, number: signal.Signals) -> None:
     typist.process.send_signal(number)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("end", "what", "code"),
     [
@@ -124,7 +122,6 @@ def test_it_ends_in_order(
     assert "Traceback" not in seen
 
 
-@pytest.mark.heavy
 def test_a_terminal_that_has_gone(recording: Path, tmp_path: Path) -> None:
     """No process stays behind that waits for ever to write to it."""
     arguments = ("dashboard", "--replay", str(recording))
@@ -135,7 +132,6 @@ def test_a_terminal_that_has_gone(recording: Path, tmp_path: Path) -> None:
         assert typist.read_to_the_end()[0] == 129
 
 
-@pytest.mark.heavy
 def test_a_fault_of_its_own(recording: Path, tmp_path: Path) -> None:
     """It ends with 1, says where the trace is, and no variable is shown or kept."""
     arguments = ("dashboard", "--replay", str(recording))

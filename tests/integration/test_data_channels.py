@@ -172,7 +172,6 @@ async def test_a_broker_that_restarts_loses_no_key(
                 await hears(b"after")
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("carrier", ["mqtt", "zmq"])
 async def test_by_command(broker: str, tmp_path: Path, carrier: str) -> None:
     """A shell publishes, another reads and keeps, and an auditor checks it."""
@@ -215,7 +214,6 @@ async def test_by_command(broker: str, tmp_path: Path, carrier: str) -> None:
     assert found["messages"] >= 3
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("place", [{}, {"publish": "tcp://127.0.0.1:*"}], ids=["mqtt", "zmq"])
 async def test_messages_are_sold(broker: str, tmp_path: Path, place: dict[str, str]) -> None:
     """A sensor sells its readings by command, and who buys them reads and pays."""

@@ -136,7 +136,6 @@ def running(service: dict[str, Any], places: dict[str, str]) -> Iterator[subproc
             process.terminate()
 
 
-@pytest.mark.heavy
 def test_two_nodes_serve_as_composed(tmp_path: Path, postgres_server: PostgresServer) -> None:
     """One serves, the other waits; the check is content, and when both are gone it is not."""
     assert run_here("ledger", "new", "street", "--folder", str(tmp_path / "street")).returncode == 0

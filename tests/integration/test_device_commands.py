@@ -103,7 +103,6 @@ def test_a_fake_says_where_it_is_and_obeys(device: str, server: MosquittoServer)
         assert process.wait() == 143
 
 
-@pytest.mark.heavy
 def test_a_fake_needs_nobody_who_types() -> None:
     """With `/dev/null` as standard input, as under systemd, it lives on without a traceback."""
     address = f"mqtt://127.0.0.1:{free_port()}"

@@ -32,7 +32,6 @@ def new_checkup(kind: str, url: str) -> Checkup:
     [("ocpp16", "ocpp1.6", "OCPP 1.6J"), ("ocpp201", "ocpp2.0.1", "OCPP 2.0.1")],
     ids=["1.6", "2.0.1"],
 )
-@pytest.mark.heavy
 async def test_a_station_passes_but_for_its_clock(kind: str, protocol: str, name: str) -> None:
     """Every check is made and measured; a clock that is an hour ahead is told."""
     url = f"ws://127.0.0.1:{free_port()}/ocpp"

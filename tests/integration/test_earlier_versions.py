@@ -114,7 +114,6 @@ def written(folder: Path, bank: Bank, broker: str, *, name: str, more: str) -> P
     return config
 
 
-@pytest.mark.heavy
 async def test_an_earlier_car_buys_at_a_site_of_today(
     bank: Bank, tmp_path: Path, sources: Path
 ) -> None:
@@ -150,7 +149,6 @@ async def test_an_earlier_car_buys_at_a_site_of_today(
         assert full_price * 3 // 4 < earned == sale.paid <= full_price, "cars bargain a little"
 
 
-@pytest.mark.heavy
 async def test_todays_buyer_charges_at_an_earlier_site(
     bank: Bank, tmp_path: Path, sources: Path
 ) -> None:
@@ -177,7 +175,6 @@ async def test_todays_buyer_charges_at_an_earlier_site(
     assert result.paid == pytest.approx(result.energy_wh * ENERGY_PRICE // 1_000, abs=2)
 
 
-@pytest.mark.heavy
 async def test_todays_car_charges_at_an_earlier_site(
     bank: Bank, tmp_path: Path, sources: Path
 ) -> None:

@@ -32,7 +32,6 @@ def engine_line(site: NodeSite) -> dict[str, str]:
     return found
 
 
-@pytest.mark.heavy
 @pytest.mark.usefixtures("compiled")
 @pytest.mark.parametrize("engine", ["auto", "lanes"])
 async def test_a_node_verifies_in_lanes(tmp_path: Path, engine: str) -> None:

@@ -17,8 +17,6 @@ from tests.support.processes import forked_process
 from tests.support.processes.running_command import COMMAND, END_S, run_command, run_here
 from tests.support.processes.servers import free_port
 
-pytestmark = pytest.mark.heavy
-
 UNREADABLE = re.compile(
     r"(?<!trip )\btokens?\b|base units?|\d\.\d{5,}|\.\d{3,} €(?!/| an? )", re.IGNORECASE
 )

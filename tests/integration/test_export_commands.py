@@ -146,7 +146,6 @@ def started(*words: object) -> subprocess.Popen[bytes]:
     )
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("written", [1, 600_000])
 def test_a_killed_import_leaves_nothing_that_looks_whole(
     folder: Path, exported: Path, tmp_path: Path, written: int
@@ -181,7 +180,6 @@ def size(part: Path) -> int:
         return 0
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("form", ["records", "tiles"])
 def test_a_killed_export_leaves_what_was_there(
     folder: Path, exported: Path, tmp_path: Path, form: str

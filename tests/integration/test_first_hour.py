@@ -41,7 +41,6 @@ def node_of(folder: Path) -> int:
     raise AssertionError("there is no node")
 
 
-@pytest.mark.heavy
 @pytest.mark.skipif(not Path("/proc").is_dir(), reason="processes are looked up in /proc")
 async def test_one_command_serves_stations_while_the_node_is_killed(tmp_path: Path) -> None:
     """It says where they call, answers them, and goes on when the node dies; then it ends."""
@@ -66,7 +65,6 @@ async def test_one_command_serves_stations_while_the_node_is_killed(tmp_path: Pa
         node_of(folder)
 
 
-@pytest.mark.heavy
 def test_the_readmes_commands_find_a_site_by_its_settings(tmp_path: Path) -> None:
     """The site has its own ledger in any folder, and its settings name no key of a node."""
     file = config(tmp_path)
@@ -95,7 +93,6 @@ def _other_node(folder: Path, first: int) -> int:
     return 0 if found == first else found
 
 
-@pytest.mark.heavy
 async def test_a_site_without_any_node_serves_its_stations(tmp_path: Path) -> None:
     """It waits for the node as long as it takes, and answers stations meanwhile."""
     file = config(tmp_path)
@@ -105,7 +102,6 @@ async def test_a_site_without_any_node_serves_its_stations(tmp_path: Path) -> No
         assert (await beat(url))[0] == 3
 
 
-@pytest.mark.heavy
 def test_a_port_in_use_is_one_sentence(tmp_path: Path) -> None:
     """Exit code 3, and nothing is left running."""
     file = config(tmp_path)

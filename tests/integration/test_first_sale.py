@@ -46,7 +46,6 @@ def status(folder: Path) -> dict[str, Any]:
     return found
 
 
-@pytest.mark.heavy
 def test_an_emulated_station_sells_its_first_charge(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

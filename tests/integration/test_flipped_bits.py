@@ -82,7 +82,6 @@ def judge(source: Path, scratch: Path, name: str, chosen: Iterator[int]) -> tupl
     return named, meaningless
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(("state", "name"), FILES)
 def test_a_flipped_bit_is_named_or_has_no_meaning(
     towns: dict[str, Path], tmp_path: Path, state: str, name: str
@@ -102,7 +101,6 @@ def test_many_bits_are_flipped(towns: dict[str, Path]) -> None:
     assert sum(len(list(places(size))) for size in sizes) >= 180
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("column", ["first", "at_us", "length", "digest", "records"])
 def test_a_value_of_another_kind_is_named(
     towns: dict[str, Path], tmp_path: Path, column: str

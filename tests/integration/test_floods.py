@@ -47,7 +47,6 @@ HABITS = {
 """What the connections of a flood do at each port; see `flood.py`."""
 
 
-@pytest.mark.heavy
 async def test_purchases_go_on_during_a_short_flood_at_each_port(tmp_path, server_program):
     async with open_street(tmp_path, server_program, has_kiosk=True) as street:
         for door, habits in HABITS.items():

@@ -124,7 +124,6 @@ async def settled(scene: Scene) -> list[Entry]:
     return sold
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("plugs_first", [True, False], ids=["plugged", "plugs-later"])
 async def test_a_whole_session(scene: Scene, plugs_first: bool) -> None:
     """Negotiated, started, metered, paid per slice, stopped by the car, settled."""
@@ -140,7 +139,6 @@ async def test_a_whole_session(scene: Scene, plugs_first: bool) -> None:
     assert len(chunks) >= 4, "it is paid slice by slice"
 
 
-@pytest.mark.heavy
 async def test_the_cable_is_pulled(scene: Scene) -> None:
     """The car leaves in the middle and comes back: each time it pays what it has got, no more."""
     scene.station.tell("plug", watts=CAR_W)
@@ -156,7 +154,6 @@ async def test_the_cable_is_pulled(scene: Scene) -> None:
     assert scene.station.all("ended")[0]["reason"] == "EVDisconnected"
 
 
-@pytest.mark.heavy
 async def test_the_link_is_cut(scene: Scene) -> None:
     """Nothing flows unpaid while nobody hears the station, and what flowed is paid once."""
     scene.station.tell("plug", watts=CAR_W)
@@ -169,7 +166,6 @@ async def test_the_link_is_cut(scene: Scene) -> None:
     await settled(scene)
 
 
-@pytest.mark.heavy
 async def test_the_start_is_not_acknowledged(scene: Scene) -> None:
     """The start comes again: it is the same transaction, and it is paid once."""
     scene.station.tell("lose", action=scene.version.start)
@@ -179,7 +175,6 @@ async def test_the_start_is_not_acknowledged(scene: Scene) -> None:
     assert len(await settled(scene)) == 1
 
 
-@pytest.mark.heavy
 async def test_the_credit_runs_out(scene: Scene) -> None:
     """The car has agreed to less than it takes: the station is stopped for that reason."""
     scene.station.tell("plug", watts=CAR_W)
@@ -195,7 +190,6 @@ async def test_the_credit_runs_out(scene: Scene) -> None:
         assert "NoCredit" in verdicts
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("scene", VERSIONS[1:], indirect=True, ids=["ocpp201"])
 async def test_the_station_has_limits_of_its_own(scene: Scene) -> None:
     """It ends for want of credit, then at a most of energy: what has flowed is paid each time."""
@@ -217,7 +211,6 @@ def is_16(scene: Scene) -> bool:
     return scene.version.driver == "ocpp16"
 
 
-@pytest.mark.heavy
 async def test_a_station_of_a_third_make(
     bank: Bank, tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:

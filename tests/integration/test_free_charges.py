@@ -3,12 +3,9 @@
 import csv
 from pathlib import Path
 
-import pytest
-
 from tests.support.processes.owners_business import START_SITE, new_shop
 
 
-@pytest.mark.heavy
 def test_a_free_charge_is_exported_and_counted_after_a_restart(tmp_path: Path) -> None:
     with new_shop(tmp_path / "mill") as shop:
         site, free = (

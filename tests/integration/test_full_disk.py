@@ -86,7 +86,6 @@ async def fill_and_prune(disk: Path) -> None:
             site.end(signal.SIGKILL)
 
 
-@pytest.mark.heavy
 def test_payloads_leave_room_and_a_full_disk_is_pruned(tmp_path: Path) -> None:
     mounted = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs -o size=64m tmpfs "$0" && exec "$@"']
     mounted.append(str(tmp_path))

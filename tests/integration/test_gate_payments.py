@@ -75,7 +75,6 @@ async def money(street: Street) -> tuple[int, int]:
     return left, earned
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(("way_in", "way_out"), [("tasmota", "shelly"), ("shelly", "tasmota")])
 async def test_a_paid_stay(
     bank: Bank,
@@ -125,7 +124,6 @@ async def test_a_paid_stay(
         assert entry.fake.gate.moves == 1
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["tasmota", "shelly"])
 async def test_a_paid_toll(bank: Bank, broker: MosquittoServer, tmp_path: Path, kind: str) -> None:
     """The gate opens once, and when it does the toll is on the ledger."""

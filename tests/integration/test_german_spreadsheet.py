@@ -19,7 +19,6 @@ AS_SHOWN = "csv:Text - txt - csv (StarCalc):59,34,76,1,,0,true,true,true"
 """Cells as they are shown, with semicolons between them, and each text in quotes."""
 
 
-@pytest.mark.heavy
 @pytest.mark.skipif(not shutil.which("soffice"), reason="install libreoffice-calc")
 def test_numbers_stay_numbers_and_texts_stay_texts(tmp_path: Path) -> None:
     """From a CSV file, it would read 1.053 as 1053."""

@@ -28,7 +28,6 @@ ADDRESS = 'address = "https://charge.example"'
 
 
 @needs_browser
-@pytest.mark.heavy
 async def test_a_stranger_pays_by_bank_card(
     mill: Mill,
     tmp_path: Path,

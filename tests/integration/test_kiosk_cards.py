@@ -5,15 +5,12 @@ import csv
 import json
 from pathlib import Path
 
-import pytest
-
 from tangleway.settings import dump
 from tests.integration.mill import Mill
 from tests.support.processes.kiosk_at_the_mill import kiosk_settings, running_kiosk
 from tests.support.processes.running_command import run_here
 
 
-@pytest.mark.heavy
 async def test_a_lost_card_is_replaced_and_paid_out(mill: Mill, tmp_path: Path) -> None:
     settings, file = kiosk_settings(mill, tmp_path), tmp_path / "kiosk.toml"
     file.write_text(dump(settings))

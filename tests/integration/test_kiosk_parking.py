@@ -90,7 +90,6 @@ async def square(
         yield Square(bank, broker, tmp_path, agents[0], name=f"square@{key[:16]}")
 
 
-@pytest.mark.heavy
 async def test_each_visitor_pays_for_their_own_stay(square: Square, tmp_path: Path) -> None:
     """The first page shows the price; the way out opens for the one who has paid."""
     settings = kiosk_settings(square, tmp_path)
@@ -129,7 +128,6 @@ async def test_each_visitor_pays_for_their_own_stay(square: Square, tmp_path: Pa
             assert await phone.balance() == 10 * TOKEN - round(float(paid) * TOKEN)
 
 
-@pytest.mark.heavy
 async def test_a_killed_kiosk_locks_nobody_in(square: Square, tmp_path: Path) -> None:
     """The next start takes what was parked until then; the rest is paid at the exit, once."""
     settings = kiosk_settings(square, tmp_path)
@@ -162,7 +160,6 @@ async def test_a_killed_kiosk_locks_nobody_in(square: Square, tmp_path: Path) ->
             assert "Park for up to" in await anna.load("/at/square")
 
 
-@pytest.mark.heavy
 async def test_a_refund_is_shown_on_the_page_of_the_stay(
     square: Square, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -187,7 +184,6 @@ async def test_a_refund_is_shown_on_the_page_of_the_stay(
         assert await anna.balance() == 10 * TOKEN
 
 
-@pytest.mark.heavy
 async def test_two_cards_pay_a_debt_above_the_balance_of_one(
     square: Square, tmp_path: Path
 ) -> None:
@@ -213,7 +209,6 @@ async def test_two_cards_pay_a_debt_above_the_balance_of_one(
             assert square.inside == 0
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("is_forgotten", [False, True])
 async def test_a_car_that_staff_let_out_owes_nothing(
     square: Square, tmp_path: Path, *, is_forgotten: bool
@@ -240,7 +235,6 @@ async def test_a_car_that_staff_let_out_owes_nothing(
             assert await anna.balance() == balance
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("square", [HOUR_PRICE // 50], indirect=True)
 async def test_an_empty_card_opens_the_exit_if_nothing_is_due(
     square: Square, tmp_path: Path

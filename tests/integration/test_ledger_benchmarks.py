@@ -30,7 +30,6 @@ def test_a_ledger_grows(options: Options, tmp_path: Path) -> None:
     assert 256 < found["growth.disk_bytes"] < 2_000
 
 
-@pytest.mark.heavy
 def test_a_history_is_judged(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -69,7 +68,6 @@ def test_transfers_become_durable_and_final(
     assert 0 < found["node.durable_p50_ms"] < found["node.final_p50_ms"]
 
 
-@pytest.mark.heavy
 def test_the_parts_of_a_transfer(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -24,8 +24,6 @@ from tests.support.processes.forked_process import template
 from tests.support.processes.running_command import run_here
 from tests.support.processes.servers import four_ports
 
-pytestmark = pytest.mark.heavy
-
 SHOP = KeyPair.from_seed(bytes([9]) * 32).public_key
 
 

@@ -35,7 +35,6 @@ asyncio.run(work())
 """What runs until it is killed: each line says what is durable."""
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("lines", [9, 33, 70])
 def test_killed_while_pruning_it_opens_whole(tmp_path: Path, lines: int) -> None:
     """All that was told is there behind the beginning, checks against the chain, and goes on."""

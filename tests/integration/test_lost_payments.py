@@ -95,7 +95,6 @@ async def test_a_lost_toll_is_paid_once(town: Town, away_s: int) -> None:
     assert (town.balance("anna"), town.balance("gate")) == (GRANT - TOLL, GRANT + TOLL)
 
 
-@pytest.mark.heavy
 async def test_a_number_that_was_used_since_lets_the_buyer_pay(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -127,7 +126,6 @@ async def test_a_number_that_was_used_since_lets_the_buyer_pay(
     assert (town.balance("anna"), town.balance("gate")) == (GRANT - TOLL, GRANT + TOLL)
 
 
-@pytest.mark.heavy
 async def test_a_lost_toll_is_booked_as_lost_until_its_buyer_pays_again(town: Town) -> None:
     """The buyer is not there; when it is back, it pays."""
     async with town.playing(limit_s=4_000), open_shop(town, gate()):
@@ -148,7 +146,6 @@ async def test_a_lost_toll_is_booked_as_lost_until_its_buyer_pays_again(town: To
     assert town.balance("gate") == GRANT + TOLL
 
 
-@pytest.mark.heavy
 async def test_a_long_account_is_read_from_its_end(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -204,7 +201,6 @@ async def test_a_seller_brings_back_the_lost_hold_of_a_buyer_that_has_gone(town:
     assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
 
 
-@pytest.mark.heavy
 async def test_a_charge_whose_hold_has_ended_is_paid_by_transfer(town: Town) -> None:
     """Both journals name the transaction that stands in its place."""
     async with town.playing(limit_s=9_000), open_shop(town, charger()), shopper(town) as anna:

@@ -32,8 +32,6 @@ from tests.support.patience import PATIENCE_S, until
 from tests.support.processes.postgres_server import PostgresServer
 from tests.support.project import ROOT
 
-pytestmark = pytest.mark.heavy
-
 CANCEL = b"SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 """Ends a commit's wait, as an impatient operator would."""
 

@@ -238,7 +238,6 @@ async def test_a_stay_that_is_no_longer_paid_costs_one_slice_at_most(
     await town.check_books("anna", "square")
 
 
-@pytest.mark.heavy
 async def test_many_cars_at_one_site(town: Town) -> None:
     """Cars that charge side by side each pay for their own."""
     for name in ("a", "b", "c"):

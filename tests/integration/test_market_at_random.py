@@ -109,7 +109,6 @@ async def idle(town: Town) -> None:
         await town.clock.sleep(1)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", one_in(4, range(12)))
 async def test_a_town_in_bad_weather(seed: int) -> None:
     """Each dialogue ends, both sides and the ledger tell the same, and no slice is exceeded."""

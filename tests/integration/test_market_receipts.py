@@ -1,7 +1,6 @@
 """What agents keep of each finished session: its receipt, sooner or later, and never in the way."""
 
 import msgspec
-import pytest
 
 from ledger_core import Kind
 from tangleway.negotiation import Needs, Service, State
@@ -153,7 +152,6 @@ async def test_a_session_whose_words_are_lost_has_no_receipt(town: Town) -> None
         )
 
 
-@pytest.mark.heavy
 async def test_old_dialogues_go_and_paid_ones_stay(town: Town) -> None:
     """A car keeps what it has paid for, and a seller what it has sold, with all receipts."""
 

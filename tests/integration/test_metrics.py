@@ -51,7 +51,6 @@ async def submit_all(site: NodeSite) -> None:
         assert [answer.verdict for answer in answers] == expected
 
 
-@pytest.mark.heavy
 async def test_the_figures_are_those_of_what_was_submitted(tmp_path: Path) -> None:
     """Under load and behind it; validators tell how far they are, and the node, too."""
     total = SUBMISSIONS * RECORDS

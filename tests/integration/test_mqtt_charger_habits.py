@@ -75,7 +75,6 @@ async def test_openevse_goes_on_after_a_limit_was_reached(firmware: str, url: st
         assert_about(billed, power_w=rig.power_w_max, story_s=300)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("is_threephase", ["true", "false"])
 @pytest.mark.parametrize("counts", ["1", "3"])
 async def test_openevse_bills_three_phases(is_threephase: str, counts: str, url: str) -> None:

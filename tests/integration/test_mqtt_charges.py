@@ -150,7 +150,6 @@ def at(*kinds: str) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("scene", [*kinds, *others], indirect=True)
 
 
-@pytest.mark.heavy
 @at(*KINDS)
 async def test_the_broker_restarts_in_a_session(scene: Scene) -> None:
     """Negotiated, started, metered, paid per slice, stopped, settled: the restart ends nothing."""
@@ -165,7 +164,6 @@ async def test_the_broker_restarts_in_a_session(scene: Scene) -> None:
     scene.check_paid(sold)
 
 
-@pytest.mark.heavy
 @at("goe")
 async def test_the_link_is_cut(scene: Scene) -> None:
     """Nothing flows unpaid while nobody hears the charger, and what flowed is paid once."""
@@ -179,7 +177,6 @@ async def test_the_link_is_cut(scene: Scene) -> None:
     scene.check_paid(await scene.settled())
 
 
-@pytest.mark.heavy
 @at("everest")
 async def test_the_credit_runs_out(scene: Scene) -> None:
     """The car has agreed to less than it takes: EVerest is paused, so that it can buy more."""
@@ -192,7 +189,6 @@ async def test_the_credit_runs_out(scene: Scene) -> None:
         assert scene.charger.stop_reasons == []
 
 
-@pytest.mark.heavy
 @at("openevse")
 async def test_a_person_ends_a_sale_at_the_charger(scene: Scene) -> None:
     """What flowed until then is paid, and neither time nor energy is sold afterwards."""

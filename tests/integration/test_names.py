@@ -20,7 +20,6 @@ mount --bind "$1/resolv.conf" /etc/resolv.conf && exec "$2" -m tests.integration
 """Runs the trial with a network and a name server of its own, given a folder and Python."""
 
 
-@pytest.mark.heavy
 def test_a_name_that_nobody_resolves_holds_up_nobody_else(tmp_path: Path) -> None:
     """A second node or a seller may be gone together with its name."""
     if os.geteuid() != 0 or not (shutil.which("unshare") and shutil.which("ip")):

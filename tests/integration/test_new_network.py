@@ -17,7 +17,6 @@ from tests.support.processes.servers import two_ports
 PROGRAM = (sys.executable, "-m", "tangleway")
 
 
-@pytest.mark.heavy
 def test_from_nothing_to_a_final_payment(tmp_path, capsys, monkeypatch):
     """Node and validators start from the files alone; an agent's first tokens become final."""
     monkeypatch.chdir(tmp_path)

@@ -6,7 +6,6 @@ from collections import Counter
 from contextlib import asynccontextmanager
 from http import HTTPStatus
 
-import pytest
 from aiohttp import ClientSession, CookieJar, TCPConnector
 
 from tests.integration.certificates import make_certificate
@@ -15,8 +14,6 @@ from tests.integration.flood_street import open_street
 from tests.support.kiosk.visitor_phone import Phone
 from tests.support.processes.servers import answering, free_port
 from tests.support.project import ROOT
-
-pytestmark = pytest.mark.heavy
 
 TEMPORARY = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
 

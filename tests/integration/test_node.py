@@ -112,7 +112,6 @@ async def submit_for_ever(client: LedgerClient, records: Sequence[Records]) -> d
     return positions
 
 
-@pytest.mark.heavy
 async def test_a_kill_loses_and_doubles_nothing(tmp_path: Path) -> None:
     """Killed again and again under load, every accepted record has one place and keeps it."""
     async with running_node(tmp_path) as site, site.client() as client:
@@ -145,7 +144,6 @@ async def until(events: AsyncIterator[Event], kind: type[E]) -> E:
     raise AssertionError("the events ended")
 
 
-@pytest.mark.heavy
 async def test_subscribers_hear_of_everything_or_that_something_is_missing(
     tmp_path: Path,
 ) -> None:
@@ -165,7 +163,6 @@ async def test_subscribers_hear_of_everything_or_that_something_is_missing(
         assert (await until(events, LostEvents)).count is None
 
 
-@pytest.mark.heavy
 async def test_a_slow_subscriber_does_not_hold_up_the_node(tmp_path: Path) -> None:
     """Whoever subscribes and reads nothing costs the others nothing, and later sees the gap."""
     async with (
@@ -256,7 +253,6 @@ async def test_what_is_wrong_at_the_start_is_said_in_one_sentence(
     assert words in message
 
 
-@pytest.mark.heavy
 async def test_a_full_disk_stops_it_and_nothing_is_half_done(tmp_path: Path) -> None:
     """Exit code 3; nobody hears of the batch, and with room it is done as if for the first time."""
     async with running_node(tmp_path) as site, site.client() as client:

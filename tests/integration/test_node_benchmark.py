@@ -12,7 +12,6 @@ from tangleway.lab.benchmarks.running import running_node
 from tangleway.lab.benchmarks.traffic import TOGETHER, Traffic
 
 
-@pytest.mark.heavy
 def test_every_figure_stands_beside_what_it_is_built_of(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -55,7 +54,6 @@ def test_every_figure_stands_beside_what_it_is_built_of(
     assert list(tmp_path.iterdir()) == [], "nothing is left behind"
 
 
-@pytest.mark.heavy
 def test_a_refused_record_ends_the_measurement(tmp_path: Path) -> None:
     """Only accepted records count: whatever else the node says is an error."""
     traffic = Traffic()

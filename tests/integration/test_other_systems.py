@@ -40,7 +40,6 @@ SYSTEMS = [
     pytest.param(
         [sys.executable, "-m", "tests.integration.without_unix"],
         id="without Unix",
-        marks=pytest.mark.heavy,
     ),
     pytest.param(
         [*WINDOWS_PYTHON, "-m", "tangleway"],

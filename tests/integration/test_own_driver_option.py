@@ -39,7 +39,6 @@ def run_web_example(tmp_path, line, *arguments):
     return run_pytest(*driver, *arguments, folder=str(folder))
 
 
-@pytest.mark.heavy
 def test_the_example_passes_the_suite() -> None:
     """The fictional serial charger passes with its bench, all tests of the suite and no others."""
     done = run_pytest("--driver", EXAMPLE, "--driver-rig", "rig:Rig", folder=FOLDER)
@@ -53,7 +52,6 @@ def test_the_example_passes_the_suite() -> None:
     )
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("step_wh", [1, 10, 100])
 def test_the_web_example_passes_the_suite(tmp_path, step_wh) -> None:
     """Its wallbox cannot end a limit, so it is not tried without a connection."""
@@ -62,7 +60,6 @@ def test_the_web_example_passes_the_suite(tmp_path, step_wh) -> None:
     assert "28 passed, 2 skipped" in done.stdout
 
 
-@pytest.mark.heavy
 def test_a_driver_that_mixes_up_its_seconds_fails(tmp_path) -> None:
     mistake = (
         "async def _expire_limit(self, s): await super()._expire_limit(s * self._setup.clock.speed)"
@@ -72,7 +69,6 @@ def test_a_driver_that_mixes_up_its_seconds_fails(tmp_path) -> None:
     assert "valid_for_s is story time" in done.stdout
 
 
-@pytest.mark.heavy
 def test_a_gate_passes_the_suite() -> None:
     """The suite of gates runs on a gate's driver, named as a pilot names its own."""
     done = run_pytest(
@@ -83,7 +79,6 @@ def test_a_gate_passes_the_suite() -> None:
     assert "12 passed" in done.stdout
 
 
-@pytest.mark.heavy
 def test_what_is_wrong_is_said() -> None:
     """A driver or a file that is not there ends the run in one sentence."""
     done = run_pytest("--driver", EXAMPLE, "--driver-options", "/no/file.toml", folder=FOLDER)
@@ -95,7 +90,6 @@ def test_what_is_wrong_is_said() -> None:
         find_class("tangleway.lab.driver_suite.own_driver:POWER_W_MAX")
 
 
-@pytest.mark.heavy
 def test_without_hands_it_is_skipped_with_the_reason() -> None:
     """A real device wants a car plugged in; where nobody can be asked that test does not pass."""
     done = run_pytest("--driver", "simulated", "-k", "pulling_the_cable", "-rs")
@@ -104,7 +98,6 @@ def test_without_hands_it_is_skipped_with_the_reason() -> None:
     assert "passed" not in done.stdout
 
 
-@pytest.mark.heavy
 def test_a_forgotten_class_is_said_in_one_sentence() -> None:
     """No traceback, and no warning of a setting that a pilot's folder does not have."""
     done = run_pytest("--driver", "serial_charger", folder=FOLDER)

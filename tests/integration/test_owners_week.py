@@ -172,7 +172,6 @@ def uptime_and_failed_starts(site):
     assert "at the first try" in site.do("tangleway site report")
 
 
-@pytest.mark.heavy
 @pytest.mark.timeout(900)
 def test_staff_get_through_an_ordinary_week(tmp_path):
     with alert_phone() as (address, posts), staffed_site(tmp_path / "mill", notify=address) as site:

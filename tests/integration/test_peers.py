@@ -39,7 +39,6 @@ def test_what_peers_are_given_is_signed() -> None:
     check_signature(given[-1])
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     "peer",
     [NodeOnPostgresql(), Postgresql(), SignedPostgresql(), Sqlite(), Redis(), Anvil()],

@@ -23,7 +23,6 @@ from tests.support.processes.node_process import ANN, BEN, END_S, SUPPLY, NodeSi
 from tests.support.processes.postgres_server import PASSWORD, PostgresServer, store_of
 
 
-@pytest.mark.heavy
 async def test_a_kill_loses_nothing_and_the_audit_passes(
     tmp_path: Path, postgres_server: PostgresServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -76,7 +75,6 @@ async def submit_all(
             promised[id_of(record)] = answer.position
 
 
-@pytest.mark.heavy
 async def test_a_server_that_goes_down_stops_the_node_and_loses_nothing(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
@@ -124,7 +122,6 @@ def ended(site: NodeSite) -> int:
     return code
 
 
-@pytest.mark.heavy
 async def test_a_second_node_in_the_schema_is_refused(
     tmp_path: Path, postgres_server: PostgresServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -143,7 +140,6 @@ async def test_a_second_node_in_the_schema_is_refused(
         assert answer.verdict is Verdict.ACCEPTED
 
 
-@pytest.mark.heavy
 async def test_an_idle_node_that_loses_its_schema_ends(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:
@@ -157,7 +153,6 @@ async def test_an_idle_node_that_loses_its_schema_ends(
         assert "is offline" in site.log
 
 
-@pytest.mark.heavy
 async def test_a_password_is_told_to_nobody(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:
@@ -177,7 +172,6 @@ async def test_a_password_is_told_to_nobody(
         assert done == 0
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("form", ["records", "jsonl", "tiles"])
 async def test_a_ledger_leaves_the_server(
     tmp_path: Path, postgres_server: PostgresServer, form: str

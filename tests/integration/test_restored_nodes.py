@@ -19,7 +19,6 @@ from tests.support.processes.node_process import ANN, BEN, CLEO, END_S, NodeSite
 HOUR_US = 3_600_000_000
 
 
-@pytest.mark.heavy
 async def test_a_node_from_yesterdays_backup(tmp_path: Path) -> None:
     """The number that has paid Ben never pays Cleo: a validator knows what the copy forgot."""
     site = NodeSite(tmp_path)

@@ -4,8 +4,6 @@ import os
 import signal
 from pathlib import Path
 
-import pytest
-
 from tests.integration.terminal import on_a_screen
 from tests.support.patience import until
 from tests.support.processes.running_command import COMMAND, all_gone, processes
@@ -14,7 +12,6 @@ DRAWN, LEFT = "\x1b[?1049h", "\x1b[?1049l"
 """What a terminal is told when a picture begins, and when it is as before."""
 
 
-@pytest.mark.heavy
 def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
     """After `q` lines tell how it goes on, and Ctrl+C stops every process."""
     folder = tmp_path / "run"
@@ -32,7 +29,6 @@ def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
     assert f"stopped; data and logs: {folder}" in seen
 
 
-@pytest.mark.heavy
 async def test_a_run_that_has_ended_leaves_its_page(tmp_path: Path, monkeypatch) -> None:
     """It is there while the end is still looked at, also for who closes the terminal then.
 
@@ -51,7 +47,6 @@ async def test_a_run_that_has_ended_leaves_its_page(tmp_path: Path, monkeypatch)
     assert "<code>bin/tangleway receipt verify" in page.read_text()
 
 
-@pytest.mark.heavy
 def test_a_key_kills_a_process_and_nothing_is_lost(tmp_path: Path) -> None:
     """The charger's process ends in the middle of a charge; the last card says who died."""
     folder = tmp_path / "run"

@@ -210,7 +210,6 @@ def results(run: Path, capsys: pytest.CaptureFixture[str]) -> list[object]:
     return [capsys.readouterr().out, *map(read_sessions, sorted(run.glob("*/journal.db")))]
 
 
-@pytest.mark.heavy
 def test_the_command_shrinks_the_first_release_and_changes_no_result(old_run, capsys):
     before = results(old_run, capsys)
     times = {file: file.stat().st_mtime_ns for file in old_run.glob("*/receipts/*")}
@@ -229,7 +228,6 @@ def test_the_command_shrinks_the_first_release_and_changes_no_result(old_run, ca
     assert all(file.stat().st_size <= 4_096 for file in times)
 
 
-@pytest.mark.heavy
 def test_an_interrupted_command_loses_nothing_and_continues(old_run, capsys, monkeypatch):
     before, site = results(old_run, capsys), old_run / "mill-charger"
 

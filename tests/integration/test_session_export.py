@@ -44,7 +44,6 @@ def export(run: Path, form: str, *more: str) -> int:
     )
 
 
-@pytest.mark.heavy
 def test_records_are_written(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """Each form has the sessions it is about; the facts say how many."""
     for form, schema in (("ocpi", CDR), ("apds", PARKING_SESSION)):
@@ -112,7 +111,6 @@ def with_signed(value: SignedValue) -> bytes:
     return receipt.encode()
 
 
-@pytest.mark.heavy
 def test_signed_values_come_from_the_receipts(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

@@ -1,7 +1,6 @@
 """Trips over a till, simulated: no crash loses a token, and nobody follows a car better by them."""
 
 import msgspec
-import pytest
 
 from scenarios import find_story, load_story
 from scenarios.simulation import simulate
@@ -11,7 +10,6 @@ CRASHES = TroubleTable(over_s=2_400, agent_crashes=30, node_crashes=2, cuts=4, s
 """Every agent dies twice in the story's forty minutes, the till included."""
 
 
-@pytest.mark.heavy
 def test_no_crash_loses_a_token() -> None:
     """All money is where the books say, whoever died in the middle of what."""
     story = msgspec.structs.replace(
@@ -21,7 +19,6 @@ def test_no_crash_loses_a_token() -> None:
     assert outcome.ok, [each for each in outcome.findings if not each.ok]
 
 
-@pytest.mark.heavy
 def test_an_observer_of_everything_can_only_guess() -> None:
     """He finds all trips that cars have paid themselves, and over a till what chance gives."""
     direct, till = simulate(load_story(find_story("quiet_streets")), 3).linked

@@ -57,7 +57,6 @@ def town() -> Story:
     )
 
 
-@pytest.mark.heavy
 def test_four_operators_hold_in_simulation() -> None:
     """One is killed and one lies; the simulated story comes to what the live one must come to."""
     outcome = simulate(load_story(find_story("four_operators")), 21)
@@ -68,7 +67,6 @@ def test_four_operators_hold_in_simulation() -> None:
     assert "not tested" not in details["finality_went_on"] + details["lies_are_refused"]
 
 
-@pytest.mark.heavy
 def test_engines_agree_in_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
     """Node and validators verify by turns in lanes and with libsodium, and sign the same trees."""
     run([sys.executable, "-m", "tangleway.node.process.compiled_code"], check=False)
@@ -91,7 +89,6 @@ def test_engines_agree_in_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
     assert min(verified[lanes.verify], verified[verify_by_sodium]) > 50
 
 
-@pytest.mark.heavy
 def test_a_lie_at_the_very_end_is_tried() -> None:
     """The story waits for a liar that begins when all cars are done."""
     story = load_story(find_story("one_charge"))
@@ -107,7 +104,6 @@ def test_a_lie_at_the_very_end_is_tried() -> None:
     assert "false signatures by toll-operator refused" in details["lies_are_refused"]
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [1, 2, 3])
 def test_crashing_validators_sign_one_history(town: Story, seed: int) -> None:
     """Whenever they crash: one tree for each size, nothing forgotten, and all is final at last."""
@@ -116,7 +112,6 @@ def test_crashing_validators_sign_one_history(town: Story, seed: int) -> None:
     assert sum(" crash " in line for line in outcome.told) == 13
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [7, 8, 11])
 def test_wrong_days_and_old_copies_cost_nothing(town: Story, seed: int) -> None:
     """Clocks are off by days, disks are those of an earlier time, the node's with most others'."""
@@ -124,7 +119,6 @@ def test_wrong_days_and_old_copies_cost_nothing(town: Story, seed: int) -> None:
     assert not failures(outcome), "\n".join(outcome.told)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(("parents", "at_s"), [("final", 9.0), ("final", 17.0), ("any", 17.0)])
 def test_seconds_that_nobody_has_signed_cost_no_seller(
     town: Story, monkeypatch: pytest.MonkeyPatch, parents: str, at_s: float
@@ -161,7 +155,6 @@ def test_seconds_that_nobody_has_signed_cost_no_seller(
     assert all("so it was repeated" in each.reason for each in found if each.reason)
 
 
-@pytest.mark.heavy
 def test_a_node_that_believes_any_copy_is_found(town: Story) -> None:
     """A history is lost that its validators have signed, with payments that were final."""
     story = msgspec.structs.replace(town, trouble=YESTERDAY)
@@ -170,7 +163,6 @@ def test_a_node_that_believes_any_copy_is_found(town: Story) -> None:
     assert {"final_is_true", "signed_is_true", "no_verdict_missing"} <= found
 
 
-@pytest.mark.heavy
 def test_a_signature_that_leaves_before_it_is_synced_is_found(town: Story) -> None:
     """A validator whose disk says "synced" too early forgets what it signed; some seed shows it."""
     plant = Plant(signs_before_sync=True)
@@ -178,7 +170,6 @@ def test_a_signature_that_leaves_before_it_is_synced_is_found(town: Story) -> No
     assert any(line.startswith("signatures_kept") for lines in found for line in lines)
 
 
-@pytest.mark.heavy
 def test_a_false_node_costs_time_and_no_money() -> None:
     """Silent, late, in disorder or with another history for one validator: nobody is cheated."""
     story = load_story(find_story("false_node"))
@@ -188,7 +179,6 @@ def test_a_false_node_costs_time_and_no_money() -> None:
     assert "false signatures by node refused" in details["lies_are_refused"]
 
 
-@pytest.mark.heavy
 def test_a_validator_that_signs_unseen_is_found() -> None:
     """Who signs whatever the log has signed stands by the fork that it was shown."""
     story = load_story(find_story("false_node"))

@@ -68,7 +68,6 @@ def test_the_demo_holds_in_simulation() -> None:
     assert {"must_charge", "must_park", "must_toll"} <= {each.name for each in outcome.findings}
 
 
-@pytest.mark.heavy
 def test_a_node_that_is_away_for_long_costs_no_seller() -> None:
     """Both charges end meanwhile, and are paid in full when it is back."""
     story = load_story(find_story("node_restored"))
@@ -79,7 +78,6 @@ def test_a_node_that_is_away_for_long_costs_no_seller() -> None:
     assert "at most 0 remained unpaid" in details["delivery_within_one_slice"]
 
 
-@pytest.mark.heavy
 def test_a_town_sells_what_it_knows() -> None:
     """Cars park by data that they have paid for, a cheat is seen through, and all books agree."""
     outcome = simulate(load_story(find_story("air_and_bays")), 5, is_pictured=True)
@@ -95,7 +93,6 @@ def test_a_town_sells_what_it_knows() -> None:
     assert "worth its price" in page_of(outcome.picture)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [1, 4, 5])
 def test_channels_hold_in_trouble(seed: int) -> None:
     """Keys go to who pays and open what is said, whoever crashes or is cut off meanwhile."""
@@ -109,7 +106,6 @@ def test_channels_hold_in_trouble(seed: int) -> None:
     assert {"keys_for_money", "slices_have_one_key", "paid_messages_open"} <= checks
 
 
-@pytest.mark.heavy
 def test_a_feeder_is_never_overbooked() -> None:
     """Sites draw what is there, whoever crashes, and the page says so."""
     outcome = simulate(load_story(find_story("short_feeder")), 1, is_pictured=True)
@@ -125,7 +121,6 @@ def test_a_world_that_has_ended_leaves_memory() -> None:
     assert not [each for each in gc.get_objects() if type(each) is World]
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_town_in_trouble_keeps_its_books(town: Story, seed: int) -> None:
     """Crashes, cuts, storms and wrong clocks cost nobody a token."""
@@ -135,7 +130,6 @@ def test_a_town_in_trouble_keeps_its_books(town: Story, seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", one_in(4, [3, 7, 10, 11]))
-@pytest.mark.heavy
 def test_clocks_wrong_by_an_hour_cost_nothing_and_end(town: Story, seed: int) -> None:
     """While somebody's clock is always wrong by up to an hour, no token is lost and all ends."""
     wrong = TroubleTable(over_s=1_500, wrong_hours=25, storms=2)
@@ -151,7 +145,6 @@ def test_the_mixed_city_keeps_its_books(seed: int) -> None:
     assert outcome.virtual_s > 60
 
 
-@pytest.mark.heavy
 def test_a_seed_gives_one_run_whoever_plays_it(town: Story, tmp_path: Path) -> None:
     """Alone, again, in a worker and beside others: the same digest, another for another seed."""
     file = tmp_path / "town.toml"
@@ -168,7 +161,6 @@ def test_a_seed_gives_one_run_whoever_plays_it(town: Story, tmp_path: Path) -> N
     assert len(set(beside.values())) == 2
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("name", PLANTS)
 def test_a_planted_fault_is_found(town: Story, name: str) -> None:
     """Each mistake of a program breaks an invariant in some seed that holds without it."""
@@ -180,7 +172,6 @@ def test_a_planted_fault_is_found(town: Story, name: str) -> None:
     pytest.fail(f"no seed has found the fault {name}")
 
 
-@pytest.mark.heavy
 def test_the_command_writes_its_document(tmp_path: Path) -> None:
     """`tangleway simulate --json` writes the shape that others read."""
     target = tmp_path / "result.json"
@@ -197,7 +188,6 @@ def test_the_command_writes_its_document(tmp_path: Path) -> None:
     assert document["wall_s"] > 0
 
 
-@pytest.mark.heavy
 def test_a_failed_seed_ends_with_six_and_says_how_to_repeat_it(tmp_path: Path) -> None:
     """What does not hold is named, in the report and in the document, with the command."""
     file = tmp_path / "greedy.toml"
@@ -213,7 +203,6 @@ def test_a_failed_seed_ends_with_six_and_says_how_to_repeat_it(tmp_path: Path) -
     assert document["failures"][0]["seed"] == 5
 
 
-@pytest.mark.heavy
 def test_a_stopped_hunt_goes_on(tmp_path: Path) -> None:
     """What was played is not played again; a result that is no such thing is replaced."""
     hunt = ("simulate", "one_charge", "--seeds", "1..4", "--json")
@@ -236,7 +225,6 @@ def test_a_stopped_hunt_goes_on(tmp_path: Path) -> None:
         assert json.loads(target.read_text("utf-8"))["digests"] == document["digests"]
 
 
-@pytest.mark.heavy
 def test_a_hunt_writes_one_document_into_a_pipe(tmp_path: Path) -> None:
     """Nothing is read from it first, which would wait for ever."""
     pipe = tmp_path / "pipe"
@@ -251,7 +239,6 @@ def test_a_hunt_writes_one_document_into_a_pipe(tmp_path: Path) -> None:
     assert pipe.is_fifo()
 
 
-@pytest.mark.heavy
 def test_a_hunt_that_is_killed_leaves_what_it_has(tmp_path: Path) -> None:
     """Its result says that it is not done, and which seeds are."""
     target = tmp_path / "seeds.json"
@@ -264,7 +251,6 @@ def test_a_hunt_that_is_killed_leaves_what_it_has(tmp_path: Path) -> None:
     assert 0 < len(left["digests"]) < 5000
 
 
-@pytest.mark.heavy
 def test_a_worker_ends_with_who_has_started_it() -> None:
     """Also when that is killed and can say nothing: it does not play on for nobody."""
     starts_one = (
@@ -290,7 +276,6 @@ def test_wrong_seeds_are_named(seeds: str) -> None:
     assert done.stdout == ""
 
 
-@pytest.mark.heavy
 def test_a_trace_tells_a_dialogue_from_both_sides(town: Story) -> None:
     """Each message stands there as sent and as heard, in the order of time, and both ends."""
     told = simulate(msgspec.structs.replace(town, trouble=TroubleTable()), 1, trace="").told
@@ -304,7 +289,6 @@ def test_a_trace_tells_a_dialogue_from_both_sides(town: Story) -> None:
     assert sum("billed" in line for line in first) == 2
 
 
-@pytest.mark.heavy
 def test_a_dash_prints_the_document_alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """`--json -` makes no file of that name; what people read goes to standard error."""
     monkeypatch.chdir(tmp_path)

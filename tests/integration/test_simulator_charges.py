@@ -3,8 +3,6 @@
 from collections.abc import Callable
 from pathlib import Path
 
-import pytest
-
 from charger_agent import OutletSettings
 from tangleway.negotiation import Needs
 from tests.integration.charging_street import ENERGY_PRICE, Bank, charging_street
@@ -18,7 +16,6 @@ WANTED_WH = 6 * STEP_WH
 """What the car can pay for. [Wh]"""
 
 
-@pytest.mark.heavy
 async def test_a_simulator_charges_and_is_paid(
     bank: Bank, tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:

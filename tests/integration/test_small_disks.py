@@ -148,7 +148,6 @@ async def check_answers(client: LedgerClient, town: Town, first: int) -> None:
     assert (await client.account(BEN.public_key)).balance == COUNT
 
 
-@pytest.mark.heavy
 async def test_a_town_goes_on_when_its_past_is_pruned(tmp_path: Path) -> None:
     """Honest answers, restarts, and finality by a newcomer who joined from a snapshot."""
     async with town(tmp_path) as place:

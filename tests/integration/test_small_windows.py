@@ -6,7 +6,6 @@ import signal
 from pathlib import Path
 
 import numpy as np
-import pytest
 from msgspec.structs import replace
 
 from ledger_core import record_ids
@@ -36,7 +35,6 @@ async def pay_on_old_parents(site: NodeSite) -> None:
         assert last.position == 1_601
 
 
-@pytest.mark.heavy
 async def test_a_small_window_locks_no_ledger(tmp_path: Path) -> None:
     """The node opens its ledger again, and a validator that judges it all at once signs it."""
     policy = put_policy(tmp_path, policy_of(("city",), quorum=1))

@@ -118,7 +118,6 @@ class Town:
         return judge(self.evidence(name).read_text(), word, policy)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("count", [1_000, 10_000])
 async def test_who_pays_reads(tmp_path: Path, count: int) -> None:
     """Who pays reads all of them, nobody else any, and each cheat is proved to a stranger."""

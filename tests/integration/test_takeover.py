@@ -15,7 +15,6 @@ from tests.support.processes.node_process import ANN, BEN, NodeSite
 from tests.support.processes.postgres_server import PostgresServer, store_of
 
 
-@pytest.mark.heavy
 async def test_a_killed_node_is_replaced(tmp_path: Path, postgres_server: PostgresServer) -> None:
     """Under load, there and back: no payment is lost or doubled, no size has two roots."""
     found = await take_over(tmp_path, store_of(postgres_server), rounds=2)
@@ -23,7 +22,6 @@ async def test_a_killed_node_is_replaced(tmp_path: Path, postgres_server: Postgr
     assert found.is_good, found
 
 
-@pytest.mark.heavy
 async def test_a_lost_primary_is_replaced(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
@@ -44,7 +42,6 @@ async def test_a_hundred_killed_nodes_are_replaced(
     assert found.is_good, found
 
 
-@pytest.mark.heavy
 async def test_a_node_that_slept_ends_for_good(
     tmp_path: Path, postgres_server: PostgresServer
 ) -> None:

@@ -98,7 +98,6 @@ def trial(
     return Trial(left[request.param], tmp_path / "copy", town)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(("trial", "name"), FILES, indirect=["trial"])
 def test_a_file_cut_short_is_named(trial: Trial, name: str) -> None:
     """A file that ends too early is recognised, wherever it was cut."""
@@ -108,7 +107,6 @@ def test_a_file_cut_short_is_named(trial: Trial, name: str) -> None:
     assert trial.named if (trial.source.name, name) not in EMPTY_AT_REST else trial.same
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(("trial", "name"), FILES, indirect=["trial"])
 def test_a_zeroed_page_is_named(trial: Trial, name: str) -> None:
     """A page that the disk has lost is recognised, or was not needed for anything served."""
@@ -120,7 +118,6 @@ def test_a_zeroed_page_is_named(trial: Trial, name: str) -> None:
 
 
 @pytest.mark.parametrize(("trial", "name"), FILES, indirect=["trial"])
-@pytest.mark.heavy
 def test_a_file_of_another_kind_is_named(trial: Trial, name: str) -> None:
     """Text, an empty file, another database, no file at all: none is taken for the ledger's."""
     other = "log.sqlite" if name == "checkpoints.sqlite" else "checkpoints.sqlite"
@@ -156,7 +153,6 @@ def test_nothing_is_made_in_the_place_of_what_is_lost(trial: Trial) -> None:
                 asyncio.run(served(copy, trial.town))
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("trial", ["closed"], indirect=True)
 @pytest.mark.parametrize("size", [0, 100, PAGE, 3 * PAGE])
 def test_a_damaged_index_is_made_anew(trial: Trial, size: int) -> None:
@@ -172,7 +168,6 @@ def test_a_damaged_index_is_made_anew(trial: Trial, size: int) -> None:
         assert verified(copy).ok
 
 
-@pytest.mark.heavy
 def test_a_signature_half_written_is_undone(left: dict[str, Path], tmp_path: Path) -> None:
     """Killed while it wrote a checkpoint, an owner knows the one before, and so does the audit."""
     copy = damaged(left["closed"], tmp_path / "copy", lambda _data: None)

@@ -40,7 +40,6 @@ from tests.support.processes.node_process import (
 )
 
 
-@pytest.mark.heavy
 async def test_operators_make_it_final(tmp_path: Path) -> None:
     """Three of four agree; a receipt of it convinces somebody who knows the policy alone."""
     policy = policy_of()
@@ -64,7 +63,6 @@ async def test_operators_make_it_final(tmp_path: Path) -> None:
             assert one.alarms() == []
 
 
-@pytest.mark.heavy
 async def test_a_killed_validator_comes_back(tmp_path: Path) -> None:
     """Finality goes on without one of four, waits for a second one, and goes on with it."""
     async with (
@@ -86,7 +84,6 @@ async def test_a_killed_validator_comes_back(tmp_path: Path) -> None:
         assert not any(one.alarms() for one in running.values())
 
 
-@pytest.mark.heavy
 async def test_a_liar_is_shown(tmp_path: Path) -> None:
     """A validator that cosigns another tree is refused by name, and everybody hears of it."""
     async with (
@@ -133,7 +130,6 @@ def forge(site: NodeSite, position: int) -> None:
         path.unlink()
 
 
-@pytest.mark.heavy
 async def test_a_lying_log_is_refused(tmp_path: Path) -> None:
     """A new validator names the altered record, one that knew the log before the tree."""
     policy = policy_of(("city", "auditor"), quorum=1)
@@ -164,7 +160,6 @@ async def test_a_lying_log_is_refused(tmp_path: Path) -> None:
                 assert (await client.checkpoint()).final_size == 0
 
 
-@pytest.mark.heavy
 async def test_a_forked_log_is_refused(tmp_path: Path) -> None:
     """A node that shows another history gets no signature; with the true one all goes on."""
     policy = put_policy(tmp_path, policy_of())

@@ -125,7 +125,6 @@ def reach(site: NodeSite) -> tuple[str, ...]:
     return "--node", site.ready["endpoint"], "--node-key", NODE_PAIR.public_key.hex()
 
 
-@pytest.mark.heavy
 async def test_sending_and_looking_back(script: Script, site: NodeSite) -> None:
     """A payment is durable when it is printed; history and balances tell the same afterwards."""
     at = reach(site)
@@ -195,7 +194,6 @@ async def test_refusals(script: Script, site: NodeSite, home: Path) -> None:
     script.check_secrets()
 
 
-@pytest.mark.heavy
 def test_a_node_that_is_away(script: Script) -> None:
     """Without a node the exit code is 3; whoever waits is told what for."""
     done = script.run("send", own(1), "0.1", *NOWHERE, code=3)
@@ -205,7 +203,6 @@ def test_a_node_that_is_away(script: Script) -> None:
     script.check_secrets()
 
 
-@pytest.mark.heavy
 def test_ctrl_c_while_paying(script: Script) -> None:
     """Whoever interrupts a payment is told to look before paying again."""
     with on_a_terminal("wallet", "send", own(1), "0.1", *NOWHERE) as typist:
@@ -243,7 +240,6 @@ def test_a_key_for_an_agent(script: Script, home: Path) -> None:
     script.check_secrets()
 
 
-@pytest.mark.heavy
 def test_a_password_by_descriptor(script: Script, monkeypatch: pytest.MonkeyPatch) -> None:
     """A script may hand the password over on a descriptor, where no file and no variable has it."""
     monkeypatch.delenv("TANGLEWAY_WALLET_PASSWORD")
@@ -263,7 +259,6 @@ def test_a_password_by_descriptor(script: Script, monkeypatch: pytest.MonkeyPatc
     assert (done.stdout, done.stderr) == (f"{own(0)}\n", "")
 
 
-@pytest.mark.heavy
 def test_a_new_wallet_at_a_terminal(home: Path) -> None:
     """A person chooses a password unseen, writes the words down, and can restore from them."""
     with on_a_terminal("wallet", "new", "--words", "12", "--json") as typist:
@@ -285,7 +280,6 @@ def test_a_new_wallet_at_a_terminal(home: Path) -> None:
     assert stat.S_IMODE((home / "tangleway" / "wallet.json").stat().st_mode) == 0o600
 
 
-@pytest.mark.heavy
 def test_words_that_were_not_written_down(home: Path) -> None:
     """Whoever does not say yes has no wallet."""
     with on_a_terminal("wallet", "new", "--password-file", str(home / "password")) as typist:
@@ -295,7 +289,6 @@ def test_words_that_were_not_written_down(home: Path) -> None:
     assert not (home / "tangleway" / "wallet.json").exists()
 
 
-@pytest.mark.heavy
 def test_ctrl_c_at_the_prompt(home: Path) -> None:
     """Interrupted before the words are written down, nothing is left behind."""
     with on_a_terminal("wallet", "new", "--password-file", str(home / "password")) as typist:

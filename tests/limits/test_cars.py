@@ -61,7 +61,6 @@ HONEST = {
 }
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("role", "loss_max"), [("charger", 4_000), ("charger", 10**7), ("car_park", 10**7)]
 )
@@ -89,7 +88,6 @@ async def test_sellers_that_keep_the_money_on_hold(
     assert town.balance(honest.name) > earned
 
 
-@pytest.mark.heavy
 @repeated(limits.LARGE_HOLDS, limits.OPEN_TRIALS, short=12)
 async def test_false_chargers_around_a_car_that_knows_none(flood, town) -> None:
     """They lock a bounded sum, and no step ends as if it had brought energy."""
@@ -110,7 +108,6 @@ async def test_false_chargers_around_a_car_that_knows_none(flood, town) -> None:
         assert "charges only where it has charged before" in reasons[-1]
 
 
-@pytest.mark.heavy
 async def test_a_car_reports_that_no_car_park_has_let_it_in(town) -> None:
     async with town.playing(limit_s=7_200, step_s=1), AsyncExitStack() as stack:
         for number in range(limits.FAILED_TRIES.most):

@@ -103,7 +103,6 @@ async def test_questions_without_a_sale_do_not_fill_the_journal(town, monkeypatc
         assert len(await town.entries("kiosk")) < 30
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("addresses", [1, 15])
 async def test_questions_about_bays_delay_no_barrier(
     addresses, localstripe, tmp_path, monkeypatch
@@ -141,7 +140,6 @@ async def test_questions_about_bays_delay_no_barrier(
             await asyncio.gather(*flood, return_exceptions=True)
 
 
-@pytest.mark.heavy
 @repeated(limits.KIOSK_REFUSED_PURCHASES, short=10)
 async def test_purchases_with_empty_cards(flood, town, monkeypatch) -> None:
     monkeypatch.setattr(past_sales, "REFUSED_MAX", 3)
@@ -172,7 +170,6 @@ async def kiosk_at_cables(town, monkeypatch):
         yield shop, at
 
 
-@pytest.mark.heavy
 @repeated(limits.KIOSK_UNPAID_OUTLET_S, short=2)
 async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
     async with kiosk_at_cables(town, monkeypatch) as (shop, at):
@@ -191,7 +188,6 @@ async def test_purchases_without_a_car(flood, town, monkeypatch) -> None:
         await cables.until_charging(at, live)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seller", [MILL, SQUARE], ids=["outlet", "entry"])
 @repeated(
     limits.ADDRESS_BANK_PAGES,

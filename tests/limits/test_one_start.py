@@ -7,8 +7,6 @@ from tests.support.kiosk.cables import pay, until_charging
 from tests.support.ocpp.one_start import OneStart16, OneStart201, open_kerb
 from tests.support.town.town import GRANT
 
-pytestmark = pytest.mark.heavy
-
 WANTED_WH = 100
 
 

@@ -125,7 +125,6 @@ async def test_agreements_without_money(flood, town, monkeypatch, stay) -> None:
         assert await charges(anna)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("fee", [{}, {"reservation": 600}], ids=["no fee", "an unpaid fee"])
 @repeated(limits.ACCOUNT_PLACE_MINUTES, limits.STRANGERS_PLACE_MINUTES, short=40)
 async def test_places_kept_for_nothing(flood, town, fee) -> None:

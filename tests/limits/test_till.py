@@ -113,7 +113,6 @@ async def test_returns_that_are_refused(flood, town, forged) -> None:
     assert trip(1) in [call.args[0].account for call in redeem.call_args_list[:3]]
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("pays_in_change", [False, True], ids=["a token", "a token in change"])
 @repeated(limits.TILL_RETURNS, short=100)
 async def test_returns_of_single_pieces_of_change(flood, town, monkeypatch, pays_in_change) -> None:

@@ -3,7 +3,6 @@
 from contextlib import aclosing
 
 import msgspec
-import pytest
 
 from tangleway.basics.limits import KIOSK_SHARED_FOR_EXITS
 from tangleway.kiosk import LinkedIds, SaleStage
@@ -51,7 +50,6 @@ async def test_requests_beside_a_visitor_who_links(flood) -> None:
     assert (await ids.allowances(ids.hash_of(TAG)))["anna"] == 300
 
 
-@pytest.mark.heavy
 @repeated(short=10)
 async def test_purchases_that_are_stopped_at_once(flood, town) -> None:
     """Each is for a whole day. None moves the kiosk's money, or leaves a record on the ledger."""
@@ -70,7 +68,6 @@ async def test_purchases_that_are_stopped_at_once(flood, town) -> None:
         await at.park(await at.card())
 
 
-@pytest.mark.heavy
 @repeated(short=10)
 async def test_purchases_that_are_stopped_once_money_has_moved(flood, town) -> None:
     """No car comes. The kiosk gets its money back, and a visitor parks."""
@@ -99,7 +96,6 @@ async def check_serves_visitor(at, up_to) -> None:
     await at.park(await at.card())
 
 
-@pytest.mark.heavy
 @repeated(KIOSK_SHARED_FOR_EXITS, short=8)
 async def test_stays_that_are_stopped_with_the_same_money(flood, town) -> None:
     """Nothing limits a payer to one car, as with bank cards. The account covers four stays."""
@@ -124,7 +120,6 @@ async def test_stays_that_are_stopped_with_the_same_money(flood, town) -> None:
         await check_serves_visitor(at, up_to)
 
 
-@pytest.mark.heavy
 @repeated(KIOSK_SHARED_FOR_EXITS, short=6)
 async def test_ways_out_that_are_asked_for_and_not_paid(flood, town) -> None:
     """The driver says on the refused sale's page that the car has left, and takes that back."""

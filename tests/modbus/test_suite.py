@@ -11,7 +11,6 @@ FAMILIES = ("heidelberg", "wallbe", "mennekes_xtra", "alfen")
 one that forgets its limit."""
 
 
-@pytest.mark.heavy
 class TestModbusDriver(ChargerDriverSuite):
     """A driver by register map."""
 

@@ -48,7 +48,6 @@ async def restart_car(bench):
         await bench.clock.sleep(BETWEEN_S)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["goe", "openevse", "evcc"])
 @pytest.mark.parametrize(
     "fail",
@@ -69,7 +68,6 @@ def test_one_sale_brings_all_energy(kind, fail):
     assert [state for state, *_ in bench.sold.ends] == ["settled"], bench.told()
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["goe", "openevse", "evcc"])
 def test_no_buyer_pays_for_a_car_that_came_unseen(kind):
     """A router is off, so neither the buyer nor the charger is heard while cars change places."""
@@ -94,7 +92,6 @@ def test_no_buyer_pays_for_a_car_that_came_unseen(kind):
     assert reason == "another car may have come while the charger was offline"
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("out_s", [1, 20])
 def test_a_trip_buys_again_only_if_no_other_car_can_have_come(out_s):
     """The cable is pulled, and one is plugged in after some seconds."""

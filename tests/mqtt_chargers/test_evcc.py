@@ -135,12 +135,10 @@ def check_one_sale(bench, *, risk_wh=INTERVAL_WH + 15):
     assert len(bench.sold.ends) == 1, bench.told()
 
 
-@pytest.mark.heavy
 def test_four_loadpoints_cost_no_more_than_one():
     check_one_sale(sell_slowly())
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(("event", "default_mode"), [("reboot", ""), ("crash", "pv")])
 def test_a_sale_survives_a_restart(event, default_mode):
     async def restart(bench):
@@ -152,13 +150,11 @@ def test_a_sale_survives_a_restart(event, default_mode):
     check_one_sale(bench, risk_wh=2 * INTERVAL_WH)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("mode", ["pv", "off"])
 def test_a_sale_survives_the_mode_of_a_known_car(mode):
     check_one_sale(sell_slowly(car_known_after="6", car_mode=mode, car_percent="40"))
 
 
-@pytest.mark.heavy
 def test_the_default_mode_gives_nothing_away_and_blocks_no_sale():
     async def two_cars(bench):
         await plug_in(bench)
@@ -184,7 +180,6 @@ class WithheldMinimum(FakeEvcc):
         await super()._publish(**{k: v for k, v in values.items() if "minc" not in k.lower()})
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     "options",
     [
@@ -212,7 +207,6 @@ def test_a_minimum_above_the_rating_is_named_before_a_sale():
     assert "lower minCurrent in evcc" in str(bench.log)
 
 
-@pytest.mark.heavy
 def test_a_lower_limit_does_not_wait_for_other_loadpoints():
     async def lower(bench):
         await plug_in(bench)
@@ -223,7 +217,6 @@ def test_a_lower_limit_does_not_wait_for_other_loadpoints():
     check_one_sale(sell_slowly(lower, wanted_wh=400))
 
 
-@pytest.mark.heavy
 def test_evcc_stops_by_itself_if_the_agent_fails():
     async def fail(bench):
         await plug_in(bench)
@@ -236,7 +229,6 @@ def test_evcc_stops_by_itself_if_the_agent_fails():
     assert bench.sold.wh <= bench.delivered_wh
 
 
-@pytest.mark.heavy
 def test_the_next_buyer_does_not_pay_what_the_owner_has_charged():
     """The buyer's car is slow, so that there would be time to bill more than it gets."""
 

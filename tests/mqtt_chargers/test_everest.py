@@ -62,7 +62,6 @@ def test_a_fault_that_passes_ends_no_sale():
     assert len(bench.sold.ends) == 1
 
 
-@pytest.mark.heavy
 def test_a_car_goes_on_after_a_restart_of_the_agent():
     """EVerest's transaction is the same: the car could begin no other before it was unplugged."""
 
@@ -74,7 +73,6 @@ def test_a_car_goes_on_after_a_restart_of_the_agent():
     play("everest", restart, wanted_wh=200).check(risk_wh=20)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("is_same_car", [True, False])
 def test_another_payer_takes_over(monkeypatch, is_same_car):
     """The first may be a stranger who pays little, and EVerest starts only once for a cable."""

@@ -99,7 +99,6 @@ def test_a_change_of_phases_ends_no_sale(habits):
 
 @pytest.mark.parametrize("after_s", [3, 25])
 @pytest.mark.parametrize("habits", [{}, {"forgets": True}])
-@pytest.mark.heavy
 def test_a_cable_that_is_pulled_after_a_change_of_phases_ends_the_sale(habits, after_s):
     """Whoever comes next, if only seconds later, has bought nothing."""
 

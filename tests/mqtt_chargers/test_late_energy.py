@@ -3,7 +3,6 @@
 from unittest import mock
 
 import msgspec
-import pytest
 
 from tests.support.chargers import mqtt_site as site
 from tests.support.chargers.virtual_site import ROUNDING_WH, site_story
@@ -29,7 +28,6 @@ def stop_late(bench):
     outlet.switch = switch_late
 
 
-@pytest.mark.heavy
 def test_a_stranger_pays_nothing_for_the_car_before():
     """The second car is slow, so that there would be time to bill more than it gets."""
 
@@ -61,7 +59,6 @@ def story_of_orders(*arguments, **options):
     return msgspec.convert(story, type(site_story(*arguments, **options)))
 
 
-@pytest.mark.heavy
 def test_tiny_orders_bring_no_free_energy():
     async def story(bench):
         stop_late(bench)

@@ -14,7 +14,6 @@ async def in_session(bench):
 
 
 @KINDS
-@pytest.mark.heavy
 def test_a_broker_that_restarts_and_forgets_ends_no_sale(kind):
     """What was retained is gone, and neither limits nor pauses are heard meanwhile."""
 
@@ -31,7 +30,6 @@ def test_a_broker_that_restarts_and_forgets_ends_no_sale(kind):
 
 
 @KINDS
-@pytest.mark.heavy
 def test_an_unstable_network_costs_less_than_a_slice(kind):
     """The charger is away for two seconds, again and again."""
 
@@ -61,7 +59,6 @@ def test_the_next_car_comes_unheard(kind):
     play(kind, swap).check(wanted_wh=40)
 
 
-@pytest.mark.heavy
 def test_an_everest_goes_on_after_a_long_outage():
     """Its transaction shows that the car has stayed, so the same sale goes on."""
 

@@ -144,7 +144,6 @@ def test_a_meters_habit_ends_no_sale(habit):
     assert len(bench.sold.ends) == 1
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["goe", "openevse", "everest"])
 def test_a_charger_that_boots_again_and_again_is_paid(kind):
     """What has flowed is sold, whether the sale survives it or not (OpenEVSE issue 782)."""
@@ -165,7 +164,6 @@ class DeadMeter(FakeEverest):
         return changed(super()._dataset(), lambda _: 0.0) | {"power_W": {"total": 0}}
 
 
-@pytest.mark.heavy
 def test_a_dead_meter_gives_a_slice_away_at_most():
     """The charger says that the car charges, which is all that anybody knows."""
     bench = play("everest", habit=DeadMeter, limit_s=60)

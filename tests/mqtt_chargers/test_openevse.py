@@ -56,7 +56,6 @@ class SharedController(FakeOpenEvse):
             asking.cancel()
 
 
-@pytest.mark.heavy
 def test_answers_to_others_are_left_alone():
     """Currents, temperatures and limits are neither states nor energy."""
     play("openevse", habit=SharedController).check(risk_wh=5)
@@ -78,7 +77,6 @@ class RestartedController(FakeOpenEvse):
         await self.link.publish(f"{self._setup.name}/rapi/out", answer)
 
 
-@pytest.mark.heavy
 def test_a_register_may_begin_anew():
     """Both parts are billed, in one session."""
     bench = play("openevse", habit=RestartedController)
@@ -96,13 +94,11 @@ class SlowNetwork(FakeOpenEvse):
         self.link.publish = delayed(self.link, setup.clock, self.late_s)
 
 
-@pytest.mark.heavy
 def test_a_slow_network_delays_and_loses_nothing():
     """An energy limit that was reached meanwhile is lifted, and the car goes on."""
     play("openevse", habit=SlowNetwork, wanted_wh=300, slice_wh=250).check(risk_wh=10)
 
 
-@pytest.mark.heavy
 def test_a_cable_may_come_after_the_purchase():
     """Whoever buys from the driver's seat plugs in half a minute later."""
 
@@ -115,7 +111,6 @@ def test_a_cable_may_come_after_the_purchase():
     assert len(bench.sold.ends) == 1
 
 
-@pytest.mark.heavy
 def test_a_car_that_never_plugs_in_pays_nothing():
     """After a minute the outlet is free again, and after ten the sale ends."""
 
@@ -127,7 +122,6 @@ def test_a_car_that_never_plugs_in_pays_nothing():
     assert bench.sold.ends[0][2] == "no cable was plugged in within 60 s"
 
 
-@pytest.mark.heavy
 def test_another_program_may_claim_too():
     """Home Assistant puts it to sleep on the same topic: it is told once more."""
 

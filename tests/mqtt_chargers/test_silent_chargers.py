@@ -8,7 +8,6 @@ from tests.support.chargers.virtual_site import PRICE
 WANTED_WH, RISK_WH = 800, 100
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", ["goe", "openevse"])
 def test_a_silent_charger_only_pauses_its_charge(kind):
     async def story(bench):
@@ -24,7 +23,6 @@ def test_a_silent_charger_only_pauses_its_charge(kind):
     assert [state for state, *_ in bench.sold.ends] == ["settled"], bench.told()
 
 
-@pytest.mark.heavy
 def test_no_buyer_pays_for_a_car_that_came_while_the_charger_was_silent():
     async def story(bench):
         await bench.clock.sleep(4)
@@ -42,7 +40,6 @@ def test_no_buyer_pays_for_a_car_that_came_while_the_charger_was_silent():
     assert 0 < first_wh <= bench.left_wh, bench.told()
 
 
-@pytest.mark.heavy
 def test_a_car_that_stops_drawing_pays_what_it_got():
     """The site does not blame itself for the missing power, so the first slice is not free."""
 
@@ -57,7 +54,6 @@ def test_a_car_that_stops_drawing_pays_what_it_got():
     assert "delivered nothing" not in reason, bench.told()
 
 
-@pytest.mark.heavy
 def test_evcc_without_its_broker_is_not_blamed_for_its_meter():
     """Its wallbox goes on, and the energy is billed when evcc is back."""
 

@@ -5,8 +5,6 @@ import pytest
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.ocpp_site import play
 
-pytestmark = pytest.mark.heavy
-
 RATED_W, SITE_W = 150_000, 100_000
 
 

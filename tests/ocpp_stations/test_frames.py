@@ -98,7 +98,6 @@ class Again(ChargePoint):
         await self._send(line, [RESULT, number, {"status": "Rejected"}])
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     "kind", [CommaTooMany, NulInTexts, NulBehind, MarkBefore, Binary, Numbers, NoPayload, Again]
 )

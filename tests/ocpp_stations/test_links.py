@@ -94,7 +94,6 @@ def test_a_start_from_the_queue_begins_the_session():
 
 
 @KINDS
-@pytest.mark.heavy
 def test_what_flowed_before_a_power_cut_is_paid(kind):
     """Half a minute later the station boots and tells the end, PowerLoss (TC_032_1)."""
 
@@ -106,7 +105,6 @@ def test_what_flowed_before_a_power_cut_is_paid(kind):
 
 
 @KINDS
-@pytest.mark.heavy
 def test_a_transaction_may_be_lost_with_the_power(kind):
     """The station boots and never tells its end: what was heard is paid, and the car goes on."""
 
@@ -173,7 +171,6 @@ class ReplaysValues(ChargePoint):
 
 
 @pytest.mark.parametrize("kind", [Replays, ReplaysValues])
-@pytest.mark.heavy
 def test_old_values_come_again(kind):
     """A register of before is no meter that falls."""
 
@@ -194,7 +191,6 @@ class FromZeroAfterBoot(ChargePoint):
         await super().boot()
 
 
-@pytest.mark.heavy
 def test_a_meter_may_begin_anew_with_a_boot():
     """The station boots while it charges on: what flowed before and after is paid, or it ends."""
 
@@ -219,7 +215,6 @@ def test_a_line_that_is_lost_again_and_again(kind):
     play(kind, flicker, slice_wh=200).check()
 
 
-@pytest.mark.heavy
 def test_power_is_not_counted_while_the_line_is_lost():
     """Its limit dies meanwhile, so less has flowed than its power before and after would mean."""
 
@@ -232,7 +227,6 @@ def test_power_is_not_counted_while_the_line_is_lost():
     assert len(bench.sold["odd"].ends) == 1
 
 
-@pytest.mark.heavy
 def test_a_station_may_be_away_for_a_minute():
     """A router or modem that restarts ends no session, and what its limit let flow is paid."""
 

@@ -66,13 +66,11 @@ class SessionRegister(ChargePoint):
         return said
 
 
-@pytest.mark.heavy
 def test_a_main_meter_is_told_from_a_session():
     """Values without a transaction's id that can not be the session's are not taken for it."""
     play(SessionRegister, neighbour=ChargePoint).check()
 
 
-@pytest.mark.heavy
 def test_values_that_count_from_zero_are_understood():
     """A session register under a life-time start is no broken meter."""
     play(FromZero, neighbour=ChargePoint).check()
@@ -122,7 +120,6 @@ class ZeroOnce(ChargePoint):
         return 0 if self.values_told == 8 else super().register(plug)
 
 
-@pytest.mark.heavy
 def test_one_odd_value_is_left_out():
     """The next value is right again, and the session goes on."""
     play(ZeroOnce, neighbour=ChargePoint).check()
@@ -145,7 +142,6 @@ def test_a_register_that_stands_still_while_power_flows_is_not_believed():
     assert "does not move" in bench.sold["odd"].ends[0][-1]
 
 
-@pytest.mark.heavy
 def test_a_value_a_minute_is_no_silence():
     """The session goes on, and is one; a slice is what flows in a minute, as it is by default."""
     bench = play(Minute, slice_wh=367, limit_s=400)
@@ -161,7 +157,6 @@ class MinuteWatts(Minute):
     configuration = Minute.configuration | {"ChargingScheduleAllowedChargingRateUnit": "Power"}
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [Minute, MinuteWatts])
 def test_payment_does_not_throttle(kind):
     """Three slices flow between two values, and the car still gets full power."""
@@ -183,7 +178,6 @@ def test_a_car_that_vanishes_between_two_values_costs_a_slice_and_an_interval():
     assert bench.plug.delivered_wh <= bench.slice_wh + Minute.car_w * 65 / 3_600
 
 
-@pytest.mark.heavy
 def test_a_stop_below_its_start_leaves_the_last_value():
     """What was heard before is billed."""
     play(ZeroStop, neighbour=ChargePoint).check(wanted_wh=150)
@@ -307,7 +301,6 @@ class HundredSteps(ChargePoint):
         return super().register(plug) // 100 * 100
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     "kind",
     [
@@ -338,7 +331,6 @@ class NotReady(ChargePoint):
         return super().start_payload(plug, tag) | {"meterStart": 0}
 
 
-@pytest.mark.heavy
 def test_a_meter_that_is_late_sells_no_life_time():
     """The first value that can be is where the session begins, not a thousand kilowatt-hours."""
     play(NotReady, neighbour=ChargePoint).check()
@@ -357,7 +349,6 @@ def test_a_register_that_stops_ends_the_session():
     bench.check(wanted_wh=90)
 
 
-@pytest.mark.heavy
 def test_whole_kilowatt_hours_are_no_surprise():
     """Start and stop are in Wh, so all is paid, or no more flows than a slice."""
     play(WholeKilowattHours, wanted_wh=400, slice_wh=200).check(wanted_wh=0)
@@ -370,7 +361,6 @@ class StopAsStart(ChargePoint):
         return super().stop_payload(plug, reason) | {"meterStop": int(plug.began_wh)}
 
 
-@pytest.mark.heavy
 def test_a_stop_like_its_start_leaves_the_last_value():
     """What the meter has shown in between has flowed."""
     play(StopAsStart, neighbour=ChargePoint).check(wanted_wh=150)
@@ -431,7 +421,6 @@ class BeginsLate(ChargePoint):
         plug.car_w = 11_000
 
 
-@pytest.mark.heavy
 def test_a_car_may_begin_late():
     """A station that reports charging is believed for two minutes."""
     bench = play(BeginsLate, slice_wh=200)
@@ -544,7 +533,6 @@ class FallsSilent(ChargePoint):
         return super().stop_payload(plug, reason) | {"meterStop": 0}
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [DeadAndZero, DiesWhole, OnePhase, FallsSilent])
 def test_a_broken_meter_costs_three_minutes_at_most(kind):
     """The sale ends, and the outlet is not sold again at once."""
@@ -597,7 +585,6 @@ class TwicePower(ChargePoint):
         return [register, power | {"value": str(2 * int(power["value"]))}]
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [BelowZero, PassesTheEnd, BeginAlone, NoNumber, TwicePower])
 def test_what_can_be_understood_is_sold(kind):
     """One session, whole."""
@@ -624,7 +611,6 @@ class Late201(ChargingStation):
     register = LateRegister.register
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [LateRegister, LateAlone, Late201])
 def test_a_register_may_tell_all_some_seconds_late(kind):
     """What it has not told yet is known by power, or read after the end; the stop is late."""

@@ -10,8 +10,6 @@ from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
 from tests.support.ocpp.ocpp_site import WANTED_WH, play
 
-pytestmark = pytest.mark.heavy
-
 SECOND_PAYER_S = 150
 """When the second payer comes: long after the first one's sale has ended. [s]"""
 

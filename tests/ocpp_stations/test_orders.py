@@ -218,7 +218,6 @@ def silent(*actions):
     return Silent
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     "actions",
     [
@@ -247,7 +246,6 @@ class Silent201(ChargingStation):
         return None if is_open else said
 
 
-@pytest.mark.heavy
 def test_a_silent_station_of_201_does_as_it_is_told():
     """One session, whole."""
     bench = play(Silent201)
@@ -295,7 +293,6 @@ class Slow201(ChargingStation):
     answer_delay_s = 5.0
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [Slow16, Slower16, SlowToBegin, Slow201])
 def test_a_slow_station_sells_at_the_first_attempt(kind):
     """Its car waits while it is configured; its stop is late by two answers at most."""
@@ -311,7 +308,6 @@ class SlowTwin(Slow16):
     configuration = ChargePoint.configuration | {"NumberOfConnectors": "2"}
 
 
-@pytest.mark.heavy
 def test_a_slow_station_serves_two_cars():
     """An order waits for those of the other connector, and no power is cut."""
     bench = play(SlowTwin, is_twin=True, slice_wh=LATE_STOP_WH, limit_s=300)
@@ -369,7 +365,6 @@ class RefusesAtFirst(ChargePoint):
         return "Rejected" if is_new else super().set_profile(payload)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [ObeysLate, ObeysLateAlone, OneInTen, RefusesAtFirst])
 def test_a_limit_that_counts_late_ends_no_sale(kind):
     """The car gets all in one session."""
@@ -378,7 +373,6 @@ def test_a_limit_that_counts_late_ends_no_sale(kind):
     assert len(bench.sold["odd"].ends) == 1
 
 
-@pytest.mark.heavy
 def test_a_slow_station_delays_only_itself():
     """Each of its answers takes seven seconds; its neighbour charges without a break."""
     bench = play(Slower16, neighbour=ChargePoint)

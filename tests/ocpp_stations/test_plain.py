@@ -20,14 +20,12 @@ def test_a_session_is_delivered_and_paid(kind: type[Station]) -> None:
 
 
 @KINDS
-@pytest.mark.heavy
 def test_neighbours_charge_side_by_side(kind: type[Station]) -> None:
     """Two stations of a site, whatever they speak, serve two cars at once."""
     play(kind, neighbour=ChargePoint).check(risk_wh=10)
 
 
 @KINDS
-@pytest.mark.heavy
 def test_two_connectors_of_a_station_serve_two_cars(kind: type[Station]) -> None:
     """Each has a meter, a limit and a transaction of its own."""
 
@@ -52,7 +50,6 @@ def test_a_driver_may_pull_the_cable(kind: type[Station]) -> None:
     play(kind, pull).check(wanted_wh=100, risk_wh=10)
 
 
-@pytest.mark.heavy
 @KINDS
 @pytest.mark.parametrize(("power_w", "slice_wh"), [(50_000, 200), (150_000, 600)])
 def test_direct_current_is_sold(kind: type[Station], power_w: int, slice_wh: int) -> None:
@@ -70,7 +67,6 @@ def test_direct_current_is_sold(kind: type[Station], power_w: int, slice_wh: int
     play(Fast, wanted_wh=power_w // 50, slice_wh=slice_wh, power_w=power_w).check()
 
 
-@pytest.mark.heavy
 @KINDS
 @pytest.mark.parametrize("volts", [207, 240, 253])
 def test_power_follows_the_voltage(kind: type[Station], volts: int) -> None:
@@ -86,7 +82,6 @@ def test_power_follows_the_voltage(kind: type[Station], volts: int) -> None:
 
 
 @KINDS
-@pytest.mark.heavy
 def test_a_pause_at_each_slice_costs_nothing(kind: type[Station]) -> None:
     """What flows between the last value and a pause is sold behind it."""
     play(kind, wanted_wh=500, slice_wh=20).check(risk_wh=10)

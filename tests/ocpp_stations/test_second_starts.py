@@ -9,8 +9,6 @@ from tests.support.kiosk.cables import pay, until_charging
 from tests.support.ocpp.one_start import OneStart, OneStart16, OneStart201, open_kerb
 from tests.support.town.town import Town
 
-pytestmark = pytest.mark.heavy
-
 KINDS = pytest.mark.parametrize("kind", [OneStart16, OneStart201])
 
 

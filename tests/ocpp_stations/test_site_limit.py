@@ -56,7 +56,6 @@ async def fail_at_random(bench, chance):
                 await crash(bench, for_s / 10)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     "seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 40))]
 )

@@ -192,7 +192,6 @@ def test_a_stop_without_a_register_is_followed_by_a_question(kind):
     play(kind).check(risk_wh=2)
 
 
-@pytest.mark.heavy
 def test_a_stop_without_an_id_ends_no_other_session():
     """Where two run at a station, the register tells which of them it is."""
 

@@ -104,7 +104,6 @@ def test_two_habits_harm_no_more_than_one(habits):
     assert len(bench.sold["odd"].ends) == 1
 
 
-@pytest.mark.heavy
 def test_three_habits_of_one_make():
     """A clock an hour off, a value a minute, and a register in kWh with two digits."""
     bench = play(type("All", (TenWattHours, HourAhead, Minute), {}), slice_wh=367, limit_s=400)
@@ -219,7 +218,6 @@ def test_events_are_put_together_whatever_they_leave_out(kind):
     assert len(bench.sold["odd"].ends) == 1
 
 
-@pytest.mark.heavy
 def test_a_queue_that_comes_newest_first_is_paid_once():
     """2.0.1: the line is away for twenty seconds, then all comes marked `offline`."""
 

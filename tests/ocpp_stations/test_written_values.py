@@ -192,7 +192,6 @@ class OutsideAlone(ChargePoint):
 
 
 @pytest.mark.parametrize("kind", one_in(2, [OutsideAlone, SignedAlone]))
-@pytest.mark.heavy
 def test_a_meter_that_can_not_be_read_ends_its_sale(kind):
     """The station seems offline, so its limit expires. As it still answers, its meter is blamed."""
     bench = play(kind, limit_s=400)
@@ -210,7 +209,6 @@ class FirstValueLate(ChargingStation):
         return super().sampled(plug, context)
 
 
-@pytest.mark.heavy
 def test_a_sale_goes_on_until_a_register_is_known():
     """What has flowed before its first value is never paid."""
     play(FirstValueLate).check(risk_wh=22 * 22_000 / 3_600)
@@ -258,7 +256,6 @@ class Pauses(Wakes):
         plug.car_w = self.car_w
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("kind", [Wakes, Pauses])
 def test_a_car_may_sleep_where_a_slice_is_seconds(kind):
     """Less power is offered while the register stands still, and the car gets all."""
@@ -280,7 +277,6 @@ class PowerAlone(ChargePoint):
         return super().stop_payload(plug, reason) | {"meterStop": 0}
 
 
-@pytest.mark.heavy
 def test_power_alone_is_enough():
     """What it tells is billed by the time for which it flows."""
     play(PowerAlone).check(wanted_wh=150)

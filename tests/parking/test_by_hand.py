@@ -61,7 +61,6 @@ async def dead(bench, name, after_s=15):
     await bench.sleep(60)
 
 
-@pytest.mark.heavy
 def test_one_whose_agent_is_dead_is_let_out():
     """The way out opens once, the bay is free, and it has paid what it had vouched for."""
 
@@ -83,7 +82,6 @@ def test_one_whose_agent_is_dead_is_let_out():
     assert min(bench.bills) < HOUR * 30 // 3_600
 
 
-@pytest.mark.heavy
 def test_who_has_left_is_asked_where_it_can_not_be_known():
     """The barrier opens at once; the bay is taken until somebody says whose it was."""
 
@@ -141,7 +139,6 @@ def test_a_closed_site_lets_nobody_in_and_everybody_out():
     assert bench.trade.turned_away == ""
 
 
-@pytest.mark.heavy
 def test_a_fire_opens_everything_while_a_dialogue_hangs():
     """Nobody asks the node, nor waits for a stay to end; afterwards the books are put right."""
 

@@ -147,7 +147,6 @@ def test_a_last_voucher_that_is_worth_nothing_costs_a_slice(monkeypatch):
     assert 0 < about(30).expected - paid <= about(20).expected
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("tariff", [None, BY_THE_HOUR])
 def test_a_car_whose_agent_is_dead_keeps_its_bay(tariff):
     """Nothing opens for nobody; the agent that comes back goes on with the stay and pays once."""
@@ -192,7 +191,6 @@ def test_an_agent_that_comes_back_late_pays_its_debt():
     assert sum(bench.bills) == about(100 + 2 * (stood_s - 100))
 
 
-@pytest.mark.heavy
 def test_whoever_overstays_beyond_its_hold_gets_out():
     """The hold covers a minute of overstay; what comes after is agreed on anew, on the same bay."""
     bench = play(car("anna", 30, overstay_s=200))
@@ -203,7 +201,6 @@ def test_whoever_overstays_beyond_its_hold_gets_out():
     assert about(230).expected < sum(bench.bills) <= about(30 + 2 * 205).expected
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("tariff", [None, BY_THE_HOUR])
 @pytest.mark.parametrize("away_s", [3, 60])
 def test_the_car_park_restarts_with_cars_inside(tariff, away_s):

@@ -14,7 +14,6 @@ from scenarios.story.loading import load_story
 STORY = Path(__file__).with_name("trouble.toml")
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [2, 5, 11])
 def test_parking_in_trouble(seed):
     """All invariants hold, and every car has got out; more seeds by `tangleway simulate`."""
@@ -23,7 +22,6 @@ def test_parking_in_trouble(seed):
     assert outcome.unfinished == ()
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("mistake", "invariant"),
     [

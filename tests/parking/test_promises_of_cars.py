@@ -184,7 +184,6 @@ async def test_paying_a_promise_never_opens_the_exit(start: Start, *, is_node_on
     assert (park.trade.status["promised"] == 0) == is_node_online
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("node_is_first", [True, False])
 def test_a_car_pays_its_promise_although_the_exit_was_slow(*, node_is_first: bool) -> None:
     async def story(park: bench.Bench) -> None:
@@ -213,7 +212,6 @@ async def promise_of_anna(park: bench.Bench) -> None:
     await park.until(lambda: park.trade.status["promised"])
 
 
-@pytest.mark.heavy
 def test_a_car_in_doubt_pays_only_its_promise_and_gets_no_pass() -> None:
     """The barrier has stayed open above the slow car, which a relay cannot tell."""
     seen = []
@@ -235,7 +233,6 @@ def test_a_car_in_doubt_pays_only_its_promise_and_gets_no_pass() -> None:
     assert seen == [(True, 0, 0)]
 
 
-@pytest.mark.heavy
 def test_a_car_that_was_too_slow_for_its_promise_gets_another_pass() -> None:
     """It has waited in a queue, and its started hour still costs no more than it has promised."""
 
@@ -255,7 +252,6 @@ def test_a_car_that_was_too_slow_for_its_promise_gets_another_pass() -> None:
     assert (park.cars_done, park.trade.cars, park.trade.status["promised"]) == (True, (), 0)
 
 
-@pytest.mark.heavy
 def test_a_car_pays_its_promise_at_a_car_park_that_ignores_the_place(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -110,7 +110,6 @@ def billed(terms: Terms, readings: list[Reading]) -> Bill:
     return bill
 
 
-@pytest.mark.heavy
 @given(terms=agreements, readings=meters(), data=st.data())
 def test_how_a_bill_is_cut_does_not_matter(
     terms: Terms, readings: list[Reading], data: st.DataObject
@@ -124,7 +123,6 @@ def test_how_a_bill_is_cut_does_not_matter(
     assert coarse.usage == fine.usage == readings[-1].since(readings[0])
 
 
-@pytest.mark.heavy
 @given(terms=agreements, readings=meters())
 def test_a_bill_only_grows(terms: Terms, readings: list[Reading]) -> None:
     """No chunk has a negative cost, and no bill exceeds what was agreed."""
@@ -135,7 +133,6 @@ def test_a_bill_only_grows(terms: Terms, readings: list[Reading]) -> None:
     assert all(chunk.cost >= 0 for chunk in bill.chunks)
 
 
-@pytest.mark.heavy
 @given(terms=agreements, readings=meters(), data=st.data())
 def test_both_sides_know_one_bill(
     terms: Terms, readings: list[Reading], data: st.DataObject
@@ -149,7 +146,6 @@ def test_both_sides_know_one_bill(
     assert extend(terms, known, index=0, chunks=bill.chunks) == bill
 
 
-@pytest.mark.heavy
 @given(terms=agreements, readings=meters(), data=st.data())
 def test_a_known_chunk_never_changes(
     terms: Terms, readings: list[Reading], data: st.DataObject
@@ -169,7 +165,6 @@ def test_a_known_chunk_never_changes(
 
 
 @given(terms=agreements, readings=meters(), data=st.data())
-@pytest.mark.heavy
 def test_a_wrong_cost_is_found(terms: Terms, readings: list[Reading], data: st.DataObject) -> None:
     """One base unit more or less than the tariff says is not the bill."""
     bill = billed(terms, readings)
@@ -224,7 +219,6 @@ def test_a_real_meter_is_always_believed(readings: list[Reading]) -> None:
 
 
 @given(terms=agreements, readings=meters())
-@pytest.mark.heavy
 def test_both_ends_cost_alike(terms: Terms, readings: list[Reading]) -> None:
     """The cost at a reading does not depend on who computes it when."""
     costs = [cost_at(terms, readings[0], reading) for reading in readings]

@@ -104,7 +104,6 @@ tolls = st.just(
 seeds = st.integers(0, 2**32 - 1)
 
 
-@pytest.mark.heavy
 @given(seed=seeds, faults=faults, terms=st.one_of(charges, charges, tolls))
 def test_money_is_safe(seed: int, faults: Faults, terms: Terms) -> None:
     """All invariants but the slice hold in any world, with any tariff."""
@@ -121,7 +120,6 @@ pausable = st.builds(
 )
 
 
-@pytest.mark.heavy
 @given(
     seed=seeds,
     faults=faults.map(lambda drawn: replace(drawn, glitch=0.0)),
@@ -215,7 +213,6 @@ def _said_nothing(self: BuyerDialogue, fact: ExternalEvent, **_: object) -> list
     return self._with_ended_if_over([])
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("plant", "faults", "words"),
     [
@@ -237,7 +234,6 @@ def test_a_planted_fault_is_found(
     assert any(words in message for message in found), found
 
 
-@pytest.mark.heavy
 def test_a_deposit_that_is_not_written_down_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     """Where cars do not come, books differ that say nothing of it."""
     forget_the_deposit(monkeypatch)
@@ -257,7 +253,6 @@ def complaint(seed: int, faults: Faults, terms: Terms = ORDINARY) -> str:
     return ""
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(20))
 def test_a_seed_decides_everything(seed: int) -> None:
     """The same seed gives the same frames, and without a planted fault no complaint."""

@@ -7,7 +7,6 @@ that the wire can carry.
 from collections.abc import Callable
 
 import msgspec
-import pytest
 from hypothesis import given, settings, strategies as st
 
 from tangleway.negotiation import (
@@ -98,7 +97,6 @@ bodies: st.SearchStrategy[Body] = st.one_of(
 )
 
 
-@pytest.mark.heavy
 @settings(max_examples=300)
 @given(make=st.sampled_from(SCENES), said=st.lists(bodies, min_size=1, max_size=4))
 def test_a_partner_can_say_anything(make: Callable[[], Transcript], said: list[Body]) -> None:

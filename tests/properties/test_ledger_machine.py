@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 import numpy as np
-import pytest
 from hypothesis import settings, strategies as st
 from hypothesis.stateful import (
     Bundle,
@@ -223,4 +222,4 @@ class LedgerMachine(RuleBasedStateMachine):
 
 
 LedgerMachine.TestCase.settings = settings(stateful_step_count=30)
-TestLedgerMachine = pytest.mark.heavy(LedgerMachine.TestCase)
+TestLedgerMachine = LedgerMachine.TestCase

@@ -82,7 +82,6 @@ async def check(folder: Path, seed: int, *, window: int, prunes: bool) -> None:
     assert verdicts == expected
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("prunes", [False, True], ids=["imported", "pruned"])
 async def test_the_smallest_window_changes_no_verdict(tmp_path: Path, *, prunes: bool) -> None:
     await check(tmp_path, 0, window=BATCH_MAX, prunes=prunes)

@@ -99,7 +99,6 @@ def test_any_meter_value_is_a_number_or_none(number, multiplier):
     assert all(each is None or 0 <= each <= 10**12 for each in shown)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     "text",
     [
@@ -174,7 +173,6 @@ def stretched(sample, random, size):
     return sample[:first] + part * (size // max(1, len(part))) + sample[first:]
 
 
-@pytest.mark.heavy
 def test_what_goes_on_and_on_is_read_or_refused(tmp_path):
     """A part of a good input, again and again, costs no parser more than a moment."""
     for parser in all_targets(tmp_path):

@@ -3,7 +3,6 @@
 import datetime as dt
 import zoneinfo
 
-import pytest
 from hypothesis import given, strategies as st
 
 from tangleway.negotiation import Element, ElementKind, Rate, Tariff, Usage, laid_along, rate_at
@@ -37,7 +36,6 @@ def days(draw: st.DrawFn, *, has_steps: bool = False) -> list[Rate]:
 
 
 @given(rates=days(), begins=arrivals, minutes=st.integers(0, 3_000))
-@pytest.mark.heavy
 def test_each_minute_costs_what_its_hour_says(
     rates: list[Rate], begins: dt.datetime, minutes: int
 ) -> None:
@@ -52,7 +50,6 @@ def test_each_minute_costs_what_its_hour_says(
 
 
 @given(rates=days(has_steps=True), begins=arrivals, hours=st.integers(1, 100))
-@pytest.mark.heavy
 def test_a_longer_stay_never_costs_less(rates: list[Rate], begins: dt.datetime, hours: int) -> None:
     """Whatever the caps and steps; and what is laid further ahead changes nothing before."""
     tariff = laid_along(USUAL, rates, begins=begins, stay_s=hours * 3_600)

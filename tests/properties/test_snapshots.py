@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 import numpy as np
-import pytest
 from hypothesis import given, settings, strategies as st
 
 from ledger_core import (
@@ -89,7 +88,6 @@ BATCHES = st.lists(
 )
 
 
-@pytest.mark.heavy
 @settings(max_examples=EXAMPLES)
 @given(batches=BATCHES, cuts=st.sets(st.integers(0, 50)))
 def test_both_give_the_same_bytes(batches: list[tuple[int, list[Step]]], cuts: set[int]) -> None:
@@ -107,7 +105,6 @@ def test_both_give_the_same_bytes(batches: list[tuple[int, list[Step]]], cuts: s
         assert (taken.size, taken.root) == (ledger.size, history.tree.root())
 
 
-@pytest.mark.heavy
 @settings(max_examples=EXAMPLES)
 @given(
     before=BATCHES,

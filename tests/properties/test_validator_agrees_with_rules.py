@@ -127,13 +127,11 @@ CASES = {
 
 
 @given(**CASES)
-@pytest.mark.heavy
 def test_same_verdicts_and_same_state(**case):
     """Whatever batches come, verdicts, accounts, holds, positions and supply are the same."""
     check_same(**case)
 
 
-@pytest.mark.heavy
 @pytest.mark.timeout(600 + EXAMPLES // 10)
 @settings(max_examples=EXAMPLES)
 @given(**CASES)

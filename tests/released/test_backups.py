@@ -12,8 +12,6 @@ import pytest
 from tests.released.stored import put_back
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, Shop, new_shop
 
-pytestmark = pytest.mark.heavy
-
 FILES = dict(
     map(json.loads, Path(__file__).with_name("backup_a1c7b6cc.jsonl").read_bytes().splitlines())
 )

@@ -18,8 +18,6 @@ from tests.support.town import memory_ledger
 from tests.support.town.shops import open_shop
 from tests.support.town.town import Town
 
-pytestmark = pytest.mark.heavy
-
 LEFT = recorded("bank_payments")
 """Written by `bank_payments.py` in the sources of each version."""
 

@@ -20,8 +20,6 @@ LEFT = recorded("car_parks")
 LISTED = {"in doubt", "presumed gone", "said left, claimed", "slipped in, with cameras"}
 """The stories that leave something for staff to check."""
 
-pytestmark = pytest.mark.heavy
-
 
 def saved_stays(name: str) -> list[dict]:
     notes = LEFT[name]["journals"]["square"]["notes"]

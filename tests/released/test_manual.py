@@ -28,7 +28,7 @@ def test_the_serial_charger_is_still_a_start(package, names):
     [
         "ledger_node",
         "ledger_node.validator",
-        pytest.param("scenarios.lying_validator", marks=pytest.mark.heavy),
+        "scenarios.lying_validator",
     ],
 )
 def test_processes_start_by_their_old_names(module, tmp_path):

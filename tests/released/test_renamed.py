@@ -214,7 +214,6 @@ async def test_a_programs_meter_limits_the_outlets():
     assert capacity.power_w() == 75_000
 
 
-@pytest.mark.heavy
 async def test_a_programs_deal_and_dialogue_buy_a_charge():
     queued, processed, tasks = [], [], []
 

@@ -75,7 +75,6 @@ async def refusal_of_request(anna):
     return deal.memory.reason, deal.memory.cause
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seller", [WithoutBase, OnBaseSeller, WithMixin, Grandchild])
 async def test_sentences_refuse_and_an_empty_text_reserves(monkeypatch, seller):
     monkeypatch.setattr(shops, "ChargingTrade", seller)
@@ -97,7 +96,6 @@ async def test_sentences_refuse_and_an_empty_text_reserves(monkeypatch, seller):
         await town.until_idle(shop.desk)
 
 
-@pytest.mark.heavy
 async def test_a_replaced_method_answers(monkeypatch):
     monkeypatch.setattr(ChargingTrade, "quote", lambda *_: "from the class")
     town = await Town.of("anna", "mill")

@@ -27,7 +27,6 @@ from tests.support.town.town import Town
 USUAL = ("open", "quote", "reserve", "arrived", "deliver", "pause", "read", "end", "free")
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("bases", [(), (Trade,), (SellerBackend, protocols.ShowingTrade)])
 async def test_a_released_seller_sells(monkeypatch, bases):
     """Its optional methods are called; members that only share a name with a hook are not."""
@@ -114,7 +113,6 @@ def test_a_method_that_was_added_to_an_offered_seller_counts():
     assert as_base_seller(seller).delivery_state(None) == DeliveryState(obstacle="too hot")
 
 
-@pytest.mark.heavy
 async def test_a_charging_site_asks_the_methods_of_its_subclass(monkeypatch):
     held_back = []
 
@@ -141,7 +139,6 @@ async def test_a_charging_site_asks_the_methods_of_its_subclass(monkeypatch):
     assert False in held_back
 
 
-@pytest.mark.heavy
 async def test_a_car_park_asks_the_methods_of_its_subclass(monkeypatch):
     class CarPark(ParkingTrade):
         def plugged_in_s(self, terms):

@@ -15,8 +15,6 @@ from scenarios import story_from
 from tangleway.cli.example import examples_folder
 from tests.support.processes.running_command import run_here
 
-pytestmark = pytest.mark.heavy
-
 EXAMPLES = examples_folder() / "scenarios"
 CHARGE = {"step": "charge", "energy_wh": "2 kWh", "budget": "6"}
 PRICES = {"published": True, "tariff": {"elements": [{"kind": "energy", "price": "0.40"}]}}

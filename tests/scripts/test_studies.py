@@ -14,8 +14,6 @@ import tangleway as tw
 from ledger_core import InputError
 from tangleway.cli.example import examples_folder
 
-pytestmark = pytest.mark.heavy
-
 EXAMPLES = examples_folder() / "scenarios"
 ENERGY = {"kind": "energy", "price": "0.40"}
 MINUTE = 1 / 60

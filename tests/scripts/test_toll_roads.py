@@ -4,8 +4,6 @@ import pytest
 
 import tangleway as tw
 
-pytestmark = pytest.mark.heavy
-
 BRIDGE_MIN, RING_MIN = 7.2, 7.6
 DRIVE = {"step": "drive", "to": "east"}
 

@@ -16,8 +16,6 @@ from tangleway.cli.example import examples_folder
 from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
 
-pytestmark = pytest.mark.heavy
-
 EXAMPLES = examples_folder() / "scenarios"
 SITE = "site-ocpp16"
 PRICES = """

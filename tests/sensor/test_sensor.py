@@ -13,8 +13,6 @@ from tangleway.cli.command import run_command
 from tangleway.extras.channels import Channel, EvidenceFile, Subscriber
 from tests.sensor.micropython import measure, run_micropython
 
-pytestmark = pytest.mark.heavy
-
 
 def results(imports, calls):
     """Return the bytes that each of some calls gives in MicroPython."""

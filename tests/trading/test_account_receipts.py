@@ -19,8 +19,6 @@ from tests.support.town.shopper import PARK, shopper
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import Town
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.mark.parametrize("restarts", [False, True])
 async def test_a_cars_stay_with_two_payments_has_one_receipt(tmp_path, monkeypatch, restarts):

@@ -79,7 +79,6 @@ async def debt_of(buyer: Shopper) -> int:
     return deal.memory.owed
 
 
-@pytest.mark.heavy
 async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
     async with (
         site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
@@ -102,7 +101,6 @@ async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
 
 
 @pytest.mark.parametrize("stays_s", [UNPLUG_S - 10, UNPLUG_S + 400])
-@pytest.mark.heavy
 async def test_blocking_after_the_bill_becomes_a_debt(town: Town, stays_s: float) -> None:
     """A buyer that ends its agreement, or is of an earlier release, does not avoid the fee."""
     async with (
@@ -116,7 +114,6 @@ async def test_blocking_after_the_bill_becomes_a_debt(town: Town, stays_s: float
         assert await debt_of(anna) == pytest.approx(max(0, stays_s - UNPLUG_S), abs=5)
 
 
-@pytest.mark.heavy
 async def test_a_full_car_cannot_avoid_the_fee_by_asking_for_power(town: Town) -> None:
     async with (
         site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
@@ -137,7 +134,6 @@ async def test_a_full_car_cannot_avoid_the_fee_by_asking_for_power(town: Town) -
         assert not shop.trade.site.outlets["left"].fault
 
 
-@pytest.mark.heavy
 async def test_an_empty_order_does_not_end_the_blocking_fee(town: Town) -> None:
     async with (
         site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
@@ -158,7 +154,6 @@ async def test_an_empty_order_does_not_end_the_blocking_fee(town: Town) -> None:
 
 
 @pytest.mark.parametrize("replugs", [False, True])
-@pytest.mark.heavy
 async def test_tiny_orders_bring_no_free_energy(town: Town, replugs: bool) -> None:
     """What flows until the device has stopped is on the next bill, or else becomes a debt."""
     wh_price = 10  # So high that rounding does not matter.
@@ -220,7 +215,6 @@ async def test_a_kiosks_visitor_pays_nothing_for_the_last_one(town: Town) -> Non
         assert (await outlet.meter()).energy_wh - before_wh >= 100
 
 
-@pytest.mark.heavy
 async def test_nobody_pays_for_blocking_by_a_car_that_came_unseen(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -241,7 +235,6 @@ async def test_nobody_pays_for_blocking_by_a_car_that_came_unseen(
         assert await debt_of(anna) == 0
 
 
-@pytest.mark.heavy
 async def test_a_car_cannot_avoid_the_fee_by_asking_for_one_watt(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:

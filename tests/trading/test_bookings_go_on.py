@@ -2,8 +2,6 @@
 
 from unittest import mock
 
-import pytest
-
 from tangleway.extras.grid import granted
 from tangleway.negotiation import Needs, Service, State
 from tangleway.runtime import BuyerSession, ClockSettings
@@ -21,7 +19,6 @@ def power_w(town: Town, deal: BuyerSession) -> int:
     return granted_w if until_s > town.clock.story_s() else 0
 
 
-@pytest.mark.heavy
 async def test_a_booking_outlives_a_lost_connection_and_a_restart_of_the_feeder() -> None:
     town, settings = Town(speed=1), feeder(clock=ClockSettings(), listen="tcp://127.0.0.1:40002")
     await town.grant("north")

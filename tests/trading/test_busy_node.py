@@ -58,7 +58,6 @@ async def usual_day() -> Sequence[int]:
     return earned
 
 
-@pytest.mark.heavy
 async def test_a_refused_question_changes_no_day() -> None:
     """Where it once ended the car's program, or cost the car its charge, place or road."""
     usual = await usual_day()

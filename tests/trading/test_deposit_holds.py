@@ -104,7 +104,6 @@ async def test_a_site_that_was_off_takes_no_deposit(town: Town) -> None:
     assert (memory.paid, town.balance("anna"), open_holds(town)) == (0, GRANT, [])
 
 
-@pytest.mark.heavy
 async def test_a_car_that_restarts_on_its_way_keeps_its_reservation(town: Town) -> None:
     settings = car(itinerary=(Charge(budget=20_000, energy_wh=1_000),))
     site = charger(pricing=MILL.pricing, reservation_s=120, position_m=MILL_M)

@@ -23,7 +23,6 @@ from tests.support.town.town import GRANT, LEDGER, Town, key_of
 from tests.trading.feeder import PRICE, SPEED, book, feeder, open_feeder
 
 
-@pytest.mark.heavy
 async def test_a_site_pays_for_what_is_kept() -> None:
     """Half an hour of 40 kW costs 20 kW for an hour, used or not."""
     town = await Town.of("north", speed=SPEED)
@@ -71,7 +70,6 @@ async def test_a_clock_that_is_set_ends_no_booking(
     assert memory.bill.usage.capacity_wh == pytest.approx(10_000, rel=0.05)
 
 
-@pytest.mark.heavy
 async def test_capacity_is_not_sold_twice() -> None:
     """Who comes second gets what is left, and the third hears that there is nothing."""
     town = await Town.of("north", "south", speed=SPEED)
@@ -126,7 +124,6 @@ async def test_a_site_draws_what_it_is_granted() -> None:
         await asyncio.gather(buying, return_exceptions=True)
 
 
-@pytest.mark.heavy
 async def test_what_is_given_up_waits_until_nobody_believes_in_it() -> None:
     """Who gives capacity up may have died: another gets it once the last word on it has."""
     town = await Town.of("north", "south", speed=SPEED)
@@ -171,7 +168,6 @@ async def test_who_does_not_pay_has_no_capacity() -> None:
         assert entry.quantity <= 50_000 * feeder().slice_s / 3600
 
 
-@pytest.mark.heavy
 async def test_an_operators_limit_is_obeyed() -> None:
     """Interruptible capacity goes first, what is not given is not billed, silence lowers it too."""
     town = await Town.of("north", "south", speed=SPEED)
@@ -299,7 +295,6 @@ async def test_a_feeder_hears_its_operator_as_sites_do() -> None:
         assert agent.trade.limit_w == 70_000
 
 
-@pytest.mark.heavy
 async def test_what_was_guaranteed_and_not_given_is_credited() -> None:
     """It costs nothing, and as much again of what is given later; both sides' bill says so."""
     town = await Town.of("north", speed=SPEED)

@@ -464,10 +464,7 @@ def less_routine_work(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 
 @pytest.mark.parametrize(
     "seed",
-    [
-        pytest.param(seed, marks=pytest.mark.heavy if seed < 2 else pytest.mark.slow)
-        for seed in range(300)
-    ],
+    [pytest.param(seed, marks=() if seed < 2 else pytest.mark.slow) for seed in range(300)],
 )
 async def test_ids_charge_within_their_limits(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     async def call(work: Callable[..., Any], *arguments: Any, **more: Any) -> Any:
@@ -489,7 +486,6 @@ async def test_ids_charge_within_their_limits(seed: int, monkeypatch: pytest.Mon
             await end_tasks(story.kiosk.task, story.mill.task, *story.station._tasks)
 
 
-@pytest.mark.heavy
 async def test_a_purchase_at_an_empty_outlet_dates_no_cable() -> None:
     """The cable would seem too early for its driver's own sale, which waits behind the stranger."""
     town = Town(speed=1.0)

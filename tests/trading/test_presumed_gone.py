@@ -15,8 +15,6 @@ from tests.support.town.town import GRANT
 from tests.support.town.visits import anna, begin
 from vehicle_agent import Park
 
-pytestmark = pytest.mark.heavy
-
 
 async def presume_gone(shop: Shop, *, ending: Visit | None = None) -> None:
     """Let the exit's camera see the first car follow another one after ten minutes.

@@ -28,8 +28,6 @@ from tests.support.town.town import GRANT, Town
 MILL = charger(pricing=Pricing(tariff=tariff(energy=49_000, flat=20_000), load_percent=0))
 """It does not know the kiosk, so it takes an advance, and returns a part after a short charge."""
 
-pytestmark = pytest.mark.heavy
-
 
 async def charge_briefly(at: TownKiosk, number: str, card: str, energy_wh: int = 1) -> None:
     live = await at.kiosk.begin(number, card, await at.kiosk.quote("mill", "left"))

@@ -13,7 +13,6 @@ TILL, SITE, DATA = (
 )
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("story", [TILL, SITE, DATA], ids=lambda story: story.stem)
 @pytest.mark.parametrize("seed", range(1, 4))
 def test_thieves_gain_nothing(story: Path, seed: int) -> None:
@@ -22,7 +21,6 @@ def test_thieves_gain_nothing(story: Path, seed: int) -> None:
     assert [each for each in outcome.findings if not each.ok] == []
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("story", "mistake", "broken"),
     [

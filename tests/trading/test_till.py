@@ -78,7 +78,6 @@ async def test_a_token_is_paid_out_once(town: Town) -> None:
     assert (town.balance("trip 1"), town.balance("trip 2")) == (VALUE, 0)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("who", ["anna", "till"])
 async def test_nothing_is_lost_wherever_one_crashes(who: str, town: Town, *, after: bool) -> None:
@@ -103,7 +102,6 @@ async def test_nothing_is_lost_wherever_one_crashes(who: str, town: Town, *, aft
     await check_all_is_there(town, count)
 
 
-@pytest.mark.heavy
 async def test_a_purchase_whose_time_is_over_costs_nothing(town: Town) -> None:
     """The till was away for longer than the payment was valid: the car goes on with its money."""
 
@@ -130,7 +128,6 @@ async def impostor(town: Town) -> AsyncIterator[None]:
         yield
 
 
-@pytest.mark.heavy
 async def test_nobody_takes_the_name_of_a_till(town: Town) -> None:
     """A car goes on with the till that it knows, also while another one bears its name."""
     async with town.playing():
@@ -304,7 +301,6 @@ def paid_by(town: Town) -> dict[str, set[str]]:
     return pairs
 
 
-@pytest.mark.heavy
 async def test_the_ledger_links_no_trip_to_the_car(town: Town) -> None:
     """A car lives its day: its own account pays the till alone, and the till pays its trips."""
     mine = car("anna", itinerary=(CHARGE, PARK, Drive(to="far")), fresh_account=True, till="till")

@@ -54,7 +54,6 @@ async def test_a_payment_that_the_node_does_not_admit_costs_no_token(town: Town)
     assert town.balance("till") == 0
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("who", ["anna", "till"])
 async def test_a_crash_while_a_payment_is_refused_costs_no_token(

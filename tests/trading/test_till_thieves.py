@@ -287,7 +287,6 @@ async def test_a_purchase_is_signed_once(town: Town) -> None:
     assert town.balance("till") == VALUE
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("keys", [1, 1_000])
 async def test_a_car_overtakes_purchases_that_cannot_be_paid(town: Town, keys: int) -> None:
     """A thousand of them arrive first, while the till is busy."""

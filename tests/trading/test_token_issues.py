@@ -1,7 +1,6 @@
 """Tokens end after a year: the till forgets them, and cars renew them in time."""
 
 import msgspec
-import pytest
 
 from tangleway.buying import TripAccounts
 from tangleway.extras.till.blind_signatures import Draft, SecretKey
@@ -18,7 +17,6 @@ async def let_issues_pass(town: Town, count: int) -> None:
     await town.clock.advance(count * DAYS * 86_400)
 
 
-@pytest.mark.heavy
 async def test_a_token_that_has_ended_stays_refused(town: Town) -> None:
     """Whoever kept one that he has handed in gets nothing for it when the till has forgotten it."""
 
@@ -45,7 +43,6 @@ async def test_a_token_that_has_ended_stays_refused(town: Town) -> None:
     assert town.balance("trip 3") == VALUE  # For the other one.
 
 
-@pytest.mark.heavy
 async def test_a_car_renews_its_tokens_in_time(town: Town) -> None:
     """One that runs twice a year loses nothing, and the ledger sees no payment to its account."""
 

@@ -59,7 +59,7 @@ ALWAYS_OVER_OCPP21 = ("test_back_end", "test_cards", "test_paying")
 
 
 def visit(*, usual, drivers=tuple(PROTOCOLS)):
-    """Turn `async def test_…(site, …)` into a heavy test that is played with each OCPP version.
+    """Turn `async def test_…(site, …)` into a test that is played with each OCPP version.
 
     Args:
         usual: The number of actions that the visit takes elsewhere.
@@ -73,7 +73,6 @@ def visit(*, usual, drivers=tuple(PROTOCOLS)):
             for each in drivers
         ]
 
-        @pytest.mark.heavy
         @pytest.mark.parametrize("ocpp", versions)
         def test(ocpp, **cases):
             with asyncio.Runner(loop_factory=SkippingLoop) as runner:

@@ -12,6 +12,8 @@ from tests.support.town.shopper import CHARGE, shopper
 from tests.support.town.shops import charger
 from tests.support.town.town import Town, key_of
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_is_found_sells_and_winds_up(town: Town) -> None:
     """Told to stop in the middle of a charge, it ends the delivery, gets its money, and goes."""

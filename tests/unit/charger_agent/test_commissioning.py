@@ -25,6 +25,8 @@ from tangleway.runtime import SystemClock, UnknownDriverError
 from tests.support.drivers.setups import driver_setup
 from tests.support.town.shops import charger
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:

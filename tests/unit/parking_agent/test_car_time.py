@@ -14,6 +14,8 @@ from tangleway.runtime import DriverSilentError, MemoryJournal
 from tests.support.parking.park_bench import DAY_S, LEAVE_WITHIN_S, Park, SensedPark, leaves_twice
 from tests.unit.parking_agent.lost_tickets import DAY_PRICE, buy, look
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.fixture
 async def park() -> AsyncIterator[SensedPark]:

@@ -6,6 +6,8 @@ from parking_agent.exit_queue import MOVES, WITH_PASS, ExitEvent, ExitQueue, Exi
 from parking_agent.stays import ParkedCar
 from tests.support.town.shops import HOUR_PRICE, tariff
 
+pytestmark = pytest.mark.heavy
+
 RECORDS = {
     ExitStage.AWAY: {},
     ExitStage.HAS_PASS: {"exit_by_us": 900},

@@ -23,6 +23,8 @@ from tests.support.parking.loop_gate import LOOP_GATE
 from tests.support.parking.park_bench import DAY_S
 from tests.support.town.shops import HOUR_PRICE, car_park
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.fixture
 async def park() -> AsyncIterator[CameraPark]:

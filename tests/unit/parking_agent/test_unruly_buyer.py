@@ -17,6 +17,8 @@ from tests.support.dialogues.memories import memory_of
 from tests.support.parking.park_bench import DAY_S, SPEED, SensedPark, books_a_minute
 from tests.support.town.shops import HOUR_PRICE, tariff
 
+pytestmark = pytest.mark.heavy
+
 PASS_S = 150
 """Shorter than usual, because the exit's sensor is polled while a pass lasts. [real s]"""
 

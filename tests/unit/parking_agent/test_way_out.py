@@ -36,6 +36,8 @@ from tests.support.parking.park_bench import (
 )
 from tests.support.town.shops import HOUR_PRICE
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.fixture
 async def park() -> SensedPark:

@@ -19,6 +19,8 @@ from vehicle_agent import Charge, Drive, Itinerary, Park, SpendingLimits
 from vehicle_agent.agent import VehicleAgent
 from vehicle_agent.errors import EmptyAccountError, NoOfferError, NoSellerError
 
+pytestmark = pytest.mark.heavy
+
 
 async def run_car(
     town: Town,
@@ -42,7 +44,6 @@ async def run_car(
     return await town.play(story(), limit_s=1_800)
 
 
-@pytest.mark.heavy
 async def test_a_whole_life(town: Town) -> None:
     """It charges, parks, pays its toll, and is where it wanted to be."""
     agent, _ = await run_car(town, (CHARGE, PARK, Drive(to="far")), *SHOPS)
@@ -80,7 +81,6 @@ async def test_a_small_charge_is_one_session(wanted_wh: int) -> None:
     await town.check_books(*NAMES)
 
 
-@pytest.mark.heavy
 async def test_a_charger_that_breaks_is_left_for_another(town: Town) -> None:
     """What is missing is charged elsewhere, and both are paid for what they gave."""
     breaks = charger(
@@ -99,7 +99,6 @@ async def test_a_charger_that_breaks_is_left_for_another(town: Town) -> None:
     await town.check_books(*NAMES)
 
 
-@pytest.mark.heavy
 async def test_a_seller_that_cancels_at_the_last_moment_is_left_for_another(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -229,7 +228,6 @@ async def test_a_car_that_can_not_reach_its_goal_stays(town: Town) -> None:
     assert (agent._car.place, agent._car.journey) == ("home", None)
 
 
-@pytest.mark.heavy
 async def test_the_purse_is_kept_to(town: Town) -> None:
     """Nothing is bought above what the owner allows, whatever the needs say."""
     await run_car(town, (CHARGE, CHARGE), *SHOPS, purse=SpendingLimits(spend_max=3_000))

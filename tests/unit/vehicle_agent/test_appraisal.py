@@ -13,6 +13,8 @@ from tests.support.town.town import GRANT, Town
 from tests.support.town.villains import living
 from vehicle_agent import BatteryModel, Charge, Itinerary, Park
 
+pytestmark = pytest.mark.heavy
+
 ENERGY_WH = 10_000
 HONEST_COST = 4_000
 BUDGET = 20_000

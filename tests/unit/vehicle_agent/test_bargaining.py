@@ -29,6 +29,8 @@ from vehicle_agent.bargaining import Bargaining, PurchaseRequest
 from vehicle_agent.car import Car
 from vehicle_agent.patience import ROUNDS_MAX, SEEK_AGAIN_MAX_S, SEEK_BUSY_MAX_S
 
+pytestmark = pytest.mark.heavy
+
 NOBODY: frozenset[bytes] = frozenset()
 
 CHARGE = PurchaseRequest(
@@ -163,7 +165,6 @@ async def test_goes_without_after_its_rounds(town: Town, within_m: float, budget
     await town.check_books("anna", "mill")
 
 
-@pytest.mark.heavy
 async def test_waits_for_its_charger_though_a_dearer_one_is_online(town: Town) -> None:
     """The site at which it charged comes back after the quick rounds."""
     errand = replace(CHARGE, waits_until_s=math.inf)

@@ -19,6 +19,8 @@ from vehicle_agent import Charge
 from vehicle_agent.budget import Expenses, SpendingLimits
 from vehicle_agent.errors import HoldLimitError, LossLimitError
 
+pytestmark = pytest.mark.heavy
+
 DAILY_MAX = 2_060
 """The charge costs up to 2,024 and the toll on the way there 250. [base units]"""
 
@@ -94,7 +96,6 @@ async def false_sellers(town: Town, stack: AsyncExitStack, count: int) -> None:
         await stack.enter_async_context(thief)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(("loss_max", "holds"), [(8_000, 3), (1_000, 2)])
 async def test_money_on_hold_counts_as_lost(
     loss_max: int, holds: int, monkeypatch: pytest.MonkeyPatch
@@ -114,7 +115,6 @@ async def test_money_on_hold_counts_as_lost(
     assert holds_of(town) == [3_000] * holds
 
 
-@pytest.mark.heavy
 async def test_a_car_that_finds_no_trial_names_the_holds_and_not_its_budget() -> None:
     town = await town_of(speed=1)
 
@@ -127,7 +127,6 @@ async def test_a_car_that_finds_no_trial_names_the_holds_and_not_its_budget() ->
     assert holds_of(town) == [3_000] * 2
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("loss_max", [1_000, 10_000_000], ids=["money", "tries"])
 async def test_false_sellers_do_not_keep_a_car_from_a_known_one(
     loss_max: int, monkeypatch: pytest.MonkeyPatch

@@ -6,6 +6,8 @@ from tests.support.town.cars import car
 from vehicle_agent import UnknownPlaceError
 from vehicle_agent.car import Car
 
+pytestmark = pytest.mark.heavy
+
 SPEED_M_S = 50 / 3.6
 """What all roads are driven at."""
 

@@ -20,6 +20,8 @@ from vehicle_agent.errors import LockedInError
 from vehicle_agent.settings import BayDataLimits
 from vehicle_agent.trip import STANDSTILL_S
 
+pytestmark = pytest.mark.heavy
+
 
 class LetsOutOnAPromise(ScriptedSeller):
     """A car park that says that the node is offline, and asks for its money forever."""
@@ -340,7 +342,6 @@ async def test_a_charger_that_gives_nothing_is_left() -> None:
     assert town.balance("anna") == GRANT
 
 
-@pytest.mark.heavy
 async def test_false_sellers_at_the_place_lock_two_large_holds_at_most() -> None:
     """The others only get trials, and the honest site sells everything."""
     town = await town_of("mill")

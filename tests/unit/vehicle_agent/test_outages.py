@@ -15,6 +15,8 @@ from tests.support.town.town import GRANT, Town
 from vehicle_agent import Charge, Drive, Gate, Park, Place, Road, RoadMap
 from vehicle_agent.agent import VehicleAgent
 
+pytestmark = pytest.mark.heavy
+
 TWO_GATES = RoadMap(
     places=(Place("home", (0.0, 0.0)), Place("far", (3_000.0, 0.0))),
     roads=(Road(ends=("home", "far")),),
@@ -137,7 +139,6 @@ class IsSlow(ScriptedSeller):
             await self.charge_for(buyer)
 
 
-@pytest.mark.heavy
 async def test_a_slow_charger_earns_no_more_than_it_offered() -> None:
     """The car leaves when the price runs ahead of the energy."""
     town = await town_of("mallory", speed=1.0)

@@ -16,6 +16,8 @@ from vehicle_agent import Charge
 from vehicle_agent.agent import VehicleAgent
 from vehicle_agent.errors import OldJournalError
 
+pytestmark = pytest.mark.heavy
+
 CHARGE = Charge(budget=20_000, energy_wh=100)
 
 MILLER = charger("mill", position_m=MILL)

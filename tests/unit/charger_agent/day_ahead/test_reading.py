@@ -7,6 +7,8 @@ import pytest
 from tests.unit.charger_agent.day_ahead import layouts
 from tests.unit.charger_agent.day_ahead.priced_site import DAY, NEXT_DAY, PricedSite, market, posted
 
+pytestmark = pytest.mark.heavy
+
 SPRING, AUTUMN, AMBIGUOUS = dt.date(2027, 3, 27), dt.date(2027, 10, 30), dt.date(2027, 4, 3)
 GERMANY = "Deutschland/Luxemburg [€/MWh] Originalauflösungen"
 

@@ -40,6 +40,8 @@ from tangleway.runtime import DeliveryOverError, DevicePorts, ManualClock, drive
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
 
+pytestmark = pytest.mark.heavy
+
 
 def test_seconds_are_served_or_idle() -> None:
     """What the car does while they pass decides."""

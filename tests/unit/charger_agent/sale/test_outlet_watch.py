@@ -29,6 +29,8 @@ from tests.support.patience import beside
 from tests.support.town.shops import charger
 from tests.unit.charger_agent.sale.slow_wallbox import Wallbox
 
+pytestmark = pytest.mark.heavy
+
 NEEDS = Needs(energy_wh=10_000, power_w_max=22_000)
 
 
@@ -129,7 +131,6 @@ async def test_a_fault_in_a_session_takes_the_outlet_out_of_service(site: Site) 
     assert isinstance(site.offer(), Terms)
 
 
-@pytest.mark.heavy
 async def test_a_charger_that_gives_nothing_is_not_sold_again_and_again(
     site: Site, log: list[Any]
 ) -> None:
@@ -260,7 +261,6 @@ async def test_devices_are_reached_side_by_side(outlets: int) -> None:
     assert await site.lasts(site.trade.open()) == pytest.approx(0.2, abs=0.06)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("outlets", [8, 250])
 async def test_a_reading_waits_for_its_own_device_alone(outlets: int) -> None:
     """Status, meter and limit of its own are three answers, however many cars come and go."""

@@ -25,6 +25,8 @@ from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.town.shops import tariff
 from tests.unit.charger_agent.site_bench import NEEDS, SPEED, TWO, Site
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.fixture
 async def site() -> Site:
@@ -295,7 +297,6 @@ async def test_a_restart_keeps_what_is_promised(site: Site, state: State, outlet
     assert str(new.trade.site.outlets["left"].state) == outlet
 
 
-@pytest.mark.heavy
 async def test_a_sale_at_a_closed_outlet_goes_on_after_a_restart(site: Site, tmp_path) -> None:
     memory, terms = site.agree()
     memory.state, new = State.STARTED, Site()

@@ -9,6 +9,8 @@ from ledger_core.engines.numpy_judging import NumpyJudging
 from ledger_core.validator import Judging
 from tests.support.ledger.compiled_kernels import compiled_kernels
 
+pytestmark = pytest.mark.heavy
+
 ANN, BEN = (KeyPair.from_seed(bytes([number]) * 32) for number in (1, 2))
 ORIGIN = genesis(ANN, network=1, target=ANN.public_key, amount=1_000, issued_at=0)
 ORIGIN_ID = record_ids(ORIGIN).tobytes()

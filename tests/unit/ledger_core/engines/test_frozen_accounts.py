@@ -13,6 +13,8 @@ from ledger_core.engines.tables import Accounts
 from tests.support.ledger.compiled_kernels import compiled_kernels
 from tests.unit.ledger_core.engines.traffic import AT_US, ORIGIN, traffic
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.fixture(params=["rules", "numpy", "kernels"])
 def ledger(request: pytest.FixtureRequest) -> Ledger:

@@ -15,6 +15,8 @@ from ledger_core.validator import Judging
 from tests.support.ledger.compiled_kernels import compiled_kernels
 from tests.unit.ledger_core.engines.traffic import AT_US, ORIGIN, traffic
 
+pytestmark = pytest.mark.heavy
+
 ACCOUNT_BYTES_MAX = 200
 """What an account may take. [bytes]"""
 
@@ -35,7 +37,6 @@ def resident(ledger: Ledger) -> int:
     return sum(array.nbytes for array in arrays)
 
 
-@pytest.mark.heavy
 def test_memory_does_not_grow_with_age(judging: Judging) -> None:
     """Sixty batches later the books take no more bytes than after twelve."""
     ledger = Ledger(ORIGIN, window=2_000, closed_holds=500, judging=judging)

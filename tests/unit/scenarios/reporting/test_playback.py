@@ -12,6 +12,8 @@ from scenarios.reporting.city import PlayedCity
 from scenarios.simulation import simulate
 from tests.support.processes.browser import PROGRAM, browser
 
+pytestmark = pytest.mark.heavy
+
 PAGE_BYTES_MAX = 1_000_000
 """What still goes through every mail server."""
 
@@ -22,7 +24,6 @@ def picture():
     return simulate(load_story(find_story("commute")), 7, is_pictured=True).picture
 
 
-@pytest.mark.heavy
 def test_it_stands_in_one_small_file(picture):
     """Nothing in the page is fetched from anywhere, and it goes into a mail."""
     page = page_of(picture)
@@ -31,7 +32,6 @@ def test_it_stands_in_one_small_file(picture):
     assert page.count("<script") == 2
 
 
-@pytest.mark.heavy
 def test_names_stay_text(picture):
     """A name that would end the script is written so that it can not."""
     name = "</script><script>alert(1)</script>"
@@ -63,7 +63,6 @@ def test_a_card_says_what_the_sum_is_made_of(picture):
     assert "a charge at 0.37 a kWh and 0.25 at the start, asked 0.41" in page
 
 
-@pytest.mark.heavy
 @pytest.mark.skipif(PROGRAM is None, reason="chromium is not installed")
 async def test_it_plays_pauses_and_seeks(picture, tmp_path):
     """Its counters go up while it plays, stand while it pauses, and end at what was paid."""
@@ -85,7 +84,6 @@ async def test_it_plays_pauses_and_seeks(picture, tmp_path):
         assert page.trouble == []
 
 
-@pytest.mark.heavy
 @pytest.mark.skipif(PROGRAM is None, reason="chromium is not installed")
 @pytest.mark.parametrize("width", [390, 1280])
 async def test_it_fits_on_a_screen(picture, tmp_path, width):

@@ -13,6 +13,8 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import LEDGER, Town, key_of
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_a_namesake_does_not_hide_a_known_seller(town: Town) -> None:
     """Only a buyer that has never bought there has to choose."""

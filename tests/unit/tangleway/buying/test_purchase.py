@@ -1,12 +1,15 @@
 """How a purchase in progress follows its delivery."""
 
 import msgspec
+import pytest
 
 from tangleway.buying import CardBuyer, PurchaseOrder
 from tangleway.buying.purchase import FULL_S
 from tangleway.runtime import AgentSettings, BuyerSessions
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import LEDGER, Town
+
+pytestmark = pytest.mark.heavy
 
 
 async def test_a_car_that_has_to_wait_for_power_is_not_full(town: Town) -> None:

@@ -19,6 +19,8 @@ from tests.support.town.visits import CrashError
 from vehicle_agent import Drive, Itinerary
 from vehicle_agent.agent import VehicleAgent
 
+pytestmark = pytest.mark.heavy
+
 DAY: Itinerary = (CHARGE, PARK, Drive(to="far"))
 """Two trips: one up to the drive, one with it."""
 
@@ -100,7 +102,6 @@ async def check_all_is_back(town: Town) -> None:
     assert await town.journals["anna"].notes(NOTE) == {}
 
 
-@pytest.mark.heavy
 async def test_sellers_see_strangers(town: Town) -> None:
     """Each trip has an account of its own, and what is left comes back at its end."""
     await town.play(run(town), limit_s=1_800)
@@ -154,7 +155,6 @@ async def test_a_journal_of_the_first_release_is_enough(town: Town) -> None:
     await check_all_is_back(town)
 
 
-@pytest.mark.heavy
 async def test_each_life_has_new_accounts(town: Town) -> None:
     """No number is used twice, also when the journal is lost."""
     await town.play(run(town, (CHARGE,)), limit_s=1_800)
@@ -225,7 +225,6 @@ def crash_at(town: Town, count: int, *, after: bool) -> Callable[[], bool]:
     return lambda: seen >= count
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("after", [False, True], ids=["before", "after"])
 @pytest.mark.parametrize("count", one_in(4, range(1, 16)))
 async def test_a_crash_anywhere_loses_nothing(town: Town, count: int, *, after: bool) -> None:
@@ -285,7 +284,6 @@ async def test_only_what_is_missing_is_topped_up(town: Town) -> None:
     await check_all_is_back(town)
 
 
-@pytest.mark.heavy
 async def test_a_node_that_stays_away_does_not_hold_the_car_for_ever(town: Town) -> None:
     """What can not be emptied now is noted, and emptied at the next start."""
     mine = car(fresh_account=True)

@@ -25,6 +25,8 @@ from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop,
 from tests.support.town.town import GRANT, Town
 from tests.support.town.visits import ORDER, CrashError, anna, begin
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.mark.parametrize(
     ("code", "reason", "ending"),

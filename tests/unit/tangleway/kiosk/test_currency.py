@@ -23,6 +23,8 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town
 
+pytestmark = pytest.mark.heavy
+
 EURO = Currency("EUR")
 CENT = EURO.step
 PRICE = 49_000
@@ -70,7 +72,6 @@ def read(page: str) -> str:
     return " ".join(re.sub("<[^>]*>", " ", page).split())
 
 
-@pytest.mark.heavy
 async def test_card_page_and_receipt_agree(town: Town, tmp_path: Path) -> None:
     """The link is there before the proof is, and its page waits."""
     (tmp_path / "records.toml").write_text(RECORDS, "utf-8")
@@ -103,7 +104,6 @@ async def test_card_page_and_receipt_agree(town: Town, tmp_path: Path) -> None:
             assert "session-receipt" in await phone.load("/sale/a/receipt.json")
 
 
-@pytest.mark.heavy
 async def test_a_receipt_leaves_out_the_advance_that_came_back(town: Town, tmp_path: Path) -> None:
     """A site that does not know the kiosk takes a minimum, and returns what was not used."""
     stranger = charger(pricing=Pricing(tariff=tariff(energy=PRICE, flat=20_000), load_percent=0))

@@ -1,5 +1,6 @@
 """The kiosk's own account is empty, from which it pays the sellers."""
 
+import pytest
 from structlog.testing import capture_logs
 
 from parking_agent import ParkingPricing
@@ -9,6 +10,8 @@ from tangleway.negotiation import Element, ElementKind, Tariff
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.town.shops import HOUR_PRICE, car_park, open_shop
 from tests.support.town.town import GRANT, Town, key_of
+
+pytestmark = pytest.mark.heavy
 
 HOUR = Element(kind=ElementKind.TIME, price=HOUR_PRICE, step=3_600, whole_stay=True)
 HOURLY = ParkingPricing(tariff=Tariff(elements=(HOUR,)), occupancy_percent=0)

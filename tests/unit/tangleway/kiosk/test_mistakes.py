@@ -15,6 +15,8 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import Town
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_an_error_in_one_purchase_ends_no_other(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -8,6 +8,8 @@ from tangleway.runtime import BrokerSettings, exposed_endpoints, is_loopback, pu
 from tests.support.town.cars import car
 from tests.support.town.shops import car_park, charger
 
+pytestmark = pytest.mark.heavy
+
 
 def site(listen: str = "ws://0.0.0.0:9016/ocpp", **options: str) -> ChargerSettings:
     """Return a site with one station."""

@@ -25,6 +25,8 @@ from tests.support.town.memory_ledger import NETWORK
 from tests.support.town.town import LEDGER, Town, key_of
 from tests.unit.tangleway.runtime.recorded_session import Recorder, call
 
+pytestmark = pytest.mark.heavy
+
 ResultT = TypeVar("ResultT")
 
 HOUR_US = 3_600 * 1_000_000

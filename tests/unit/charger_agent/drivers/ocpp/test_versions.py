@@ -14,6 +14,8 @@ from tests.support.drivers.setups import driver_setup
 from tests.support.processes.ocpp_central import central
 from tests.support.processes.servers import PATIENCE_S, free_port
 
+pytestmark = pytest.mark.heavy
+
 OLD, NEW = "ocpp2.0.1", "ocpp2.1"
 BOOT = {"reason": "PowerUp", "chargingStation": {"vendorName": "V", "model": "M"}}
 
@@ -46,7 +48,6 @@ async def test_each_connection_gets_the_newest_version_and_its_schemas():
                 assert (await ask(socket, 2, "a", "Authorize", long_id))[0] == kind
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("spoken", [OLD, NEW])
 async def test_the_back_end_chooses_the_version(spoken):
     async with (
@@ -59,7 +60,6 @@ async def test_the_back_end_chooses_the_version(spoken):
         assert await theirs.diary.heard("BootNotification") == [BOOT]
 
 
-@pytest.mark.heavy
 async def test_a_station_reconnects_for_a_back_end_that_was_offline(monkeypatch):
     monkeypatch.setattr(csms_proxy, "DIAL_AGAIN_S", 0.01)
     port = free_port()

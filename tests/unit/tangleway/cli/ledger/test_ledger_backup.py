@@ -10,8 +10,9 @@ from tangleway.node.cosigning.policies import write_policy
 from tests.support.node.small_street import ALONE, EVERY, small_street
 from tests.support.node.street import payments
 
+pytestmark = pytest.mark.heavy
 
-@pytest.mark.heavy
+
 def test_a_pruned_ledger_is_kept(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """With the snapshot that stands for its beginning; the next backup adds what is new."""
     policy = ["--policy", str(tmp_path / "policy.toml")]
@@ -33,7 +34,6 @@ def test_a_pruned_ledger_is_kept(tmp_path: Path, capsys: pytest.CaptureFixture[s
     assert f"{back} has {3 * EVERY + 1} records" in capsys.readouterr().out
 
 
-@pytest.mark.heavy
 def test_a_backup_that_pruning_has_overtaken_says_so(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

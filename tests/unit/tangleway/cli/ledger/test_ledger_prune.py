@@ -13,6 +13,8 @@ from tangleway.node.cosigning.policies import write_policy
 from tests.support.node.small_street import ALONE, EVERY, POLICY, small_street
 from tests.support.node.street import payments
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.mark.parametrize(
     ("text", "found"),

@@ -13,6 +13,8 @@ from tests.support.town.town import GRANT, Town, key_of
 from vehicle_agent import Charge
 from vehicle_agent.agent import VehicleAgent
 
+pytestmark = pytest.mark.heavy
+
 SETTINGS = """\
 name = "anna"
 network = "town"

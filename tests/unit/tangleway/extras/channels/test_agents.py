@@ -10,6 +10,8 @@ from tangleway.extras.channels.sources import WAITING_MAX, messages_from
 from tangleway.runtime import AgentSettings, ManualClock, MemoryBroker, MemoryJournal, MemoryLink
 from tests.support.town.town import LEDGER, Town, key_of
 
+pytestmark = pytest.mark.heavy
+
 SENSOR = AgentSettings(name="sensor", network="town", key_file="unused", ledger=LEDGER)
 
 

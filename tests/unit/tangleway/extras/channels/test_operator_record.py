@@ -7,6 +7,7 @@ from pathlib import Path
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import pytest
 import structlog
 
 from charger_agent.sale.trade import ChargingTrade
@@ -19,6 +20,8 @@ from tangleway.node import LedgerClient
 from tangleway.runtime import DevicePorts, ManualClock, end_tasks, pass_turns
 from tests.support.patience import until
 from tests.support.town.shops import charger
+
+pytestmark = pytest.mark.heavy
 
 PAIR = KeyPair.from_seed(bytes(32))
 CHANNEL = Channel("town", "operator", PAIR.public_key)

@@ -10,6 +10,8 @@ from tests.support.town.shopper import shopper
 from tests.support.town.sold_channel import PER_MESSAGE, reading, selling
 from tests.support.town.town import GRANT, Town
 
+pytestmark = pytest.mark.heavy
+
 
 async def buy(town: Town, heard: list[bytes], name: str, *, count: int, pays: bool = True) -> State:
     """Buy messages as they come; return how it has ended. Who does not pay signs once."""
@@ -29,7 +31,6 @@ async def buy(town: Town, heard: list[bytes], name: str, *, count: int, pays: bo
         return (await deal.result()).state
 
 
-@pytest.mark.heavy
 async def test_who_pays_reads_and_nobody_else() -> None:
     """Two buyers get what they pay for, to the message; a stranger gets nothing."""
     town = await Town.of("anna", "ben", speed=1)

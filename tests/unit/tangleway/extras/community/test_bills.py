@@ -18,6 +18,8 @@ from tangleway.extras.community.settings import CommunitySettings, Direction
 from tangleway.extras.community.usual_surplus import UsualSurplus
 from tests.support.community.community_folder import random_wh, wide
 
+pytestmark = pytest.mark.heavy
+
 QUARTERS = 2_880
 KWH = 1_000_000
 
@@ -282,7 +284,6 @@ def test_no_energy_and_no_money_appears(seed, divided):
     assert {bill_fault(bill, readings) for bill in result.bills} == {""}
 
 
-@pytest.mark.heavy
 def test_time_grows_with_the_members_alone():
     """Eight times as many take eight times as long, whatever the machine's speed."""
 
@@ -296,7 +297,6 @@ def test_time_grows_with_the_members_alone():
     assert many_s < 3 * 8 * few_s
 
 
-@pytest.mark.heavy
 def test_a_month_of_200_members_takes_little_memory():
     tracemalloc.start()
     try:

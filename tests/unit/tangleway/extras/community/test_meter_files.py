@@ -20,6 +20,8 @@ from tests.support.community.community_folder import (
     wide,
 )
 
+pytestmark = pytest.mark.heavy
+
 METERS = {"AT001": Direction.DRAWS, "04711": Direction.DRAWS, "Roof W 1": Direction.FEEDS}
 QUARTER = dt.timedelta(minutes=15)
 
@@ -61,7 +63,6 @@ TIMES = {
 }
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("times", TIMES)
 def test_every_layout_gives_the_same_energies_when_clocks_change(times):
     headings, cells = TIMES[times]
@@ -174,7 +175,6 @@ def put_report(street, *, anna_bought=0.15, qualities=None, more=None):
     return street.files / "report.xlsx"
 
 
-@pytest.mark.heavy
 def test_the_portals_report_gives_the_operators_shares(street):
     put_report(street, more={"AT009": ("CONSUMPTION", {DRAWN: [0] * 2880}, None)})
     result = street.result()
@@ -185,7 +185,6 @@ def test_the_portals_report_gives_the_operators_shares(street):
     ]
 
 
-@pytest.mark.heavy
 def test_other_shares_of_the_operator_are_billed_named_and_checked_with_its_file(street):
     report = put_report(street, anna_bought=0.25, qualities=["L2", "L3", *["L1"] * 2878])
     assert (
@@ -202,7 +201,6 @@ def test_other_shares_of_the_operator_are_billed_named_and_checked_with_its_file
     assert (code, "check it with the operator's file" in output) == (6, True)
 
 
-@pytest.mark.heavy
 def test_owners_are_not_paid_for_a_point_that_nobody_pays_for(street):
     put_report(street)
     street.set(anna="until = 2026-06-02")

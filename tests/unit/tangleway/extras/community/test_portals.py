@@ -18,6 +18,8 @@ from tangleway.extras.community.months import BillingMonth
 from tangleway.extras.community.settings import Direction, MeterFileOptions
 from tests.support.community.community_folder import starts
 
+pytestmark = pytest.mark.heavy
+
 DRAWS, FEEDS = Direction
 QUARTER = dt.timedelta(minutes=15)
 DAY = slice(9 * 96, 10 * 96)
@@ -245,7 +247,6 @@ def test_settings_name_the_directions_of_rows():
     assert energies(read(text, Direction, draws="in", feeds="out")) == {DRAWS: DRAWN, FEEDS: FED}
 
 
-@pytest.mark.heavy
 def test_settings_apply_to_single_files(street):
     street.put(street.steady(AT002=100, AT003=200))
     (street.files / "Anna (1).csv").write_text(day("Zeit;Verbrauch (kWh)", "{start};{kw}"))
@@ -287,7 +288,6 @@ def test_a_mistyped_setting_gets_a_hint(street, line, words):
     assert (code, words in output) == (2, True), output
 
 
-@pytest.mark.heavy
 def test_a_long_file_needs_little_more_memory_than_its_size():
     """So the largest file that is allowed fits into 1 GB."""
     ids = [f"AT{number:031}" for number in range(30)]

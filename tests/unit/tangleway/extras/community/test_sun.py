@@ -25,6 +25,8 @@ from tangleway.negotiation import Cfp, Limits, Needs, Service
 from tangleway.runtime import ClockSettings, SteadyTime
 from tests.support.town.shops import charger, tariff
 
+pytestmark = pytest.mark.heavy
+
 HOUR = 3_600
 NOON_W = (0,) * 40 + (8_000,) * 24 + (0,) * 32
 """Surplus from 10 to 16 h."""
@@ -202,7 +204,6 @@ async def test_no_car_waits_without_a_usable_file_and_the_log_says_so_once(sun_f
     assert [line["event"][:12] for line in logs] == ["no car waits"]
 
 
-@pytest.mark.heavy
 def test_the_cars_of_the_story_follow_the_sun_despite_faults():
     """With this seed, a restarted garage loses a bill while an older voucher is on its way."""
     outcome = simulate(load_story(find_story("neighbours")), 1, is_pictured=True)

@@ -27,6 +27,8 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
+pytestmark = pytest.mark.heavy
+
 SECRET = b"s" * 32
 
 

@@ -3,11 +3,15 @@
 from pathlib import Path
 from urllib.parse import quote
 
+import pytest
+
 from tangleway.kiosk import SaleStage
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
+
+pytestmark = pytest.mark.heavy
 
 
 async def test_a_stranger_sees_the_debt_of_a_card_first(town: Town, tmp_path: Path) -> None:

@@ -12,6 +12,8 @@ from tests.support.town.shops import ENERGY_PRICE, Shop, charger, open_shop, tar
 from tests.support.town.town import Town
 from tests.unit.tangleway.kiosk.charging_visitor import OUTLETS, charge
 
+pytestmark = pytest.mark.heavy
+
 OFFLINE_S = 200
 """How long the kiosk is offline: longer than the site waits for the next voucher. [story s]"""
 

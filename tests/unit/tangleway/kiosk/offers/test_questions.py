@@ -16,6 +16,8 @@ from tests.support.patience import beside
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import Town
 
+pytestmark = pytest.mark.heavy
+
 MANY = 100
 
 

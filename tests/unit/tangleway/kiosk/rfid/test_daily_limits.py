@@ -17,6 +17,8 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import GRANT, LEDGER, STEP_S, Town
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_a_restart_uses_up_no_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch

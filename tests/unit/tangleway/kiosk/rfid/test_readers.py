@@ -19,6 +19,8 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import GRANT, Town
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_a_full_car_keeps_no_card_from_paying(monkeypatch: pytest.MonkeyPatch) -> None:
     """Somebody else has paid for it, and it is still plugged in beside the card owner's car."""

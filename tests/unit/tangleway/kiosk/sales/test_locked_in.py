@@ -3,11 +3,15 @@
 import asyncio
 from pathlib import Path
 
+import pytest
+
 from tests.support.kiosk.parked_visitors import SENSED, ended, park_and_kill_the_kiosk
 from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
+
+pytestmark = pytest.mark.heavy
 
 
 async def test_a_card_lets_both_of_its_cars_out(town: Town) -> None:

@@ -12,6 +12,8 @@ from tests.support.town.shops import car_park, charger, open_shop
 from tests.support.town.town import LEDGER, Town
 from tests.unit.tangleway.kiosk.charging_visitor import charge
 
+pytestmark = pytest.mark.heavy
+
 USUAL = msgspec.structs.replace(LEDGER, outage_s=2 * 86_400)
 """Money stays reserved for two days while a seller is offline."""
 

@@ -13,6 +13,8 @@ from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.town.shops import Shop, charger, open_shop
 from tests.support.town.town import Town
 
+pytestmark = pytest.mark.heavy
+
 CAR_W = 11_000
 
 

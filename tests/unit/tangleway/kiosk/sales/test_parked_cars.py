@@ -8,6 +8,8 @@ from tests.support.kiosk.town_kiosk import SAME_PRICE, town_kiosk
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town, key_of
 
+pytestmark = pytest.mark.heavy
+
 CARS = 5
 
 

@@ -9,6 +9,8 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import Town
 
+pytestmark = pytest.mark.heavy
+
 REFUSED_MAX = 3
 
 KEPT_S = 100

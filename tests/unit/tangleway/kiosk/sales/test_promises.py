@@ -25,6 +25,8 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_a_visitor_who_signed_for_a_stay_pays_exactly_that(town: Town) -> None:
     """The exit has opened for the signature; then the kiosk was killed."""

@@ -33,6 +33,8 @@ from tests.support.town.bad_luck import LONG_HOLDS
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town, TownLedger
 
+pytestmark = pytest.mark.heavy
+
 
 class LedgerConnection:
     """One agent's connection to a ledger, which can break while others reach the ledger."""
@@ -57,7 +59,6 @@ async def test_the_exit_opens_for_a_promise_although_its_sensor_misses_the_car(t
         town.ledger.away = 0
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("outage_s", [5, 40 * S_PER_MINUTE])
 async def test_a_promise_is_paid_although_the_sensor_has_missed_the_car(
     town: Town, outage_s: int
@@ -70,7 +71,6 @@ async def test_a_promise_is_paid_although_the_sensor_has_missed_the_car(
         assert (shop.trade.status["promised"], shop.trade._exit.pulses) == (0, 1)
 
 
-@pytest.mark.heavy
 async def test_a_driver_whose_promise_was_paid_in_doubt_frees_the_bay(
     town: Town, tmp_path: Path
 ) -> None:
@@ -93,7 +93,6 @@ async def test_a_driver_whose_promise_was_paid_in_doubt_frees_the_bay(
             assert (shop.trade.cars, await at.cards.balance(card)) == ((), balance)
 
 
-@pytest.mark.heavy
 async def test_a_driver_who_has_stayed_gets_out_after_the_promise_is_paid(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         await miss_car(at, outage_s=5)
@@ -109,7 +108,6 @@ async def test_a_driver_who_has_stayed_gets_out_after_the_promise_is_paid(town: 
         assert GRANT - await at.cards.balance(card) == parked_car.paid
 
 
-@pytest.mark.heavy
 async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         first = shop.trade.status["promised"]
@@ -126,7 +124,6 @@ async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: 
         assert (shop.trade.cars, shop.trade.status["promised"]) == ((), 0)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("is_being_paid", [False, True])
 async def test_a_driver_who_has_stayed_gets_out_while_only_the_car_park_lacks_the_ledger(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_being_paid: bool
@@ -158,7 +155,6 @@ async def test_a_driver_who_has_stayed_gets_out_while_only_the_car_park_lacks_th
         assert (sale.paid, shop.trade.cars) == (0, ())
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("restarts", [False, True])
 @pytest.mark.parametrize("step", ["dropped_hold", "lost_hold", "collected"])
 async def test_a_driver_gets_out_if_the_ledger_fails_again_during_the_payment(
@@ -211,7 +207,6 @@ async def promise_again(at: TownKiosk, step: str, monkeypatch: pytest.MonkeyPatc
     await at.town.clock.sleep(10)
 
 
-@pytest.mark.heavy
 async def test_the_exit_opens_for_a_second_promise_although_its_sensor_misses_the_car(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -224,7 +219,6 @@ async def test_the_exit_opens_for_a_second_promise_although_its_sensor_misses_th
         town.ledger.away = 0
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("step", ["dropped_hold", "lost_hold"])
 async def test_a_promise_keeps_no_money_once_another_sale_has_paid_it(
     town: Town, monkeypatch: pytest.MonkeyPatch, step: str
@@ -241,7 +235,6 @@ async def test_a_promise_keeps_no_money_once_another_sale_has_paid_it(
         assert (shop.trade.status["promised"], await at.kiosk.stays_of(card)) == (0, [])
 
 
-@pytest.mark.heavy
 async def test_a_promise_that_another_sale_has_paid_blocks_no_way_out(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -274,7 +267,6 @@ async def test_a_driver_who_has_missed_a_short_pass_gets_out(town: Town) -> None
         assert (await ended(at, "late")).paid > 0
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("number", ["leaving", "late"])
 async def test_no_tap_ends_a_promise_that_can_be_paid(
     town: Town, monkeypatch: pytest.MonkeyPatch, number: str
@@ -296,7 +288,6 @@ async def test_no_tap_ends_a_promise_that_can_be_paid(
         assert (await ended(at, number)).paid == amount
 
 
-@pytest.mark.heavy
 async def test_a_driver_who_ends_a_promise_just_before_its_payment_keeps_the_way_out(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -316,7 +307,6 @@ async def test_a_driver_who_ends_a_promise_just_before_its_payment_keeps_the_way
         assert await at.kiosk.way_out(await ended(at, "leaving")) is not None
 
 
-@pytest.mark.heavy
 async def test_a_lost_answer_ends_no_promise_of_a_car_in_doubt(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -332,7 +322,6 @@ async def test_a_lost_answer_ends_no_promise_of_a_car_in_doubt(
         assert (await ended(at, "leaving")).paid > 0
 
 
-@pytest.mark.heavy
 async def test_a_lost_answer_lets_no_tap_end_a_promise(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -348,7 +337,6 @@ async def test_a_lost_answer_lets_no_tap_end_a_promise(
         assert (await ended(at, "leaving")).paid > 0
 
 
-@pytest.mark.heavy
 async def test_the_exit_opens_for_a_second_promise_after_two_failed_payments(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -389,7 +377,6 @@ async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
         assert shop.trade._exit.pulses == 0
 
 
-@pytest.mark.heavy
 async def test_a_lost_answer_ends_no_promise(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
     """The exit is broken, and the car park's answer about the promise does not arrive."""
     async with promised(town, car_park(), breaks_exit=monkeypatch) as (_, at):
@@ -401,7 +388,6 @@ async def test_a_lost_answer_ends_no_promise(town: Town, monkeypatch: pytest.Mon
         assert (await ended(at, "leaving")).paid > 0
 
 
-@pytest.mark.heavy
 async def test_a_promise_is_kept_if_the_car_park_allows_more_time(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED, leave_within_s=S_PER_HOUR / 2)) as (shop, at):
         town.ledger.away = 0
@@ -410,7 +396,6 @@ async def test_a_promise_is_kept_if_the_car_park_allows_more_time(town: Town) ->
         assert (await ended(at, "leaving")).paid > 0
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("is_ledger_back", [True, False])
 async def test_a_promise_is_kept_if_the_exit_is_broken_for_long(
     town: Town, monkeypatch: pytest.MonkeyPatch, *, is_ledger_back: bool

@@ -14,6 +14,8 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town, key_of
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.mark.parametrize("is_killed", [False, True])
 async def test_a_refund_reaches_the_visitors_card_once(

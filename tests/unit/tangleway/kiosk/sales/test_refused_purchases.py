@@ -16,6 +16,8 @@ from tests.support.patience import beside
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
+pytestmark = pytest.mark.heavy
+
 REFUSED = 50
 
 

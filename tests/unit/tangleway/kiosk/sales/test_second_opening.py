@@ -14,6 +14,8 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
+pytestmark = pytest.mark.heavy
+
 LIMIT_S = 10_000
 
 

@@ -12,6 +12,8 @@ from tangleway.kiosk.web.server import ACCEPTED_AT_ONCE, accept_connections
 from tangleway.runtime.clock import pass_turns
 from tests.support.processes.servers import free_port
 
+pytestmark = pytest.mark.heavy
+
 
 class Closing(asyncio.Protocol):
     def connection_made(self, transport):

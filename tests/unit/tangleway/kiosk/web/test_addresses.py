@@ -16,6 +16,8 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.processes.servers import free_port
 from tests.support.town.town import Town
 
+pytestmark = pytest.mark.heavy
+
 
 @asynccontextmanager
 async def serving(town: Town, address: str, folder: Path) -> AsyncIterator[str]:

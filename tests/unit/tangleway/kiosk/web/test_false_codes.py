@@ -4,12 +4,16 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import pytest
+
 from charger_agent import Pricing
 from tests.support.kiosk.town_kiosk import SAME_PRICE, TownKiosk, town_kiosk
 from tests.support.kiosk.visitor_phone import Phone, phone_of
 from tests.support.town.shops import ENERGY_PRICE, Settings, car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town
 from tests.unit.tangleway.kiosk.charging_visitor import OUTLETS
+
+pytestmark = pytest.mark.heavy
 
 SQUARE = car_park(pricing=SAME_PRICE)
 

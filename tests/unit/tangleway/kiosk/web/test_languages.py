@@ -19,6 +19,8 @@ from tests.support.kiosk.catalogues import TRANSLATED, english_texts, read_catal
 from tests.support.town.town import Town
 from tests.unit.tangleway.kiosk.web.visiting import WRONG, visiting
 
+pytestmark = pytest.mark.heavy
+
 EURO = Currency("EUR")
 
 

@@ -16,6 +16,8 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.town import GRANT, Town
 from tests.unit.tangleway.kiosk.web.visiting import visiting
 
+pytestmark = pytest.mark.heavy
+
 USUAL = {"card": "a", "sellers": ("mill",), "address": "http://a"}
 
 TEXT_CONTRAST = 4.5

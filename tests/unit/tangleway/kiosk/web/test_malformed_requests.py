@@ -15,6 +15,8 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import Town
 
+pytestmark = pytest.mark.heavy
+
 FORM = "application/x-www-form-urlencoded"
 
 

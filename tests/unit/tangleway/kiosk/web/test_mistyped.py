@@ -14,6 +14,8 @@ from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 from tests.unit.tangleway.kiosk.web.visiting import WRONG, visiting
 
+pytestmark = pytest.mark.heavy
+
 
 def asks_again(phone: Phone, reason: str, typed: str) -> bool:
     """Return whether a page has a reason, and after it a field with what was typed."""

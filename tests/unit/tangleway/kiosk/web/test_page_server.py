@@ -14,6 +14,8 @@ from tests.support.kiosk.one_page import THIEF, VISITOR, OnePage, answer_to, for
 from tests.support.patience import PATIENCE_S, until
 from tests.support.processes.servers import free_port
 
+pytestmark = pytest.mark.heavy
+
 MOST = 40
 """How many connections the server keeps here."""
 

@@ -12,6 +12,8 @@ from tests.support.kiosk.visitor_phone import Phone, phone_of
 from tests.support.town.shops import car_park, charger, open_shop
 from tests.support.town.town import GRANT, Town
 
+pytestmark = pytest.mark.heavy
+
 
 async def knows_card(phone: Phone, path: str) -> bool:
     """Return whether somebody with this phone could buy without typing a code."""

@@ -15,6 +15,8 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, charger, open_shop
 from tests.support.town.town import Town
 
+pytestmark = pytest.mark.heavy
+
 MILL = charger(outlets=(OutletSettings(name="left"), OutletSettings(name="right")))
 
 
@@ -41,7 +43,6 @@ def visitor_at(request, monkeypatch, tmp_path):
     return visit
 
 
-@pytest.mark.heavy
 async def test_a_charger_says_why_it_refuses(visitor_at):
     async with visitor_at(MILL) as (shop, _, phone):
         assert "This site has no such place" in await phone.load("/at/mill/middle")
@@ -49,7 +50,6 @@ async def test_a_charger_says_why_it_refuses(visitor_at):
         assert "This outlet is out of order" in await phone.load("/at/mill/left")
 
 
-@pytest.mark.heavy
 async def test_a_full_car_park_says_so(visitor_at):
     async with visitor_at(car_park(bays=1)) as (_, at, phone):
         await at.park(await at.card())
@@ -57,7 +57,6 @@ async def test_a_full_car_park_says_so(visitor_at):
         assert "This car park is full" in await phone.load("/at/square")
 
 
-@pytest.mark.heavy
 async def test_a_car_park_warns_of_an_emergency(visitor_at):
     async with visitor_at(car_park()) as (shop, _, phone):
         shop.trade.turned_away = TURNED_AWAY[SiteStanding.ALL_OPEN]

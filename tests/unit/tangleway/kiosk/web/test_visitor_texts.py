@@ -11,6 +11,8 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import HOUR_PRICE, car_park, charger, open_shop
 from tests.support.town.town import Town
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_a_site_that_is_offline_names_no_command(town: Town, tmp_path: Path) -> None:
     async with (

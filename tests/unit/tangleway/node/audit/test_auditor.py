@@ -13,6 +13,8 @@ from tangleway.node.cosigning.policies import write_policy
 from tangleway.node.log import LocalLog, LogEntry
 from tests.support.node.stored_town import NAMES, PAYLOAD, POLICY, Town, at_work, lived, put_down
 
+pytestmark = pytest.mark.heavy
+
 STRANGERS = Policy(
     log_key("street", KeyPair.from_seed(bytes([77]) * 32).public_key),
     (validator_key("nobody", KeyPair.from_seed(bytes([78]) * 32).public_key),),

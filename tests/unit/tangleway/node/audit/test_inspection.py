@@ -29,6 +29,8 @@ from tangleway.node.process import compiled_code
 from tests.support.node.stored_town import Town, lived
 from tests.support.node.street import ANN, BEN, START_US, id_of, pay
 
+pytestmark = pytest.mark.heavy
+
 
 @dataclass
 class Shelf:

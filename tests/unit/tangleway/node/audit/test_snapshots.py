@@ -14,6 +14,8 @@ from tangleway.node.log import LocalLog, Stored, StoredLog
 from tangleway.node.snapshots import PrunedPrefix, SnapshotFolder
 from tests.support.node.stored_town import NAMES, POLICY, Town, keep_snapshot, lived, put_down
 
+pytestmark = pytest.mark.heavy
+
 PRUNED_BELOW = 7
 """Where the pruned log of these tests begins: with the batch after the payload."""
 

@@ -12,6 +12,8 @@ from tangleway.settings import dump, write_key
 from tests.support.node.stored_town import POLICY
 from tests.support.node.street import BEN, NODE_PAIR
 
+pytestmark = pytest.mark.heavy
+
 LOG_ALONE = Policy(log_key("street", NODE_PAIR.public_key))
 
 

@@ -2,6 +2,7 @@
 
 from pathlib import Path
 
+import pytest
 from structlog.testing import capture_logs
 
 from ledger_core import Note, cosign
@@ -10,6 +11,8 @@ from tangleway.node.cosigning.restore_guard import ASKED_FOR_US
 from tests.support.node.small_street import OPERATORS, POLICY as SMALL
 from tests.support.node.street import HandClock, notary_of, opened
 from tests.unit.tangleway.node.cosigning.street_policy import POLICY
+
+pytestmark = pytest.mark.heavy
 
 
 def test_it_waits_for_all_and_then_for_enough() -> None:

@@ -21,6 +21,8 @@ from tangleway.node.log import LogEntry, Stored
 from tests.support.node.stored_town import HOLD_S, Town, lived
 from tests.support.node.street import ANN, BEN, GENESIS, ORIGIN, START_US, id_of, signed
 
+pytestmark = pytest.mark.heavy
+
 
 class Nothing:
     """Know no record."""

@@ -16,6 +16,8 @@ from tangleway.node.exports.tiles import PublishedTiles
 from tests.support.node.damaged_files import content
 from tests.support.node.stored_town import NAMES, at_work, lived, put_down
 
+pytestmark = pytest.mark.heavy
+
 SILENT: Callable[..., None] = lambda *_told: None  # noqa: E731 (a name for what hears nothing)
 
 

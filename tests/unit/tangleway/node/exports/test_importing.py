@@ -25,6 +25,8 @@ from tests.support.node.damaged_files import content
 from tests.support.node.stored_town import POLICY, lived, put_down
 from tests.support.node.street import ANN, GENESIS, NETWORK, NETWORK_PAIR, START_US
 
+pytestmark = pytest.mark.heavy
+
 SILENT: Callable[..., None] = lambda *_told: None  # noqa: E731 (a name for what hears nothing)
 
 

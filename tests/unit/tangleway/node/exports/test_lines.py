@@ -13,6 +13,8 @@ from tangleway.node.errors import ExportDamagedError, ExportError
 from tangleway.node.exports.lines import entries_of_lines, lines_of
 from tests.support.node.stored_town import PAYLOAD, lived
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.fixture
 def file(tmp_path: Path) -> Path:

@@ -15,6 +15,8 @@ from tangleway.node.exports.records import BATCH_ROW, RecordExport, write_record
 from tangleway.node.log import LogEntry
 from tests.support.node.stored_town import NAMES, PAYLOAD, Town, lived
 
+pytestmark = pytest.mark.heavy
+
 
 def exported(town: Town, path: Path) -> Path:
     """Write a town's ledger."""

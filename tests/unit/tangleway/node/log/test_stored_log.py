@@ -14,6 +14,8 @@ from tangleway.node.log.stored_log import StoredLog
 from tangleway.node.store.database import ReadOnlyDatabase
 from tests.support.node.stored_town import PAYLOAD, at_work, killed, lived, put_down
 
+pytestmark = pytest.mark.heavy
+
 
 def test_a_log_is_read_back(tmp_path: Path) -> None:
     """Entries, payloads and size are those that were written."""

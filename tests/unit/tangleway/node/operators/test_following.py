@@ -33,6 +33,8 @@ from tests.support.node.street_server import serving
 from tests.support.patience import until
 from tests.support.processes.servers import free_port
 
+pytestmark = pytest.mark.heavy
+
 PAIRS = {name: KeyPair.from_seed(name.encode().ljust(32)) for name in ("a", "b", "c", "old")}
 VALIDATORS = tuple(validator_key(name, PAIRS[name].public_key) for name in "abc")
 OLD = Policy(log_key("street", PAIRS["old"].public_key), VALIDATORS, 2)
@@ -70,7 +72,6 @@ def test_a_damaged_message_leads_to_no_other_policy():
         assert follow_changes(OLD, unpack_changes(damaged))[0] in (OLD, NEW)
 
 
-@pytest.mark.heavy
 async def test_an_oversized_reply_is_ignored():
     message = pack_changes(signed("ab", size=size) for size in range(1, 400))
     assert len(message) > PACKED_SIZE_MAX
@@ -90,7 +91,6 @@ def test_a_login_is_removed_and_carried_over(url):
     assert with_login(with_login(operator, of=""), of=url) == operator
 
 
-@pytest.mark.heavy
 async def test_a_device_moves_and_remembers_it_without_asking_again(tmp_path):
     write_policy(policy := tmp_path / "policy.toml", OLD)
     lost, changes = (f"tcp://127.0.0.1:{free_port()}" for _ in range(2))

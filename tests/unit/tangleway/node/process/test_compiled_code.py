@@ -22,7 +22,7 @@ from tangleway.node.process.compiled_code import (
 )
 from tests.support.ledger.compiled_kernels import needs_numba
 
-pytestmark = needs_numba
+pytestmark = [pytest.mark.heavy, needs_numba]
 
 
 def test_the_folder_is_private(tmp_path: Path) -> None:
@@ -140,7 +140,6 @@ def test_what_is_long_unused_is_removed(tmp_path: Path) -> None:
     assert sorted(folder.parent.iterdir()) == sorted([folder, young])
 
 
-@pytest.mark.heavy
 def test_the_compiler_ends_with_who_wanted_it(tmp_path: Path) -> None:
     """A node that is killed can not stop its compiler, but closes its end of a pipe."""
     command = [sys.executable, "-m", "tangleway.node.process.compiled_code", WATCH]

@@ -14,6 +14,8 @@ from tangleway.node.process.engine_start import EngineStart
 from tangleway.node.settings import SignatureSettings
 from tests.support.ledger.compiled_kernels import needs_numba
 
+pytestmark = pytest.mark.heavy
+
 
 @pytest.fixture
 def open_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

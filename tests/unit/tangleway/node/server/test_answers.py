@@ -43,6 +43,8 @@ from tests.support.node.street import (
     submit,
 )
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_info_says_what_ledger_it_is(tmp_path: Path) -> None:
     """Network, size and sums are the ledger's at that moment, the time is the node's."""

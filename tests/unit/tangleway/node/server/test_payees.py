@@ -5,6 +5,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import pytest
+
 from ledger_core import KeyPair, Records, Verdict, curve_public_key, hold, settle
 from tangleway.node.server.admission import AdmissionQueue
 from tangleway.node.server.node import Node
@@ -27,6 +29,8 @@ from tests.support.node.street import (
     request,
     signed,
 )
+
+pytestmark = pytest.mark.heavy
 
 HELD = signed(hold, ANN, target=BEN.public_key, amount=50)
 

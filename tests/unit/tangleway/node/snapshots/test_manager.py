@@ -27,6 +27,8 @@ from tests.support.node.small_street import (
 )
 from tests.support.node.street import BEN, NODE_PAIR, STRANGER, payments
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_it_is_taken_at_the_end_of_a_batch(tmp_path: Path) -> None:
     """The first end of a batch at or behind a multiple is the place."""

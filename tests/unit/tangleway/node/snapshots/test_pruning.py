@@ -48,6 +48,8 @@ from tests.support.node.street import (
     signed,
 )
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_without_a_quorum_nothing_goes(tmp_path: Path) -> None:
     """What only the node has signed is kept, whatever the budget says."""

@@ -2,10 +2,13 @@
 
 from pathlib import Path
 
+import pytest
 import structlog
 
 from tangleway.node.server import run_node
 from tests.support.processes.servers import live_node
+
+pytestmark = pytest.mark.heavy
 
 
 def test_a_misspelt_folder_is_refused(

@@ -50,6 +50,8 @@ from tests.support.node.street import (
     submit,
 )
 
+pytestmark = pytest.mark.heavy
+
 
 async def test_an_empty_directory_begins_with_the_genesis(tmp_path: Path) -> None:
     """The genesis stands at position 0 and is found by its id."""
@@ -145,7 +147,6 @@ COUNT = RUN_RECORDS + 10
 """More payments than a run of the index takes."""
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("damage", ["none", "foreign", "longer", "removed", "another log's"])
 async def test_an_index_that_does_not_fit_is_made_anew(
     tmp_path: Path, two_ledgers: Path, damage: str

@@ -27,6 +27,8 @@ from tangleway.node.store.stores import open_stores
 from tests.support.node.store_suite import note
 from tests.support.processes.postgres_server import PostgresServer
 
+pytestmark = pytest.mark.heavy
+
 ENTRY = LogEntry(first=0, at_us=1, records=bytes(RECORD_SIZE))
 
 
@@ -81,7 +83,6 @@ async def test_it_is_read_while_a_node_is_at_work(directory: DataDirectory, url:
         await stores.log.append(LogEntry(first=1, at_us=1, records=ENTRY.records))
 
 
-@pytest.mark.heavy
 def test_a_schema_without_a_ledger_is_named(directory: DataDirectory, url: str) -> None:
     """Whoever reads makes nothing: what is not there is said."""
     (directory.path / "store.url").write_text(f"{url}\n")
@@ -192,7 +193,6 @@ async def test_a_lost_session_can_not_write_any_more(
         assert (stores.log.size, stores.checkpoints.read_all()) == (1, {})
 
 
-@pytest.mark.heavy
 async def test_a_server_that_is_gone_is_named(
     directory: DataDirectory, server_program: Callable[[str], Path]
 ) -> None:

@@ -41,6 +41,8 @@ from tests.support.node.street import (
     payments,
 )
 
+pytestmark = pytest.mark.heavy
+
 _R = TypeVar("_R", bound=Reply)
 
 

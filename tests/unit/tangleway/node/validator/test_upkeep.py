@@ -3,11 +3,15 @@
 from pathlib import Path
 from unittest.mock import AsyncMock
 
+import pytest
+
 from tangleway.node.client import LedgerClient
 from tangleway.node.settings import PruneSettings
 from tangleway.node.validator.upkeep import ValidatorUpkeep
 from tests.support.node.small_street import EVERY, POLICY, signed_by, small_street, snapshots_of
 from tests.support.node.street import BEN, payments
+
+pytestmark = pytest.mark.heavy
 
 
 async def test_a_node_gets_signatures_once_it_has_the_snapshot(tmp_path: Path) -> None:

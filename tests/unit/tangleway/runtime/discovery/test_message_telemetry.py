@@ -33,6 +33,8 @@ from tangleway.runtime.links.topics import PUBLISH_OPTIONS, TopicKind
 from tests.support.ledger.signing import signed
 from tests.support.town.shops import tariff
 
+pytestmark = pytest.mark.heavy
+
 PAYER = KeyPair.from_seed(bytes(32))
 HOLD = bytes([7]) * 32
 SETTLE = signed(settle, PAYER, hold_id=HOLD, amount=345_000, number=3).tobytes()

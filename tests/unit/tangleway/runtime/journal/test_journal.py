@@ -28,6 +28,8 @@ from tests.support.dialogues.memories import memory_of
 from tests.support.ledger.signing import signed
 from tests.support.town.shops import tariff
 
+pytestmark = pytest.mark.heavy
+
 FIRST = Reading(at_us=1)
 SECOND = Reading(at_us=2, energy_wh=500, time_s=60, idle_s=5)
 THIRD = Reading(at_us=3, energy_wh=900, time_s=100, idle_s=10)

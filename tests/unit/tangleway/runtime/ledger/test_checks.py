@@ -30,6 +30,8 @@ from tangleway.runtime.ledger.checks import (
 from tests.support.town.memory_ledger import NETWORK
 from tests.support.town.town import GRANT, Town, TownLedger, key_of
 
+pytestmark = pytest.mark.heavy
+
 DIGEST = bytes([5] * 32)
 HOLD_S = 60
 

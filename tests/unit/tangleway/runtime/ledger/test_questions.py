@@ -16,6 +16,8 @@ from tests.support.town.memory_ledger import MemoryLedger
 from tests.support.town.till import bare_token, pay_somebody, payment_for
 from tests.support.town.town import Town
 
+pytestmark = pytest.mark.heavy
+
 ID = bytes(32)
 
 

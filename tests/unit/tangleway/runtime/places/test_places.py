@@ -8,6 +8,8 @@ from tangleway.runtime.places.places import CLOSE_S, LATE_S, START_SLACK_S, Rece
 from tests.support.dialogues.memories import memory_of
 from tests.support.town.shops import tariff
 
+pytestmark = pytest.mark.heavy
+
 SECOND_US = 1_000_000
 
 

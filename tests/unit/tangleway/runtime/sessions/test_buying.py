@@ -16,6 +16,8 @@ from tests.support.town.shopper import CHARGE, PARK, Shopper, shopper
 from tests.support.town.shops import Shop, car_park, charger, open_shop, tariff
 from tests.support.town.town import LEDGER, Town, key_of
 
+pytestmark = pytest.mark.heavy
+
 
 async def cancelled(town: Town, anna: Shopper, shop: Shop, service: Service) -> BuyerSession:
     """Return a deal whose seller has just withdrawn."""

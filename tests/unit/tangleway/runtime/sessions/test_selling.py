@@ -46,6 +46,8 @@ from tests.support.town.shopper import CHARGE, Shopper, shopper
 from tests.support.town.shops import Shop, charger, gate, open_shop, tariff
 from tests.support.town.town import Town, key_of
 
+pytestmark = pytest.mark.heavy
+
 STRANGER = KeyPair.from_seed(bytes([77] * 32))
 
 

@@ -25,6 +25,8 @@ from tests.support.town.shopper import CHARGE, PARK, Shopper, shopper
 from tests.support.town.shops import Shop, car_park, charger, gate, open_shop
 from tests.support.town.town import GRANT, Town
 
+pytestmark = pytest.mark.heavy
+
 TWO = (OutletSettings(name="left"), OutletSettings(name="right"))
 
 
@@ -100,7 +102,6 @@ async def serves(town: Town, anna: Shopper, shop: Shop) -> None:
     assert all(each.fault for each in shop.trade.site.outlets.values() if each.state == "faulted")
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("call", "fault"),
     one_in(
@@ -143,7 +144,6 @@ async def test_a_device_that_fails_ends_its_own_session_alone(
     await town.check_books("anna", "berta", "mill")
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("call", "fault"),
     one_in(
