@@ -20,6 +20,7 @@ import msgspec
 import typer
 from typer import Argument, Option
 
+from charger_agent.drivers import VOLTAGE_V
 from ledger_core import TOKEN, Currency, InputError, using_currency
 from tangleway.basics.command_name import command_name
 from tangleway.basics.private_files import write_new_private
@@ -34,6 +35,7 @@ from tangleway.cli.site.layout import OCPP_PORTS, SiteLayout
 from tangleway.cli.site.own_address import lan_address
 from tangleway.cli.site.own_driver import EXAMPLE_OPTIONS, driver_file, driver_source
 from tangleway.cli.site.site_file import check_files_and_devices, read_parts
+from tangleway.cli.site.supply import Supply, outlet_power, power_text, watts, with_unit
 from tangleway.node.operators import Invitation
 from tangleway.runtime.accounts import machine_zone
 from tangleway.settings import SettingsError, read_table
@@ -63,8 +65,8 @@ PAGE_PORT, PORTS_TRIED, CONNECTORS_MAX = 8080, 100, 16
 PASSWORD_FILE, PASSWORD_BYTES = "stations.password", 16
 """The stations' password is hexadecimal, since some firmware takes no other."""
 
-ONE_PHASE_KW_MAX = 7.4
-"""Outlets up to this rating usually have one phase."""
+ONE_PHASE_W_MAX, ALTERNATING_W_MAX = 7_400, 44_000
+"""Outlets up to the first rating usually have one phase; above the second, all give DC. [W]"""
 
 QUESTIONS = {
     "operator": "Your name or company, for receipts",
@@ -73,12 +75,12 @@ QUESTIONS = {
     "vat": "VAT in percent",
     "tax_number": "Your VAT number",
     "time_zone": "Time zone",
-    "grid_limit": "Power of the grid connection",
+    "supply": "Supply for all outlets: phases x fuse, voltage",
     "price": "Price of a kWh, VAT included",
     "address": "Address at which phones reach this machine",
     "station": "Stations, each as NAME:CONNECTORS",
-    "rating": "Power of each outlet",
-    "phases": "Phases of each outlet, 1 or 3",
+    "rating": "Power or current of each outlet",
+    "phases": "Phases of each outlet: 1, 3 or dc",
 }
 """What a terminal is asked, by the option that answers it."""
 
@@ -102,14 +104,15 @@ def new(
     vat: Annotated[str | None, _option("PERCENT", "Default: 19; 0 for none.")] = None,
     tax_number: Annotated[str | None, _option("TEXT", "Your VAT number.")] = None,
     time_zone: Annotated[str | None, _option("NAME", "Default: this machine's.")] = None,
-    grid_limit: Annotated[str | None, _option("POWER", "For all outlets; default: 22 kW.")] = None,
+    supply: Annotated[str | None, _option("TEXT", "Default: 3 x 32 A, 400 V.")] = None,
+    grid_limit: Annotated[str | None, _option("POWER", "For all outlets, if it is less.")] = None,
     price: Annotated[str | None, _option("AMOUNT", "Of a kWh, VAT included.")] = None,
     address: Annotated[str | None, _option("URL", "The address that phones reach.")] = None,
     station: Annotated[
         list[str] | None, _option("NAME[:N]", "A station with N connectors. Repeatable.")
     ] = None,
-    rating: Annotated[str | None, _option("POWER", "Of each outlet; default: 22 kW.")] = None,
-    phases: Annotated[str | None, _option("1|3", "Of each outlet; default: by rating.")] = None,
+    rating: Annotated[str | None, _option("POWER", "Of each outlet: 22 kW, or 48 A.")] = None,
+    phases: Annotated[str | None, _option("1|3|dc", "Of each outlet; default: by rating.")] = None,
     up_to: Annotated[str | None, _option("AMOUNT", "The limit of one purchase.")] = None,
     driver: Annotated[
         str, _option("NAME", "ocpp16, ocpp201 (also for 2.1), or box:Box to write your own.")
@@ -132,7 +135,8 @@ def new(
         "vat": vat,
         "tax_number": tax_number,
         "time_zone": time_zone,
-        "grid_limit": grid_limit,
+        "supply": supply or grid_limit,
+        "grid_limit": grid_limit if supply else None,
         "price": price,
         "address": address,
         "station": " ".join(station) if station else None,
@@ -164,6 +168,8 @@ def _say_next_steps(
     if not is_asked and (open_ones := draft.open_questions()):
         defaults = (f"{key.replace('_', ' ')} {draft.value(key) or 'none'}" for key in open_ones)
         say(f"check these defaults in it: {'; '.join(defaults)}")
+    if watts(draft.value("supply")):
+        say("unless the supply has three phases of 230 V, set site_phases and site_voltage_v in it")
     if own_file:
         say(f"adapt {own_file} to your wallbox, and enter its address under `outlets`")
         say(f"check it in that folder, with a car plugged in: {command_name()} doctor charger")
@@ -232,7 +238,7 @@ class _Draft(msgspec.Struct):
             "currency": lambda: "EUR",
             "vat": lambda: "19",
             "time_zone": lambda: machine_zone() or "UTC",
-            "grid_limit": lambda: "22 kW",
+            "supply": lambda: "3 x 32 A, 400 V",
             "price": lambda: f"{USUAL_PRICE * rate:.2f}" if (rate := self._per_euro) else "",
             "address": lambda: f"http://{self._host(lan_address)}:{self._free_port(PAGE_PORT)}",
             "station": lambda: "CP1:2",
@@ -266,13 +272,16 @@ class _Draft(msgspec.Struct):
         self._currency.parse(self.value("price"))
         values = {key: self.value(key) for key in (*QUESTIONS, "up_to")}
         values |= {"name": self.name, "currency": self._currency.code or ""}
-        values["grid_limit"] = _with_unit(values["grid_limit"])
+        values["grid_limit"], supply = self._site_power(), self._supply
         port = self._free_port(OCPP_PORTS[self._ocpp_driver])
         values["listen"] = f"ws://{self._host(lambda: '0.0.0.0')}:{port}/ocpp"  # noqa: S104
 
         template = files(__package__).joinpath("site.toml.template").read_text("utf-8")
         return Template(template).substitute(
             {key: _quoted(value) for key, value in values.items()},
+            no_supply="" if supply else "# ",
+            site_phases=supply.outlet_phases if supply else 3,
+            site_voltage=self._voltage_v,
             driver=self._ocpp_driver,
             no_ocpp="" if self._has_ocpp else "# ",
             location=self.location or "# location = [48.1371, 11.5754]",
@@ -282,15 +291,27 @@ class _Draft(msgspec.Struct):
             parking_price=_quoted(f"{2 * max(1, self._per_euro):.2f}"),
         )
 
+    def _site_power(self) -> str:
+        supply, limit = self._supply, self.value("grid_limit")
+        most_w = (
+            supply.power_w(is_direct=self._phases == "dc")
+            if supply
+            else watts(self.value("supply"))
+        )
+        if watts(limit) > most_w:
+            raise InputError(f"the supply gives only {power_text(most_w)}: lower --grid-limit")
+        return with_unit(limit) if limit else power_text(most_w)
+
     def _outlet_lines(self) -> list[str]:
-        rating, phases = _quoted(_with_unit(self.value("rating"))), self.value("phases")
-        if phases not in {"1", "3"}:
-            raise InputError(f"an outlet cannot have {phases!r} phases: write 1 or 3")
+        phases = self._phases
+        rating = _quoted(
+            outlet_power(self.value("rating"), phases=phases, voltage_v=self._voltage_v)
+        )
         if not self._has_ocpp:
             outlet = f'name = "1", power_w_max = {rating}, driver = "{self.driver}"'
             return [f"    {{ {outlet}, options = {EXAMPLE_OPTIONS} }},"]
         lines: list[str] = []
-        single = ", phases = 1" if phases == "1" else ""
+        wiring = {"1": ", phases = 1", "3": "", "dc": ', phases = "dc"'}[phases]
         for word in self.value("station").replace(",", " ").split():
             name, _, count = word.partition(":")
             if (count or "1") not in map(str, range(1, CONNECTORS_MAX + 1)):
@@ -298,7 +319,7 @@ class _Draft(msgspec.Struct):
                     f"{word} is not a station with its connectors: write it like CP1:2"
                 )
             for connector in range(1, int(count or 1) + 1):
-                options = f"{{ station = {_quoted(name)}, connector = {connector}{single} }}"
+                options = f"{{ station = {_quoted(name)}, connector = {connector}{wiring} }}"
                 lines.append(
                     f'    {{ name = "{len(lines) + 1}", power_w_max = {rating},'
                     f' driver = "{self.driver}", options = {options} }},'
@@ -306,14 +327,17 @@ class _Draft(msgspec.Struct):
         return lines
 
     def _usual_rating(self) -> str:
-        if self.answers.get("phases") == "1":
-            return f"{ONE_PHASE_KW_MAX} kW"
+        phases = self.answers.get("phases", "").lower()
+        if phases == "dc":
+            return "50 kW"
+        if phases == "1" or self.has_one_phase:
+            return "7.4 kW"
         return "22 kW" if self._has_ocpp else "11 kW"
 
     def _usual_phases(self) -> str:
-        found = re.fullmatch(r"(\d+\.?\d*) *(k?)w?", _with_unit(self.value("rating")).lower())
-        is_weak = found and float(found[1]) / (1 if found[2] else 1_000) <= ONE_PHASE_KW_MAX
-        return "1" if is_weak else "3"
+        if (rating_w := watts(self.value("rating"))) > ALTERNATING_W_MAX:
+            return "dc"
+        return "1" if self.has_one_phase or 0 < rating_w <= ONE_PHASE_W_MAX else "3"
 
     def _suitable_limit(self) -> str:
         """Return a round sum that fills any battery at the site's price."""
@@ -332,6 +356,27 @@ class _Draft(msgspec.Struct):
         return "127.0.0.1" if self.is_emulated else for_real_ones()
 
     @property
+    def _supply(self) -> Supply | None:
+        """The supply; None if only its power is known."""
+        return None if watts(text := self.value("supply")) else Supply.parse(text)
+
+    @property
+    def _voltage_v(self) -> int:
+        return self._supply.voltage_v if self._supply else VOLTAGE_V
+
+    @property
+    def has_one_phase(self) -> bool:
+        return self._supply is not None and self._supply.outlet_phases == 1
+
+    @property
+    def _phases(self) -> str:
+        if (phases := self.value("phases").lower()) not in {"1", "3", "dc"}:
+            raise InputError(f"an outlet cannot have {phases!r} phases: write 1, 3 or dc")
+        if phases == "3" and self.has_one_phase:
+            raise InputError("an outlet cannot have three phases at this supply: write 1 or dc")
+        return phases
+
+    @property
     def _has_ocpp(self) -> bool:
         return self.driver in OCPP_PORTS
 
@@ -346,14 +391,6 @@ class _Draft(msgspec.Struct):
     @property
     def _per_euro(self) -> int:
         return PER_EURO.get(self._currency.code or "", 0)
-
-
-def _with_unit(power: str) -> str:
-    """Return a power as settings write it; with a small number, nobody means watts."""
-    power = re.sub(r"(?<=\d),(?=\d\d?(\D|$))", ".", power)
-    with suppress(ValueError):
-        return power + (" kW" if float(power) < 1_000 else " W")
-    return power
 
 
 def _site_name(folder: Path) -> str:
@@ -376,7 +413,8 @@ def _write_folder(folder: Path, draft: _Draft, *, own_file: Path | None) -> None
         if draft.invitation:
             write_membership(folder, draft.invitation)
         if own_file and not own_file.exists():
-            own_file.write_text(driver_source(draft.driver), "utf-8")
+            source = driver_source(draft.driver, has_one_phase=draft.has_one_phase)
+            own_file.write_text(source, "utf-8")
         if draft.is_emulated and not members.exists():
             members.write_text(f"name,badge,group,monthly limit\nTest badge,{BADGE},,\n", "utf-8")
         if not (own_file or draft.is_emulated or (folder / PASSWORD_FILE).exists()):

@@ -120,7 +120,17 @@ def test_the_limit_of_a_purchase_suits_the_currency(options, up_to):
 
 @pytest.mark.parametrize(
     "options",
-    ["--currency KES", "--vat lots", "--time-zone Mars", "--station A:0", "--address mill"],
+    [
+        "--currency KES",
+        "--vat lots",
+        "--time-zone Mars",
+        "--station A:0",
+        "--address mill",
+        "--supply 80A",
+        "--supply 1x80A --phases 3",
+        "--supply 1x16A --grid-limit 11kW",
+        "--phases dc --rating 125A",
+    ],
 )
 def test_a_wrong_option_makes_no_folder(folder, options):
     done = run_here("site", "new", "mill", *options.split())
