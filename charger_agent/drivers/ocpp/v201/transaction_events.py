@@ -116,6 +116,14 @@ class TransactionProgress:
         self._store_current(event)
         return EventOrder.NEWEST
 
+    def is_succeeded_by(self, event: Mapping[str, Any]) -> bool:
+        """Return whether an event starts a new transaction with the id of this ended one.
+
+        Some stations count their transactions from the beginning after each reboot.
+        """
+        is_start = bool(self.stop_reason) and event.get("eventType") == "Started"
+        return is_start and (parse_time(event.get("timestamp", "")) or 0) > self._newest_us
+
     def _is_new_despite_number(self, event: Mapping[str, Any], dated_us: int) -> bool:
         """Return whether an event is new although its number was used before. [µs since 1970]"""
         is_end = event.get("eventType") == "Ended" and not self.stop_reason
@@ -147,9 +155,11 @@ class RecentTransactions:
     def __init__(self) -> None:
         self._progress: dict[str, TransactionProgress] = {}
 
-    def track(self, transaction: str) -> TransactionProgress:
+    def track(self, transaction: str, event: Mapping[str, Any]) -> TransactionProgress:
         """Return the progress of a transaction that an event names; forget the oldest ones."""
-        state = self._progress.pop(transaction, None) or TransactionProgress(transaction)
+        state = self._progress.pop(transaction, None)
+        if state is None or state.is_succeeded_by(event):
+            state = TransactionProgress(transaction)
         self._progress[transaction] = state  # The newest is last.
         if len(self._progress) > STATES_KEPT:
             del self._progress[next(iter(self._progress))]
