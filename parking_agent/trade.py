@@ -20,6 +20,7 @@ three kinds of dialogues:
   the stay's other time remains a debt.
 """
 
+import asyncio
 from collections.abc import Iterable
 from contextlib import suppress
 
@@ -49,6 +50,7 @@ from tangleway.runtime import (
     DeliveryOverError,
     DriverError,
     DriverSilentError,
+    MeterPace,
     PlaceState,
     check_arrival,
 )
@@ -399,6 +401,17 @@ class ParkingTrade(BarrierRequests):
         if visit.parked.ticket is not None and terms.limits.time_s_max > WAY_OUT_S:
             await self._turn_ticket_into_stay(visit)
         return self._reading(visit, at_s=self._clock.story_s())
+
+    def news(self, terms: Terms) -> asyncio.Event | None:
+        """Let a story's stay with large slices go unread until its bill is due."""
+        settings = self._settings
+        is_quiet = settings.slice_amount and self._clock.speed > 1
+        has_camera = any(each.camera for each in settings.ways_out.values())
+        return asyncio.Event() if is_quiet and not has_camera else None
+
+    def pace(self, terms: Terms) -> MeterPace:
+        """Return that only time passes, and that its count is never late."""
+        return MeterPace(power_w=0)
 
     def _end_at_exit(self, visit: ParkingVisit) -> None:
         """End the agreement of a car that pays by itself, once the exit's camera sees it.

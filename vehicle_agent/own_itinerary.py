@@ -29,6 +29,7 @@ class VehicleState:
     """What an itinerary function knows of its car."""
 
     name: str
+    """The car's name."""
     step: int
     """Number of the step that is to be chosen, from 0."""
     hour: float
@@ -36,7 +37,9 @@ class VehicleState:
     time_s: float
     """The time as numbers in steps count it: from the car's start. [story s]"""
     place: str
+    """The place where the car is."""
     charge_percent: float
+    """The battery's level. [%]"""
     energy_wh: int
     """The energy in the battery. [Wh]"""
     skipped: str
@@ -110,7 +113,9 @@ class OwnItinerary:
                 table[key] = max(0.0, minute_s + (at_s - minute_s) % S_PER_DAY - starts_s)
 
         where = Path(f"step {state.step + 1} of {state.name}")
-        [step] = from_table({"itinerary": [table]}, _Answer, path=where, environment={}).itinerary
+        [step] = from_table(
+            {"itinerary": [table]}, _Answer, path=where, environment={}, has_decimal_money=True
+        ).itinerary
         if isinstance(step, Drive):
             self._car.roads.position_m(step.to)  # An unknown place is the function's mistake.
         return delayed(step, starts_s)

@@ -20,6 +20,7 @@ class TakenStep(msgspec.Struct, kw_only=True):
     """When the vehicle was given the outlet or bay that it has used, or else gave up."""
     ended_s: float | None = None
     place: str = ""
+    driven_m: float = 0.0
     charge_percent: float = 0.0
     reason: str = ""
     """Why the vehicle gave up, if it did."""

@@ -4,6 +4,7 @@ Every key is defined here, so an error message can name it. `loading` reads the 
 checks relations between keys (a gate without its road, a drive to an unknown place).
 """
 
+import datetime as dt
 import re
 from typing import TYPE_CHECKING, Annotated
 
@@ -187,8 +188,9 @@ class TroubleTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
 class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A simulated town with its agents, in one TOML file.
 
-    Times count from the beginning of the story. `depart_s`, `by_s`, `leaves_s` and `at_s` may also
-    be a time of day, such as `"07:30"`: its next occurrence after the departure before it.
+    Times count from the beginning of the story. `starts_s`, `depart_s`, `by_s`, `leaves_s` and
+    `at_s` may also be a time of day, such as `"07:30"`: its next occurrence after the departure
+    before it.
 
     What a driver decides counts in story time, while the network's delays and timeouts are real. At
     a `speed` of 600, a second of them is ten minutes of the story, and a search for a seller that
@@ -209,8 +211,8 @@ class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     speed: Annotated[float, msgspec.Meta(gt=0, le=100_000)] = 60.0
     """How much faster than real time the story runs: at 60, a minute passes in a second."""
     begins_at: str = BEGINS_AT
-    """Time of day when the story begins; prices may depend on it. If it is left out, the story
-    begins early enough for the first departure."""
+    """When the story begins: `07:30`, or with a date, `2026-06-01 07:30`. Without a date, it is
+    Monday, 1 January 2024. Without a time, it is early enough for the first departure."""
     time_limit_s: Annotated[float, msgspec.Meta(gt=0, le=TIME_LIMIT_MAX_S)] = 0.0
     """A run that takes longer is stopped, and fails. By default, it may last until a story day
     after the last time in an itinerary, and ten real minutes more. [real s]"""
@@ -263,8 +265,13 @@ class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     """Random faults in a simulation."""
 
     def __post_init__(self) -> None:
-        if not DAY_TIME.fullmatch(self.begins_at):
-            raise ValueError("begins_at must be a time of day such as 07:30")
+        try:
+            _ = self.first_day
+            is_valid = bool(DAY_TIME.fullmatch(self.begins_at.rpartition(" ")[2]))
+        except ValueError:
+            is_valid = False
+        if not is_valid:
+            raise ValueError("begins_at must be a time of day such as 07:30, or 2026-06-01 07:30")
         if not self.time_limit_s:
             planned_s = max((table.planned_s for table in self.vehicle), default=0.0)
             limit_s = round((planned_s + S_PER_DAY) / self.speed + NETWORK_SLACK_S, 0)
@@ -281,9 +288,15 @@ class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
         return tables
 
     @property
+    def first_day(self) -> dt.date | None:
+        """The date in `begins_at`, if it has one."""
+        date = self.begins_at.rpartition(" ")[0]
+        return dt.date.fromisoformat(date) if date else None
+
+    @property
     def begins_s(self) -> int:
         """Time of day at the story's beginning, in seconds since midnight. [story s]"""
-        hours, minutes = self.begins_at.split(":")
+        hours, minutes = self.begins_at.rpartition(" ")[2].split(":")
         return int(hours) * 3600 + int(minutes) * 60
 
 

@@ -72,9 +72,9 @@ def look_for_module(name: str, folders: Iterable[Path]) -> None:
 
 
 @contextmanager
-def lent_name(value: object) -> Iterator[str]:
+def lent_name(value: object, *, module: str = "script") -> Iterator[str]:
     """Give an object a name that `import_named` finds in this process, during a `with` block."""
-    name = f"script:function_{next(_NUMBERS)}"
+    name = f"{module}:function_{next(_NUMBERS)}"
     _LENT[name] = value
     try:
         yield name

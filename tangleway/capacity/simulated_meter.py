@@ -17,14 +17,19 @@ FOREVER_S = 1e12
 class SimulatedMeterOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The meter's own options."""
 
-    building_w: Annotated[tuple[int, ...], msgspec.Meta(min_length=1, max_length=8_760)]
-    """The building's load in each hour; after the last value, the first one follows again. [W]"""
+    building_w: Annotated[tuple[int, ...], msgspec.Meta(min_length=1, max_length=527_040)]
+    """The building's load in each step from midnight on; after the last, it starts again. [W]"""
+    step_s: Annotated[int, msgspec.Meta(gt=0, multiple_of=60)] = S_PER_HOUR
+    """How long each value of `building_w` lasts. [story s]"""
     every_s: Annotated[float, msgspec.Meta(gt=0)] = 10.0
     """Interval between two values. [story s]"""
     silent_at_s: float = FOREVER_S
     """When the meter stops answering. [story s]"""
     silent_for_s: float = FOREVER_S
     """How long the meter is silent. [story s]"""
+
+    def load_w(self, at_s: float) -> int:
+        return self.building_w[int(at_s // self.step_s) % len(self.building_w)]
 
 
 @with_old_names
@@ -34,6 +39,8 @@ class SimulatedMeter:
     Args:
         setup: The driver's setup; its options are `SimulatedMeterOptions`.
     """
+
+    counts_outlets = False
 
     def __init__(self, setup: ConnectionSetup) -> None:
         self._options = driver_options(setup.options, SimulatedMeterOptions, driver="simulated")
@@ -45,6 +52,5 @@ class SimulatedMeter:
         while True:
             now_s = self._clock.story_s()
             if not 0 <= now_s - options.silent_at_s < options.silent_for_s:
-                hour = int(now_s // S_PER_HOUR)
-                receive(options.building_w[hour % len(options.building_w)])
+                receive(options.load_w(now_s))
             await self._clock.sleep_story(options.every_s)

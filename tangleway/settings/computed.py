@@ -13,7 +13,7 @@ _TIME_OF_DAY = re.compile(r"([01]?\d|2[0-3]):([0-5]\d)")
 _WHOLE_UNIT = re.compile(r"_(w|wh|kmh)(_max|_min)?$")
 """The ends of keys whose unit is so small that fractions of it do not matter."""
 
-_PLACE_KEYS = frozenset({"ends", "name", "near", "place", "road", "to"})
+_PLACE_KEYS = frozenset({"ends", "name", "near", "place", "road", "seller", "to"})
 """The keys at which a number is a name: street graphs number their junctions."""
 
 

@@ -1,0 +1,32 @@
+"""Collects the alerts that a simulation's agents would show to their owners."""
+
+from collections import defaultdict
+from collections.abc import Mapping
+
+NAMES_MAX = 3
+"""Maximum number of agents that a sentence names: a fleet often shares one mistake."""
+
+
+class AlertLog:
+    """The first alert of each agent about each subject."""
+
+    def __init__(self) -> None:
+        self._texts: dict[tuple[str, str], str] = {}
+
+    def add(self, agent: str, alerts: Mapping[str, str]) -> None:
+        """Record an agent's present alerts, which are sentences by their subject."""
+        for subject, text in alerts.items():
+            self._texts.setdefault((agent, subject), text)
+
+    @property
+    def sentences(self) -> tuple[str, ...]:
+        """Each different alert, after the names of its agents."""
+        agents: defaultdict[str, set[str]] = defaultdict(set)
+        for (agent, _), text in self._texts.items():
+            agents[text].add(agent)
+        return tuple(f"{_listed(sorted(names))}: {text}" for text, names in agents.items())
+
+
+def _listed(names: list[str]) -> str:
+    more = f" and {len(names) - NAMES_MAX} more" if len(names) > NAMES_MAX else ""
+    return ", ".join(names[:NAMES_MAX]) + more

@@ -1,0 +1,133 @@
+"""Finds what a valid story probably does not mean, and the keys that have no effect in it."""
+
+import math
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from msgspec.structs import replace
+
+from charger_agent import ChargerSettings
+from ledger_core import TOKEN, Currency, InputError, using_currency
+from scenarios.story.document import Story
+from scenarios.story.roster import seller_settings
+from scenarios.story.sites import SIMULATED, sun_w
+from tangleway.settings import UNITS, doubts
+from tangleway.settings.quantities import money_in, small_number_warning
+from vehicle_agent import Charge
+
+CENT = TOKEN // 100
+
+TOWN_M_MIN = 5.0
+"""The positions of a map that is smaller than this are probably degrees. [m]"""
+
+MAP_KEYS = ("place", "road")
+
+
+def story_doubts(story: Story, table: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return a sentence for each probable mistake in a story, which was read from `table`."""
+    written = dict(_leaves({key: each for key, each in table.items() if key not in MAP_KEYS}))
+    with using_currency(Currency(story.network.currency)):
+        return (
+            *_small_numbers(replace(story, place=(), road=()), written),
+            *_map_doubts(story),
+            *_device_doubts(story, written),
+            *_seller_doubts(story),
+            *(
+                f"{vehicle.name}: {doubt}"
+                for vehicle in story.vehicle
+                for doubt in _vehicle_doubts(vehicle)
+            ),
+        )
+
+
+def _leaves(value: object, path: str = "") -> Iterator[tuple[str, Any]]:
+    """Yield each plain value in a table with its key, such as `vehicle[0].funds`."""
+    if isinstance(value, Mapping):
+        for key, inner in value.items():
+            yield from _leaves(inner, f"{path}.{key}" if path else key)
+    elif isinstance(value, list):
+        for index, inner in enumerate(value):
+            yield from _leaves(inner, f"{path}[{index}]")
+    else:
+        yield path, value
+
+
+def _small_numbers(story: Story, written: Mapping[str, Any]) -> Iterator[str]:
+    sums = money_in(story)
+    for key, amount in sums.items():
+        if type(written.get(key)) is int and 0 < amount < CENT:
+            yield f"{key}: {small_number_warning(amount, UNITS['token'])}"
+    yield from (doubt for doubt in doubts(story) if doubt.partition(":")[0] not in sums)
+
+
+def _map_doubts(story: Story) -> Iterator[str]:
+    first_m = story.place[0].position_m
+    size_m = max(math.dist(first_m, place.position_m) for place in story.place)
+    if 0 < size_m < TOWN_M_MIN:
+        yield (
+            f"position_m: all places are within {TOWN_M_MIN:g} m, as if they were in degrees: write"
+            " metres, or make the map with tangleway.streets()"
+        )
+
+
+def _device_doubts(story: Story, written: Mapping[str, Any]) -> Iterator[str]:
+    for key, value in written.items():
+        if key.endswith((".move_s", ".pulse_s")) and value:
+            yield f"{key} delays no car, because queues at barriers are not modelled: delete it"
+        elif key.endswith(".pricing.first_hour") and value and story.begins_s:
+            yield f"{key} has no effect, because begins_at sets the story's clock: delete it"
+
+
+def _seller_doubts(story: Story) -> Iterator[str]:
+    for seller in seller_settings(story):
+        found = [*getattr(seller, "own_doubts", tuple)()]
+        pricing = seller.pricing
+        if not (pricing.customers_file or pricing.kiosks):
+            found += [
+                f"pricing.groups: {group.name} has no members: name its cars in accounts"
+                for group in pricing.groups
+                if not group.accounts
+            ]
+        if isinstance(seller, ChargerSettings):
+            found += [*_sun_doubts(seller), *_outlet_doubts(seller, story)]
+        yield from (f"{seller.name}: {doubt}" for doubt in dict.fromkeys(found))
+
+
+def _sun_doubts(site: ChargerSettings) -> Iterator[str]:
+    if site.sun is None:
+        if site.pricing.waits_percent != 100:
+            yield "pricing.waits_percent has no effect: add sun"
+        return
+    try:
+        if 0 < max(sun_w(site.sun)) < 1_000:
+            yield 'sun.surplus_w stays below 1 kW: write watts, or texts such as "30 kW"'
+    except (OSError, InputError) as error:
+        yield f"sun.file cannot be used, so there is no sun: {error}"
+    if site.meter is not None and site.meter.driver != SIMULATED:
+        yield 'sun adds no power beside this meter: set meter.driver = "simulated"'
+
+
+def _outlet_doubts(site: ChargerSettings, story: Story) -> Iterator[str]:
+    for options in (site.options_of(each) for each in site.outlets if each.driver == SIMULATED):
+        if options.get("car_phases", 3) != 3 and not options.get("phases"):
+            yield "car_phases has no effect at an outlet with direct current: set its phases"
+        for key, at_s in options.items():
+            if (
+                key.endswith("_at_s")
+                and isinstance(at_s, int | float)
+                and 0 < at_s < story.begins_s
+            ):
+                yield (
+                    f"{key} counts from midnight, so it is before the story begins: write a time"
+                    ' of day such as "08:10"'
+                )
+
+
+def _vehicle_doubts(vehicle: Any) -> Iterator[str]:  # noqa: ANN401 (its class is made at run time)
+    charges = [step for step in vehicle.steps if isinstance(step, Charge)]
+    if vehicle.again:
+        yield "again has no effect, because a story starts each car once: repeat the steps"
+    if vehicle.vary.energy_wh and not any(step.energy_wh for step in charges):
+        yield "vary.energy_wh has no effect: list a charge without to_percent"
+    if any(step.stays_s and step.leaves_s is not None for step in charges):
+        yield "stays_s has no effect beside leaves_s: delete one of them"

@@ -1,0 +1,43 @@
+"""A few generated studies are right, and their judge notices errors."""
+
+import dataclasses
+
+import pytest
+
+from tests.ordinary.studies.generator import Study
+from tests.ordinary.studies.judge import Judge
+from tests.ordinary.studies.verdicts import play, verdict
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_a_generated_study_is_right(seed, tmp_path):
+    _, faults = verdict(Study(seed).write(tmp_path), seed)
+
+    assert faults == {}
+
+
+@pytest.fixture(scope="module")
+def true_study(tmp_path_factory):
+    story = Study(1).write(tmp_path_factory.mktemp("study")).story
+    return story, play(story)[0]
+
+
+@pytest.mark.parametrize(
+    ("kind", "key", "error", "cause"),
+    [
+        ("charge", "paid", 0.3, "bill"),
+        ("charge", "kwh", 0.3, "battery"),
+        ("charge", "end_h", 5 / 60, "departure"),
+        ("drive", "end_h", 1 / 60, "drive"),
+        ("drive", "km", 0.1, "drive"),
+        ("drive", "paid", 0.05, "bill"),
+    ],
+)
+def test_the_judge_notices_a_planted_error(true_study, kind, key, error, cause):
+    story, run = true_study
+    steps = [dict(row) for row in run.steps]
+    next(row for row in steps if row["kind"] == kind and not row["reason"])[key] += error
+
+    faults = Judge(story, dataclasses.replace(run, steps=steps)).faults
+
+    assert any(each.startswith(cause) for each in faults)
