@@ -3,6 +3,9 @@
 from collections import defaultdict
 from collections.abc import Mapping
 
+from scenarios.story.document import Story
+from tangleway.runtime.clock import STORY_BEGINS
+
 NAMES_MAX = 3
 """Maximum number of agents that a sentence names: a fleet often shares one mistake."""
 
@@ -25,6 +28,14 @@ class AlertLog:
         for (agent, _), text in self._texts.items():
             agents[text].add(agent)
         return tuple(f"{_listed(sorted(names))}: {text}" for text, names in agents.items())
+
+
+def in_story_terms(alerts: Mapping[str, str], story: Story) -> Mapping[str, str]:
+    """Return a seller's alerts; one about its prices also names the date that it looks for."""
+    if (text := alerts.get("price file")) is None:
+        return alerts
+    day = story.first_day or STORY_BEGINS.date()
+    return {**alerts, "price file": f"{text} (by begins_at, the story's first day is {day})"}
 
 
 def _listed(names: list[str]) -> str:

@@ -40,8 +40,6 @@ class SimulatedMeter:
         setup: The driver's setup; its options are `SimulatedMeterOptions`.
     """
 
-    counts_outlets = False
-
     def __init__(self, setup: ConnectionSetup) -> None:
         self._options = driver_options(setup.options, SimulatedMeterOptions, driver="simulated")
         self._clock = setup.clock
