@@ -1,0 +1,97 @@
+"""Plays generated nights in a garage, and prints the rates and the failures by cause."""
+
+import argparse
+import hashlib
+import io
+import time
+from collections import Counter
+from contextlib import redirect_stdout
+
+from tests.ordinary.nights.garage import play
+from tests.ordinary.nights.judge import Failure, at_once, failures, is_counted_apart, worth
+from tests.ordinary.nights.plan import generated_night, time_of_day
+
+COMMAND = "python -m tests.ordinary.nights"
+
+
+def say(*words):
+    print(*words, flush=True)  # noqa: T201
+
+
+def totals_of(night, outcomes):
+    totals, fair = Counter(), at_once(night)
+    for stay, outcome in outcomes.items():
+        totals["apart" if is_counted_apart(night, stay, outcome) else "stays"] += 1
+        totals["preheating"] += outcome.has_preheated
+        if stay.payer == "member" and stay.named_kwh and not stay.timer:
+            totals["members"] += 1
+            totals["paid"] += worth(night, outcome.cable)
+            totals["at once"] += outcome.kwh * fair[stay].cost / fair[stay].kwh
+    return totals
+
+
+def show_stays(night, outcomes):
+    say(f"{night.driver}, outlets of {night.outlet_a} A, fee {night.fee}", *night.outages)
+    for stay, outcome in outcomes.items():
+        say(f"\n{stay}\n  {outcome.kwh:.2f} kWh for {outcome.paid:.2f}", *outcome.alerts)
+        say("".join(f"  {line}\n" for line in outcome.lines), " drawn/offered A:", *_steps(outcome))
+
+
+def _steps(outcome):
+    before = None
+    for value in outcome.cable:
+        if before != (before := value.state):
+            yield f"{time_of_day(value.hour)} {value.drawn_a:g}/{value.offered_a:g},"
+
+
+def show_rates(totals, found):
+    counts = Counter(failure.cause for _, failure in found)
+    served, saved = totals["stays"] - counts["short battery"], totals["at once"] - totals["paid"]
+    say(f"\nstays served: {served} of {totals['stays']} ({served / (totals['stays'] or 1):.1%})")
+    say(f"visitors refused during an outage, counted apart: {totals['apart']}")
+    say(f"{totals['members']} members with a wish save {saved / (totals['at once'] or 1):.1%}")
+    say(f"preheated: {totals['preheating'] - counts['no preheating']} of {totals['preheating']}")
+    for cause in dict.fromkeys(("overload", "wrong bill", "unfair fee", *counts)):
+        say(f"{cause}: {counts[cause]}")
+        for seed, failure in found:
+            if failure.cause == cause:
+                say(f"  outlet {failure.outlet}, {failure.detail}: {COMMAND} {seed} 1 --verbose")
+
+
+def main():
+    parser = argparse.ArgumentParser(prog=COMMAND, description=__doc__)
+    parser.add_argument("first_seed", type=int)
+    parser.add_argument("count", type=int)
+    parser.add_argument("--verbose", action="store_true", help="show each stay and its currents")
+    parser.add_argument("--exact", action="store_true", help="use the product's intervals (slow)")
+    options = parser.parse_args()
+
+    totals, found = Counter(), []
+    for seed in range(options.first_seed, options.first_seed + options.count):
+        night, began_s = generated_night(seed), time.process_time()
+        try:
+            with redirect_stdout(io.StringIO()):
+                outcomes = play(night, is_exact=options.exact)
+        except Exception as error:
+            if options.verbose:
+                raise
+            outcomes, own = {}, [Failure("crash", 0, repr(error))]
+        else:
+            own = failures(night, outcomes)
+        totals.update(totals_of(night, outcomes))
+        found += [(seed, each) for each in own]
+
+        # The digest shows whether a change of the code has changed any current.
+        currents = hashlib.sha256(repr([each.cable for each in outcomes.values()]).encode())
+        say(
+            f"night {seed}: {len(night.stays)} stays, currents {currents.hexdigest()[:8]},"
+            f" {time.process_time() - began_s:.0f} s",
+            *(f"[{each.outlet}: {each.cause}, {each.detail}]" for each in own),
+        )
+        if options.verbose:
+            show_stays(night, outcomes)
+    show_rates(totals, found)
+
+
+if __name__ == "__main__":
+    main()

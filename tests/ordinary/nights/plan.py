@@ -1,0 +1,211 @@
+"""What a night in a garage is made of, and the habits from which one is drawn.
+
+Hours count from the first day's midnight, so 31 is 07:00 on the next morning.
+"""
+
+import math
+from dataclasses import KW_ONLY, dataclass
+from random import Random
+from typing import NamedTuple
+
+HABITS = {
+    "a resident comes": 0.65,
+    "a visitor comes": 0.45,
+    "a member's car has a timer": 0.4,
+    "another car has a timer": 0.1,
+    "a member without a timer names a time and 20 kWh": 0.85,
+    "a member with a timer does so": 0.2,
+    "a member has an own outlet": 0.4,
+    "a member taps at an own outlet": 0.2,
+    "a member taps before plugging in": 0.25,
+    "a visitor names a time": 0.7,
+    "such a visitor names the energy, rounded up to 20 kWh": 0.6,
+    "a car has one phase": 1 / 3,
+    "a car needs 8 A": 0.15,
+    "a car needs up to four minutes to wake": 0.3,
+    "a car pauses by itself for up to ten minutes": 0.15,
+    "a car preheats": 0.3,
+    "the site has an idle fee": 0.5,
+    "the network drops": 0.4,
+    "a station reboots": 1 / 7,
+    "the site restarts": 1 / 7,
+    "a car arrives during such an outage": 0.3,
+}
+"""The probability of each habit in a night. All are assumptions."""
+
+PAYERS = ("member",) * 4 + ("agent",) * 2 + ("visitor",) * 2
+
+MARKET = (78, 70, 64, 60, 62, 74, 100, 128, 135, 115, 98, 88)
+MARKET += (82, 80, 88, 104, 125, 158, 172, 160, 135, 115, 100, 88)
+"""An assumed winter day, by the hour. [€/MWh]"""
+
+TAX, FEES_PER_KWH, FREE_IDLE_H = 1.19, 0.18, 0.25
+
+
+@dataclass(eq=False)
+class Stay:
+    outlet: int
+    payer: str
+    """A member, a visitor, an agent, or nobody."""
+    comes: float
+    leaves: float
+    kwh: float
+    """What the car takes from its cable until it is full."""
+    _: KW_ONLY
+
+    # The driver.
+    ready: float = 0
+    named_kwh: int = 0
+    has_own_outlet: bool = False
+    """Whether the outlet is in the member's row, or in the agent's settings."""
+    taps_s: float | None = 8
+    """When a member taps: after the cable, before it if negative, or never."""
+
+    # The car.
+    amperes: int = 16
+    phases: int = 3
+    least_a: int = 6
+    timer: float = 0
+    wakes_s: float = 20
+    """How long an offer must last to wake the car; infinite if its station cannot."""
+    rests: tuple = ()
+    """A pause that it makes by itself: after how many kWh, and for how many minutes."""
+    heats: bool = False
+
+    # Its agent.
+    has_agent: bool = False
+    """Whether an agent runs although somebody else pays."""
+    every_s: float = 15
+    """The interval of the reports of its source."""
+    own_limit: int = 80
+    heat_is_charge: bool = True
+    """Whether the car reports that it charges while it preheats."""
+    daily_limit: str = "40"
+
+
+class Outage(NamedTuple):
+    hour: float
+    kind: str
+    """The network of some stations, their reboot, or the restart of site and kiosk."""
+    minutes: float
+    outlets: tuple = ()
+
+    def hits(self, stay, first, last):
+        """Return whether a stay's outlet is offline between two hours, or still reconnects."""
+        is_there = self.kind == "restart" or stay.outlet in self.outlets
+        return is_there and self.hour <= last and first <= self.hour + (self.minutes + 1) / 60
+
+
+@dataclass
+class Night:
+    stays: list
+    outages: tuple = ()
+    _: KW_ONLY
+    fee: float = 0
+    """The price of an idle hour, after `FREE_IDLE_H`."""
+    outlets: int = 0
+    """By default, as many as the stays need."""
+    outlet_a: int = 16
+    site_a: int = 32
+    driver: str = "ocpp16"
+    accepts_ready_by: bool = True
+    seed: int = 0
+
+    def market(self, hour):
+        return round(MARKET[hour % 24] * Random(f"{self.seed}/{hour}").uniform(0.9, 1.1), 2)
+
+    def price(self, hour):
+        return self.market(int(hour)) / 1000 * TAX + FEES_PER_KWH
+
+
+def time_of_day(hour):
+    minute = math.floor(hour * 60 + 1e-6)
+    return f"{minute // 60 % 24:02}:{minute % 60:02}"
+
+
+class Dice(Random):
+    def says(self, habit):
+        return self.random() < HABITS[habit]
+
+
+def generated_night(seed):
+    """Return a night at eight outlets on 32 A."""
+    dice, stays = Dice(seed), []
+    while not stays:
+        stays = [
+            _stay(dice, outlet, payer)
+            for outlet, payer in enumerate(PAYERS, 1)
+            if dice.says("a visitor comes" if payer == "visitor" else "a resident comes")
+        ]
+    outages = tuple(_outages(dice, stays))
+    for stay in stays:
+        if stay.payer == "member" and arrives_in_outage(stay, outages):
+            stay.has_own_outlet = True  # A tap would be lost.
+    return Night(
+        stays,
+        outages,
+        fee=0.5 * dice.says("the site has an idle fee"),
+        outlets=len(PAYERS),
+        outlet_a=dice.choice([16, 16, 32]),
+        driver=dice.choice(["ocpp16", "ocpp16", "ocpp201"]),
+        seed=seed,
+    )
+
+
+def arrives_in_outage(stay, outages):
+    return any(each.hits(stay, stay.comes, stay.comes + 1 / 60) for each in outages)
+
+
+def _stay(dice, outlet, payer):
+    comes, morning = min(23.5, max(16, dice.gauss(19, 2))), dice.choice([30, 31, 31, 32])
+    kwh = round(min(50, max(4, dice.lognormvariate(math.log(15), 0.6))), 1)
+    stay = Stay(outlet, payer, comes, morning + dice.uniform(0.05, 0.6), kwh)
+    _add_car(dice, stay)
+    if payer == "agent":
+        stay.ready, stay.every_s = morning, 60
+    elif payer == "visitor" and dice.says("a visitor names a time"):
+        stay.ready = morning
+        if dice.says("such a visitor names the energy, rounded up to 20 kWh"):
+            stay.named_kwh = math.ceil(stay.kwh / 20) * 20
+    elif payer == "member":
+        untimed = "a member without a timer names a time and 20 kWh"
+        if dice.says("a member with a timer does so" if stay.timer else untimed):
+            stay.ready, stay.named_kwh = morning, 20
+        stay.taps_s = -10 if dice.says("a member taps before plugging in") else dice.uniform(3, 40)
+        stay.has_own_outlet = dice.says("a member has an own outlet")
+        if stay.has_own_outlet and not dice.says("a member taps at an own outlet"):
+            stay.taps_s = None
+    return stay
+
+
+def _add_car(dice, stay):
+    if dice.says("a car has one phase"):
+        stay.phases, stay.amperes, stay.kwh = 1, dice.choice([16, 32]), min(25, stay.kwh)
+    whose = "a member's car" if stay.payer == "member" else "another car"
+    if dice.says(f"{whose} has a timer") and (timer := dice.randint(22, 25)) > stay.comes:
+        stay.timer = timer
+    if dice.says("a car needs 8 A"):
+        stay.least_a = 8
+    if dice.says("a car needs up to four minutes to wake"):
+        stay.wakes_s = dice.uniform(60, 240)
+    if dice.says("a car pauses by itself for up to ten minutes"):
+        stay.rests = dice.uniform(0.1, 0.9) * stay.kwh, dice.uniform(1, 10)
+    stay.heats = dice.says("a car preheats")
+
+
+def _outages(dice, stays):
+    kinds = {
+        "the network drops": ("network", dice.choice([1, 3, 10, 30, 90])),
+        "a station reboots": ("reboot", 1),
+        "the site restarts": ("restart", 1),
+    }
+    everywhere = tuple(range(1, len(PAYERS) + 1))
+    for habit, (kind, minutes) in kinds.items():
+        if not dice.says(habit):
+            continue
+        hour, outlet = dice.uniform(17, 31), dice.choice(everywhere)
+        if dice.says("a car arrives during such an outage"):
+            stay = dice.choice(stays)
+            hour, outlet = stay.comes - dice.random() * minutes / 60, stay.outlet
+        outlets = {"network": dice.choice([everywhere, (outlet,)]), "reboot": (outlet,)}
+        yield Outage(hour, kind, minutes, outlets.get(kind, ()))

@@ -1,0 +1,40 @@
+"""The judge of nights notices planted errors."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.ordinary.nights.bay import CableValue
+from tests.ordinary.nights.garage import Outcome
+from tests.ordinary.nights.judge import failures
+from tests.ordinary.nights.plan import Night, Stay
+
+STAY = Stay(1, "member", 22, 25, 11, ready=24)
+NIGHT = Night([STAY], fee=1, site_a=16)
+
+
+def outcome(kwh=11, amperes=16, then_offered_a=16, idle_h=1):
+    """Return an hour of charging and two of rest, with a bill that adds up."""
+    values = [(22, 0, 16, amperes), (23, kwh, then_offered_a, 0), (25, kwh, 0, 0)]
+    paid = kwh * NIGHT.price(22) + idle_h - 0.25
+    return Outcome([CableValue(*each) for each in values], paid, kwh, idle_h)
+
+
+@pytest.mark.parametrize(
+    ("planted", "causes"),
+    [
+        (outcome(), []),
+        (outcome(amperes=17), ["overload"]),
+        (outcome(kwh=9.9), ["short battery"]),
+        (outcome(idle_h=1.1), ["unfair fee"]),
+        (outcome(kwh=10.5, then_offered_a=0), ["unfair fee"]),
+        (replace(outcome(), paid=outcome().paid + 0.06), ["wrong bill"]),
+        (replace(outcome(), paid=outcome().paid - 0.06), ["wrong bill"]),
+        (replace(outcome(), billed_kwh=11.3), ["wrong bill"]),
+        (replace(outcome(), is_open=True), ["wrong bill"]),
+        (replace(outcome(), has_preheated=True), ["no preheating"]),
+        (replace(outcome(kwh=1), is_refused=True), ["short battery"]),
+    ],
+)
+def test_a_planted_error_is_found(planted, causes):
+    assert [each.cause for each in failures(NIGHT, {STAY: planted})] == causes

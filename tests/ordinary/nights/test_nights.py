@@ -1,0 +1,182 @@
+"""Nights of members and visitors. Those of cars with an agent are in `tests/cars`."""
+
+import math
+
+import pytest
+
+from tangleway.runtime import end_tasks
+from tests.ordinary.nights.garage import badge_of, play
+from tests.ordinary.nights.judge import failures, is_counted_apart, worth
+from tests.ordinary.nights.plan import Night, Outage, Stay, generated_night
+from tests.visits.virtual_time import wait
+
+pytestmark = pytest.mark.heavy
+
+OWN = {"has_own_outlet": True, "taps_s": None}
+DROP = Outage(17.99, "network", 3, (1,))
+
+
+def alone(payer, *hours_and_kwh, outages=(), fee=0, driver="ocpp16", **habits):
+    return Night([Stay(1, payer, *hours_and_kwh, **habits)], outages, fee=fee, driver=driver)
+
+
+def played_rightly(night, **more):
+    """Return the first stay's outcome, if the judge finds nothing wrong with any."""
+    outcomes = play(night, **more)
+    assert failures(night, outcomes) == [], [each.lines for each in outcomes.values()]
+    return outcomes[night.stays[0]]
+
+
+def start_of(outcome):
+    """Return the hour at which a car has last begun to charge."""
+    return [it.hour for it in outcome.cable if it.drawn_a and it.kwh < 0.5][-1]
+
+
+NIGHTS = {
+    "a pause, and preheating": alone("member", 22, 23, 4, rests=(2, 3), heats=True),
+    "own outlet, network down": alone("member", 18, 18.5, 3, outages=[DROP], has_own_outlet=True),
+    "own outlet, restart": alone(
+        "member", 18, 18.5, 3, outages=[Outage(17.99, "restart", 2)], **OWN
+    ),
+    "own outlet, early tap": alone("member", 18, 18.4, 3, has_own_outlet=True, taps_s=-10),
+    "own outlet, late tap": alone("member", 18, 18.4, 3, has_own_outlet=True, taps_s=60),
+    "own outlet, twice": Night([Stay(1, "member", at, at + 0.3, 2, **OWN) for at in (18, 18.31)]),
+    "network down all night": alone(
+        "visitor", 21.5, 23, 8, outages=[Outage(21.7, "network", 70, (1,))]
+    ),
+    "neighbours' timers": Night(
+        [
+            Stay(1, "visitor", 23.6, 30.05, 30, ready=30, named_kwh=30),
+            *(Stay(n, "member", 23.4 + n / 50, 30.05, 21, timer=26) for n in (2, 3, 4)),
+        ]
+    ),
+    "one phase": alone("member", 24, 30.05, 12, ready=30, named_kwh=12, phases=1, amperes=32),
+    "8 A and a timer": Night(
+        [Stay(1, "member", 22, 22.8, 0.3), Stay(2, "member", 22, 22.8, 3, timer=22.2, least_a=8)],
+        outlet_a=32,
+    ),
+    "10 A after a crowd": Night(
+        [Stay(1, "member", 22, 22.8, 1.1), Stay(2, "member", 22, 22.8, 3, least_a=10)],
+        site_a=16,
+        driver="ocpp201",
+    ),
+    "asleep before its turn": Night(
+        [Stay(n, "member", 22 + n / 50, 23.2, 5 - n, wakes_s=250) for n in (1, 2, 3)], site_a=12
+    ),
+    "preheating among five full cars": Night(
+        [Stay(n, "member", 29.8 + n / 50, 30.9, 1.1, heats=n == 5) for n in range(1, 6)]
+    ),
+    "generated": generated_night(3),
+}
+
+
+@pytest.mark.parametrize("name", NIGHTS)
+def test_every_car_is_full_at_a_fair_price(name):
+    played_rightly(NIGHTS[name])
+
+
+def test_a_visitor_whom_the_page_refuses_during_an_outage_pays_nothing():
+    night = alone("visitor", 18, 18.2, 5, outages=[DROP])
+    outcome = played_rightly(night)
+    assert is_counted_apart(night, night.stays[0], outcome)
+    assert outcome.paid == 0
+
+
+@pytest.mark.parametrize(("payer", "habits"), [("visitor", {}), ("member", {}), ("member", OWN)])
+def test_a_named_energy_finds_the_cheapest_hour_and_limits_nothing(payer, habits):
+    night = alone(payer, 24.5, 30.1, 13, ready=30, named_kwh=10, wakes_s=200, **habits)
+    outcome = played_rightly(night)
+    assert start_of(outcome) == pytest.approx(min(range(25, 29), key=night.price), abs=0.1)
+    assert (round(outcome.kwh), outcome.alerts) == (13, set())
+
+
+@pytest.mark.parametrize(("outlets", "early_h"), [(1, 1 / 6), (2, 1)])
+def test_a_car_is_ready_an_hour_early_only_where_power_can_be_short(outlets, early_h):
+    stay = Stay(1, "member", 20.1, 23.7, 11, ready=23.6, named_kwh=11)  # Prices fall until then.
+    outcome = played_rightly(Night([stay], outlets=outlets, site_a=16))
+    assert start_of(outcome) == pytest.approx(stay.ready - early_h - 1.1, abs=0.1)
+
+
+@pytest.mark.parametrize(("is_accepted", "idle_h"), [(True, 0.5), (False, 1.75)])
+def test_the_idle_fee_begins_at_an_accepted_ready_by(is_accepted, idle_h):
+    stay = Stay(1, "member", 21.5, 23.5, 2, ready=23, named_kwh=2)
+    restart = [Outage(22.7, "restart", 1)]
+    outcome = played_rightly(Night([stay], restart, fee=6, accepts_ready_by=is_accepted))
+    assert idle_h - 0.2 < outcome.billed_idle_h < idle_h + 0.02  # A restart loses some minutes.
+    assert (start_of(outcome) > 22) is is_accepted
+
+
+def test_a_visitor_pays_only_energy_until_ready_by():
+    night = alone("visitor", 21.5, 31, 15, ready=31, fee=6)
+    outcome = played_rightly(night)
+    assert outcome.paid == pytest.approx(worth(night, outcome.cable), abs=0.02)
+
+
+def test_a_car_that_sleeps_through_its_start_is_an_alert_and_pays_no_fee():
+    habits = {"ready": 24, "named_kwh": 10, "wakes_s": math.inf}
+    night = alone("visitor", 21.5, 25, 10, fee=6, outages=[Outage(23.5, "restart", 1)], **habits)
+    (outcome,) = play(night).values()
+    assert 0 < outcome.paid < 0.1
+    assert outcome.billed_idle_h == 0
+    assert any("no power since its planned start" in each for each in outcome.alerts)
+
+
+@pytest.mark.parametrize("driver", ["ocpp16", "ocpp201"])
+def test_a_station_that_ends_its_transaction_at_0_a_has_paused(driver):
+    ends = []
+
+    async def end_at_zero(garage):
+        station = garage.bays[1].station
+        connector = station.connectors[1]
+        while garage.hour() < 22.1:
+            await wait(1)
+            if connector.transaction and not connector.outlet.limit_w:
+                ends.append(garage.hour())
+                station.withdraw(connector, trigger="AbnormalCondition", reason="Other")
+                connector.is_finishing = False
+                station.refresh()
+
+    night = alone("visitor", 21.8, 23.2, 4, ready=23.2, named_kwh=10, fee=6, driver=driver)
+    played_rightly(night, beside=end_at_zero)
+    assert 1 <= len(ends) <= 2
+
+
+def test_a_tap_stops_an_own_outlet_for_good_and_the_next_one_charges_at_once():
+    async def tap_twice(garage):
+        for hour in (18.1, 18.3):
+            await garage.until(hour)
+            garage.bays[1].station.tap(1, badge_of(1))
+
+    night = alone("member", 18, 18.7, 3, ready=31, named_kwh=20, **OWN)
+    assert start_of(played_rightly(night, beside=tap_twice)) == pytest.approx(18.3, abs=0.02)
+
+
+@pytest.mark.parametrize(("is_site_down", "stops_after_s"), [(True, 45), (False, 1), (False, 100)])
+def test_the_phone_never_says_ended_while_current_flows(is_site_down, stops_after_s):
+    pages = []
+
+    async def stop_during_outage(garage):
+        (visitor,), bay = garage.visitors.values(), garage.bays[1]
+        await garage.until(18.05)
+        await visitor.phone.open()
+        bay.station.link.cut()
+        if is_site_down:
+            await end_tasks(garage.seller_task)
+        await wait(stops_after_s)
+        await visitor.press("Stop")
+        if is_site_down:
+            garage.site.beside(garage.sell())
+        for step in range(20):
+            if step == 12:
+                bay.station.link.restore()
+            pages.append((await visitor.phone.open(), bay.outlet.power_w))
+            await wait(15)
+
+    (outcome,) = play(
+        alone("visitor", 18, 18.2, 9), is_exact=True, beside=stop_during_outage
+    ).values()
+    flowing = {page for page, power_w in pages if power_w}
+    assert any("at the car" in each or "at your car" in each for each in flowing), flowing
+    assert not [each for each in flowing if "ended" in each or "Charge again" in each]
+    assert "Charge again" in pages[-1][0]
+    assert outcome.billed_kwh == pytest.approx(outcome.kwh, abs=0.02)
