@@ -44,7 +44,16 @@ class CheckPlace(_Request, frozen=True, kw_only=True, tag="place"):
     outlet: str
 
 
-StaffRequest = CheckPlace | AskForReport | StartFreeCharge | StopPurchases
+class UnsoldCables(_Request, frozen=True, kw_only=True, tag="cables"):
+    """A request to buy for those of some cables that are at members' own outlets."""
+
+    outlets: tuple[str, ...]
+    """All outlets of the site, with which the kiosk checks its members' file."""
+    plugged_s: dict[str, int]
+    """How long each cable has been in, by outlet. [real s]"""
+
+
+StaffRequest = CheckPlace | AskForReport | StartFreeCharge | StopPurchases | UnsoldCables
 
 
 class KioskPurchase(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):

@@ -4,6 +4,7 @@
 with a payment page, such as Mollie, only needs the smaller interface in `bank/provider.py`.
 """
 
+import datetime as dt
 from typing import NamedTuple, Protocol, runtime_checkable
 
 
@@ -125,3 +126,22 @@ class GroupedPayments(Payments, Protocol):
 
     async def group_of(self, payer: str) -> str:
         """Return the name of a payer's price group; empty for the public price."""
+
+
+class ChargeWish(NamedTuple):
+    """When a payer's car must be ready, and how much it usually needs."""
+
+    ready_by: dt.time
+    energy_wh: int = 0
+    """0 if unknown. [Wh]"""
+
+
+@runtime_checkable
+class WishingPayments(Payments, Protocol):
+    """A payment service whose payers can have the same wish for all their charges."""
+
+    time_zone: str
+    """The zone of the wishes at sites that name none; empty for the machine's."""
+
+    def wish_of(self, payer: str) -> ChargeWish | None:
+        """Return a payer's wish; None to charge at once."""

@@ -23,6 +23,7 @@ from tangleway.basics.staff_link import (
     StaffRequest,
     StartFreeCharge,
     StopPurchases,
+    UnsoldCables,
 )
 from tangleway.kiosk.bank.payments import BankPayments
 from tangleway.kiosk.cards.book import number_of
@@ -30,6 +31,7 @@ from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.members.member_file import MemberFile
 from tangleway.kiosk.members.on_account import FREE_PAYER, OnAccountPayments
+from tangleway.kiosk.members.own_outlets import OwnOutlets
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.kiosk.rfid.linked_ids import LinkedIds
 from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, VisitorSale
@@ -99,6 +101,7 @@ class SiteStaffDesk:
     ) -> None:
         self._kiosk, self._payments, self._ids = kiosk, payments, ids
         self._otherwise, self._alerts = otherwise, alerts
+        self._own_outlets = OwnOutlets(kiosk, payments.members)
         self._refused: deque[tuple[str, KioskPurchase, str]] = deque(maxlen=REFUSALS_KEPT)
         """The site, the attempt, and the badge if it is unknown."""
         self._listed: dict[str, str] = {}
@@ -121,6 +124,9 @@ class SiteStaffDesk:
     async def _carry_out(self, request: StaffRequest) -> KioskReport:
         if isinstance(request, AskForReport):
             return await self._report(request)
+        if isinstance(request, UnsoldCables):
+            await self._own_outlets.buy_for(request)
+            return KioskReport()
         if 0 < request.until_us < SystemClock().now_us():
             raise RefusedError("the request has reached the kiosk too late: repeat it")
         if isinstance(request, StartFreeCharge):
@@ -229,7 +235,8 @@ class SiteStaffDesk:
             if each.group and not self._payments.group_named(each.group)
         ]
         name = self._payments.members.path.name
-        return [f"{name}, {each}" for each in (*content.problems, *unknown_groups)]
+        problems = (*content.problems, *unknown_groups, *self._own_outlets.problems())
+        return [f"{name}, {each}" for each in problems]
 
     # Badges.
 

@@ -9,7 +9,13 @@ from collections.abc import Sequence
 USUAL_ORDER = ("name", "badge", "group", "limit")
 """The columns of a file whose heading is missing, or is not understood."""
 
+WISH_FIELDS = ("ready by", "kwh", "own outlet")
+"""Further columns, which are only found by their headings."""
+
 WORDS = {
+    "ready by": r"^(ready|fertig|bereit|prête?|klaar|klar|list[oa]|pront[oa]|gotow[ey])(by)?\b",
+    "kwh": r"^(energ(y|ie|[ií]a|i) (in )?)?\W?kwh\W?$",
+    "own outlet": r"\bown.?outlet|eigener ladepunkt|eigen laadpunt",
     "limit": "l[ií]mi[e]?t|budget|budżet|plafond|presupuesto",
     "group": "group|grup|groep",
     "first name": r"(first|given|fore).?name|vorname|pr[eé]nom|voornaam|f[oö]rna[mv]n|^imi[eę]$"
@@ -45,7 +51,7 @@ def is_heading(row: Sequence[str]) -> bool:
 
 
 def column_places(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> dict[str, list[int]]:
-    """Return the columns of each field in `USUAL_ORDER` that a file has.
+    """Return the columns of each field that a file has.
 
     A name may be in two columns, and a member's badges in several.
     """
@@ -70,7 +76,7 @@ def column_places(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> dict
     ids = [at for at, title in enumerate(titles) if at in with_ids and not UNRELATED.search(title)]
     if names and ids and ids[0] != free[0]:  # The columns are not in the usual order.
         return places | {"badge": ids[:1]}
-    return {field: places.get(field) or [free.pop(0)] for field in USUAL_ORDER}
+    return places | {field: places.get(field) or [free.pop(0)] for field in USUAL_ORDER}
 
 
 def _named_places(titles: Sequence[str], with_ids: set[int]) -> dict[str, int]:

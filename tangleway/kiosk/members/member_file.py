@@ -3,12 +3,15 @@
 Each row has a name, a badge, a price group and a monthly limit; the last two may be empty. Rows
 with the same name are one member with several badges. The file is read as spreadsheets save it:
 with any usual separator and encoding, and with its columns in any order if it has a heading.
+
+With a heading, a row may also have a wish and an own outlet. If one of these cannot be used, the
+member still charges: at once, or with a tap.
 """
 
 import csv
 import io
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
@@ -17,7 +20,15 @@ from structlog.typing import FilteringBoundLogger
 
 from ledger_core import Currency, InputError
 from tangleway.kiosk.members.badges import other_notations, plain_badge
-from tangleway.kiosk.members.headings import UNRELATED, USUAL_ORDER, column_places, is_heading
+from tangleway.kiosk.members.headings import (
+    UNRELATED,
+    USUAL_ORDER,
+    WISH_FIELDS,
+    column_places,
+    is_heading,
+)
+from tangleway.kiosk.members.wishes import read_wish
+from tangleway.kiosk.payments import ChargeWish
 from tangleway.records.past import table_text
 
 SEPARATORS = ";\t,"
@@ -58,6 +69,10 @@ class MemberList(NamedTuple):
     """The first row of each member."""
     problems: tuple[str, ...] = ()
     """A sentence for each row or column that cannot be used."""
+    wishes: Mapping[str, ChargeWish] = {}
+    """By the member's name."""
+    own_outlets: Mapping[str, str] = {}
+    """The members' names, by their outlets in lower case."""
 
     def with_badge(self, badge: str) -> ListedMember | None:
         return self.by_badge.get(plain_badge(badge))
@@ -114,6 +129,7 @@ def read_members(text: str, currency: Currency) -> MemberList:
 
     by_badge, rows = dict[str, ListedMember](), dict[ListedMember, int]()
     by_name: dict[str, ListedMember] = {}
+    usable: dict[str, dict[str, str]] = {}
     for number, cells in _entries(table, places):
         try:
             member, badge = _member(cells, currency), _badge(cells["badge"])
@@ -128,7 +144,37 @@ def read_members(text: str, currency: Currency) -> MemberList:
         by_name[member.name] = member
         rows.setdefault(member, number)
         by_badge[badge] = member
-    return MemberList(by_badge, rows, tuple(problems))
+        usable[f"row {number} ({member.name})"] = cells
+    wishes, own_outlets = _wishes(usable, problems), _own_outlets(usable, problems)
+    return MemberList(by_badge, rows, tuple(problems), wishes, own_outlets)
+
+
+def _wishes(rows: Mapping[str, Mapping[str, str]], problems: list[str]) -> dict[str, ChargeWish]:
+    """Return each member's first wish, and add those that cannot be used to `problems`."""
+    wishes: dict[str, ChargeWish] = {}
+    for row, cells in rows.items():
+        try:
+            wish = read_wish(cells["ready by"], cells["kwh"])
+        except InputError as error:
+            problems.append(f"{row}: {error}")
+            continue
+        if wish and wishes.setdefault(cells["name"], wish) != wish:
+            problems.append(
+                f"{row}: the time and kWh of this member's earlier row apply: make them equal, or"
+                " tell the names apart"
+            )
+    return wishes
+
+
+def _own_outlets(rows: Mapping[str, Mapping[str, str]], problems: list[str]) -> dict[str, str]:
+    """Return the outlets that have one owner, and add the others to `problems`."""
+    owners, shared = dict[str, str](), set[str]()
+    for row, cells in rows.items():
+        outlet = cells["own outlet"][: 2 * NAME_LENGTH_MAX].casefold()
+        if outlet and (owner := owners.setdefault(outlet, cells["name"])) != cells["name"]:
+            shared.add(outlet)
+            problems.append(f"{row}: {owner} has the same own outlet, so both must tap: keep one")
+    return {outlet: name for outlet, name in owners.items() if outlet not in shared}
 
 
 def _heading_and_rows(text: str) -> tuple[list[str], dict[int, list[str]]]:
@@ -157,7 +203,7 @@ def _entries(
 ) -> Iterator[tuple[int, dict[str, str]]]:
     """Yield the number and the fields of each row, once for each of its badges."""
     for number, row in table.items():
-        cells = {field: _joined(row, places.get(field, [])) for field in USUAL_ORDER}
+        cells = {field: _joined(row, places.get(field, [])) for field in USUAL_ORDER + WISH_FIELDS}
         badges = [badge for each in places["badge"] if (badge := _joined(row, [each]))]
         for badge in badges or [""]:
             yield number, cells | {"badge": badge}

@@ -5,6 +5,7 @@ import datetime as dt
 import msgspec
 
 from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S
+from tangleway.basics.time_of_day import next_time_us
 from tangleway.negotiation import Service, Tariff
 from tangleway.runtime.accounts import zone_named
 
@@ -58,6 +59,10 @@ class ShownPrice(msgspec.Struct, frozen=True, kw_only=True):
     ready_by_us: int = 0
     """The visitor's choice of when the charge must be complete; 0 to charge at once. [µs since the
     Unix epoch]"""
+    expected_wh: int = 0
+    """The energy that the visitor expects to need by then; 0 if unknown. [Wh]"""
+    accepts_ready_by: bool = True
+    """False if the site's owner has switched that choice off."""
     time_zone: str = ""
     """The site's time zone, if its prices follow the clock."""
     is_estimate: bool = False
@@ -82,6 +87,15 @@ class ShownPrice(msgspec.Struct, frozen=True, kw_only=True):
     def outlet(self) -> str:
         """The seller and the place, as one name."""
         return f"{self.seller}/{self.place}"
+
+    def with_wish(self, ready_by: str | dt.time, *, energy_wh: int) -> "ShownPrice":
+        """Return this price for a car that must have some energy by a time of day.
+
+        Raises:
+            InputError: It is no time.
+        """
+        ready_by_us = next_time_us(ready_by, after_us=self.shown_us, zone=self.zone)
+        return msgspec.structs.replace(self, ready_by_us=ready_by_us, expected_wh=energy_wh)
 
 
 def is_dearer(tariff: Tariff, shown: Tariff, *, may_shift: bool = False) -> bool:

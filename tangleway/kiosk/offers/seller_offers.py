@@ -31,7 +31,14 @@ from tangleway.kiosk.offers.own_debts import owed_max, split_offer
 from tangleway.kiosk.offers.questions import SharedAnswers
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
-from tangleway.negotiation import DIALOGUE_SIZE, PAID_LATER, PLACE_LENGTH_MAX, ElementKind, Service
+from tangleway.negotiation import (
+    DIALOGUE_SIZE,
+    PAID_LATER,
+    PLACE_LENGTH_MAX,
+    CarDetails,
+    ElementKind,
+    Service,
+)
 from tangleway.runtime import Advert
 
 QUOTE_S = 5.0
@@ -257,6 +264,7 @@ class SellerOffers:
             is_paid_later=offer.terms.is_paid_later,
             has_no_ticket=has_no_ticket,
             group=group,
+            accepts_ready_by=details.get("ready_by") is not False,
             time_zone=str(details.get("time_zone", "")),
         )
 
@@ -352,6 +360,7 @@ class SellerOffers:
                     energy_wh=energy_wh,
                     priced_at_us=quote.shown_us,
                     ready_by_us=quote.ready_by_us,
+                    car=CarDetails(expected_wh=quote.expected_wh) if quote.expected_wh else None,
                     may_rest=True,
                 )
             elif quote.is_open_ended:

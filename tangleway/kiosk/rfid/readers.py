@@ -16,7 +16,12 @@ from tangleway.kiosk.kiosk import Kiosk
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.rfid.link_requests import LINK_S, LinkRequest
 from tangleway.kiosk.rfid.linked_ids import LinkedIds
-from tangleway.kiosk.rfid.presented_ids import IdEffect, PresentedId, price_for_waiting_car
+from tangleway.kiosk.rfid.presented_ids import (
+    PLUG_IN_US,
+    IdEffect,
+    PresentedId,
+    price_for_waiting_car,
+)
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.saved_sales import PLUG_SLACK_US, VisitorSale
 
@@ -123,16 +128,20 @@ class CardReaders:
         return self._ids.requests.at(presented.seller, {*presented.outlets, *presented.station})
 
     async def _start_or_stop(self, presented: PresentedId, id_hash: str) -> IdEffect:
+        allowances = await self._ids.allowances(id_hash)
         running = self._kiosk.sales.running_for(id_hash)
-        here = [each for each in running if _has_its_cable(each.sale, presented)]
+        untapped = self._kiosk.sales.at_own_outlets(allowances)
+        here = [each for each in (*running, *untapped) if _has_its_cable(each.sale, presented)]
         if live := next((each for each in here if not each.is_ending), None):
             is_tap = not (presented.is_car or presented.has_started)
-            if is_tap and presented.read_us > live.sale.began_us + DOUBLE_TAP_US:
+            # A member who needs no tap may still tap out of habit.
+            starting_us = PLUG_IN_US if live in untapped else DOUBLE_TAP_US
+            if is_tap and presented.read_us > live.sale.began_us + starting_us:
                 live.stop()
             is_own_start = presented.has_started and live.sale.quote.place in presented.outlets
             return IdEffect.PAYS if is_own_start else IdEffect.IS_IN_USE
 
-        if not await self._ids.allowances(id_hash):
+        if not allowances:
             raise RefusedError(
                 "this id is linked to no prepaid card: if it works elsewhere, link it again at this"
                 " station, which may read only a part of it"

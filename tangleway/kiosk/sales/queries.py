@@ -18,6 +18,7 @@ from tangleway.kiosk.sales.running import LiveSale
 from tangleway.kiosk.sales.saved_sales import (
     CABLE_US,
     MEMBER_PAYER,
+    OWN_OUTLET_ID,
     PLUG_SLACK_US,
     SaleStage,
     VisitorSale,
@@ -146,6 +147,15 @@ class SaleQueries:
             if (live.sale.quote.seller, live.sale.quote.place) == (seller, place)
             and live.sale.stage is not SaleStage.OWING  # Its car has left.
             and not live.is_stuck(self._clock.now_us())  # The seller knows if the place is free.
+        ]
+
+    def for_cable(self, seller: str, place: str, *, since_us: int) -> list[VisitorSale]:
+        """Return all sales for the cable that has been in an outlet since a time."""
+        return [
+            sale
+            for sale in self.latest_first()
+            if max(sale.began_us, sale.plugged_us) >= since_us - PLUG_SLACK_US
+            and (sale.quote.seller, sale.quote.place) == (seller, place)
         ]
 
     def user_of(self, seller: str, place: str) -> LiveSale | None:
@@ -284,6 +294,14 @@ class SaleQueries:
             live
             for live in self._live.values()
             if live.sale.id_hash == id_hash and not live.is_stuck(now_us)
+        ]
+
+    def at_own_outlets(self, payers: Collection[str]) -> list[LiveSale]:
+        """Return the running sales that cables at the own outlets of some payers have begun."""
+        return [
+            live
+            for live in self._live.values()
+            if live.sale.id_hash.startswith(OWN_OUTLET_ID) and live.sale.payer in payers
         ]
 
     def spending_of(self, id_hash: str, payer: str) -> list[Spending]:

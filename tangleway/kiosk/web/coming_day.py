@@ -1,13 +1,11 @@
 """The prices of the coming day on an outlet's page, and the choice of when the car is ready."""
 
 import datetime as dt
+from collections.abc import Mapping
 from typing import NamedTuple
-
-from msgspec.structs import replace
 
 from ledger_core import InputError
 from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
-from tangleway.basics.time_of_day import next_time_us
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.web.forms import OldFormError
@@ -25,6 +23,9 @@ TICK_HOURS = 6
 
 LABEL_WIDTH = 52
 """The room for an hour's name on the axis. [units of the SVG]"""
+
+ENERGIES_WH = {str(kwh): kwh * 1_000 for kwh in (10, 20, 30, 40, 50, 60, 80, 100)}
+"""The energies that a visitor can name, by their value in the form."""
 
 
 class PriceRow(NamedTuple):
@@ -44,6 +45,8 @@ class ComingDay(NamedTuple):
     highest: PriceRow
     hours: list[tuple[str, str]]
     """The times by which a car can be ready: the value for the form, and its name."""
+    energies: list[tuple[str, str]]
+    """The same for the energy that it needs."""
 
 
 def coming_day(quote: ShownPrice, words: Wording, *, now_us: int) -> ComingDay | None:
@@ -77,19 +80,20 @@ def coming_day(quote: ShownPrice, words: Wording, *, now_us: int) -> ComingDay |
         lowest=rows[amounts.index(min(amounts))],
         highest=rows[amounts.index(highest)],
         hours=[(f"{local(at_us):%H:%M}", words.time_of_day(at_us, zone)) for at_us in hours_us],
+        energies=[(kwh, words.energy(wh, "0")) for kwh, wh in ENERGIES_WH.items()],
     )
 
 
-def with_ready_by(quote: ShownPrice, choice: str) -> ShownPrice:
-    """Return a price with the time that the visitor has chosen in its form, if any.
+def with_chosen_wish(quote: ShownPrice, fields: Mapping[str, object]) -> ShownPrice:
+    """Return a price with the time and the energy that the visitor has chosen in its form, if any.
 
     Raises:
-        OldFormError: The form has no such choice.
+        OldFormError: The form has no such time.
     """
-    if not choice or quote.tariff.schedule is None:
+    ready_by = str(fields.get("ready_by", ""))
+    if not ready_by or quote.tariff.schedule is None or not quote.accepts_ready_by:
         return quote
     try:
-        ready_by_us = next_time_us(choice, after_us=quote.shown_us, zone=quote.zone)
+        return quote.with_wish(ready_by, energy_wh=ENERGIES_WH.get(str(fields.get("kwh")), 0))
     except InputError as error:
         raise OldFormError(Reason.OLD_PAGE) from error
-    return replace(quote, ready_by_us=ready_by_us)

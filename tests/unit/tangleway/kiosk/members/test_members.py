@@ -1,6 +1,7 @@
 """The members' file as spreadsheets save it, and what members may spend."""
 
 import csv
+import datetime as dt
 import io
 import random
 from types import SimpleNamespace
@@ -119,6 +120,51 @@ def test_another_spelling_of_a_badge_matches_or_names_the_likely_member(one, oth
 )
 def test_badges_are_found_among_other_numbers(text):
     assert read_members(text, EURO).with_badge("04AABB01") == ListedMember("Eva Kern", "", None)
+
+
+@pytest.mark.parametrize(
+    ("heading", "cells"),
+    [
+        ("ready by;kWh;own outlet", "07:00;20.5;Left"),
+        ("Own_Outlet;Energy (kWh);Ready-by", "left;20,5 kWh;7:00:00 AM"),
+        ("Fertig bis;kWh;Eigener Ladepunkt", "7 Uhr;20,50;LEFT"),
+    ],
+)
+def test_a_wish_and_an_own_outlet_are_read(heading, cells):
+    found = read_members(f"name;badge;{heading}\nAnna;04AABB01;{cells}\nAnna;04AABB02", EURO)
+
+    assert found.wishes == {"Anna": (dt.time(7), 20_500)}
+    assert (found.own_outlets, found.problems) == ({"left": "Anna"}, ())
+
+
+def test_any_time_is_read_in_its_usual_notations():
+    for minute in [0, 720, *random.Random(1).sample(range(1_440), 30)]:
+        time = dt.time(*divmod(minute, 60))
+        for notation in ("%H:%M", "%H:%M:%S", "%I:%M %p", "%H.%M", "%Hh%M"):
+            found = read_members(f"name;badge;ready by\nAnna;04AABB01;{time:{notation}}", EURO)
+            assert found.wishes == {"Anna": (time, 0)}
+
+
+@pytest.mark.parametrize(
+    ("row", "problem", "outlets"),
+    [
+        ("Eva;04FFEE11;25:00;;", "row 3 (Eva): '25:00' is no time", {"1": "Anna"}),
+        ("Eva;04FFEE11;0.291667;;", "row 3 (Eva): '0.291667' is no time", {"1": "Anna"}),
+        ("Eva;04FFEE11;7:00;20000;", "row 3 (Eva): '20000' is no energy", {"1": "Anna"}),
+        ("Anna;04FFEE11;8:00;;2", "row 3 (Anna): the time and kWh", {"1": "Anna", "2": "Anna"}),
+        ("Eva;04FFEE11;;;1", "row 3 (Eva): Anna has the same own outlet", {}),
+    ],
+)
+def test_a_member_with_a_bad_wish_or_outlet_still_charges(row, problem, outlets):
+    found = read_members(f"name;badge;ready by;kWh;own outlet\nAnna;04AABB01;7;;1\n{row}", EURO)
+
+    assert [each[: len(problem)] for each in found.problems] == [problem]
+    assert (found.wishes, found.own_outlets) == ({"Anna": (dt.time(7), 0)}, outlets)
+    assert found.with_badge("04FFEE11")
+
+
+def test_a_column_of_parking_bays_starts_no_charges():
+    assert not read_members("name;badge;outlet;bay\nAnna;04AABB01;1;2", EURO).own_outlets
 
 
 def test_any_names_come_back_as_they_were_written():

@@ -1,0 +1,39 @@
+"""Reads a member's wish, a time and an energy, from cells as people and spreadsheets write them."""
+
+import datetime as dt
+import re
+from contextlib import suppress
+
+from ledger_core import InputError
+from tangleway.kiosk.payments import ChargeWish
+
+TIME = re.compile(r"(\d\d?)(?:[:.h](\d\d)(?::\d\d)?)? ?(?:([ap])\.? ?m\.?|h|uhr|uur)?", re.ASCII)
+
+ENERGY = re.compile(r"(\d{1,3}(?:[.,]\d+)?) ?(?:kwh)?", re.ASCII)
+
+HALF_DAY_H = 12
+
+
+def read_wish(ready_by: str, kwh: str) -> ChargeWish | None:
+    """Return the wish in two cells; None without a time.
+
+    Raises:
+        InputError: A cell cannot be read.
+    """
+    return ChargeWish(_time(ready_by), _energy_wh(kwh) if kwh else 0) if ready_by else None
+
+
+def _time(cell: str) -> dt.time:
+    if found := TIME.fullmatch(cell.lower()):
+        hour, minute, half = int(found[1]), int(found[2] or 0), found[3]
+        if half and hour <= HALF_DAY_H:
+            hour = hour % HALF_DAY_H + (HALF_DAY_H if half == "p" else 0)
+        with suppress(ValueError):
+            return dt.time(0 if hour == 2 * HALF_DAY_H else hour, minute)
+    raise InputError(f"{cell[:20]!r} is no time, so the car charges at once: write it like 07:00")
+
+
+def _energy_wh(cell: str) -> int:
+    if found := ENERGY.fullmatch(cell.lower()):
+        return round(float(found[1].replace(",", ".")) * 1_000)
+    raise InputError(f"{cell[:20]!r} is no energy, so the car charges at once: write kWh like 20")
