@@ -101,6 +101,7 @@ class BarrierPlaces:
         task = asyncio.create_task(take_step())
         # Without this, asyncio prints the error of a step whose caller no longer waits.
         task.add_done_callback(lambda _: task.cancelled() or task.exception())
+        task.add_done_callback(lambda _: step.close())  # It may be cancelled before its start.
         self._steps.add(task)
         return await asyncio.shield(task)
 
