@@ -146,14 +146,15 @@ class Road:
         pricing = ParkingPricing(published=True, tariff=tariff(time=price, parking_time=2 * price))
         await self._open(car_park(bays=20, pricing=pricing, **barriers), ParkingAgent, "car_park")
 
-    async def site(self, *, power_w=11_040, outlets=3, **pricing):
+    async def site(self, *, power_w=11_040, outlets=3, start_fee=0, options=None, **pricing):
+        fee = {"flat": int(start_fee * TOKEN)} if start_fee else {}
         url = f"ws://127.0.0.1:{free_port()}/ocpp"
         posts = tuple(
             OutletSettings(
                 name=str(number),
                 power_w_max=power_w,
                 driver="ocpp16",
-                options={"station": "CP1", "connector": number, "listen": url},
+                options={"station": "CP1", "connector": number, "listen": url} | (options or {}),
             )
             for number in range(1, outlets + 1)
         )
@@ -161,13 +162,13 @@ class Road:
             outlets=posts,
             site_power_w=outlets * power_w,
             pricing=Pricing(
-                published=True, tariff=tariff(energy=int(KWH_PRICE * TOKEN)), **pricing
+                published=True, tariff=tariff(energy=int(KWH_PRICE * TOKEN), **fee), **pricing
             ),
             location=place(AT_M["mill"]),
         )
         await self._open(settings, ChargerAgent, "charger")
-        options = {"connectors": str(outlets), "unit": "A" if power_w < 23_000 else "W"}
-        setup = fake_setup(url, clock=self.clock, power_w=power_w, options=options)
+        station = {"connectors": str(outlets), "unit": "A" if power_w < 23_000 else "W"}
+        setup = fake_setup(url, clock=self.clock, power_w=power_w, options=station)
         self.station = KINDS["ocpp1.6"](setup)
         self.beside(self.station.run())
         await wait(30)

@@ -1,0 +1,121 @@
+"""Plays a day with the product's agents on the road of `tests/cars`, and records what happened."""
+
+import asyncio
+from contextlib import AsyncExitStack, nullcontext
+
+from ledger_core import TOKEN
+from tangleway.runtime import end_tasks
+from tests.cars.road import Road
+from tests.ordinary.days.drivers import Car, stranger_at_outlet
+from tests.ordinary.days.judge import Bill, Outcome
+from tests.ordinary.days.plan import GOAL_PERCENT
+from tests.ordinary.days.shortcuts import SAMPLE_S, cheap_day, nobody_comes, spare_values
+from tests.support.town.town import key_of
+from tests.visits.virtual_time import HOUR, MINUTE, SkippingLoop, now, wait
+
+STAY_S_MAX = 4 * HOUR
+
+HOPELESS_S = 75 * MINUTE
+"""A stay ends when nothing has flowed for so long: no timer is later."""
+
+
+def play(day, *, is_exact=False):
+    """Return each car's `Outcome`."""
+
+    async def run():
+        async with AsyncExitStack() as stack:
+            road = Road(stack)
+            if not is_exact:
+                stack.enter_context(cheap_day(road))
+            try:
+                return await _live(road, day, is_exact=is_exact)
+            finally:
+                ended = [each for each in road.tasks if each.done() and not each.cancelled()]
+                await end_tasks(*road.tasks)
+                for task in ended:
+                    task.result()
+
+    with asyncio.Runner(loop_factory=SkippingLoop) as runner:
+        return runner.run(run())
+
+
+async def _live(road, day, *, is_exact):
+    sellers = await _open_sellers(road, day, is_exact=is_exact)
+    for stranger in day.strangers:
+        road.beside(stranger_at_outlet(road, stranger))
+    cars = [await Car.on(road, each) for each in day.cars]
+    for car in cars:
+        car.has_roof = day.has_roof
+    await asyncio.gather(*(each.arrive() for each in cars))
+    await wait(30)
+
+    with nullcontext() if is_exact else nobody_comes():
+        await _stay(road, day, cars)
+    await wait(MINUTE)
+
+    await asyncio.gather(*(each.depart() for each in cars))
+    for stranger in day.strangers:
+        road.station.unplug(stranger.outlet)
+    await wait(MINUTE)
+    sales = {seller: await road.town.entries(seller) for seller in sellers}
+    return [_outcome(each, sales) for each in cars]
+
+
+async def _open_sellers(road, day, *, is_exact):
+    sellers = ["mill"]
+    if any(each.moving_s for each in day.cars):
+        await road.toll_gate(has_camera="bridge" in day.cameras)
+        await road.car_park(has_camera="square" in day.cameras)
+        sellers += ["bridge", "square"]
+    options = {} if is_exact else {"sample_s": SAMPLE_S}
+    await road.site(outlets=day.outlets, start_fee=day.start_fee, options=options)
+    if not is_exact:
+        spare_values(road.station)
+    return sellers
+
+
+async def _stay(road, day, cars):
+    """Wait until all cars have their charge, or nothing more will happen."""
+    flowed_s = now()
+    for car in cars:
+        car.is_quiet = True
+    while now() < min(STAY_S_MAX, flowed_s + HOPELESS_S):
+        await wait(MINUTE)
+        if any(road.outlet(each + 1).power_w for each in range(day.outlets)):
+            flowed_s = now()
+        if now() > flowed_s + 150 and all(map(_is_done, cars)):
+            break
+    for car in cars:
+        car.is_quiet = False
+
+
+def _is_done(car):
+    if car.plan.elsewhere_s:
+        return car.percent > car.plan.first_percent and not car.is_charging()
+    return car.percent >= GOAL_PERCENT - 1
+
+
+def _outcome(car, sales):
+    key = key_of(car.name).public_key.hex()
+    bills = [
+        Bill(seller, each.paid / TOKEN, _outlet_of(each), each.quantity)
+        for seller, entries in sales.items()
+        for each in entries
+        if each.partner == key and each.paid
+    ]
+    return Outcome(
+        plan=car.plan,
+        waits_s=car.waits_s,
+        passed_s=car.passed_s,
+        plugged_s=car.plugged_s,
+        percent=car.percent,
+        got_wh=car.got_wh,
+        is_asleep=car.is_asleep,
+        spent=car.spent,
+        bills=bills,
+        lines=list(zip(car.lines.times_s, car.lines, strict=True)),
+    )
+
+
+def _outlet_of(sale):
+    return int(sale.agreed.get("place") or sale.agreed["outlet"]) if sale.service == "charge" else 0
