@@ -1,17 +1,23 @@
 """Axes of charts: convert values to positions, with readable ticks."""
 
+import datetime as dt
 import math
 from dataclasses import dataclass
 
-from ledger_core.units import S_PER_DAY
+from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE
 
 STEPS = (1.0, 2.0, 2.5, 5.0, 10.0)
 """Possible distances between two ticks, to be multiplied by a power of ten."""
 
-TIME_STEPS_S = (1, 2, 5, 10, 20, 30, 60, 120, 300, 600, 1200, 1800, 3600, 7200, 14400, 28800, 86400)
-"""Possible distances between two ticks of a time axis. [s]"""
+TIME_STEPS_S = (
+    *(1, 2, 5, 10, 20, 30),
+    *(minutes * S_PER_MINUTE for minutes in (1, 2, 5, 10, 15, 30)),
+    *(hours * S_PER_HOUR for hours in (1, 2, 3, 6, 12)),
+)
+"""Possible distances between two ticks of a time axis, besides whole days. [story s]"""
 
-S_PER_MIN = 60
+A_MONDAY = dt.date(2024, 1, 1)
+"""Names the weekdays of a story without a date."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -64,38 +70,35 @@ def log_axis(low: float, high: float) -> Axis:
     )
 
 
-def clock_axis(long_s: float, *, midnight_s: float, speed: float, ticks: int = 5) -> Axis:
-    """Return a time axis in seconds, with the story's time of day below each tick.
+def clock_axis(
+    long_s: float,
+    *,
+    midnight_s: float,
+    speed: float,
+    ticks: int = 5,
+    first_day: dt.date | None = None,
+) -> Axis:
+    """Return a time axis in seconds, with the story's time and day below each tick.
 
     Args:
         long_s: The axis's length. [s]
         midnight_s: Position of the story's midnight, from the beginning of the axis. [s]
         speed: How much faster than real time the story runs.
         ticks: Largest number of intervals.
+        first_day: The story's date, if it has one.
     """
-    step = next((step_s for step_s in TIME_STEPS_S if step_s * ticks >= long_s), TIME_STEPS_S[-1])
-    number = min(int(long_s // step), 10 * ticks)
-    marks = [float(step * index) for index in range(number + 1)]
+    from_s, span_s = -midnight_s * speed, long_s * speed
+    days_s = math.ceil(span_s / ticks / S_PER_DAY) * S_PER_DAY
+    step_s = next((each for each in TIME_STEPS_S if each * ticks >= span_s), days_s)
+    marks_s = range(math.ceil(from_s / step_s) * step_s, math.floor(from_s + span_s) + 1, step_s)
+    midnight = dt.datetime.combine(first_day or A_MONDAY, dt.time())
 
-    def label(mark_s: float) -> str:
-        # Half a minute is added, because `_day_time` cuts off the seconds.
-        story_s = round((mark_s - midnight_s) * speed + S_PER_MIN / 2) % S_PER_DAY
-        return f"{_duration_text(mark_s)}\n{_day_time(story_s)}"
+    def label(story_s: int) -> str:
+        at = midnight + dt.timedelta(seconds=story_s)
+        time = f"{at:%H:%M:%S}" if step_s < S_PER_MINUTE else f"{at:%H:%M}"
+        return f"{time}\n{at:%a} {at.day} {at:%b}" if first_day else f"{time}\n{at:%a}"
 
-    return Axis(0.0, long_s, tuple((mark, label(mark)) for mark in marks))
-
-
-def _day_time(story_s: int) -> str:
-    hours, minutes = divmod(story_s // S_PER_MIN, S_PER_MIN)
-    return f"{hours:02}:{minutes:02}"
-
-
-def _duration_text(seconds: float) -> str:
-    """Return the time since the beginning as text."""
-    if seconds < S_PER_MIN:
-        return f"{seconds:g} s"
-    minutes, seconds_left = divmod(round(seconds), S_PER_MIN)
-    return f"{minutes}:{seconds_left:02} min"
+    return Axis(0.0, long_s, tuple(((at - from_s) / speed, label(at)) for at in marks_s))
 
 
 def _short_number(value: float) -> str:

@@ -11,6 +11,7 @@ class Chronicle:
 
     def __init__(self) -> None:
         self.finals: list[PlotPoint] = []
+        self.final_sizes: list[PlotPoint] = []
         self._diary = RunDiary()
         self._alarms: dict[tuple[str, str], Incident] = {}
         self._ends: list[Incident] = []
@@ -28,8 +29,10 @@ class Chronicle:
                 words = f"alarm about {about}: {reason}"
                 moment = Incident(kind="alarm", whom=by, words=words, from_us=at_us)
                 self._alarms.setdefault((by, about), moment)
-            case FinalityMoved(wait_ms=float(wait_ms)):
-                self.finals.append(PlotPoint(at_us, wait_ms))
+            case FinalityMoved(size=size, wait_ms=wait_ms):
+                self.final_sizes.append(PlotPoint(at_us, size))
+                if wait_ms is not None:
+                    self.finals.append(PlotPoint(at_us, wait_ms))
             case TimeIsUp(limit_s=limit_s):
                 words = f"time is up after {limit_s:g} s"
                 self._ends.append(Incident(kind="death", whom="story", words=words, from_us=at_us))

@@ -57,6 +57,7 @@ class PlayedCity(msgspec.Struct, frozen=True, kw_only=True):
     """The two places that each road connects."""
     shops: tuple[ShopSign, ...] = ()
     """The sellers."""
+    river: tuple[Position, ...] = ()
 
 
 def city_of(story: Story) -> PlayedCity:
@@ -77,18 +78,18 @@ def city_of(story: Story) -> PlayedCity:
         places={place.name: place.position_m for place in roads.places},
         roads=tuple(road.ends for road in roads.roads),
         shops=tuple(signs),
+        river=story.river,
     )
 
 
-def way_along(city: PlayedCity, name: str, seen: Iterable[Seen]) -> PlayedWay:
+def way_along(streets: Streets, name: str, seen: Iterable[Seen]) -> PlayedWay:
     """Return a vehicle's route. Between its known positions, the route follows the roads.
 
     Args:
-        city: The map.
         name: The vehicle's name.
         seen: The vehicle's known positions, in chronological order.
     """
-    streets, points = Streets(city.places, city.roads), list[Seen]()
+    points: list[Seen] = []
     for point in seen:
         if not points:
             points.append(point)

@@ -41,6 +41,7 @@ def time_axis(picture: Picture, *, ticks: int = 5) -> Axis:
         midnight_s=seconds(picture, picture.story_us),
         speed=picture.speed,
         ticks=ticks,
+        first_day=picture.first_day,
     )
 
 

@@ -8,7 +8,7 @@ from scenarios.reporting.figures import Figure
 from scenarios.reporting.lanes import serving_figure, struck_figure
 from scenarios.reporting.picture import Picture
 from scenarios.reporting.planning import answers, load_figures
-from scenarios.reporting.playback import SCRIPT_DIGEST, playback
+from scenarios.reporting.playback import SCRIPT_DIGEST, STAGE_STYLE, playback
 from scenarios.reporting.plots import feeder_figures, figures
 from scenarios.reporting.style import STYLE
 from scenarios.reporting.summary import earnings_table, privacy, sentences
@@ -43,25 +43,34 @@ def page_of(picture: Picture) -> str:
         '<meta name="viewport" content="width=device-width, initial-scale=1">'
         f'<meta http-equiv="Content-Security-Policy" content="{GUARD}">'
         f"<title>{title}: {'all checks hold' if picture.ok else 'BROKEN'}</title>"
-        f"<style>{STYLE}</style></head><body><main>{_summary(picture)}{_details(picture)}"
-        f"{_footer(picture)}</main></body></html>\n"
+        f"<style>{STYLE}{STAGE_STYLE}</style></head><body><main>{_top(picture)}"
+        f"{_summary(picture)}{_details(picture)}{_footer(picture)}</main></body></html>\n"
     )
 
 
+def _top(picture: Picture) -> str:
+    """Return the title and the stage; warnings, failed checks and answers come between them."""
+    heading = f"<h1>{safe(picture.title)}</h1><p>{safe(picture.about)}</p>"
+    has_map = bool(picture.city.places or picture.city.shops)
+    study = answers(picture)
+    if loads := "".join(map(_figure_html, load_figures(picture))):
+        study += f'<div class="plots">{loads}</div>'
+    if has_map and picture.ok and not study and not picture.warnings:
+        return playback(picture, heading + _checks_sign(picture))
+
+    results = study + _verdict(picture) if picture.ok else _verdict(picture) + study
+    stage = playback(picture, "<h2>What happened</h2>") if has_map else ""
+    return f"<header>{heading}{_warnings(picture)}{results}</header>{stage}"
+
+
 def _summary(picture: Picture) -> str:
-    """Return the title and the main results; a failed check comes first."""
-    about = f"<p>{safe(picture.about)}</p>" if picture.about else ""
+    """Return what was bought, given up and earned."""
     grid_figures = [*feeder_figures(picture)]
     if picture.surplus_wh:
         grid_figures.append(load_add_on("community", "chart").sun_figure(picture))
     grid = "".join(_figure_html(figure, look="full") for figure in grid_figures)
-    study = answers(picture)
-    if loads := "".join(map(_figure_html, load_figures(picture))):
-        study += f'<div class="plots">{loads}</div>'
-    results = study + _verdict(picture) if picture.ok else _verdict(picture) + study
     return (
-        f"<header><h1>{safe(picture.title)}</h1>{about}{_warnings(picture)}{results}</header>"
-        f"{sentences(picture)}{_skipped_steps(picture)}{playback(picture)}{grid}"
+        f"{sentences(picture)}{_skipped_steps(picture)}{grid}"
         f"{earnings_table(picture)}{_receipt_help(picture)}"
     )
 
@@ -110,12 +119,16 @@ def _run_details(picture: Picture) -> str:
     )
 
 
+def _checks_sign(picture: Picture) -> str:
+    number, broken = len(picture.findings), sum(not finding.ok for finding in picture.findings)
+    bad = f"{broken} of {count(number, 'check')} failed"
+    return sign(not broken, f"All {number} checks passed", bad)
+
+
 def _verdict(picture: Picture) -> str:
     """Return a sentence that says whether all invariants hold, and if not, which do not."""
     broken = [finding for finding in picture.findings if not finding.ok]
-    number = len(picture.findings)
-    bad = f"{len(broken)} of {count(number, 'check')} failed"
-    result = sign(not broken, f"All {number} checks passed", bad)
+    result = _checks_sign(picture)
     details = "".join(
         f"<br><code>{safe(finding.name)}</code> {safe(finding.detail)}" for finding in broken
     )
@@ -156,8 +169,8 @@ def _details(picture: Picture) -> str:
         parts.append("<p>No faults, no alarms.</p>")
     parts += [_figure_html(figure, look="full") for figure in wide]
     parts.append(
-        '<p class="quiet">All time axes show seconds, and below them the time of day in the'
-        " story. Point at a mark to see its meaning.</p>"
+        '<p class="quiet">All time axes show the time in the story.'
+        " Point at a mark to see its meaning.</p>"
     )
     parts.append(f'<div class="plots">{"".join(map(_figure_html, figures(picture)))}</div>')
 

@@ -1,12 +1,12 @@
 """What a planner asks of a simulation first: load against limit, waits, and missing energy."""
 
 from collections.abc import Iterator
-from dataclasses import replace
 from statistics import mean
 
+from ledger_core import TOKEN, currency_in_use
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 from scenarios.books.loads import QUARTER_S, QuarterLoad
-from scenarios.reporting.axes import Axis, linear_axis
+from scenarios.reporting.axes import linear_axis
 from scenarios.reporting.charts import Chart
 from scenarios.reporting.figures import Figure, seconds, time_axis
 from scenarios.reporting.picture import Picture
@@ -14,6 +14,8 @@ from scenarios.reporting.plots import W_PER_KW
 from scenarios.reporting.rows import MISSING_WH, WH_PER_KWH, Row, step_rows
 from scenarios.reporting.words import safe
 from tangleway.dashboard.headless import count
+
+PRICE_CHART_HEIGHT = 130
 
 SITES_MAX = 6
 """The most sites that get a chart: those nearest to their limits."""
@@ -31,7 +33,7 @@ def answers(picture: Picture) -> str:
 
 
 def load_figures(picture: Picture) -> Iterator[Figure]:
-    """Yield a chart of load and limit for each of the busiest sites."""
+    """Yield a chart of load, limit and prices for each of the busiest sites."""
     midnight_s, last_s = seconds(picture, picture.story_us), seconds(picture, picture.until_us)
 
     def x(quarter: int) -> float:
@@ -45,21 +47,27 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
             "limit": [(x(each.quarter), each.limit_w / W_PER_KW) for each in shown],
         }
         highest_kw = max(kw for line in lines.values() for _, kw in line)
-        chart = Chart("Load and limit", _day_axis(picture), linear_axis(highest_kw * 1.05))
+        chart = Chart("Load and limit", time_axis(picture), linear_axis(highest_kw * 1.05))
         for look, line in lines.items():
             chart.steps([*line, (last_s, line[-1][1])], look=look, filled=look == "capacity")
+        prices = [(x(each.quarter), each.price / TOKEN) for each in shown if each.price is not None]
         yield Figure(
             f"Load and limit of {name} [kW]",
             f"Means of quarter hours, by the meters: at most {max(map(_kw, loads)):,.1f} kW.",
-            chart.svg(),
+            chart.svg() + _price_chart(picture, prices),
             (("limit", "limit"), ("capacity", "load")),
         )
 
 
-def _day_axis(picture: Picture) -> Axis:
-    """Return the time axis with the time of day alone."""
-    axis = time_axis(picture)
-    return replace(axis, ticks=tuple((at, label.split("\n")[-1]) for at, label in axis.ticks))
+def _price_chart(picture: Picture, prices: list[tuple[float, float]]) -> str:
+    """Return a site's prices on the time axis of its load; empty if they never change."""
+    levels, unit = {price for _, price in prices}, currency_in_use().unit
+    if len(levels) <= 1:
+        return ""
+    across, upwards = time_axis(picture), linear_axis(max(levels), low=min(0, *levels), ticks=2)
+    chart = Chart("Price", across, upwards, height=PRICE_CHART_HEIGHT)
+    chart.steps([*prices, (across.high, prices[-1][1])], look="charge")
+    return f"<h3>Its price [{unit} a kWh]</h3>{chart.svg()}"
 
 
 def _kw(load: QuarterLoad) -> float:

@@ -49,6 +49,7 @@ p{margin:0 0 12px;max-width:75ch}
 .quiet,figcaption{color:var(--quiet)}
 .verdict{margin:24px 0;padding:14px 18px;border-left:6px solid;border-radius:6px;
 background:var(--card);font-size:18px}
+.verdict ul{margin:4px 0 0;font-size:16px;overflow-wrap:anywhere}
 .verdict.good{border-color:var(--good)}.verdict.bad{border-color:var(--bad)}
 .sign.good,.good>b{color:var(--good)}.sign.bad,.bad>b{color:var(--bad)}
 .tiles{display:grid;grid-template-columns:repeat(auto-fit,minmax(140px,1fr));gap:12px;margin:0}
@@ -60,6 +61,7 @@ background:var(--card);font-size:18px}
 figure{margin:0;padding:16px 16px 12px;background:var(--card);border-radius:6px;min-width:0}
 figure h3{font-size:16px;margin:0 0 8px}
 figure.full{margin-bottom:20px}
+header figure{max-width:640px}
 .full .room,.wide{overflow-x:auto}
 .full .room svg{min-width:760px}
 figcaption{font-size:14px;line-height:1.45;margin-top:6px;max-width:80ch}
@@ -94,48 +96,16 @@ details{background:var(--card);border-radius:6px;padding:12px 16px;margin:0 0 12
 summary{cursor:pointer;font-weight:500}details[open]>summary{margin-bottom:12px}
 .behind{background:none;padding:0;margin:48px 0 0}.behind>summary{font-size:20px;font-weight:600}
 footer{margin-top:56px;font-size:14px;color:var(--quiet)}
-.stage{margin:24px 0}
-.controls{display:flex;flex-wrap:wrap;align-items:center;gap:10px 16px;margin:0 0 12px}
-.controls button{font:inherit;font-weight:600;min-width:110px;padding:10px 18px;border:0;
-border-radius:6px;background:var(--good);color:var(--paper);cursor:pointer}
-.controls output{font-size:24px;font-weight:600;font-variant-numeric:tabular-nums}
-.controls input{flex:1 1 180px;min-width:0;accent-color:var(--good);height:28px}
-.controls select{font:inherit;padding:6px}
-.scene{display:grid;grid-template-columns:minmax(0,2.2fr) minmax(240px,1fr);gap:16px}
-.city{background:var(--card);border-radius:6px;max-height:max(360px,100vh - 370px)}
-svg .road{stroke:var(--line);stroke-width:10;stroke-linecap:round}
-svg.large .road{stroke-width:3}
-svg .place{fill:var(--quiet);font-size:15px}
-.shop rect{fill:currentColor}svg .shop text{text-anchor:middle;fill:var(--paper);font-size:16px;
-font-weight:700}svg .shop .name{fill:var(--ink);font-size:14px;font-weight:400}
-.car circle{fill:var(--ink);stroke:var(--card);stroke-width:2.5}
-svg .car text{text-anchor:end;font-size:16px;font-weight:600;paint-order:stroke;
-stroke:var(--card);stroke-width:5px}
-.car tspan{fill:var(--good)}.crowd .car text{display:none}
-.sales li:not(.done) .got{display:none}
-.beam{stroke:currentColor;stroke-width:3;stroke-dasharray:5 6;opacity:0}
-.beam.on{opacity:.75}.beam.paid{stroke-dasharray:none;stroke-width:7;opacity:.9}
-.counters{display:grid;grid-template-columns:repeat(3,1fr);gap:8px;margin:0 0 10px}
-.counters div{background:var(--card);border-radius:6px;padding:8px 12px}
-.counters dt{font-size:13px;color:var(--quiet)}
-.counters dd{margin:0;font-size:24px;font-weight:600;font-variant-numeric:tabular-nums}
-.sales{list-style:none;margin:0;padding:0;max-height:510px;overflow-y:auto}
-.sales li{background:var(--card);border-left:5px solid currentColor;border-radius:6px;
-padding:8px 12px;margin:0 0 8px}.sales li>*{color:var(--ink)}
-.sales small{color:var(--quiet)}.sales .sum{float:right;font-weight:600;
-font-variant-numeric:tabular-nums}.sales .done .sum{color:var(--good)}
 .key{display:flex;flex-wrap:wrap;gap:4px 18px;list-style:none;margin:10px 0 0;padding:0;
 font-size:14px;color:var(--quiet)}
 .key i{display:inline-block;width:12px;height:12px;border-radius:3px;background:currentColor;
-margin-right:6px}.key .car{color:var(--ink)}.key .car i{border-radius:50%}
-@media(max-width:600px){.checks :is(table,tbody,tr,td){display:block}
+margin-right:6px}
+@media(max-width:600px){.plots svg .tick{font-size:16px}
+.checks :is(table,tbody,tr,td){display:block}
 .checks th{display:none}.checks td{border:0;padding:0 0 2px}.checks tr{padding:8px 0;
 border-bottom:1px solid var(--line)}.full .room svg{min-width:0}}
-@media(max-width:760px){.scene{grid-template-columns:minmax(0,1fr)}.sales{max-height:300px}
-svg .car text{font-size:34px}svg .place,svg .shop .name{display:none}
-.sign{transform:scale(2)}.car circle{r:17px}svg .road{stroke-width:16}}
-@media print{.controls{display:none}main{max-width:none;padding:0}
+@media print{main{max-width:none;padding:0}
 figure,details{break-inside:avoid}}
 """
 )
-"""The page's only style sheet."""
+"""The style of everything but the stage."""

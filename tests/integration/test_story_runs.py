@@ -138,7 +138,7 @@ def test_demo(tmp_path: Path) -> None:
     assert {row["service"] for row in result["sessions"]} == {"charge", "park", "toll"}
     assert result["finality"]["final_size"] == result["finality"]["size"]
     assert len(result["finality"]["signers"]) == len(result["validators"]) == 3
-    assert "asked 0.48" in (tmp_path / "result.html").read_text("utf-8")
+    assert "asks 0.48" in (tmp_path / "result.html").read_text("utf-8")
     assert "nothing missing" in printed
 
 

@@ -20,6 +20,8 @@ from tangleway.dashboard.widgets.city_map import CityMap
 from tangleway.dashboard.widgets.painted import Painted
 from tangleway.dashboard.widgets.titled_frame import TitledFrame
 
+TOWN_NOTE = "where cars pay by themselves"
+
 TANGLE_NOTES = (
     "is the shared record of all payments. Each new entry refers to two earlier ones.",
     "records all payments; each entry refers to two earlier ones",
@@ -139,7 +141,8 @@ class OverviewPane(Pane, can_focus=True):
 
     def _show_town(self, purchase: ShownSession | None) -> None:
         legend = short_legend(self.model, self.signs, columns=self._map.size.width - 2)
-        self._town.label("The town", "where cars pay by themselves", foot=legend)
+        about = self.signs.plain(self.model.run.about)
+        self._town.label("The town", about or TOWN_NOTE, TOWN_NOTE, foot=legend)
         self._map.followed = purchase.buyer if purchase else ""
         self._map.draw()
 

@@ -1,5 +1,7 @@
 """Axes: ticks that a person would choose, and places that never lie outside."""
 
+import datetime as dt
+
 import pytest
 
 from scenarios.reporting.axes import clock_axis, linear_axis, log_axis
@@ -39,12 +41,17 @@ def test_log_axis() -> None:
     assert axis.share(0) == 0
 
 
-def test_clock_axis() -> None:
-    """Below the seconds stands the time of day in the story."""
-    axis = clock_axis(27, midnight_s=-300, speed=90, ticks=5)
-    assert [label for _, label in axis.ticks][:2] == ["0 s\n07:30", "10 s\n07:45"]
-    long = clock_axis(600, midnight_s=0, speed=60, ticks=5)
-    assert long.ticks[-1][1] == "10:00 min\n10:00"
+@pytest.mark.parametrize(
+    ("long_s", "first_day", "ticks"),
+    [
+        (27, None, [(8, "07:40\nMon"), (18, "07:50\nMon")]),
+        (2_000, None, [(268, "12:00\nMon"), (988, "00:00\nTue"), (1_708, "12:00\nTue")]),
+        (7_300, dt.date(2026, 2, 26), [(2_428, "00:00\nSat 28 Feb"), (5_308, "00:00\nMon 2 Mar")]),
+    ],
+)
+def test_a_time_axis_has_round_times_and_names_the_day(long_s, first_day, ticks):
+    axis = clock_axis(long_s, midnight_s=-452, speed=60, first_day=first_day)  # from 07:32
+    assert list(axis.ticks) == ticks
 
 
 def test_time_begins_with_the_first_car() -> None:

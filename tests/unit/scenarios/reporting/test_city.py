@@ -1,9 +1,10 @@
 """Vehicles move along the roads of the map, and stand where they stood."""
 
 from scenarios import find_story, load_story
-from scenarios.reporting.city import PlayedCity, Seen, city_of, way_along
+from scenarios.reporting.city import Seen, city_of, way_along
+from tangleway.dashboard import Streets
 
-CROSS = PlayedCity(
+CROSS = Streets(
     places={"west": (0, 0), "centre": (100, 0), "north": (100, 100), "east": (300, 0)},
     roads=(("west", "centre"), ("centre", "north"), ("centre", "east")),
 )

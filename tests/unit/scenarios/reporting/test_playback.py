@@ -1,14 +1,17 @@
 """The report plays in a browser: it loads nothing, and comes to what was paid."""
 
 import re
+from itertools import combinations
 
 import msgspec
 import pytest
 
 from ledger_core import TOKEN
 from scenarios import find_story, load_story
+from scenarios.books.loads import QuarterLoad
 from scenarios.reporting import page_of
 from scenarios.reporting.city import PlayedCity
+from scenarios.reporting.timeline import Timeline
 from scenarios.simulation import simulate
 from tests.support.processes.browser import PROGRAM, browser
 
@@ -20,8 +23,8 @@ PAGE_BYTES_MAX = 1_000_000
 
 @pytest.fixture(scope="module")
 def picture():
-    """Return what a simulated commute has left for its report."""
-    return simulate(load_story(find_story("commute")), 7, is_pictured=True).picture
+    """Return what the simulated demo has left for its report."""
+    return simulate(load_story(find_story("river_town")), 7, is_pictured=True).picture
 
 
 def test_it_stands_in_one_small_file(picture):
@@ -49,10 +52,36 @@ def test_a_story_without_a_map_has_no_stage(picture):
     assert "Who earned what" in page
 
 
-def test_the_key_explains_what_is_there(picture):
-    """A commute has neither sensors nor feeders."""
-    [key] = re.findall('<ul class="key">(.*?)</ul>', page_of(picture))
-    assert re.findall(r"</i>(.*?)</li>", key) == ["charger", "car park", "toll gate", "vehicle"]
+def test_only_the_student_avoids_the_tolls(picture):
+    payers = {each.row.buyer for each in picture.sessions if each.row.service == "toll"}
+    assert {way.name for way in picture.ways} - payers == {"student"}
+    assert picture.ok
+    assert picture.warnings == ()
+
+
+def test_a_charge_is_two_entries_that_refer_to_earlier_ones(picture):
+    data = Timeline(picture).data()
+    sale = next(each for each in data["sales"] if each["seller"] == "port-charger")
+    assert [" ".join(data["entries"][index][3:]).split()[:2] for index in sale["entries"]] == [
+        ["van", "holds"],
+        ["van", "pays"],
+    ]
+    assert data["entries"][sale["entries"][1]][4:] == ("pays 1.38", "to port-charger")
+    assert sale["readings"][-1][1:] == (100, "3.00 kWh")
+    assert picture.entries[1].payer == "treasury"
+    assert all(0 <= max(each.parents) < at for at, each in enumerate(picture.entries[1:], 1))
+
+
+def test_a_study_begins_with_warnings_and_answers(picture):
+    page = page_of(msgspec.structs.replace(picture, warnings=("a <b> is too low",)))
+    assert page.index("a &lt;b&gt; is too low") < page.index("Load:") < page.index('id="stage"')
+
+
+def test_a_load_chart_shows_prices_that_change(picture):
+    assert {each.price for each in picture.loads["port-charger"]} == {500_000}
+    assert "Its price" not in page_of(picture)
+    loads = [QuarterLoad(30, 0, 44_000, 500_000), QuarterLoad(31, 3_000, 44_000, 100_000)]
+    assert "Its price" in page_of(msgspec.structs.replace(picture, loads={"mill": loads}))
 
 
 def test_a_card_says_what_the_sum_is_made_of(picture):
@@ -60,14 +89,14 @@ def test_a_card_says_what_the_sum_is_made_of(picture):
     charge = next(one for one in picture.sessions if one.row.service == "charge")
     told = msgspec.structs.replace(charge, price=370_000, fee=250_000, asked=410_000)
     page = page_of(msgspec.structs.replace(picture, sessions=(told,)))
-    assert "a charge at 0.37 a kWh and 0.25 at the start, asked 0.41" in page
+    assert "asks 0.41. They agree on 0.37 a kWh + 0.25 to start" in page
 
 
 @pytest.mark.skipif(PROGRAM is None, reason="chromium is not installed")
 async def test_it_plays_pauses_and_seeks(picture, tmp_path):
     """Its counters go up while it plays, stand while it pauses, and end at what was paid."""
-    file = tmp_path / "commute.html"
-    file.write_text(page_of(picture), "utf-8")
+    file = tmp_path / "page.html"
+    file.write_text(page_of(without_answers(picture)), "utf-8")
     async with browser(tmp_path) as page:
         await page.open(file.as_uri())
         assert await page.run(text("play")) == "Pause"
@@ -85,15 +114,43 @@ async def test_it_plays_pauses_and_seeks(picture, tmp_path):
 
 
 @pytest.mark.skipif(PROGRAM is None, reason="chromium is not installed")
-@pytest.mark.parametrize("width", [390, 1280])
-async def test_it_fits_on_a_screen(picture, tmp_path, width):
-    """Nobody has to scroll sideways, on a telephone or on a desk."""
-    file = tmp_path / "commute.html"
-    file.write_text(page_of(picture), "utf-8")
+async def test_it_fits_a_window_and_no_label_covers_another(picture, tmp_path):
+    file = tmp_path / "page.html"
+    file.write_text(page_of(without_answers(picture)), "utf-8")
     async with browser(tmp_path) as page:
-        await page.open(file.as_uri(), width=width, height=844)
-        assert await page.run("document.documentElement.scrollWidth") <= width
+        for width, height in ((360, 640), (1366, 768)):
+            await page.open(file.as_uri(), width=width, height=height)
+            assert await page.run("document.documentElement.scrollWidth") <= width
+            assert await page.run(f"{FIND}.getBoundingClientRect().bottom") <= height
+            for boxes in await page.run(LABELS_OVER_TIME):
+                assert len(boxes) > 10
+                assert not [pair for pair in combinations(boxes, 2) if overlap(*pair)]
 
+        seen_m = "byId('ground').viewBox.baseVal.width"
+        whole_m = await page.run(seen_m)
+        assert await page.run(f"byId('zoom-in').click(); {seen_m}") == pytest.approx(whole_m / 2)
+        assert page.trouble == []
+
+
+def overlap(one, other):
+    axes = (("left", "right"), ("top", "bottom"))
+    return all(one[low] < other[high] and other[low] < one[high] for low, high in axes)
+
+
+def without_answers(picture):
+    """Return the picture as a live run has it, whose page begins with the stage."""
+    return msgspec.structs.replace(picture, steps=(), loads={})
+
+
+LABELS_OVER_TIME = """
+Array.from({ length: 60 }, (_, moment) => {
+  byId("seek").value = moment / 59 * run.ends;
+  byId("seek").dispatchEvent(new Event("input"));
+  return [...document.querySelectorAll(".label, #tangle text:not(.quiet)")]
+    .filter((label) => label.checkVisibility({ visibilityProperty: true }))
+    .map((label) => label.getBoundingClientRect().toJSON());
+})
+"""
 
 FIND = "document.getElementById('seek')"
 SEEK = f"{FIND}.value"
