@@ -8,9 +8,9 @@ import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from docs.pictures import draw_dashboard, draw_page, draw_run, draw_site
+from docs.pictures import draw_dashboard, draw_demo, draw_site
 
-PARTS = {"dashboard": draw_dashboard, "site": draw_site, "page": draw_page, "run": draw_run}
+PARTS = {"dashboard": draw_dashboard, "site": draw_site, "demo": draw_demo}
 
 for name in sys.argv[1:] or PARTS:
     with TemporaryDirectory() as folder:

@@ -11,11 +11,8 @@ from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.replaying import ReplayViewer
 from tangleway.runtime import SystemClock
 
-SIZE = (120, 40)
+SIZE = (120, 35)
 """Size of the terminal: columns and rows."""
-
-SCREENS = ("overview", "map")
-"""The dashboard's screens of which pictures are drawn."""
 
 MOMENT = 0.4
 """Fraction of the run that has passed in the pictures: most cars are busy then."""
@@ -39,19 +36,21 @@ class Moment(ReplayViewer):
 
 
 def draw(folder: Path) -> None:
-    """Run a story with fifty cars, and write `dashboard_<screen>.svg`."""
+    """Run a story with fifty cars, and write `dashboard_map.svg`."""
     file = folder / "rush.rec"
     run = ["tangleway", "run", "rush_hour", "--headless", "--data", folder / "data"]
     subprocess.run([*run, "--record", file], stdout=subprocess.DEVNULL, check=True)
-    asyncio.run(_draw_screens(Recording(file)))
-
-
-async def _draw_screens(recording: Recording) -> None:
+    recording = Recording(file)
     viewer = Moment(recording, clock=SystemClock())
     viewer.seek(MOMENT * (recording.ended_us - recording.began_us) / US_PER_S)
-    app = DashboardApp(viewer)
+    asyncio.run(draw_screen(viewer, "map", title="tangleway dashboard"))
+
+
+async def draw_screen(viewer: Moment, screen: str, *, title: str) -> None:
+    """Write `dashboard_<screen>.svg`."""
+    app = DashboardApp(viewer, start=screen)
     async with app.run_test(size=SIZE) as pilot:
-        for screen in SCREENS:
-            app.action_go(screen)
-            await pilot.pause()
-            save_svg(f"dashboard_{screen}.svg", app.export_screenshot(title="tangleway dashboard"))
+        await pilot.pause()
+        app.update_content()
+        await pilot.pause()
+        save_svg(f"dashboard_{screen}.svg", app.export_screenshot(title=title))
