@@ -123,7 +123,7 @@ async def test_it_fits_a_window_and_no_label_covers_another(picture, tmp_path):
             assert await page.run("document.documentElement.scrollWidth") <= width
             assert await page.run(f"{FIND}.getBoundingClientRect().bottom") <= height
             for boxes in await page.run(LABELS_OVER_TIME):
-                assert len(boxes) > 10
+                assert len(boxes) >= 9  # Five sellers, three entries and a car.
                 assert not [pair for pair in combinations(boxes, 2) if overlap(*pair)]
 
         seen_m = "byId('ground').viewBox.baseVal.width"
