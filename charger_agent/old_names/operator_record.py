@@ -1,7 +1,8 @@
 """The old name of `tangleway.extras.channels.operator_record`."""
 
 import sys
+from importlib import import_module
 
-from tangleway.basics.add_ons import load_add_on
+from tangleway.basics.add_ons import ADD_ONS
 
-sys.modules[__name__] = load_add_on("channels", "charger")
+sys.modules[__name__] = import_module(ADD_ONS["channels"]["charger"])

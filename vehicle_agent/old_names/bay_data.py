@@ -1,7 +1,8 @@
 """The old name of `tangleway.extras.channels.bay_data`."""
 
 import sys
+from importlib import import_module
 
-from tangleway.basics.add_ons import load_add_on
+from tangleway.basics.add_ons import ADD_ONS
 
-sys.modules[__name__] = load_add_on("channels", "vehicle")
+sys.modules[__name__] = import_module(ADD_ONS["channels"]["vehicle"])
