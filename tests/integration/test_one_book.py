@@ -3,7 +3,6 @@
 import asyncio
 import csv
 import datetime as dt
-import json
 import os
 import random
 import re
@@ -20,11 +19,9 @@ from ledger_core import TOKEN
 from tangleway.runtime import SystemClock
 from tangleway.runtime.accounts import ReceiptBook
 from tests.integration.whole_site import owner_in, wait_for
-from tests.released.stored import put_back
+from tests.released.sites import put_folders_back
 from tests.support.kiosk.localstripe_process import localstripe_running
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, checkout_in_thread
-from tests.support.manual_pages import ROOT
-from tests.support.processes.servers import free_port
 
 BOOK = "data/kiosk/receipts/issued.db"
 
@@ -52,22 +49,7 @@ def owner(tmp_path, monkeypatch):
 @pytest.fixture
 def released(owner):
     """Give the owner the site that efeec6e3 has left, at free ports; return what that showed."""
-    lines = (ROOT / "tests/released/site_efeec6e3.jsonl").read_bytes().splitlines()
-    files, ports = dict(map(json.loads, lines)), {}
-    facts = files.pop("facts")
-
-    def free(old):
-        return ports.setdefault(old[0], str(free_port()))
-
-    for name, content in files.items():
-        file = owner.folder / name
-        put_back(content if isinstance(content, str) else "", file)
-        if isinstance(content, dict):
-            file.write_bytes(bytes.fromhex(content["hex"]))
-        elif name.endswith(".toml"):
-            text = content.replace("/home/owner", str(owner.folder.parent))
-            file.write_text(re.sub(r"(?<=127\.0\.0\.1:)\d+", free, text))
-        file.chmod(0o600)
+    facts = put_folders_back("site_efeec6e3.jsonl", owner.folder, home=owner.folder.parent)
     owner.card = facts["card"]
     return facts
 

@@ -5,13 +5,16 @@ keys were made for it, and guard nothing.
 """
 
 import json
+import re
 import sys
 import tempfile
+from collections import defaultdict
 from pathlib import Path
 
 from tests.integration.whole_site import owner_in, wait_for
-from tests.released.stored import written
+from tests.released.stored import put_back, written
 from tests.support.processes.forked_process import template
+from tests.support.processes.servers import free_port
 
 ROOT = "/home/owner"
 """Takes the place of the temporary folder in all paths."""
@@ -66,6 +69,22 @@ def recorded_site(folder):
         for each in files
         if not each.name.endswith(PASSING) and "logs" not in each.parts
     }
+
+
+def put_folders_back(record, folder, *, home):
+    """Make the files of a record again, at free ports; return what their owner knew."""
+    files = dict(map(json.loads, Path(__file__).with_name(record).read_bytes().splitlines()))
+    facts, ports = files.pop("facts"), defaultdict(free_port)
+    for name, content in files.items():
+        file = folder / name
+        put_back(content if isinstance(content, str) else "", file)
+        if isinstance(content, dict):
+            file.write_bytes(bytes.fromhex(content["hex"]))
+        elif name.endswith((".toml", "network.json")):
+            text = content.replace(ROOT, str(home))
+            file.write_text(re.sub(r"(?<=127\.0\.0\.1:)\d+", lambda old: str(ports[old[0]]), text))
+        file.chmod(0o600)
+    return facts
 
 
 if __name__ == "__main__":

@@ -1,0 +1,74 @@
+"""The folders of a town: its network, a validator, a joined site, a gate, and a real car.
+
+Run `python tests/released/towns.py FILE` with the sources of a version on `PYTHONPATH`. The town's
+keys were made for it, and guard nothing.
+"""
+
+import asyncio
+import json
+import os
+import re
+import sys
+import tempfile
+from contextlib import chdir
+from pathlib import Path
+
+import tangleway as tw
+from tests.integration.town_owners import TownOwners
+from tests.integration.whole_site import Owner
+from tests.released.sites import PASSING, as_json
+
+JOIN = "--join street/invitation.toml"
+
+
+async def car_pays_toll_and_energy(town):
+    await asyncio.to_thread(town.type, "site plug mill 1")
+    async with tw.Vehicle.open("car.toml") as car:
+        await car.toll("bridge")
+        await car.charge("mill", energy="10 Wh", outlet="1")
+    await asyncio.to_thread(town.type, "site unplug mill 1")
+
+
+def member_charges(site):
+    count = len(site.sales())
+    site.do("site plug 2")
+    site.do("site tap 2 04A1B2C3")
+    site.until_charged("2")
+    site.do("site unplug 2")
+    site.until_sales(count + 1)
+
+
+def trade(town, site):
+    town.follow("network.md", "The network")
+    town.type(f"site new mill --emulated --yes --price 9 --time-zone UTC {JOIN}")
+    kiosk = re.search(r"street1\w+", town.type("site run mill &"))[0]
+    town.type(f"ledger credit street {kiosk} 1000")
+    town.type(f"toll --name bridge --price 0.25 --location 48.14,11.59 {JOIN} &")
+    town.type("ledger card street 20 -o anna.toml")
+    town.type("vehicle car.toml --from-card anna.toml --seller bridge --seller mill --plate M-A1")
+    asyncio.run(car_pays_toll_and_energy(town))
+    site.until_sales(1)
+    member_charges(site)
+
+
+def recorded_town(folder):
+    """Return what the owners know, and each file as text."""
+    os.environ["XDG_STATE_HOME"] = str(folder / "state")
+    town, site = TownOwners(), Owner(folder / "mill", folder / "mill.log")
+    try:
+        trade(town, site)
+        facts = {"balance": town.facts("wallet show --card anna.toml")["balance"]}
+        town.stop("mill", "bridge")
+    finally:
+        town.stop()
+    return {"facts": facts | {"sales": site.sales()}} | {
+        str(each.relative_to(folder)): as_json(each, folder)
+        for each in sorted(folder.rglob("*"))
+        if each.is_file() and not each.name.endswith(PASSING) and "logs" not in each.parts
+    }
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary, chdir(temporary):
+        lines = [json.dumps(each) for each in recorded_town(Path(temporary)).items()]
+    Path(sys.argv[1]).write_text("\n".join(lines) + "\n", "utf-8")
