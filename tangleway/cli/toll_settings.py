@@ -54,18 +54,23 @@ def join_as_toll_gate(name: str, file: Path, options: TollOptions) -> Path:
         join_again(config, invitation)
         return config
 
-    text = _new_text(name, invitation, price=options.price)
+    text = _new_text(name, invitation, options)
     text = _with_options(text, options, config=config, currency=currency)
     create_member(config, text, invitation)
     return config
 
 
-def _new_text(name: str, invitation: Invitation, *, price: str | None) -> str:
-    if price is None:
+def _new_text(name: str, invitation: Invitation, options: TollOptions) -> str:
+    if options.price is None:
         raise InputError("a new toll gate needs its price: add --price, like 0.25")
     head = [f'name = "{name}"', f'network = "{invitation.network}"', 'key_file = "toll.key"']
-    pricing = f"pricing.classes.car = {json.dumps(price)}"
-    return "\n".join([*head, pricing, listen_line(invitation), network_tables(invitation)])
+    head.append(f"pricing.classes.car = {json.dumps(options.price)}")
+    # Keys that are added later would stand below the comment on the network's tables.
+    head += (
+        [f"location = {json.dumps(read_location(options.location))}"] if options.location else []
+    )
+    head += ["gantry = false"] if options.is_gantry else []  # until its place is checked
+    return "\n".join([*head, listen_line(invitation), network_tables(invitation)])
 
 
 def _with_options(text: str, options: TollOptions, *, config: Path, currency: Currency) -> str:

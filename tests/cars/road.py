@@ -135,9 +135,11 @@ class Road:
         self.tasks.append(asyncio.create_task(work))
         return self.tasks[-1]
 
-    async def toll_gate(self, *, has_camera=True):
+    async def toll_gate(self, *, has_camera=True, **changes):
         pricing = TollPricing(classes={"car": int(TOLL * TOKEN)})
-        settings = gate("bridge", pricing=pricing, gate=self._barrier("bridge", has_camera))
+        settings = gate(
+            "bridge", pricing=pricing, gate=self._barrier("bridge", has_camera), **changes
+        )
         await self._open(settings, TollAgent, "toll")
 
     async def car_park(self, *, has_camera=True):

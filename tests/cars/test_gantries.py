@@ -153,3 +153,13 @@ async def test_an_agent_says_once_that_its_source_is_too_slow(road):
     await drive(car, -12_000, 0, every_s=60)
     (line,) = car.lines
     assert "gantry ring without paying: its source is too slow" in line
+
+
+@trip
+async def test_a_long_gap_around_the_gantry_pays_nothing_and_the_owner_is_told(road):
+    _, car = await gantry_and_car(road)
+    for at_m in (0, 3_000):
+        report(car, at_m)
+        await wait(6 * MINUTE)
+    (line,) = car.lines
+    assert (car.spent, "no positions came for 360 s" in line) == (0, True)

@@ -1,22 +1,20 @@
 """A real car at toll gates while node and broker are down."""
 
 import pytest
+from msgspec.structs import replace
 
 from ledger_core import TOKEN, RefusedError, UnavailableError
 from parking_agent import TollPricing
-from parking_agent.settings import OfflineSettings
 from tangleway.runtime import Wallet
 from tests.cars.road import MONEY, TOLL, trip
-from tests.cars.toll_road import TollSeller, outage
+from tests.cars.toll_road import OFFLINE, TollSeller, outage
 from tests.support.town.memory_ledger import NETWORK
 from tests.support.town.town import key_of
 from tests.visits.virtual_time import MINUTE, wait
 
 
 async def offline_gate(road, name="bridge", *, within_s=86_400, **settings):
-    limits = OfflineSettings(
-        max_total=50 * TOKEN, max_account=10 * TOKEN, known_only=True, within_s=within_s
-    )
+    limits = replace(OFFLINE, within_s=within_s)
     seller = TollSeller(road, name, offline=limits, listen=f"tcp://{name}:7410", **settings)
     return await seller.start()
 

@@ -9,13 +9,18 @@ from unittest.mock import patch
 
 from ledger_core import TOKEN, UnavailableError
 from parking_agent import BarrierSettings, TollPricing
-from parking_agent.settings import CameraSettings
+from parking_agent.settings import CameraSettings, OfflineSettings
 from parking_agent.toll import TollAgent
 from parking_agent.unpaid_passages import UnpaidPassages
 from tangleway.runtime import MemoryLink, Wallet, end_tasks
 from tests.cars.road import TOLL, place
 from tests.support.town.shops import gate
 from tests.visits.virtual_time import wait
+
+OFFLINE = OfflineSettings(
+    max_total=50 * TOKEN, max_account=10 * TOKEN, known_only=True, within_s=86_400
+)
+"""What `tangleway toll --offline 50` writes."""
 
 
 class GantryCamera:
@@ -34,7 +39,11 @@ class GantryCamera:
         pass
 
     def take_plate(self):
-        return self.passing.pop(0) if self.passing else ""
+        return "".join(self.take_plates()[-1:])
+
+    def take_plates(self):
+        plates, self.passing[:] = self.passing[:], []
+        return plates
 
 
 class NodeLink:

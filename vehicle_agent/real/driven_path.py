@@ -30,6 +30,9 @@ ALONG_DEGREES = 60.0
 AGAINST_DEGREES = 120.0
 """A leg that differs so much from the car's own heading is a jump of its receiver."""
 
+DETOUR_MAX = 1.1
+"""How much longer than the straight line a main road usually is."""
+
 SLOWEST_M_S = 5.0
 """A car that seems slower on a leg has stood at its start without reporting. [m/s]"""
 
@@ -72,6 +75,12 @@ class Leg(NamedTuple):
             return None
         driven_s = min(self.time_s, self.length_m / SLOWEST_M_S)
         return self.end.at_us - int((1 - share) * driven_s * US_PER_S)
+
+    def may_have_crossed(self, gantry: GantryLocation) -> bool:
+        """Return whether a way under the gantry is hardly longer than the straight line."""
+        before_m, beyond_m = (_along_and_right_m(gantry, fix.location)[0] for fix in self)
+        way_m = sum(distance_m(fix.location, gantry.location) for fix in self)
+        return before_m < 0 <= beyond_m and way_m <= DETOUR_MAX * self.length_m
 
     def _is_sure(self, direction: float) -> bool:
         heading = self.end.heading

@@ -58,8 +58,12 @@ class GantryWatch:
             self._leg_count += 1
             self._slow_legs = self._slow_legs + 1 if leg.time_s > SLOW_LEG_S else 0
             for advert in self._adverts.with_heard():
-                if advert.gantry and (at_us := leg.crossed_us(advert.gantry)) is not None:
+                if advert.gantry is None:
+                    continue
+                if (at_us := leg.crossed_us(advert.gantry)) is not None:
                     await self._add_crossing(advert, at_us)
+                elif leg.time_s > SLOW_LEG_S and leg.may_have_crossed(advert.gantry):
+                    await self._tell_of_gap(advert, leg)
 
     async def keep_adverts(self) -> None:
         """Save the adverts of listed sellers, and warn of gantries that the car would miss."""
@@ -86,6 +90,13 @@ class GantryWatch:
         if not is_jump and await self._sellers.admits(advert):
             self._crossed[advert.agent] = (self._leg_count, at_us)
             await self._crossings.add_seen(advert, at_us=at_us)
+
+    async def _tell_of_gap(self, advert: Advert, leg: Leg) -> None:
+        if await self._sellers.has(advert):
+            self._lines.tell(
+                f"Nothing bought at {advert.agent}: no positions came for {leg.time_s:.0f} s near"
+                " this gantry. If the car has passed it, pay its operator."
+            )
 
     async def _warn_if_missed(self, advert: Advert) -> None:
         if (why := self._why_missed(advert)) and await self._sellers.has(advert):

@@ -8,7 +8,7 @@ from collections import defaultdict
 
 import structlog
 
-from tests.ordinary.days.judge import Visit, visits
+from tests.ordinary.days.judge import EVENING_SERVICES, Visit, visits
 from tests.ordinary.days.plan import SOURCES, generated_day
 from tests.ordinary.days.stage import play
 
@@ -25,9 +25,9 @@ def show_rate(title, results):
 
 
 def show_rates(found):
-    """Visits at another operator's post count only for the losses."""
+    """Visits at another operator's post, and those of the evening, have only rates of their own."""
     every = [each for _, each in found]
-    counted = [each for each in every if each.service != "elsewhere"]
+    counted = [each for each in every if each.service not in {"elsewhere", *EVENING_SERVICES}]
     show_rate("\nall visits", [not each.fault for each in counted])
     for service in sorted({each.service for each in every}):
         show_rate(f"  {service}", [not each.fault for each in every if each.service == service])
@@ -54,11 +54,14 @@ def described(visit):
 
 def show_day(day, outcomes):
     say(f"cameras {day.cameras}, roof {day.has_roof}, fee {day.start_fee}", *day.strangers)
+    say(f"bend {day.bend_radius_m:.0f} m, tunnel {day.has_tunnel}, outage at {day.outage_s:.0f} s")
     for car in outcomes:
         waits = (f"{key} {car.waits_s[key]} s to {at_s:.0f};" for key, at_s in car.passed_s.items())
         say(f"\n{car.plan}\n ", *waits, f"cable at {car.plugged_s:.0f}; {car.percent:.0f} %")
         for at_s, line in car.lines:
             say(f"  {at_s:5} {line}")
+        if car.evening:
+            say(f"  {car.evening}")
 
 
 def main():

@@ -40,12 +40,13 @@ class Car(DrivenCar):
         self.has_roof = self.is_quiet = False
         self.plugged_s, self._elsewhere_from_s = 0, math.inf
         self._earlier_wh = 0
+        self.north_m, self.is_in_tunnel = 0, False
         self.waits_s, self.passed_s = {}, {}
 
         self.source = SOURCE_TYPES[plan.source](self)
         self.settings = {
             "plate": self.plate,
-            "sellers": [entry_of(each) for each in ("bridge", "square", "mill")],
+            "sellers": [entry_of(each) for each in ("bridge", "square", "mill", "ring")],
             "capacity_wh": plan.battery_wh,
             "purse": {"daily_spend_max": "100", "toll_max": "5"},
         }

@@ -23,6 +23,13 @@ HABITS = {
     "a car uses another operator's post": 0.08,
     "a tracker reports no heading": 0.5,
     "a car's file leaves the limit to the car": 0.3,
+    "the gantry stands in a bend of 700 to 3,000 m": 0.3,
+    "the gantry stands in a tunnel": 0.1,
+    "a car takes the road 100 m beside the gantry": 0.25,
+    "a car creeps under the gantry in a jam": 0.1,
+    "the node is down in the evening": 0.3,
+    "the broker is down with it": 0.5,
+    "an agent restarts before the node is back": 0.3,
 }
 """The probability of each habit. All are assumptions, and so are the figures of the sources."""
 
@@ -46,10 +53,26 @@ SOURCES = {
 
 BARRIERS = ("bridge", "entry", "exit")
 
+SIDE_ROAD_M = 100
+
 GOAL_PERCENT, POWER_W = 80, 11_000
 
 BATTERY_WH, SLOW_BATTERY_WH = 6_000, 20_000
 """Batteries are small, to save time. A slow source needs a charge that outlasts its interval."""
+
+
+class MotorwayPlan(NamedTuple):
+    starts_s: float = 0
+    speed_m_s: float = 36
+    aside_m: float = 0
+    """How far to the north of the gantry's location the car passes."""
+    has_jam: bool = False
+    restarts_s: float = 0
+    restarts_in_outage: bool = False
+
+    @property
+    def passes_gantry(self):
+        return abs(self.aside_m) < SIDE_ROAD_M
 
 
 @dataclass(kw_only=True)
@@ -90,6 +113,8 @@ class CarPlan:
     ahead: dict = field(default_factory=dict)
     """By barrier: how long each stranger ahead needs to pay."""
     behind: dict = field(default_factory=dict)
+    motorway: MotorwayPlan | None = None
+    """Its evening; None if it has none."""
 
 
 class Stranger(NamedTuple):
@@ -108,6 +133,12 @@ class Day:
     has_roof: bool = False
     cameras: tuple = ("bridge", "square")
     """The sellers that have them."""
+
+    # The evening. 0 means a straight road, and no outage.
+    bend_radius_m: float = 0
+    has_tunnel: bool = False
+    outage_s: float = 0
+    is_broker_down: bool = False
 
 
 class Dice(Random):
@@ -141,6 +172,7 @@ def generated_day(seed):
             plugs_s, needs_wh = dice.uniform(0, 45) * MINUTE, dice.choice((500, 40_000))
             pays_s = dice.time_s("that stranger pays", 20, 120)
             day.strangers.append(Stranger(outlet, plugs_s, needs_wh, pays_s))
+    _add_evening(dice, day)
     return day
 
 
@@ -173,3 +205,21 @@ def _add_events(dice, car):
         count = dice.says("cars queue ahead") * dice.choice((1, 2))
         car.ahead[barrier] = [dice.uniform(8, 30) for _ in range(count)]
         car.behind[barrier] = [dice.uniform(8, 30)] * dice.says("a car queues behind")
+
+
+def _add_evening(dice, day):
+    if dice.says("the gantry stands in a bend of 700 to 3,000 m"):
+        day.bend_radius_m = dice.uniform(700, 3_000)
+    day.has_tunnel = dice.says("the gantry stands in a tunnel")
+    day.outage_s = dice.time_s("the node is down in the evening", 1, 90)
+    day.is_broker_down = dice.says("the broker is down with it")
+    for car in (each for each in day.cars if each.moving_s):
+        is_beside = dice.says("a car takes the road 100 m beside the gantry")
+        car.motorway = MotorwayPlan(
+            starts_s=dice.uniform(0, 30),
+            speed_m_s=dice.uniform(80, 180) / 3.6,
+            aside_m=dice.choice((-SIDE_ROAD_M, SIDE_ROAD_M) if is_beside else (-4, 0, 4)),
+            has_jam=dice.says("a car creeps under the gantry in a jam"),
+            restarts_s=dice.time_s("an agent restarts", 0, 1800),
+            restarts_in_outage=dice.says("an agent restarts before the node is back"),
+        )

@@ -82,14 +82,15 @@ class Tracker:
         return {"plugged": car.is_plugged, "charging": car.is_charging(), "charge": percent}
 
     def motion(self, *, drifts=True):
-        if self.car.is_under_roof:
+        if self.car.is_under_roof or self.car.is_in_tunnel:
             return {}
         if drifts:
             kept = 0.99**self.plan.moving_s
             step_m = self.plan.error_m * math.sqrt(1 - kept**2)
             self._error_m = [kept * each + self._dice.gauss(0, step_m) for each in self._error_m]
         north, east = place(self.car.at_m + self._error_m[0])
-        fix = {"latitude": north + self._error_m[1] / 111_195, "longitude": east}
+        north += (self.car.north_m + self._error_m[1]) / 111_195
+        fix = {"latitude": north, "longitude": east}
         heading = {"heading": self.car.heading} if self.plan.has_heading else {}
         return fix | {"speed": self.car.speed_kmh} | heading
 

@@ -6,7 +6,9 @@ from contextlib import AsyncExitStack, nullcontext
 from ledger_core import TOKEN
 from tangleway.runtime import end_tasks
 from tests.cars.road import Road
+from tests.cars.toll_road import OFFLINE
 from tests.ordinary.days.drivers import Car, stranger_at_outlet
+from tests.ordinary.days.evening import play_evening
 from tests.ordinary.days.judge import Bill, Outcome
 from tests.ordinary.days.plan import GOAL_PERCENT
 from tests.ordinary.days.shortcuts import SAMPLE_S, cheap_day, nobody_comes, spare_values
@@ -58,13 +60,20 @@ async def _live(road, day, *, is_exact):
         road.station.unplug(stranger.outlet)
     await wait(MINUTE)
     sales = {seller: await road.town.entries(seller) for seller in sellers}
-    return [_outcome(each, sales) for each in cars]
+    outcomes = [_outcome(each, sales) for each in cars]
+
+    if drivers := [each for each in cars if each.plan.motorway]:
+        with nullcontext() if is_exact else nobody_comes():
+            evenings = await play_evening(road, day, drivers)
+        for each in outcomes:
+            each.evening = evenings.get(each.plan.name)
+    return outcomes
 
 
 async def _open_sellers(road, day, *, is_exact):
     sellers = ["mill"]
     if any(each.moving_s for each in day.cars):
-        await road.toll_gate(has_camera="bridge" in day.cameras)
+        await road.toll_gate(has_camera="bridge" in day.cameras, offline=OFFLINE)
         await road.car_park(has_camera="square" in day.cameras)
         sellers += ["bridge", "square"]
     options = {} if is_exact else {"sample_s": SAMPLE_S}
