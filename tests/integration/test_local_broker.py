@@ -135,3 +135,26 @@ async def test_a_broker_with_a_password_admits_nobody_else(
         for login in ({}, {"username": "street", "password": "other"}):
             with pytest.raises(aiomqtt.MqttError):
                 await connect(**login)
+
+
+@pytest.fixture
+def confined_mosquitto(server_program, tmp_path, monkeypatch):
+    """Install a mosquitto that cannot open its settings, as under Ubuntu's AppArmor profile."""
+    program = tmp_path / "mosquitto"
+    program.write_text(f"#!/bin/sh\nexec {server_program('mosquitto')} -c {tmp_path}/denied\n")
+    program.chmod(0o700)
+    monkeypatch.setattr(broker_choice, "_mosquitto_path", lambda: str(program))
+
+
+async def test_the_built_in_broker_replaces_a_mosquitto_that_cannot_start(confined_mosquitto):
+    port = free_port()
+    async with local_broker(port), aiomqtt.Client("127.0.0.1", port) as client:
+        await client.subscribe("town")
+        await client.publish("town", b"hello", qos=1)
+        assert (await anext(client.messages)).payload == b"hello"
+
+
+async def test_a_shared_broker_shows_mosquittos_message_and_the_remedy(confined_mosquitto):
+    with pytest.raises(BrokerUnavailableError, match=r"Unable to open config.*AppArmor.*--broker"):
+        async with local_broker(free_port(), is_shared=True):
+            pass

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.town_owners import TownOwners
+from tests.integration.town_owners import owners_in
 from tests.integration.whole_site import wait_for
 
 pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
@@ -21,12 +21,8 @@ pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
 
 @pytest.fixture
 def town(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setenv("TANGLEWAY_ENGINE", "sodium")
-    owners = TownOwners()
-    yield owners
-    owners.stop()
+    with owners_in(tmp_path, monkeypatch) as owners:
+        yield owners
 
 
 CAR = """
@@ -76,9 +72,9 @@ def check_receipts(town, count, *policies):
 
 
 def wait_for_devices(operator):
-    """Wait until site, kiosk, gate, Carl's car and dashboard have followed an operator."""
+    """Wait until site, gate, Carl's car and dashboard have followed an operator."""
     began_s = time.monotonic()
-    files = [Path(each, "network.json") for each in ("mill", "mill/data/kiosk", "bridge")]
+    files = [Path(each, "network.json") for each in ("mill", "bridge")]
     files.append(next(Path("carl").rglob("network.json")))
 
     def have_followed():
@@ -174,10 +170,3 @@ def energy_takes_over(town):
     check_receipts(town, 6, "street-3/policy.toml", "mill/policy.toml")
     assert "€" in town.type("ledger card street 5 -o ben.toml")
     assert "bridge" in town.type("buy --card ben.toml")
-
-    # A member's charge is paid by the kiosk.
-    kiosk = re.search(r"street1\w+", Path("mill.log").read_text())[0]
-    town.type(f"ledger credit street {kiosk} 1000")
-    town.type("site plug mill 2")
-    town.type("site tap mill 2 04A1B2C3")
-    wait_for(lambda: town.facts("ledger supply street-3")["held"], "the kiosk's hold")

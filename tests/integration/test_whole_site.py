@@ -208,9 +208,7 @@ def test_a_site_takes_its_sales_and_cards_to_a_networks_ledger(owner, tmp_path):
                 typed(step, owner.folder)
             owner.start(shlex.split(run)[1:])
 
-            [account] = re.findall(r"holds only 0.00 €.* paid to (street1\w+)", owner.said)
-            owner.do(f"ledger credit ../street {account} 20000")
-            assert [each["network"] for each in owner.charge()] == ["pilot", "street"]
+            assert [each["network"] for each in owner.charge()] == ["pilot", "pilot"]
             owner.until_books_agree()
             shown = run_here("wallet", "show", "--key-file", owner.folder / "data/charger.key")
             assert "street1" in shown.stdout, shown.stderr

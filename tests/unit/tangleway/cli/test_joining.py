@@ -4,10 +4,15 @@ from pathlib import Path
 
 import pytest
 
-from parking_agent import TollSettings
+from ledger_core import InputError
+from parking_agent import ParkingSettings, TollSettings
 from tangleway.cli.joining import read_invitation
+from tangleway.cli.ledger.credit import account_of
+from tangleway.cli.ledger.new import new_network_number
+from tangleway.cli.parking_settings import join_as_car_park
 from tangleway.cli.toll_settings import TollOptions, join_as_toll_gate
-from tangleway.settings import load, read_table
+from tangleway.runtime import BrokerSettings
+from tangleway.settings import load, read_key, read_table
 from tests.support.processes.running_command import run_here
 
 pytestmark = pytest.mark.heavy
@@ -44,6 +49,48 @@ def test_a_gate_that_joins_again_keeps_its_key_and_takes_the_new_price():
     assert Path("bridge/toll.key").read_text() == key
 
 
+def test_members_that_join_again_take_the_new_password():
+    join_as_car_park("square", INVITATION, price="2", bays=40, location="1,2")
+    assert run_here("site", "new", "mill", "--emulated", "--join", INVITATION).returncode == 0
+    old = read_invitation(INVITATION).operators[0].broker
+    assert run_here("ledger", "password", "street").returncode == 0
+
+    file = join_as_car_park("square", INVITATION, price="3", bays=None, location=None)
+    assert run_here("site", "join", "mill", INVITATION).returncode == 0
+    park, new = load(file, ParkingSettings), read_invitation(INVITATION).operators[0].broker
+    assert park.broker.url == read_table("mill/site.toml")["broker"]["url"] == new != old
+    assert (park.bays, park.pricing.tariff.elements[0].price) == (40, 3_000_000)
+
+
+def test_an_invitation_has_the_password_and_not_the_founders_file():
+    Path("secret").touch(0o600)
+    Path("secret").write_text("a/b@c?d\n")
+    broker = "mqtt://town@127.0.0.1:9?password_file=secret"
+    assert run_here("ledger", "new", "other", "--broker", broker).returncode == 0
+    Path("secret").unlink()
+    assert "--password-file" in run_here("ledger", "password", "other").stderr
+    invited = BrokerSettings(url=read_invitation(Path("other")).operators[0].broker)
+    assert (invited.user, invited.password) == ("town", "a/b@c?d")
+
+
+def test_no_network_gets_the_number_of_own_ledgers(monkeypatch):
+    monkeypatch.setattr("secrets.choice", min)
+    assert (new_network_number(), new_network_number(other_than=2)) == (2, 3)
+
+
+def test_a_holder_is_found_by_name_until_it_is_forgotten():
+    assert [run_here("key", "new", "street/a.key").returncode for _ in range(2)] == [0, 2]
+    address = run_here("wallet", "address", "--key-file", "street/a.key").stdout.strip()
+    assert run_here("ledger", "name", "street", address, "Zoë  Berg").returncode == 0
+
+    found = account_of("zoe\u0308 berg ", Path("street"), network="street")
+    assert found == read_key("street/a.key").public_key
+    with pytest.raises(InputError, match="did you mean 'Zoë Berg'"):
+        account_of("Berg", Path("street"), network="street")
+    assert run_here("ledger", "name", "street", "Zoë Berg", "--forget").returncode == 0
+    assert b"Berg" not in Path("street/names.db").read_bytes()
+
+
 def test_sites_in_one_folder_get_different_ports():
     for name in ("mill", "harbour"):
         assert run_here("site", "new", name, "--emulated", "--join", INVITATION).returncode == 0
@@ -71,6 +118,14 @@ def test_a_validator_that_is_not_admitted_learns_what_to_send():
         ("toll --name x --price 1", "--name and --join together"),
         ("ledger key x --host tcp://x", "no address for a node"),
         ("ledger new x --validator street/treasury.key", "neither a name nor a validator's key"),
+        ("parking --name x --price 2 --join street", "--bays 40"),
+        ("parking --name x --price 2 --bays 99999999 --join street", "bays"),
+        ("ledger password x", "x has no node"),
+        ("ledger credit street Nobody 5", "knows no account with the name"),
+        ("ledger card street 5 -o x --name street1abc", "looks like an address"),
+        ("ledger statement street --month 2026-13", "is no month"),
+        ("ledger statement street --time-zone Mars", "--time-zone"),
+        ("ledger cash-out street", "not the folder of one seller"),
         ("ledger run x", "x has no node"),
     ],
 )
