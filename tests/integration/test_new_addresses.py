@@ -5,7 +5,6 @@ import ctypes
 import socket
 import struct
 import sys
-from contextlib import aclosing
 from types import SimpleNamespace
 
 import pytest
@@ -70,7 +69,7 @@ async def test_a_car_that_sends_into_a_dead_connection_makes_a_new_one_within_se
                 each.close()
 
 
-@pytest.mark.parametrize("host", ["0.0.0.0", GONE], ids=["joined now", "joined with 0.3.0"])  # noqa: S104
+@pytest.mark.parametrize("host", ["0.0.0.0", GONE], ids=["joined now", "joined with 0.3.0"])
 async def test_a_seller_advertises_the_address_that_its_machine_has_now(host, monkeypatch):
     present, adverts = [None], []
     monkeypatch.setattr(seller_sockets, "ADDRESS_INTERVAL_S", 0.01)
@@ -95,10 +94,7 @@ async def test_a_seller_advertises_the_address_that_its_machine_has_now(host, mo
         )
         sockets = seller_sockets.SellerSockets(runtime, advertise)
         await sockets.open()
-        async with (
-            aclosing(SimpleNamespace(aclose=sockets.close)),
-            beside(sockets.follow_address()),
-        ):
+        async with beside(sockets.follow_address()):
             await until(lambda: "has no route" in runtime.problems.get("listen", ""))
             for address in ("127.0.0.2", "127.0.0.3"):
                 present[0] = address

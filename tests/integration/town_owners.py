@@ -5,6 +5,7 @@ import re
 import shlex
 import signal
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 
 from tests.integration.whole_site import page_commands, wait_for
@@ -38,6 +39,21 @@ class TownOwners:
         assert done.returncode == 0, f"{line}\n{done.stdout}{done.stderr}"
         return done.stdout
 
+    def found(self, *validators, options=""):
+        """Found and run the network `street`."""
+        for name in validators:
+            self.type(f"ledger key {name}")
+            options += f" --validator {name}/{name}.pub"
+        self.type(f"ledger new street --currency EUR {options}")
+        self.type("ledger run street &")
+        for name in validators:
+            self.type(f"validator --name {name} --join street/invitation.toml &")
+
+    def take_over(self):
+        """Let the stopped validator `city` go on with the network, in `street-2`."""
+        self.follow("takeover.md", "Take over")
+        self.follow("takeover.md", "Sign")
+
     def facts(self, line):
         return json.loads(self.type(f"{line} --json"))
 
@@ -60,6 +76,18 @@ class TownOwners:
         wait_for(lambda: process.poll() is not None or READY.search(log.read_text()), name)
         assert process.poll() is None, log.read_text()
         return log.read_text()
+
+
+@contextmanager
+def owners_in(folder, monkeypatch):
+    monkeypatch.chdir(folder)
+    monkeypatch.setenv("XDG_STATE_HOME", str(folder / "state"))
+    monkeypatch.setenv("TANGLEWAY_ENGINE", "sodium")
+    owners = TownOwners()
+    try:
+        yield owners
+    finally:
+        owners.stop()
 
 
 def latest_change(folder):
