@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+import tangleway as tw
 from tests.integration.town_owners import owners_in
 from tests.integration.whole_site import wait_for
 from tests.support.processes.running_command import run_here
@@ -46,8 +47,7 @@ class Month:
         self.credit[name] += 100 * EURO
 
     def buy(self, seller, card):
-        stay = "--time 2s" if seller == "square" else ""
-        self.town.type(f"buy {seller} {stay} --yes --card {card}.toml")
+        tw.buy(seller, card=f"{card}.toml", time="2 s" if seller == "square" else None)
 
     def export(self, seller, options=""):
         text = self.town.type(f"sessions export --data {seller} {options}")
