@@ -5,6 +5,7 @@ that folder. Each command only has the option with which it has always taken a s
 Commands that only watch also take the folder of a network or a toll gate.
 """
 
+import os
 from collections.abc import Sequence
 from pathlib import Path
 
@@ -45,13 +46,27 @@ def with_site_folder(arguments: Sequence[str]) -> list[str]:
     if verbs is None or not (options := OPTIONS[verbs]):
         return words
     head, rest = words[: len(verbs)], words[len(verbs) :]
+    if options is SOURCES:
+        rest = _with_config_options(rest)
     if rest and _is_site(rest[0]):
         return [*head, options[0], *rest]
-    if rest and options is SOURCES and not rest[0].startswith("-"):
-        gate = Path(rest[0], "toll.toml")
-        return [*head, options[0], str(gate) if gate.is_file() else rest[0], *rest[1:]]
     names_one = any(each.partition("=")[0] in options or each.endswith(".json") for each in rest)
-    return words if names_one or not _is_in_site() else [*head, options[0], ".", *rest]
+    return [*head, *([] if names_one or not _is_in_site() else [options[0], "."]), *rest]
+
+
+def _with_config_options(words: list[str]) -> list[str]:
+    """Put `--config` before each path at the start or after that option, as in `cars/*.toml`."""
+    found, takes_paths = list[str](), True
+    for word in words:
+        if word.startswith("-") or not takes_paths:
+            takes_paths = word == "--config"
+            found.append(word)
+            continue
+        if found[-1:] != ["--config"]:
+            found.append("--config")
+        files = (Path(word, name) for name in ("toll.toml", "parking.toml"))
+        found.append(word if _is_site(word) else str(next(filter(os.path.isfile, files), word)))
+    return found
 
 
 def _begins_with(words: list[str], verbs: tuple[str, ...]) -> bool:

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from ledger_core import InputError
 from tangleway.buying import read_card
+from tangleway.cli.own_reports import car_files
 from tangleway.cli.own_sales import own_sellers
 from tangleway.cli.site.layout import SiteLayout, whole_site
 from tangleway.dashboard.headless import Owner, OwnSeller
@@ -14,10 +15,11 @@ from tangleway.node.operators import INVITATION
 
 
 def owner_of(paths: Sequence[Path]) -> Owner | None:
-    """Return the owner of the sellers in some settings files or folders; None if there are none."""
+    """Return the owner of the sellers and cars in some files or folders; None if there are none."""
     # A kiosk's `name` is that of its operator.
     files = [each for path in paths for each in own_sellers(path) if each.name and each.network]
-    if not files:
+    cars = tuple(car_files(paths))
+    if not files and not cars:
         return None
     sites = list(filter(None, map(whole_site, paths)))
     has_joined = any(not site.has_own_ledger for site in sites) or any(
@@ -32,6 +34,7 @@ def owner_of(paths: Sequence[Path]) -> Owner | None:
         tuple(OwnSeller(name=each.name, role=each.role) for each in files),
         hidden_roles=frozenset(hidden),
         kiosks=tuple(name for site in sites for name in _kiosk_names(site)),
+        cars=cars,
     )
 
 

@@ -5,8 +5,8 @@ node and broker.
 """
 
 import asyncio
-from collections.abc import Sequence
-from contextlib import suppress
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Annotated
 
@@ -15,7 +15,9 @@ import typer
 from typer import Option
 
 from ledger_core import CheckFailedError, InputError, UnavailableError
-from tangleway.cli.lines import remark, say, say_encoded
+from tangleway.basics.alerts import NOTIFY_AFTER_S
+from tangleway.cli.alert_options import Notify, NotifyAfter, Prometheus, check_alert_options
+from tangleway.cli.lines import say, say_encoded
 from tangleway.cli.options import Json
 from tangleway.cli.watch_targets import (
     Ledger,
@@ -33,6 +35,7 @@ from tangleway.dashboard.headless import (
     Model,
     Observation,
     Recording,
+    Targets,
     ToldLines,
     Wanted,
     collect,
@@ -88,14 +91,21 @@ def watch(
     agents: Agents = None,
     count: Count = None,
     timeout: Timeout = None,
+    notify: Notify = "",
+    notify_after: NotifyAfter = NOTIFY_AFTER_S,
+    prometheus: Prometheus = "",
 ) -> int:
     """Print events as they happen, or from a recording.
 
     Ends with the run, after --count events, or after --timeout seconds. The exit code is 3 if fewer
-    than --count events have arrived.
+    than --count events have arrived. With --notify, it also posts the alerts of the sellers and
+    cars in --config, even if they have died.
     """
     if jsonl and plain:
         raise InputError("--jsonl and --plain exclude each other: choose one")
+    check_alert_options(notify, notify_after)
+    if replay is not None and (notify or prometheus):
+        raise InputError("a recording has no present alerts: leave out --notify and --prometheus")
 
     source = SourceOptions(
         run=run,
@@ -105,30 +115,25 @@ def watch(
         network=network,
         policy=policy,
         config=config,
-    ).resolved
+    )
     wanted = Wanted(
         types=tuple(types or ()), agents=tuple(agents or ()), count=count, timeout_s=timeout
     )
-    if jsonl:
-        print_observation: Heard = _print_json
-    else:
-        print_observation = _print_line if plain or types else _sales_printer()
+    new_printer = partial(_new_printer, as_json=jsonl, shows_all=bool(plain or types))
+    first = partial(_print_status, as_line=jsonl) if initial_state else None
 
     if replay is not None:
         source.check_nothing_named()
-        recording = Recording(replay)
-        if initial_state:
-            _, first = recording.open_piece(recording.began_us)
-            _print_status(first, as_line=jsonl)
-        count_printed = relate(recording, wanted, heard=print_observation)
+        count_printed = relate(_opened(replay, first), wanted, heard=new_printer())
+    elif notify or prometheus:
+        from tangleway.cli.watch_posts import listen_and_post  # It loads a database's libraries.
+
+        networks = [_targets_of(each, first) for each in source.by_network()]
+        post = partial(listen_and_post, notify=notify, after_s=notify_after, prometheus=prometheus)
+        count_printed = asyncio.run(post(networks, wanted, new_printer))
     else:
-        targets, clock = source.targets(), SystemClock()
-        if initial_state:
-            model = asyncio.run(collect(targets, timeout_s=STATUS_TIMEOUT_S, clock=clock))
-            _print_status(model, as_line=jsonl)
-        _, count_printed = asyncio.run(
-            listen(targets, wanted, heard=print_observation, clock=clock)
-        )
+        targets, clock = _targets_of(source.resolved, first), SystemClock()
+        _, count_printed = asyncio.run(listen(targets, wanted, heard=new_printer(), clock=clock))
 
     return UnavailableError.exit_code if count is not None and count_printed < count else 0
 
@@ -144,7 +149,7 @@ def status(
     network: Network = None,
     policy: PolicyFile = None,
     json: Json = False,
-    check: Annotated[bool, Option("--check", help="Also fail while an alert is open.")] = False,
+    check: Annotated[bool, Option("--check", help="Fail while there is an alert.")] = False,
     timeout: Annotated[
         float, Option(metavar="S", min=0.1, help="How long to wait for a source, in seconds.")
     ] = STATUS_TIMEOUT_S,
@@ -153,7 +158,7 @@ def status(
 
     The exit code is 0 if all sources answer and the ledger is correct, 3 if a source is offline,
     and 6 if the supply has changed, a validator was found to lie, or the run has failed. With
-    --check, it is also 6 while an alert is open, or a seller of --config is not online.
+    --check, it is also 6 while there is any other alert.
     """
     source = SourceOptions(
         run=run,
@@ -170,33 +175,40 @@ def status(
     else:
         say(*summary(model))
     found = status_of(model)
-    if not is_live(found) or model.silent_own_sellers():
-        _remark_why_closed(config or ())
     if not is_sound(found):
         return CheckFailedError.exit_code
-    if not is_live(found):
+    if not is_live(found) or _has_lost_network(model):
         return UnavailableError.exit_code
-    if not check:
-        return 0
-    for name in (silent := model.silent_own_sellers()):
-        remark(f"tangleway: {name} is not online: start it, or check its setting telemetry")
-    is_alarmed = silent or any(not alert.over for alert in found.alerts)
-    return CheckFailedError.exit_code if is_alarmed else 0
+    return CheckFailedError.exit_code if check and found.alerts else 0
 
 
-def _remark_why_closed(sites: Sequence[Path]) -> None:
-    """Print the alerts of `site run`, which a charger that does not run cannot publish."""
-    for path in sites:
-        from charger_agent.staff import runner_alerts  # Other sources do without these modules.
-        from tangleway.cli.site.finding import find_site
-
-        with suppress(InputError):  # It is no charging site.
-            for subject, text in runner_alerts(find_site(path).socket).items():
-                remark(f"tangleway: {subject}: {text}")
+def _has_lost_network(model: Model) -> bool:
+    """Return whether an own site, seen on its own ledger, lacks its network's node or broker."""
+    own = {each.name for each in model.owner.sellers} if model.owner else set()
+    alerts = model.alerts.present.values()
+    return any(each.subject in own and each.about in {"ledger", "broker"} for each in alerts)
 
 
-def _sales_printer() -> Heard:
-    """Return a function that prints only the observations about sales and problems."""
+def _opened(file: Path, show_first: Callable[[Model], None] | None) -> Recording:
+    """Return a recording, after showing its first state if that is wanted."""
+    recording = Recording(file)
+    if show_first is not None:
+        show_first(recording.open_piece(recording.began_us)[1])
+    return recording
+
+
+def _targets_of(source: SourceOptions, show_first: Callable[[Model], None] | None) -> Targets:
+    """Return the sources, after showing their present state if that is wanted."""
+    targets = source.targets()
+    if show_first is not None:
+        show_first(asyncio.run(collect(targets, timeout_s=STATUS_TIMEOUT_S, clock=SystemClock())))
+    return targets
+
+
+def _new_printer(*, as_json: bool, shows_all: bool) -> Heard:
+    """Return a function that prints observations; by default, those about sales and problems."""
+    if as_json or shows_all:
+        return _print_json if as_json else _print_line
     sales_lines = ToldLines()
 
     def print_sales(observation: Observation, model: Model) -> bool:

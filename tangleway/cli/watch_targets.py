@@ -1,7 +1,7 @@
 """Command options that name what to observe: a run, a node, a broker or a recording."""
 
 import os
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated
 
@@ -41,7 +41,7 @@ SiteFiles = Annotated[
     Option(
         "--config",
         metavar="FILE",
-        help="The folder or file of a site or network; default: the current one, if a site's.",
+        help="A site's or network's folder, or a seller's or car's file; default: this site.",
     ),
 ]
 ReplayFile = Annotated[Path | None, Option(metavar="FILE", help="Show this recording.")]
@@ -87,7 +87,8 @@ class SourceOptions:
         from tangleway.cli.site_zone import adopt_time_zone
         from tangleway.cli.watched_site import watched_site
 
-        site, *other_sites = map(watched_site, self.config)
+        is_group = len(self.config) > 1
+        site, *other_sites = (watched_site(each, in_town=is_group) for each in self.config)
         adopt_time_zone(self.config[0])
         if any(each.network != site.network for each in other_sites):
             raise InputError("these sellers are in different networks: name those of one")
@@ -103,6 +104,16 @@ class SourceOptions:
             config=self.config,
             owner=owner_of(self.config),
         )
+
+    def by_network(self) -> "list[SourceOptions]":
+        """Return the resolved options for each network that the files name."""
+        from tangleway.cli.watched_site import is_town, watched_site
+
+        groups: dict[object, list[Path]] = {}
+        for path in self.config or ():
+            site = watched_site(path)
+            groups.setdefault((site.network, site.broker.place, is_town(path)), []).append(path)
+        return [replace(self, config=each).resolved for each in groups.values()] or [self]
 
     def check_nothing_named(self) -> None:
         """Check that no option names a run, node or broker: `--replay` shows a recording instead.
@@ -172,4 +183,9 @@ class SourceOptions:
             )
         if self.mqtt is not None:
             broker = BrokerTarget(url=self.mqtt, network=self.network or "")
-        return Targets(ledger=ledger, broker=broker, owner=self.owner)
+        if self.owner is None:
+            return Targets(ledger=ledger, broker=broker)
+        from tangleway.cli.own_reports import report_readers
+
+        reports = report_readers(self.config or ())
+        return Targets(ledger=ledger, broker=broker, owner=self.owner, reports=reports)

@@ -45,6 +45,9 @@ if TYPE_CHECKING:
 OUTLETS = "outlets"
 """The screen that comes before the others if the dashboard shows a charging site."""
 
+ALERTS = "alerts"
+"""The first screen of a town or a fleet. It takes the key of the overview, which comes last."""
+
 PANES: tuple[type[Pane], ...] = (
     OverviewPane,
     AgentsPane,
@@ -83,6 +86,8 @@ class DashboardApp(ViewApp):
         state: The folder for exports and crash reports; None writes none.
         newer: Returns a viewer for a newer run to show instead, or None.
         site: A charging site, whose outlets are then the first screen.
+        on_call: Whether there is a screen of alerts.
+        forget: Removes a silent seller from the town, for that screen.
 
     Raises:
         ScreenError: There is no such screen.
@@ -98,12 +103,12 @@ class DashboardApp(ViewApp):
     BINDINGS: ClassVar[list[BindingType]] = [
         *(
             Binding(str(index + 1), f"go_to_tab({index})", "Screen", show=False)
-            for index in range(len(PANES) + 1)
+            for index in range(len(PANES) + 2)
         ),
         Binding("enter", "open", "Open", key_display="Enter"),
         Binding("slash", "find", "Find"),
         Binding("y", "copy_id", "Copy", show=False),
-        Binding("a", "acknowledge", "Ack"),
+        Binding("a", "acknowledge", "Clear evidence", show=False),
         Binding("m", "locate", "Map", show=False),
         Binding("colon", "command_palette", "Palette", show=False),
         Binding("question_mark", "help", "Help"),
@@ -122,12 +127,17 @@ class DashboardApp(ViewApp):
         state: Path | None = None,
         newer: Callable[[], Viewer | None] | None = None,
         site: "SiteLink | None" = None,
+        on_call: bool = False,
+        forget: Callable[[str], str] | None = None,
     ) -> None:
         exports = None if state is None else state / EXPORTS
         super().__init__(viewer, exports=exports, newer=newer)
         self.signs = Signs(ascii=ascii)
         self._site = site
-        self._tabs = [*([OUTLETS] if site else []), *(pane.NAME for pane in PANES)]
+        self._forget, names = forget, [pane.NAME for pane in PANES]
+        if on_call or start == ALERTS:
+            names = [ALERTS, *names[1:], names[0]]
+        self._tabs = [*([OUTLETS] if site else []), *names]
         self._first_screen = _start_screen_name(start, self._tabs)
         for own in THEMES:
             self.register_theme(own)
@@ -145,6 +155,10 @@ class DashboardApp(ViewApp):
         with ContentSwitcher(initial=self._first_screen, id="panes"):
             yield from (pane(self) for pane in PANES)
             yield PagePane(self)
+            if ALERTS in self._tabs:
+                from tangleway.dashboard.screens.alerts import AlertsPane
+
+                yield AlertsPane(self, self._forget)
             if self._site is not None:  # Stories start sooner without these modules.
                 from tangleway.dashboard.screens.outlet_page import OutletPagePane
                 from tangleway.dashboard.screens.outlets import OutletsPane
@@ -215,12 +229,14 @@ class DashboardApp(ViewApp):
         self._update_frame()
 
     def action_acknowledge(self) -> None:
-        """Acknowledge the selected alert, or all of them."""
+        """Clear evidence of a wrong ledger: the selected alert, or all."""
         chosen = self.focused
         is_list = isinstance(chosen, LiveTable) and chosen.id == "alert-table"
         name = chosen.table.cursor if isinstance(chosen, LiveTable) and is_list else None
         closed = self.viewer.acknowledge(name)
-        self.notify(f"{closed} acknowledged" if closed else "nothing to acknowledge")
+        self.notify(
+            f"{closed} cleared" if closed else "alerts end by themselves when their cause is gone"
+        )
         self.update_content()
 
     def action_command_palette(self) -> None:
@@ -313,7 +329,7 @@ def _palette_commands(dashboard: DashboardApp, names: Sequence[str]) -> Iterator
     yield SystemCommand(
         "Export", "the table on the screen, as a workbook, CSV and JSON", dashboard.action_export
     )
-    yield SystemCommand("Acknowledge", "all alerts", dashboard.action_acknowledge)
+    yield SystemCommand("Clear evidence", "of a wrong ledger", dashboard.action_acknowledge)
     yield SystemCommand("Find", "rows that contain a text", dashboard.action_find)
     yield SystemCommand("Copy id", "of the selected item", dashboard.action_copy_id)
     yield SystemCommand("Show on the map", "the selected agent", dashboard.action_locate)

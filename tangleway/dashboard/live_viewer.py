@@ -62,7 +62,7 @@ class LiveViewer:
             self._frozen = None
 
     def acknowledge(self, name: str | None) -> int:
-        """Acknowledge an alert. Return how many alerts this has closed.
+        """Clear evidence of a wrong ledger; return how many alerts that has ended.
 
         Args:
             name: The alert's id; None for all alerts.

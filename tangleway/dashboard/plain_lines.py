@@ -9,6 +9,7 @@ from tangleway.dashboard.observed import (
     AgentNews,
     AgentStateSeen,
     AlarmRaised,
+    CheckpointSigned,
     EventsLost,
     LedgerState,
     MetricsTold,
@@ -17,6 +18,7 @@ from tangleway.dashboard.observed import (
     RecordsAccepted,
     RecordsFinal,
     RecordsRefused,
+    ReportRead,
     RunBegan,
     RunEnded,
     SourceBeat,
@@ -45,7 +47,7 @@ def subject_of(observation: Observation) -> str:
     If it is about the ledger, return an empty text.
     """
     match observation:
-        case AdvertSeen() | AgentStateSeen() | AgentNews():
+        case AdvertSeen() | AgentStateSeen() | AgentNews() | ReportRead():
             return observation.agent
         case ProcessChanged():
             return observation.name
@@ -67,6 +69,12 @@ def _describe(observation: Observation, model: Model) -> str:
             return f"{observation.source} is offline: {observation.reason}"
         case AdvertSeen() | AgentStateSeen() | AgentNews():
             return _describe_agent(observation)
+        case ReportRead(report=report):
+            return f"{observation.agent} {report.activity or 'reports'}"
+        case CheckpointSigned():
+            return (
+                f"{observation.size} records signed by {', '.join(observation.names) or 'nobody'}"
+            )
         case RunBegan():
             return f"run: {observation.title} begins with {len(observation.agents)} agents"
         case StepBegan():

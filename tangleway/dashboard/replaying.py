@@ -62,9 +62,7 @@ class ReplayViewer:
         self._paused = not self._paused
 
     def acknowledge(self, name: str | None) -> int:
-        """Acknowledge an alert.
-
-        Return by how many the number of alerts that need attention has fallen.
+        """Clear evidence of a wrong ledger; return how many alerts that has ended.
 
         Args:
             name: The alert's id; None for all alerts.

@@ -177,7 +177,7 @@ class LedgerStatus(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class AlertStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """An open alert."""
+    """A present alert."""
 
     id: str
     """The alert's id, such as `A17`."""
@@ -186,13 +186,32 @@ class AlertStatus(msgspec.Struct, frozen=True, kw_only=True):
     at_us: int
     """When the alert was raised. [µs]"""
     subject: str
-    """The agent, source or session that the alert concerns."""
+    """The agent, validator or source that the alert concerns."""
     text: str
     """A sentence on the problem."""
     count: int
-    """How often the problem has occurred."""
+    """Always 1."""
     over: bool
-    """Whether the cause of the alert is gone."""
+    """Always false: an alert that is over leaves the list."""
+    code: str = ""
+    """`evidence`, `offline`, `silent`, `unsigned` or `fault`."""
+
+
+class CarStatus(msgspec.Struct, frozen=True, kw_only=True):
+    """Status of a car in `--config`."""
+
+    name: str
+    """The name of its file."""
+    state: str
+    """`ok`, or its worst alert in a word or two, such as `low card`."""
+    activity: str
+    """What it does."""
+    balance: int | None
+    """The money on its card; None if unknown. [base units]"""
+    limit_left: int | None
+    """What its limits still allow; None without limits. [base units]"""
+    signal_age_s: float | None
+    """Time since its latest signal; None if there was none. [s]"""
 
 
 class RunStatus(msgspec.Struct, frozen=True, kw_only=True):
@@ -233,7 +252,9 @@ class Status(msgspec.Struct, frozen=True, kw_only=True):
     """The sums of the sellers in `--config`; without that option, of all sellers."""
     debts: tuple[DebtStatus, ...] = ()
     """Open debts, at most the oldest 20 of each agent."""
+    cars: tuple[CarStatus, ...] = ()
+    """The cars in `--config`."""
     alerts: tuple[AlertStatus, ...]
-    """Open alerts."""
+    """The present alerts, the worst first."""
     evicted: dict[str, int]
     """Number of items of each kind that the dashboard has deleted because there were too many."""

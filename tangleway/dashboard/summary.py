@@ -3,7 +3,10 @@
 from collections import Counter
 from collections.abc import Iterator
 
+from ledger_core import format_sum
+from tangleway.dashboard.drawing.words import age_in_words
 from tangleway.dashboard.model import Model, SourceState, count, money, money_in_sentence, stage
+from tangleway.dashboard.status import car_statuses
 from tangleway.negotiation import SELLERS
 
 
@@ -50,10 +53,23 @@ def summary(model: Model) -> Iterator[str]:
         if report.more:
             yield f"debt      and {report.more} more at {name}"
 
+    yield from _car_lines(model)
     for alert in model.alerts.open:
         yield f"alert     {alert.id} {alert.level} {alert.subject}: {alert.text}"
     if not model.alerts.open:
         yield "alerts    none"
+
+
+def _car_lines(model: Model) -> Iterator[str]:
+    for car in car_statuses(model):
+        age_s = car.signal_age_s
+        facts = (
+            "" if car.balance is None else f"balance {format_sum(car.balance)}",
+            "" if car.limit_left is None else f"{format_sum(car.limit_left)} left of its limit",
+            car.activity,
+            "no signal yet" if age_s is None else f"last signal {age_in_words(age_s)} ago",
+        )
+        yield f"car       {car.name}: {'; '.join(filter(None, facts))}"
 
 
 def _agent_count_text(number: int, role: str) -> str:

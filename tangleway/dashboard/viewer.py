@@ -34,9 +34,7 @@ class Viewer(Protocol):
         """Freeze the display; if it is frozen, let it continue."""
 
     def acknowledge(self, name: str | None) -> int:
-        """Acknowledge an alert.
-
-        Return by how many the number of alerts that need attention has fallen.
+        """Clear evidence of a wrong ledger; return how many alerts that has ended.
 
         Args:
             name: The alert's id; None for all alerts.

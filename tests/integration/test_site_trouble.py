@@ -88,7 +88,7 @@ def a_reboot_after_quiet_days(owner, machine):
     (command,) = re.findall(r"run `tangleway (.*)`", owner.said)
     until_posted(owner, command)
     assert command in owner.attempt("site show").stderr
-    assert command in owner.attempt("status . --timeout 0.5").stderr
+    assert command in owner.attempt("status . --timeout 0.5").stdout
     assert "is open" not in owner.said
 
     owner.do(command)

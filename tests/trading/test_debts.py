@@ -118,7 +118,7 @@ async def test_a_toll_is_refunded_after_a_refusal_and_shown_until_then(town: Tow
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
     advance(model, town.clock.now_us() + 1_000_000)
     assert not status_of(model).debts
-    assert not [key for key in model.alerts.active if key.startswith("debts")]
+    assert not [each for each in model.alerts.open if each.about == "debts"]
 
 
 async def test_a_voucher_is_shown_while_the_node_is_offline(town: Town) -> None:

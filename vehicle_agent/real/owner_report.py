@@ -81,7 +81,8 @@ class OwnerReport:
         """Return what the owner must mend. Waits that end by themselves are no faults."""
         car, faults = self._car, dict(self._runtime.problems)
         if self._balance is not None and self._balance < car.budget.daily_need():
-            faults["card"] = str(LowCardError.of(self._balance, ", less than a day may need"))
+            low = LowCardError.of(self._balance, ", less than a day may need")
+            faults["card"] = str(low).replace("the card", "it", 1)
         if self._runtime.clock.now_us() - self._began_us >= CONNECTING_US:
             faults["signals"] = car.signals.source_problem
         if (trouble := car.lines.trouble) and trouble.kind is not TroubleKind.QUEUE:

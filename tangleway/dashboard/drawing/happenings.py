@@ -3,10 +3,11 @@
 import textwrap
 from itertools import islice
 
+from tangleway.basics.alerts import Alert
 from tangleway.dashboard.drawing.bar import shown_time
 from tangleway.dashboard.drawing.signs import LEVELS, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
-from tangleway.dashboard.model import Alert, Level, LogLine, Model
+from tangleway.dashboard.model import Level, LogLine, Model
 
 ENDED = "has ended"
 """Log lines with this text are hidden. At the end of a run, there is one for every agent, and they
@@ -17,9 +18,7 @@ RUNNER = "run"
 
 
 def happenings(model: Model, signs: Signs, *, rows: int, columns: int) -> list[Line]:
-    """Return the alerts whose cause still exists, and the newest lines of the log.
-
-    Alerts that cannot be acknowledged come first, then the newest.
+    """Return the worst alerts, and the newest lines of the log.
 
     Args:
         model: The dashboard's model.
@@ -27,15 +26,17 @@ def happenings(model: Model, signs: Signs, *, rows: int, columns: int) -> list[L
         rows: Available lines; there are at most half as many alerts.
         columns: Available width. An alert that is wider goes on in the next lines.
     """
-    newest = (alert for alert in reversed(model.alerts.open) if not alert.over_us)
-    alerts = sorted(newest, key=lambda alert: not alert.is_on_top)[: (rows + 1) // 2]
+    alerts = model.alerts.open[: (rows + 1) // 2]
     shown = {(alert.at_us, alert.subject) for alert in alerts}
+    texts = {(alert.subject, alert.text) for alert in alerts}
 
     # The log repeats the alerts.
     lines = (
         line
         for line in reversed(model.log.lines)
-        if (line.at_us, line.who) not in shown and line.text != ENDED
+        if (line.at_us, line.who) not in shown
+        and (line.who, line.text) not in texts
+        and line.text != ENDED
     )
     first = [
         line
@@ -67,8 +68,7 @@ def _alert_lines(
 
 
 def _as_log_line(alert: Alert) -> LogLine:
-    times = f" ({alert.count} times)" if alert.count > 1 else ""
-    return LogLine(alert.at_us, alert.level, alert.subject, f"{alert.text}{times}")
+    return LogLine(alert.at_us, alert.level, alert.subject, alert.text)
 
 
 def _text_line(model: Model, line: LogLine, signs: Signs, *, mark: str = "") -> Line:

@@ -6,7 +6,6 @@ from ledger_core import currency_in_use
 from tangleway.dashboard.drawing.signs import CHECKED, WRONG, Sign, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
 from tangleway.dashboard.model import (
-    BEHIND_MAX,
     Model,
     SourceState,
     count,
@@ -31,9 +30,7 @@ def health(model: Model, signs: Signs, *, columns: int = 0) -> Line:
 
     validators = model.ledger.validators.values()
     if model.ledger.quorum and validators:
-        signing = sum(
-            validator.behind <= BEHIND_MAX and not validator.alarms for validator in validators
-        )
+        signing = sum(model.alerts.signs(validator.name) for validator in validators)
         text = f"{signing} of {len(validators)} validators sign"
         spans += _check_spans(text, signing >= model.ledger.quorum, signs)
 

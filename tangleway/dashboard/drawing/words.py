@@ -19,6 +19,15 @@ def age(seconds: float) -> str:
     return f"{seconds / 60:.0f}m" if seconds < HOUR_S else f"{seconds / 3600:.0f}h"
 
 
+def age_in_words(seconds: float) -> str:
+    """Return an age such as `41 min`, in at most six characters."""
+    if seconds < MINUTE_S:
+        return f"{max(0, seconds):.0f} s"
+    if seconds < HOUR_S:
+        return f"{seconds / 60:.0f} min"
+    return f"{hours:.0f} h" if (hours := seconds / 3600) < 48 else f"{hours / 24:.0f} d"
+
+
 def moment(at_us: int) -> str:
     """Return a time of day to the millisecond, or a dash if there is no time.
 

@@ -43,6 +43,8 @@ class BrokerTarget:
     """The ledger's network, which is part of the topics."""
     hears_telemetry: bool = True
     """Whether to subscribe to telemetry; a run's own process already receives it."""
+    hears_findings: bool = True
+    """Whether to subscribe to the alerts of `ledger run`."""
 
 
 class AgentFeed:
@@ -90,6 +92,7 @@ class AgentFeed:
             network=self._target.network,
             clock=self._clock,
             hears_telemetry=self._target.hears_telemetry,
+            hears_findings=self._target.hears_findings,
             follower=self._follower,
         )
 
@@ -141,6 +144,7 @@ def observe(news: News | Advert | BrokerNews, at_us: int, *, place: str) -> Obse
                 role=news.role,
                 agent=news.agent,
                 key=news.public_key.hex(),
+                endpoint=news.endpoint,
                 services=news.services,
                 currency=Currency.announced(news.details.get("currency")).code or "",
                 position_m=news.position_m,

@@ -2,12 +2,14 @@
 
 import asyncio
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Self
 
 from tangleway.dashboard.feeds.agent_feed import AgentFeed, BrokerTarget
 from tangleway.dashboard.feeds.ledger_feed import LedgerFeed, LedgerTarget
+from tangleway.dashboard.feeds.local_feed import ReportReaders, follow_reports
 from tangleway.dashboard.feeds.run_feed import RunFeed
 from tangleway.dashboard.model import BROKER, LEDGER, RUN, Owner
 from tangleway.dashboard.observed import Observation
@@ -30,6 +32,8 @@ class Targets:
     """A run's folder, and the addresses of its node and broker."""
     owner: Owner | None = None
     """Whose earnings are shown; None for those of all sellers."""
+    reports: ReportReaders = field(default_factory=dict)
+    """The owner's agents on this machine."""
 
     @property
     def places(self) -> dict[str, str]:
@@ -89,6 +93,8 @@ class Feeds:
             runs.append(agents.run)
         if targets.run is not None:
             runs.append(RunFeed(*targets.run, tell=tell, clock=clock).run)
+        if targets.reports:
+            runs.append(partial(follow_reports, targets.reports, tell=tell, clock=clock))
         self._tasks = [asyncio.create_task(run()) for run in runs]
         return self
 

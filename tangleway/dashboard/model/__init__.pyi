@@ -9,11 +9,12 @@ from .agents import (
     activity_of as activity_of,
 )
 from .alert_rules import (
-    BEHIND_MAX as BEHIND_MAX,
+    RUNNER as RUNNER,
+    may_last as may_last,
 )
 from .alerts import (
-    Alert as Alert,
     Alerts as Alerts,
+    urgency as urgency,
 )
 from .charts import (
     Charts as Charts,
@@ -25,6 +26,7 @@ from .city import (
 from .deal_words import (
     deal_words as deal_words,
 )
+from .each_second import update_alerts as update_alerts
 from .earnings import (
     Earnings as Earnings,
     Owner as Owner,
@@ -59,6 +61,13 @@ from .reducer import (
     new_model as new_model,
     take as take,
 )
+from .roster import (
+    OWN_CAR as OWN_CAR,
+    VALIDATOR as VALIDATOR,
+    WELL as WELL,
+    RosterRow as RosterRow,
+    roster_of as roster_of,
+)
 from .run import (
     ShownProcess as ShownProcess,
     ShownRun as ShownRun,
@@ -73,6 +82,7 @@ from .sessions import (
     stage as stage,
 )
 from .sources import (
+    ANSWERING as ANSWERING,
     SILENT as SILENT,
     ShownSource as ShownSource,
     SourceState as SourceState,

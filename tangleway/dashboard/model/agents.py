@@ -67,6 +67,8 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     sends."""
     key: str = ""
     """The public key of the agent's account, once known."""
+    endpoint: str = ""
+    """The address in a seller's advert."""
     doing: str = ""
     """The agent's activity, in its own words."""
     position_m: tuple[float, float] | None = None
@@ -117,6 +119,10 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """Whether the agent's run is ending. The agent is then expected to send nothing more."""
     ended: bool = False
     """Whether the agent has announced that it ends. It is then expected to send nothing more."""
+    is_remembered: bool = False
+    """Whether this viewer is `ledger run`, and expects the seller."""
+    missed_us: int = 0
+    """Since when `ledger run` misses it; 0 if it does not. [µs]"""
     left_us: int = 0
     """When the agent or its last will reported it as offline; 0 while it is online. [µs]"""
     boot: int = 0
@@ -139,6 +145,11 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """The viewer's time minus the agent's when its latest message arrived: the difference of their
     clocks, plus the message's delay. [µs]"""
 
+    @property
+    def topic_name(self) -> str:
+        """The agent's own name; `name` adds the role if another agent has it too."""
+        return self.name.removesuffix(f" ({self.role})")
+
     def age_s(self, now_us: int) -> float:
         """Return the time since the agent's latest message. [s]"""
         return max(0, now_us - self.heard_us) / 1_000_000 if self.heard_us else 0.0
@@ -158,6 +169,16 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         if self.dismissed:
             return SourceState.ENDED
         return SourceState.LOST if age_s > LOST_AFTER_S else SourceState.STALE
+
+    def is_late(self, now_us: int) -> bool:
+        """Return whether a seller's regular telemetry is overdue."""
+        return "seller" in self.news and self.age_s(now_us) > STALE_AFTER_S
+
+    def is_present(self, now_us: int) -> bool:
+        """Return whether the agent runs. Without regular telemetry, its online state counts."""
+        if self.online and "seller" not in self.news and "vehicle" not in self.news:
+            return True
+        return self.state(now_us) in {SourceState.LIVE, SourceState.STALE}
 
     def update_vehicle(self, fields: Mapping[str, Any], at_us: int) -> None:
         """Update a vehicle with its periodic telemetry."""

@@ -26,8 +26,8 @@ class LowDisk(msgspec.Struct, frozen=True, kw_only=True):
 
     def sentence(self) -> str:
         """Return the text of the alert."""
-        state = f"has only {self.free_mb:,} MB left"
+        state = f"only {self.free_mb:,} MB are left"
         if self.days_left is not None:
             days = f"{self.days_left:,} day{'' if self.days_left == 1 else 's'}"
             state += f", enough for about {days}"
-        return f"its disk {state}: delete files, or use a larger disk"
+        return f"{state}: delete files, or use a larger disk"

@@ -29,6 +29,8 @@ class Owner(msgspec.Struct, frozen=True):
     """The roles of which only the owner's agents are shown."""
     kiosks: tuple[str, ...] = ()
     """The names under which the owner's kiosks appear on the broker."""
+    cars: tuple[str, ...] = ()
+    """The names of the owner's real cars."""
 
     def sees(self, role: str, name: str) -> bool:
         """Return whether an agent on the broker belongs into the owner's view."""

@@ -31,6 +31,8 @@ class Validator(msgspec.Struct, kw_only=True):
     """When the validator's latest signature arrived; 0 if none has arrived. [µs]"""
     behind: int = 0
     """Number of final checkpoints since the validator's latest signature."""
+    unsigned_us: int = 0
+    """Since when a record waits for its signature; 0 if none does. [µs]"""
     alarms: int = 0
     """How often the validator has signed a ledger that differs from the node's."""
 
@@ -64,13 +66,15 @@ class ShownLedger(msgspec.Struct, kw_only=True):
     """The node's latest metrics."""
     waits_ms: list[float] = []
     """How long each of the latest records waited until a quorum had signed it. [ms]"""
-    delays_ms: list[float] = []
-    """Time between issuing each of the latest records and storing it durably. [ms]"""
     refused: int = 0
     """Records refused since this viewer started."""
     refusals: dict[str, int] = {}
     """Number of refused records by reason. Records are missing here if the node has reported only
     their number."""
+    unsigned_us: int = 0
+    """Since when a record waits for a quorum; 0 if none does. [µs]"""
+    watched_from: int | None = None
+    """The first position of which all signers are known; None until the node has named them."""
     lost: int = 0
     """Number of the node's events that the viewer has missed."""
     gaps: int = 0
@@ -135,15 +139,15 @@ class ShownLedger(msgspec.Struct, kw_only=True):
             if name not in signed and size > validator.size:
                 validator.behind += 1
 
+    def record_signers(self, names: Iterable[str], size: int, at_us: int) -> None:
+        """Record the signers of a checkpoint that need not be final."""
+        for name in names:
+            self._record_signature(name, size, at_us)
+
     def record_waits(self, waits_us: Iterable[int]) -> None:
         """Store how long each record waited until a quorum had signed it. [µs]"""
         self.waits_ms.extend(max(0, wait_us) / 1_000 for wait_us in waits_us)
         del self.waits_ms[:-WAITS_KEPT]
-
-    def record_delays(self, delays_us: Iterable[int]) -> None:
-        """Store the time between issuing each record and storing it durably. [µs]"""
-        self.delays_ms.extend(max(0, delay_us) / 1_000 for delay_us in delays_us)
-        del self.delays_ms[:-WAITS_KEPT]
 
     def count_refusals(self, verdicts: Iterable[str], count: int) -> None:
         """Count refused records.
@@ -159,6 +163,8 @@ class ShownLedger(msgspec.Struct, kw_only=True):
     def _record_signature(self, name: str, size: int, at_us: int) -> None:
         """Record a validator's signature."""
         validator = self.validators.setdefault(name, Validator(name=name))
+        if size > validator.size:
+            validator.unsigned_us = 0
         validator.size, validator.behind = max(validator.size, size), 0
         validator.seen_us = at_us
 

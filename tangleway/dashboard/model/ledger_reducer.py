@@ -4,13 +4,13 @@ from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from tangleway.dashboard.model.ledger import percentile
 from tangleway.dashboard.model.logbook import Level
 from tangleway.dashboard.model.model import Model
 from tangleway.dashboard.model.tangle import Tx
 from tangleway.dashboard.observed import (
     AccountSeen,
     AlarmRaised,
+    CheckpointSigned,
     EventsLost,
     LedgerState,
     MetricsTold,
@@ -19,9 +19,6 @@ from tangleway.dashboard.observed import (
     RecordsRefused,
 )
 from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
-
-PAYMENTS = frozenset({"transfer", "settle"})
-"""Kinds of records that pay an account."""
 
 NODE = "node"
 """Name under which the node itself reports alarms; validators report them under their own names."""
@@ -49,21 +46,19 @@ def apply_state(model: Model, state: LedgerState) -> None:
             "ledger", f"{missed - received} records were missed, but they are on the ledger"
         )
     if state.final_size > model.tangle.final_size:
-        model.tangle.final_size = state.final_size
+        model.tangle.final_size, model.ledger.unsigned_us = state.final_size, 0
 
 
 def apply_records(model: Model, accepted: RecordsAccepted) -> None:
     """Add accepted records to the model."""
     pairs = ((record, accepted.ledger_at_us) for record in accepted.records)
-    new = model.tangle.accept(pairs, accepted.at_us)
+    model.tangle.accept(pairs, accepted.at_us)
     model.tangle.evicted += max(0, accepted.count - len(accepted.records))
     model.ledger.size = max(model.ledger.size, accepted.first + accepted.count)
-    model.payments += sum(tx.kind in PAYMENTS for tx in new)
-    model.ledger.record_delays(tx.at_us - tx.issued_at_us for tx in new if tx.issued_at_us)
 
 
 def apply_refusals(model: Model, refused: RecordsRefused) -> None:
-    """Add refused records to the model, and report them in the log and as an alert."""
+    """Add refused records to the model, and report them in the log."""
     model.tangle.refuse(refused.records, refused.ledger_at_us, refused.at_us)
     model.ledger.count_refusals((record.verdict for record in refused.records), refused.count)
     counts = Counter((record.issuer, record.verdict) for record in refused.records)
@@ -71,13 +66,6 @@ def apply_refusals(model: Model, refused: RecordsRefused) -> None:
         name, reason = model.name_of(issuer), plain(verdict, NAME_LENGTH_MAX)
         times = "" if count == 1 else f", {count} times"
         model.add_log_line(name, f"sends a refused record: {reason}{times}", Level.WARN)
-        model.alerts.count(
-            f"refused {issuer} {reason}",
-            model.now_us,
-            subject=name,
-            text=f"sends refused records: {reason}",
-            level=Level.WARN,
-        )
 
 
 def apply_finality(model: Model, final: RecordsFinal) -> None:
@@ -89,12 +77,43 @@ def apply_finality(model: Model, final: RecordsFinal) -> None:
     new = model.tangle.finalize(
         final.size, at_us=final.ledger_at_us, heard_us=final.at_us, names=names
     )
-    # The first checkpoint also covers records from before the viewer started.
-    model.finals += max(0, final.size - before) if before else len(new)
+    if final.size > before:
+        model.ledger.unsigned_us = 0
     model.ledger.record_signatures(names, final.size, final.at_us)
     has_waited_for_start = not before and any(name in model.run.processes for name in names)
     if not has_waited_for_start:  # A run stores its first records before its validators are up.
         model.ledger.record_waits(_waits_us(new, final.ledger_at_us))
+
+
+def apply_signers(model: Model, signed: CheckpointSigned) -> None:
+    """Record who has signed the latest checkpoint."""
+    ledger = model.ledger
+    if ledger.watched_from is None:
+        ledger.watched_from = max(0, model.tangle.final_size - 1)
+    names = (plain(name, NAME_LENGTH_MAX) for name in signed.names)
+    ledger.record_signers(names, signed.size, signed.at_us)
+
+
+def date_unsigned_records(model: Model) -> None:
+    """Record since when the quorum and each validator owe a signature."""
+    ledger = model.ledger
+    if not ledger.quorum:
+        return
+    ledger.unsigned_us = ledger.unsigned_us or _accepted_us(model, model.tangle.final_size)
+    if ledger.watched_from is not None:
+        for each in ledger.validators.values():
+            position = max(each.size, ledger.watched_from)
+            each.unsigned_us = each.unsigned_us or _accepted_us(model, position)
+
+
+def _accepted_us(model: Model, position: int) -> int:
+    """Return when the first known record from a position on was accepted; 0 if there is none."""
+    first = None
+    for tx in reversed(model.tangle.transactions.values()):
+        if 0 <= tx.position < position:
+            break
+        first = tx if tx.position >= 0 else first
+    return (first.at_us or first.heard_us) - round(model.ledger.skew_s * 1e6) if first else 0
 
 
 def apply_alarm(model: Model, alarm: AlarmRaised) -> None:
@@ -104,14 +123,7 @@ def apply_alarm(model: Model, alarm: AlarmRaised) -> None:
     for name in liars:
         model.ledger.validators[name].alarms += 1
     problem = FALSE_BOOKS if liars or (about and alarm.by == NODE) else ""
-    is_new = model.alerts.count(
-        f"alarm {about}",
-        model.now_us,
-        subject=about,
-        text=problem or text,
-        level=Level.ERROR,
-    )
-    if is_new:
+    if model.alerts.add_evidence(about or NODE, problem or text, model.now_us):
         by = plain(alarm.by, NAME_LENGTH_MAX)
         message = f"alarm by {by}: {text}"
         model.add_log_line(about, f"{problem} ({message})" if problem else message, Level.ERROR)
@@ -121,19 +133,7 @@ def apply_metrics(model: Model, metrics: MetricsTold) -> None:
     """Update the node's metrics."""
     if model.ledger.update_metrics(metrics):
         model.add_log_line("ledger", "the node has restarted", Level.WARN)
-    second, charts = model.now_s, model.charts
-    charts.accepted.add(second, metrics.accepted_per_s)
-    charts.refused.add(second, metrics.refused_per_s)
-    charts.queue.add(second, metrics.queue_records)
-    charts.payments.add(second, model.payments)
-    charts.final.add(second, model.finals)
-    wait_ms = model.ledger.wait_ms(50)
-    if wait_ms is not None:
-        charts.wait_ms.add(second, wait_ms)
-    delay_ms = percentile(model.ledger.delays_ms, 50)
-    if delay_ms is not None:
-        charts.accept_ms.add(second, delay_ms)
-    model.payments = model.finals = 0
+    model.charts.accepted.add(model.now_s, metrics.accepted_per_s)
 
 
 def apply_lost_events(model: Model, lost: EventsLost) -> None:
@@ -143,7 +143,6 @@ def apply_lost_events(model: Model, lost: EventsLost) -> None:
     if lost.count:
         topic = plain(lost.topic, NAME_LENGTH_MAX)
         text = f"{lost.count} events of the topic {topic} were missed"
-        model.alerts.count("gap", model.now_us, subject="ledger", text=text, level=Level.WARN)
         model.add_log_line("ledger", text, Level.WARN)
 
 
@@ -174,6 +173,7 @@ REDUCERS: dict[type, Callable[[Model, Any], None]] = {
     RecordsAccepted: apply_records,
     RecordsRefused: apply_refusals,
     RecordsFinal: apply_finality,
+    CheckpointSigned: apply_signers,
     AlarmRaised: apply_alarm,
     MetricsTold: apply_metrics,
     EventsLost: apply_lost_events,

@@ -1,23 +1,12 @@
 """The log: events as lines for people."""
 
-from enum import StrEnum
-
 import msgspec
+
+from tangleway.basics.alerts import Level as Level
 
 LINES_KEPT = 5_000
 """Maximum number of log lines kept. A busy city fills them within minutes; they need half a
 megabyte."""
-
-
-class Level(StrEnum):
-    """Severity of a line."""
-
-    INFO = "INFO"
-    """Normal events."""
-    WARN = "WARN"
-    """A possible problem."""
-    ERROR = "ERR"
-    """A problem that needs action."""
 
 
 class LogLine(msgspec.Struct, frozen=True, array_like=True):

@@ -1,7 +1,7 @@
 """The reducer: updates a model with an observation, or with the time.
 
 Each kind of observation has one function, found by its class. Time passes in whole seconds. Every
-second, the charts get new values, and the alert rules are evaluated. So a replay gives exactly the
+second, the alerts are updated. So a replay gives exactly the
 same states as the live view.
 """
 
@@ -10,7 +10,7 @@ from collections.abc import Callable
 from ledger_core import TOKENS, Currency, currency_in_use, use_currency
 from ledger_core.units import US_PER_S
 from tangleway.dashboard.model import agent_reducer, ledger_reducer, run_reducer
-from tangleway.dashboard.model.alert_rules import evaluate_alert_rules
+from tangleway.dashboard.model.each_second import end_second
 from tangleway.dashboard.model.earnings import Owner
 from tangleway.dashboard.model.model import BROKER, LEDGER, RUN, Model
 from tangleway.dashboard.model.sources import ShownSource
@@ -18,6 +18,7 @@ from tangleway.dashboard.observed import (
     AdvertSeen,
     LedgerState,
     Observation,
+    ReportRead,
     RunBegan,
     SourceBeat,
     SourceDown,
@@ -62,6 +63,8 @@ def take(model: Model, observation: Observation) -> None:
     match observation:
         case SourceUp() | SourceBeat() | SourceDown():
             _update_source(model, observation)
+        case ReportRead():
+            model.reports[observation.agent] = observation.report
         case _:
             source, reduce = _REDUCERS[type(observation)]
             sender = model.sources.get(source)
@@ -98,7 +101,7 @@ def advance(model: Model, now_us: int) -> None:
     last, second = model.now_s, now_us // US_PER_S
     for passed in range(max(last, second - SECONDS_MAX), second):
         model.now_us = (passed + 1) * US_PER_S
-        evaluate_alert_rules(model)
+        end_second(model)
     model.now_us = now_us
 
 
@@ -114,6 +117,9 @@ def _update_source(model: Model, observation: SourceUp | SourceBeat | SourceDown
     source.record_message(observation.at_us, is_news=False)
     if isinstance(observation, SourceUp):
         source.place = plain(observation.place) or source.place
+        for agent in model.agents.values() if name == BROKER else ():
+            if agent.online:  # A broker that was restarted has lost its last will.
+                agent.online = None
 
 
 _Reduce = Callable[[Model, Observation], None]

@@ -91,13 +91,6 @@ def apply_process(model: Model, changed: ProcessChanged) -> None:
     text = f"{WORDS.get(state, state)}{f': {process.text}' if process.text else ''}"
     model.add_log_line(name, text, LEVELS.get(state, Level.INFO))
 
-    if state == "died":
-        model.alerts.set(
-            f"process {name}", model.now_us, subject=name, text=text, level=Level.ERROR
-        )
-    elif state in {"ready", "standby", "serves", "ended"}:
-        model.alerts.clear(f"process {name}", model.now_us)
-
 
 def apply_run_ended(model: Model, ended: RunEnded) -> None:
     """Record the end of the run."""

@@ -158,6 +158,8 @@ class ShownSession(msgspec.Struct, kw_only=True):
     """When the viewer first received telemetry about the session. [µs]"""
     since_us: int = 0
     """When the viewer received the session's current state. [µs]"""
+    is_doubted: bool = False
+    """Whether the log says that it is stuck or unpaid."""
     heard_us: int = 0
     """When the viewer last received anything about the session. [µs]"""
 

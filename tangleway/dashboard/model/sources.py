@@ -54,6 +54,14 @@ class SourceState(StrEnum):
 SILENT = frozenset({SourceState.STALE, SourceState.LOST})
 """States in which the data of a source or an agent is old."""
 
+ANSWERING = frozenset({SourceState.LIVE, SourceState.QUIET})
+
+FIRST_NEWS_US = 1_500_000
+"""How long a new connection takes to bring a message of each agent. [µs]"""
+
+RECONNECT_US = 30 * US_PER_S
+"""How long agents may take to reconnect to a source that has returned. [µs]"""
+
 
 class ShownSource(msgspec.Struct, kw_only=True):
     """A data source."""
@@ -68,6 +76,8 @@ class ShownSource(msgspec.Struct, kw_only=True):
     """When the source last sent new data, not only a heartbeat; 0 if it has sent none. [µs]"""
     lost_us: int = 0
     """When the connection was lost; 0 while it is up. [µs]"""
+    settled_us: int = 0
+    """From when on the silence of others is no longer explained by this source's. [µs]"""
     attempts: int = 0
     """Number of failed attempts to reconnect since the connection was lost."""
     reason: str = ""
@@ -85,10 +95,18 @@ class ShownSource(msgspec.Struct, kw_only=True):
             at_us: When the message arrived. [µs]
             is_news: Whether the message is more than a heartbeat.
         """
+        away_us = at_us - (self.heard_us or self.lost_us or at_us)
+        if (self.heard_us and self.lost_us) or away_us > LOST_AFTER_S * US_PER_S:
+            self.expect_reconnections(at_us)
+        self.settled_us = self.settled_us or at_us + FIRST_NEWS_US
         self.heard_us = at_us
         self.lost_us, self.attempts, self.reason = 0, 0, ""
         if is_news:
             self.news_us = at_us
+
+    def expect_reconnections(self, now_us: int) -> None:
+        """Give agents time to find this source, which has just started or returned."""
+        self.settled_us = now_us + RECONNECT_US
 
     def record_loss(self, at_us: int, reason: str) -> None:
         """Record that the connection was lost, or that an attempt to reconnect has failed.

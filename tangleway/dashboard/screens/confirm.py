@@ -20,16 +20,23 @@ class ConfirmScreen(ModalScreen[dict[str, str] | None]):
     Args:
         details: What the command will affect.
         asks_amount: Whether a sum of money can be typed.
+        asks_reason: Whether a reason must be typed.
     """
 
     AUTO_FOCUS = "Input"
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss(None)", "Cancel")]
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("escape", "dismiss(None)", "Cancel"),
+        Binding("enter", "confirm", "Confirm", show=False),
+    ]
 
-    def __init__(self, question: str, details: str, *, asks_amount: bool = False) -> None:
+    def __init__(
+        self, question: str, details: str, *, asks_amount: bool = False, asks_reason: bool = True
+    ) -> None:
         super().__init__()
         self._question, self._details = visible(question), visible(details)
         self._fields = {"amount": "Amount; leave it empty for all"} if asks_amount else {}
-        self._fields["reason"] = "Reason, for the record"
+        if asks_reason:
+            self._fields["reason"] = "Reason, for the record"
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""
@@ -39,6 +46,11 @@ class ConfirmScreen(ModalScreen[dict[str, str] | None]):
             for name, hint in self._fields.items():
                 yield Input(placeholder=hint, id=name, max_length=TEXT_LENGTH_MAX, compact=True)
             yield Static("Enter confirms, Esc cancels", id="hint")
+
+    def action_confirm(self) -> None:
+        """Confirm a question that has no fields."""
+        if not self._fields:
+            self.dismiss({})
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         """Confirm the command once it has a reason."""

@@ -38,12 +38,15 @@ class Frame(Vertical):
         columns = self._dashboard.size.width
         pane = self._dashboard.pane
         draw_bar = story_bar if pane.tells_story else status_bar
-        bar = draw_bar(viewer.shown, signs, playback_state=viewer.playback_state, columns=columns)
+        own = pane.own_bar(playback_state=viewer.playback_state, columns=columns)
+        bar = own or draw_bar(
+            viewer.shown, signs, playback_state=viewer.playback_state, columns=columns
+        )
         self.query_one("#bar", Painted).show([bar])
         self.query_one("#tabs", Painted).show([self._tabs_line()])
-        self.query_one("#tabs").display = not pane.tells_story  # Its frames show the keys.
+        self.query_one("#tabs").display = not (own or pane.tells_story)  # Frames show the keys.
 
-        trouble = banner(viewer.shown, signs)
+        trouble = None if own else banner(viewer.shown, signs)
         message = trouble or (None if pane.tells_story else ending(viewer.shown, signs))
         if trouble is None and pane.wanted:
             message = filtering(pane.wanted, pane.matches)

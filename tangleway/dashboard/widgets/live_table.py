@@ -85,9 +85,11 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         place = y + self.scroll_offset.y - 1
         self._painted[y] = self._appearance(place)
         line = (*MARGIN, *self._cached_line(place))
-        if self._has_cursor(place):  # bold, in one tone that is readable on the cursor's background
-            cursor = brush.palette.cursor if self.has_focus else Style(bold=True)
-            return brush.on(cursor).paint((Span("".join(span.text for span in line)),), columns)
+        if self._has_cursor(place) and self.has_focus:  # in one tone that is readable on the cursor
+            text = Span("".join(span.text for span in line))
+            return brush.on(brush.palette.cursor).paint((text,), columns)
+        if self._has_cursor(place):
+            brush = brush.on(Style(bold=True))
         return brush.paint(line, columns)
 
     def render_lines(self, crop: Region) -> list[Strip]:

@@ -6,6 +6,7 @@ from rich.text import Text
 from textual import events
 from textual.containers import Vertical
 from textual.message import Message
+from textual.widget import Widget
 
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
 from tangleway.dashboard.widgets.painted import Painted, palette_of
@@ -24,12 +25,16 @@ class TitledFrame(Vertical):
     class Resized(Message):
         """The frame has a new size."""
 
-    def __init__(self, dashboard: "Dashboard", inside: Painted, *, leads_to: str, id: str) -> None:  # noqa: A002
+    def __init__(self, dashboard: "Dashboard", inside: Widget, *, leads_to: str, id: str) -> None:  # noqa: A002
         super().__init__(inside, id=id, classes="ascii" if dashboard.signs.is_ascii else None)
-        self.inside = inside
         self._dashboard = dashboard
         self._leads_to = leads_to
         self._shown: object = None
+
+    @property
+    def inside(self) -> Painted:
+        """The lines in the frame."""
+        return self.query_one(Painted)
 
     def label(self, title: str, *notes: str, foot: Line = ()) -> None:
         """Show a title with the first of the notes that fits, and a line in the lower edge."""

@@ -3,8 +3,7 @@
 from tangleway.dashboard.drawing.happenings import happenings
 from tangleway.dashboard.drawing.health import health
 from tangleway.dashboard.drawing.signs import Signs
-from tangleway.dashboard.model import Model, take
-from tangleway.dashboard.model.alert_rules import evaluate_alert_rules
+from tangleway.dashboard.model import Model, take, update_alerts
 from tests.support.dashboard.heard import (
     SUPPLY,
     began,
@@ -66,7 +65,7 @@ def test_alerts_come_first() -> None:
 def test_a_long_alert_is_shown_whole_in_a_narrow_terminal():
     model, fault = city(), "station 'CP1' is offline since 07:15: check its power and network"
     take(model, news(4, "berta", "seller", outlets={"1": "faulted"}, faults={"1": fault}))
-    evaluate_alert_rules(model)
+    update_alerts(model)
 
     lines = [text([line]) for line in happenings(model, Signs(), rows=5, columns=80)]
 

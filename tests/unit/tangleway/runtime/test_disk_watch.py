@@ -45,8 +45,8 @@ def test_the_dashboard_shows_the_alert_as_long_as_it_is_reported():
     model = until(model_of(news(0, "mill", "disk", free_mb=1_200, days_left=30)), 2)
     (alert,) = model.alerts.open
     assert alert.subject == "mill"
-    assert alert.text.startswith("its disk has only 1,200 MB left, enough for about 30 days: ")
+    assert alert.text.startswith("disk: only 1,200 MB are left, enough for about 30 days: ")
 
     take(model, news(3, "kiosk-1", "disk", free_mb="much", days_left=None))
-    assert "disk kiosk-1" in [each.key for each in until(model, 12).alerts.open if not each.over_us]
-    assert not [key for key in until(model, 15).alerts.active if key.startswith("disk")]
+    assert "fault kiosk-1 disk" in until(model, 12).alerts.present
+    assert not until(model, 15).alerts.open

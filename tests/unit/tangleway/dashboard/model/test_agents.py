@@ -90,15 +90,6 @@ def test_sellers(role: str, fields: dict[str, object], words: str, activity: str
     assert activity_of(agent).name == activity
 
 
-def test_the_power_of_a_city() -> None:
-    """What chargers give is drawn as one curve."""
-    told = {"outlets": {"1": "occupied"}, "power_w": {"1": 11_000}}
-    model = model_of(news(0.5, "berta", "seller", **told), news(0.6, "carla", "seller", **told))
-    advance(model, at(1))
-    assert model.charts.power_w.last == 22_000
-    assert model.charts.agents.last == 2
-
-
 def test_an_advert_names_an_account() -> None:
     """A seller's key is its account; from then on the ledger speaks of it by name."""
     advert = AdvertSeen(

@@ -1,8 +1,19 @@
-"""The rules for alerts: each is raised by its cause, once, and is over when that is gone."""
+"""What is wrong now: each cause has one alert, which ends with it."""
 
-from tangleway.dashboard.model import Level, Model, advance, take
-from tangleway.dashboard.model.alert_rules import BEHIND_MAX, STAGE_MAX_S
-from tangleway.dashboard.observed import ProcessChanged, RunEnded, SourceDown
+import msgspec
+import pytest
+
+from tangleway.basics.local_reports import LocalReport
+from tangleway.dashboard.model import Owner, OwnSeller, may_last, new_model, take
+from tangleway.dashboard.model.alert_rules import present_alerts
+from tangleway.dashboard.observed import (
+    CheckpointSigned,
+    ProcessChanged,
+    ReportRead,
+    RunEnded,
+    SourceDown,
+    SourceUp,
+)
 from tests.support.dashboard.heard import (
     SUPPLY,
     at,
@@ -14,201 +25,220 @@ from tests.support.dashboard.heard import (
     news,
     presence,
     records,
+    refused,
     session,
     until,
 )
 
-
-def open_keys(model: Model) -> list[str]:
-    """Return the causes of the open alerts."""
-    return [alert.key for alert in model.alerts.open]
-
-
-def lines(model: Model, who: str) -> list[str]:
-    """Return what the log says about somebody."""
-    return [line.text for line in model.log.lines if line.who == who]
+MILL = Owner((OwnSeller(name="mill"),))
+FLEET = Owner((), cars=("van",))
+ALL = ("city", "college", "works")
+ONLINE = presence(0, "mill", online=True)
+KILLED, STOPPED = presence(1, "mill", online=False), presence(1, "mill", online=False, ended=True)
 
 
-def test_a_lost_source_is_one_alert_and_two_lines() -> None:
-    """One line when it goes, one when it is back, none for each attempt."""
-    model = model_of(metrics(0))
-    for second in range(1, 9):
+def watched(*heard, to, owner=None):
+    """Return a viewer whose node and broker have answered until a second."""
+    model = new_model(at(0), sources={"ledger": "", "broker": ""}, owner=owner)
+    for each in heard:
+        take(until(model, (each.at_us - at(0)) / 1e6), each)
+    return until(model, to)
+
+
+def keys(model, **look):
+    before = msgspec.json.encode(model)
+    found = present_alerts(model, **look)
+    assert msgspec.json.encode(model) == before, "the function is pure"
+    assert all(": " in each.problem for each in found), "each names a remedy"
+    return sorted(each.key for each in found)
+
+
+def beat(second, **faults):
+    return news(second, "mill", "seller", faults=faults)
+
+
+def findings(second, agent, *alerts):
+    role = "town" if agent == "town" else "charger"
+    return news(second, agent, "findings", topic=role, at_us=at(second), alerts=list(alerts))
+
+
+def report(second, agent, **fields):
+    return ReportRead(at_us=at(second), agent=agent, report=LocalReport(at_us=at(second), **fields))
+
+
+def signed(second, size, *names):
+    return CheckpointSigned(at_us=at(second), size=size, names=names)
+
+
+SIGNED = [
+    ledger_state(0, size=1, final_size=1, quorum=2, validators=ALL),
+    records(0, 0),
+    signed(0, 1, *ALL),
+]
+PAID = [*SIGNED, records(10, 1)]
+FINAL = [*PAID, final(10, 2, "city", "works")]
+MISSED = {"code": "silent", "problem": "is silent: start it"}
+OWN_DISK = {"subject": "ledger run", "about": "disk", "problem": "full: delete files"}
+LOW = {"card": "empty: add money"}
+
+CASES = {
+    "a quiet town": (None, SIGNED, 600, []),
+    "killed": (MILL, [ONLINE, beat(0), KILLED], 3, ["silent mill"]),
+    "stopped": (MILL, [ONLINE, beat(0), STOPPED], 3, ["silent mill"]),
+    "never started": (MILL, [], 3, ["silent mill"]),
+    "a viewer that has just connected": (MILL, [], 1, []),
+    "busy": (MILL, [ONLINE, beat(0)], 29, []),
+    "frozen": (MILL, [ONLINE, beat(0, hot="x")], 31, ["silent mill"]),
+    "without telemetry": (MILL, [ONLINE], 600, []),
+    "telemetry switched off": (
+        MILL,
+        [ONLINE, beat(0), presence(5, "mill", online=True, boot=2)],
+        99,
+        [],
+    ),
+    "gone while the broker restarted": (
+        MILL,
+        [ONLINE, SourceUp(at_us=at(5), source="broker")],
+        40,
+        ["silent mill"],
+    ),
+    "a stranger stops": (None, [ONLINE, STOPPED, KILLED], 60, []),
+    "a stranger dies": (None, [ONLINE, KILLED], 3, ["silent mill"]),
+    "the town has forgotten it": (None, [findings(0, "town"), KILLED], 60, []),
+    "the town misses it": (None, [findings(0, "mill", MISSED)], 60, ["silent mill"]),
+    "old findings": (None, [findings(0, "mill", MISSED)], 301, []),
+    "withdrawn findings": (None, [findings(0, "mill", MISSED), news(1, "mill", "findings")], 3, []),
+    "malformed findings": (None, [findings(0, "mill", {"problem": 7})], 3, []),
+    "the operator's disk": (None, [findings(0, "town", OWN_DISK)], 3, ["fault ledger run disk"]),
+    "is not a member's": (MILL, [ONLINE, findings(0, "town", OWN_DISK)], 3, []),
+    "a fault": (MILL, [beat(0, exit="shut")], 3, ["fault mill exit"]),
+    "a mended fault": (MILL, [beat(0, exit="shut"), beat(2)], 3, []),
+    "a fault without telemetry": (
+        MILL,
+        [ONLINE, report(0, "mill", faults={"1": "x"})],
+        99,
+        ["fault mill 1"],
+    ),
+    "a disk of 0.3.0": (
+        MILL,
+        [beat(0), news(0, "mill", "disk", free_mb=9)],
+        3,
+        ["fault mill disk"],
+    ),
+    "one disk for two parts": (
+        MILL,
+        [beat(0, disk="x"), news(0, "kiosk-1", "disk")],
+        3,
+        ["fault mill disk"],
+    ),
+    "a signature beyond the quorum": (None, [*FINAL, signed(11, 2, *ALL)], 99, []),
+    "a slow validator": (None, FINAL, 29, []),
+    "a dead validator": (None, FINAL, 31, ["unsigned college"]),
+    "it is back": (None, [*FINAL, signed(50, 2, *ALL)], 51, []),
+    "no quorum": (
+        None,
+        [*PAID, signed(11, 2, "city")],
+        31,
+        ["unsigned college", "unsigned ledger", "unsigned works"],
+    ),
+    "no validators": (None, [ledger_state(0), records(0, 0)], 99, []),
+    "the slow start of a run": (None, [began(agents=()), *PAID], 99, []),
+    "single events": (None, [refused(0, 1), session(0, "failed")], 3, []),
+    "a wrong clock": (None, [metrics(0, ledger_at_us=at(-3))], 3, ["fault ledger"]),
+    "lost money, even once": (
+        None,
+        [metrics(0, balances=SUPPLY), metrics(2)],
+        99,
+        ["evidence ledger"],
+    ),
+    "a car among dead sellers": (FLEET, [KILLED, *PAID, report(30, "van")], 59, []),
+    "a killed car": (FLEET, [report(0, "van", faults=LOW)], 31, ["silent van"]),
+    "a stopped car": (FLEET, [report(0, "van", has_stopped=True)], 1, ["silent van"]),
+    "a low card": (FLEET, [report(0, "van", faults=LOW)], 3, ["fault van card"]),
+}
+
+
+@pytest.mark.parametrize(("owner", "heard", "second", "expected"), CASES.values(), ids=CASES)
+def test_present_alerts(owner, heard, second, expected):
+    assert keys(watched(*heard, to=second, owner=owner)) == expected
+
+
+def test_a_silent_broker_blames_nobody_else_and_ends_nothing():
+    model = watched(ONLINE, beat(0, exit="shut"), to=3, owner=MILL)
+    (fault,) = model.alerts.open
+
+    assert keys(until(model, 100, silent=("broker",))) == ["offline broker"]
+    assert may_last(model, fault)
+    assert keys(until(model, 125)) == [], "sellers need time to reconnect"
+    assert keys(until(model, 135)) == ["silent mill"]
+    assert may_last(model, fault)
+    take(model, beat(136))
+    assert not may_last(until(model, 137), fault)
+
+
+def test_a_silent_node_is_one_alert_and_two_lines():
+    model = watched(*PAID, to=11)
+    for second in range(12, 60):
         take(model, SourceDown(at_us=at(second), source="ledger", reason="nobody listens"))
-    advance(model, at(12))
-    assert open_keys(model) == ["source ledger"]
-    take(model, metrics(13))
-    advance(model, at(14))
-    assert model.alerts.kept["A1"].over_us
-    assert [words.split(":")[0] for words in lines(model, "ledger")] == [
+        take(model, beat(second, ledger="it does not answer: start it"))
+    assert keys(model) == ["offline ledger"]
+
+    assert keys(until(model, 62)) == []
+    assert [each.text.split(":")[0] for each in model.log.lines] == [
         "is offline",
         "is online again",
     ]
 
 
-def test_a_quiet_source_raises_no_alarm() -> None:
-    """A night in which nothing happens is no fault."""
-    model = until(model_of(metrics(0)), 120)
-    assert model.alerts.kept == {}
+def test_status_names_a_source_that_never_answers():
+    model = until(watched(to=0), 5, silent=("ledger",))
+
+    assert keys(model) == []
+    assert keys(model, is_last_look=True) == ["offline ledger"]
+    assert keys(until(model, 11, silent=("ledger",))) == ["offline ledger"]
 
 
-def test_a_source_that_never_spoke_raises_no_alarm() -> None:
-    """It is waited for, and the status bar says so."""
-    model = model_of()
-    advance(model, at(60))
-    assert model.alerts.kept == {}
+def test_a_runner_explains_its_silent_charger():
+    cause = report(2, "mill", runner_faults={"disk space": "it is full: delete files"})
+    (alert,) = watched(ONLINE, KILLED, cause, to=5, owner=MILL).alerts.open
+
+    assert alert.text == "disk space: it is full: delete files"
 
 
-def test_a_silent_agent_is_an_alert() -> None:
-    """While the broker is there, an agent that stops speaking is missed, then back."""
-    model = until(model_of(news(0, "anna", "vehicle", doing="driving")), 7)
-    assert open_keys(model) == ["agent anna"]
-    assert model.alerts.open[0].level is Level.WARN
-    take(model, news(8, "anna", "vehicle", doing="driving"))
-    until(model, 9)
-    assert model.alerts.kept["A1"].over_us
+def test_what_is_over_is_a_line_in_the_log():
+    model = watched(beat(0, exit="shut: go"), beat(5), to=7)
+
+    assert [each.text for each in model.log.lines] == [
+        "exit: shut: go",
+        "alert is over: exit: shut: go",
+    ]
 
 
-def test_nobody_is_missed_while_the_broker_is_away() -> None:
-    """A lost broker is one alert, not one for each agent."""
-    model = model_of(news(0, "anna", "vehicle", doing="driving"))
-    until(model, 40, silent=("broker",))
-    assert open_keys(model) == ["source broker"]
+@pytest.mark.parametrize(
+    ("heard", "words"),
+    [
+        (session(0, "offered"), "for an answer"),
+        (session(0, "delivering", billed=301, vouched=100, slice=100), "unpaid"),
+        (session(0, "delivering", billed=100, vouched=301, slice=100), "paid in advance"),
+        (session(0, "delivering", billed=300, vouched=100, slice=100), None),
+    ],
+)
+def test_a_doubtful_session_is_logged_once(heard, words):
+    warnings = [each.text for each in watched(heard, to=40).log.lines if each.level == "WARN"]
+
+    assert [words in each for each in warnings] == ([True] if words else [])
 
 
-def test_a_last_will_is_an_error_and_a_finished_car_is_none() -> None:
-    """Who vanishes is missed; who says that it is done, or whose run is over, is not."""
-    gone = until(model_of(presence(0, "anna", online=True), presence(1, "anna", online=False)), 3)
-    assert open_keys(gone) == ["agent anna"]
-    assert gone.alerts.open[0].level is Level.ERROR
+def test_a_process_of_a_run_is_missed_until_it_is_back():
+    model = model_of(began(), ProcessChanged(at_us=at(1), name="anna", state="died"))
+    assert keys(model) == ["silent anna"]
+
+    take(model, ProcessChanged(at_us=at(2), name="anna", state="ready"))
+    assert keys(model) == []
+
+
+def test_nobody_is_missed_after_a_trip_or_a_run():
     done = model_of(news(0, "anna", "vehicle", doing="done"), presence(1, "anna", online=False))
-    assert open_keys(until(done, 60)) == []
     over = model_of(began(), news(0, "anna", "vehicle"), RunEnded(at_us=at(1), ok=True))
-    assert open_keys(until(over, 60)) == []
 
-
-def test_an_orderly_goodbye_is_no_alert() -> None:
-    """Whoever looks only afterwards hears one retained word; a late will does not take it back."""
-    looked_later = model_of(presence(0, "anna", online=False, ended=True))
-    assert open_keys(until(looked_later, 60)) == []
-    stopped = model_of(
-        presence(0, "berta", online=True),
-        news(0, "berta", "seller"),
-        presence(1, "berta", online=False, ended=True),
-        presence(2, "berta", online=False),
-    )
-    assert open_keys(until(stopped, 60)) == []
-    take(stopped, presence(61, "berta", online=True, boot=2))
-    take(stopped, presence(62, "berta", online=False, boot=2))
-    assert open_keys(until(stopped, 63)) == ["agent berta"], "its next start is missed"
-
-
-def test_missing_tokens_can_not_be_acknowledged_away() -> None:
-    """Balances and holds other than the supply: red, until they agree again."""
-    model = until(model_of(metrics(0, balances=SUPPLY - 6)), 2)
-    assert open_keys(model) == ["supply"]
-    model.alerts.acknowledge()
-    assert open_keys(model) == ["supply"]
-    take(model, metrics(3))
-    until(model, 4)
-    assert open_keys(model) == []
-
-
-def test_a_validator_that_does_not_sign_is_missed() -> None:
-    """So many final checkpoints without it, then an alert, then its signature ends that."""
-    model = model_of(records(0, *range(20)), final(0.1, 1, "city", "auditor"))
-    for size in range(2, BEHIND_MAX + 3):
-        take(model, final(0.1 * size, size, "city"))
-    assert model.ledger.validators["auditor"].behind == BEHIND_MAX + 1
-    until(model, 2)
-    assert open_keys(model) == ["validator auditor"]
-    take(model, final(3, 15, "city", "auditor"))
-    until(model, 4)
-    assert model.alerts.kept["A1"].over_us
-
-
-def test_nobody_is_slow_where_nobody_signs() -> None:
-    """A checkpoint of a ledger without validators makes nothing final, and nobody late."""
-    model = until(model_of(ledger_state(0, quorum=0), records(0, 0, 1)), 12)
-    take(model, final(12, 2))
-    until(model, 13)
-    assert open_keys(model) == []
-    assert not model.tangle.has_quorum
-    assert model.ledger.wait_ms(50) is None
-
-
-def test_a_slow_quorum_is_an_alert() -> None:
-    """Ten seconds for one record in twenty are too long, by the node's clock."""
-    model = until(model_of(records(0, 0, 1)), 12)
-    take(model, final(12, 2))
-    until(model, 13)
-    assert open_keys(model) == ["finality"]
-    assert model.ledger.wait_ms(50) == 12_000
-    assert open_keys(until(model_of(records(0, 0, 1), final(1, 2)), 13)) == []
-
-
-def test_the_slow_start_of_a_run_is_no_alert() -> None:
-    """On a busy machine, the validators start long after the first records."""
-    model = until(model_of(began(1), records(1, 0, 1)), 16)
-    take(model, ProcessChanged(at_us=at(16), name="city", state="ready"))
-    take(model, final(16, 2))
-    take(model, records(16, 2, 3))
-    assert "finality" not in open_keys(until(model, 28))
-
-    take(model, final(28, 4))
-    assert "finality" in open_keys(until(model, 29))
-
-
-def test_a_dialogue_that_does_not_move_on_is_stuck() -> None:
-    """An answer is due within half a minute; driving there and delivering take longer."""
-
-    def last(state: str) -> list[str]:
-        model = model_of(session(0, state))
-        return [key for key in open_keys(until(model, STAGE_MAX_S + 3)) if key.startswith("stuck")]
-
-    assert last("offered") == ["stuck d1"]
-    assert last("delivering") == []
-
-
-def test_more_than_two_slices_unpaid_is_an_alert() -> None:
-    """Delivery without payment, and payment without delivery, beyond what a slice explains."""
-    fair = session(0, "delivering", billed=300, vouched=100, slice=100)
-    assert open_keys(until(model_of(fair), 2)) == []
-    unpaid = session(0, "delivering", billed=301, vouched=100, slice=100)
-    assert open_keys(until(model_of(unpaid), 2)) == ["exposure d1"]
-    ahead = session(0, "delivering", billed=100, vouched=301, slice=100)
-    [alert] = until(model_of(ahead), 2).alerts.open
-    assert "paid in advance" in alert.text
-
-
-def test_clocks_that_differ_are_an_alert() -> None:
-    """Two seconds between the node's clock and the viewer's make ages lie."""
-    model = until(model_of(metrics(0, ledger_at_us=at(-3))), 2)
-    assert open_keys(model) == ["clock"]
-    assert "3.0 s behind" in model.alerts.open[0].text
-
-
-def test_a_process_that_dies_is_an_alert_until_it_is_back() -> None:
-    """The runner's word is enough."""
-    model = model_of(
-        began(), ProcessChanged(at_us=at(1), name="anna", state="died", text="SIGKILL")
-    )
-    assert open_keys(model) == ["process anna"]
-    take(model, ProcessChanged(at_us=at(2), name="anna", state="ready", process_id=7))
-    assert model.alerts.kept["A1"].over_us == at(2)
-    assert model.run.processes["anna"].starts == 1
-
-
-def test_a_shut_exit_is_the_first_alert_until_it_opens() -> None:
-    """Before older ones, also when somebody has seen it; over as soon as the car is out."""
-    shut = {"exit": "stays shut before who may leave (bay-3): go there"}
-    model = until(model_of(news(0, "anna", "vehicle", doing="driving")), 7)
-    assert open_keys(model) == ["agent anna"]
-    take(model, news(8, "square", "seller", topic="car_park", bays_total=4, bays={}, faults=shut))
-    until(model, 9)
-    assert open_keys(model) == ["fault square exit", "agent anna"]
-    assert model.alerts.open[0].text == f"exit: {shut['exit']}"
-    model.alerts.acknowledge()
-    assert open_keys(model) == ["fault square exit"]
-    take(model, news(10, "square", "seller", topic="car_park", bays_total=4, bays={}, faults={}))
-    until(model, 11)
-    assert open_keys(model) == []
+    assert keys(until(done, 60)) == keys(until(over, 60)) == []

@@ -92,10 +92,10 @@ def test_a_quorum_of_nobody() -> None:
 
 
 def test_refusals_by_verdict() -> None:
-    """Each refusal counts under its name, and is one alert with a count for its issuer."""
+    """Each refusal counts under its name, and is no alert."""
     model = model_of(began(), refused(1, 5), refused(2, 6), refused(3, 7, "EXPIRED"))
     assert model.ledger.refusals == {"SEQUENCE_USED": 2, "EXPIRED": 1}
-    assert [(one.subject, one.count) for one in model.alerts.open] == [("anna", 2), ("anna", 1)]
+    assert [one.who for one in model.log.lines] == ["anna"] * 3
     assert model.tangle.transactions[tx_id(5)].verdict == "SEQUENCE_USED"
 
 
@@ -105,7 +105,7 @@ def test_an_alarm_is_told_once_and_counted() -> None:
     model = model_of(ledger_state(0, validators=("city",)), alarm, alarm)
     assert model.ledger.validators["city"].alarms == 2
     [alert] = model.alerts.open
-    assert (alert.key, alert.count) == ("alarm city", 2)
+    assert alert.key == "evidence city"
     assert alert.text == "its ledger differs: ask its operator why; payments continue"
     assert sum("alarm by node" in line.text for line in model.log.lines) == 1
 
@@ -116,16 +116,12 @@ def test_missed_events_are_counted() -> None:
         EventsLost(at_us=at(0), topic="refused", count=7), EventsLost(at_us=at(1), topic="final")
     )
     assert (model.ledger.gaps, model.ledger.lost) == (2, 7)
-    assert [one.key for one in model.alerts.open] == ["gap"]
+    assert "were missed" in model.log.lines[-1].text
 
 
 def test_curves_follow_the_metrics() -> None:
-    """One value a second for each curve; payments and final records count in their second."""
     model = model_of(metrics(0), records(0.2, 0, 1), final(0.4, 1), final(0.6, 2), metrics(1))
     assert model.charts.accepted.last == 2.0
-    assert model.charts.payments.last == 2
-    assert model.charts.final.last == 2
-    assert model.charts.wait_ms.last == 200.0
 
 
 def test_an_account_that_was_asked_for() -> None:

@@ -117,7 +117,7 @@ def test_who_is_sent_home_is_not_missed() -> None:
         advance(model, at(40))
         assert {model.state(name) for name in model.sources} == {state}
         assert model.agents["anna"].state(model.now_us) is state
-        assert ("source ledger" in model.alerts.active) is not closes
+        assert ("offline ledger" in model.alerts.present) is not closes
 
 
 def test_a_sourceless_word_is_ignored() -> None:

@@ -77,11 +77,10 @@ def test_who_pays_and_who_earns() -> None:
     assert (model.agents["anna"].paid, model.agents["berta"].earned) == (300, 300)
 
 
-def test_a_failure_is_told_and_alerted() -> None:
+def test_a_failure_is_logged() -> None:
     """Whoever did not get what was agreed on is on top of the log."""
     model = model_of(began(), session(1, "failed", ended=True, reason="no\x1b[2J power"))
     assert model.log.lines[-1].text == "and berta fail: no [2J power"
-    assert [alert.key for alert in model.alerts.open] == ["session d1"]
 
 
 def test_a_long_ladder_forgets_slices_first() -> None:

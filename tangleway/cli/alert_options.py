@@ -1,0 +1,29 @@
+"""The options with which `ledger run` and `watch` pass on alerts."""
+
+import math
+from typing import Annotated
+
+from typer import Option
+
+from ledger_core import InputError
+from tangleway.basics.alerts import check_notify
+
+Notify = Annotated[
+    str, Option(metavar="URL", help="Post lasting alerts to this address, such as a topic of ntfy.")
+]
+NotifyAfter = Annotated[
+    float, Option(metavar="S", min=1, max=3_600, help="Post an alert after so many seconds.")
+]
+Prometheus = Annotated[
+    str, Option(metavar="HOST:PORT", help="Serve the alerts as the metric tangleway_fault.")
+]
+
+
+def check_alert_options(notify: str, after_s: float) -> None:
+    """Raise an `InputError` for a wrong option. It never quotes the address, which is a secret."""
+    try:
+        check_notify(notify)
+    except ValueError as error:
+        raise InputError(f"--{error}") from None
+    if math.isnan(after_s):
+        raise InputError("--notify-after is not a number: name seconds, such as 120")

@@ -1,0 +1,75 @@
+"""What a model does once a second: it forgets old reports, and updates its alerts and log."""
+
+from ledger_core.units import US_PER_S
+from tangleway.basics.alerts import AlertCode, Level, merged
+from tangleway.dashboard.model.alert_rules import may_last, present_alerts
+from tangleway.dashboard.model.debts import REPORT_VALID_US
+from tangleway.dashboard.model.ledger_reducer import date_unsigned_records
+from tangleway.dashboard.model.model import LEDGER, Model
+from tangleway.dashboard.model.money import money, tokens
+from tangleway.dashboard.model.sessions import ShownSession
+
+STAGE_MAX_S = 30.0
+"""Longest normal time for an answer in a negotiation. [s]"""
+
+QUICK = frozenset(
+    {"called", "offered", "countered", "accepted", "holding", "started", "stopping", "closing"}
+)
+"""States in which the other side, or the ledger, must answer soon."""
+
+
+def end_second(model: Model) -> None:
+    """Update a model at the end of a second."""
+    oldest_us = model.now_us - REPORT_VALID_US
+    for reports in (model.debts, model.low_disks):
+        for name in [name for name, each in reports.items() if each.heard_us < oldest_us]:
+            del reports[name]
+    for session in model.under_way():
+        if not session.is_doubted and (doubt := _doubt_about(session, model.now_us)):
+            session.is_doubted = True
+            model.add_log_line(session.buyer or session.seller, doubt, Level.WARN)
+    update_alerts(model)
+
+
+def update_alerts(model: Model, *, is_last_look: bool = False) -> None:
+    """Replace a model's alerts by `present_alerts`, and log those that begin or end."""
+    _check_supply(model)
+    date_unsigned_records(model)
+    present = present_alerts(model, is_last_look=is_last_look)
+    begun, ended = model.alerts.update(present, model.now_us)
+    if model.run.ended_us:
+        return
+
+    logged = model.run.processes  # Their runner reports when they end and return.
+    for each in merged(begun):
+        if each.code is AlertCode.OFFLINE:
+            model.add_log_line(each.subject, f"is offline: {each.text}", each.level)
+        elif each.code is not AlertCode.SILENT or each.subject not in logged:
+            model.add_log_line(each.subject, each.text, each.level)
+    for each in merged(each for each in ended if not may_last(model, each)):
+        if each.code is AlertCode.OFFLINE:
+            model.add_log_line(each.subject, "is online again")
+        elif each.code is not AlertCode.SILENT or each.subject not in logged:
+            model.add_log_line(each.subject, f"alert is over: {each.text}")
+
+
+def _check_supply(model: Model) -> None:
+    ledger = model.ledger
+    if ledger.is_conserved is False:
+        found, minted = money(ledger.balances + ledger.holds), tokens(ledger.supply)
+        problem = f"balances and holds are {found}, but {minted} were minted: run ledger verify"
+        if model.alerts.add_evidence(LEDGER, problem, model.now_us):
+            model.add_log_line(LEDGER, problem, Level.ERROR)
+
+
+def _doubt_about(session: ShownSession, now_us: int) -> str:
+    """Return a log line if a session is stuck, or if its payments do not match its delivery."""
+    seller = session.seller or "the seller"
+    waits_s = (now_us - max(session.since_us, session.heard_us)) / US_PER_S
+    if session.state in QUICK and waits_s > STAGE_MAX_S:
+        return f"has waited {waits_s:.0f} s for an answer from {seller}"
+    unpaid, ahead = session.open_amount, session.vouched - session.billed
+    if 0 < 2 * session.slice_amount < max(unpaid, ahead):
+        state = "unpaid" if unpaid else "paid in advance"
+        return f"{money(max(unpaid, ahead))} are {state} with {seller}, more than two slices"
+    return ""

@@ -1,0 +1,231 @@
+"""The first screen of a town or a fleet: the present alerts, and everybody who should be there."""
+
+import asyncio
+from collections.abc import Callable
+from functools import partial
+from typing import ClassVar
+
+from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
+
+from ledger_core import TanglewayError, currency_in_use, format_sum
+from tangleway.basics.alerts import Alert, AlertCode
+from tangleway.dashboard.drawing.alert_lines import alert_lines, alerts_bar, is_informed, sign_of
+from tangleway.dashboard.drawing.query import parse
+from tangleway.dashboard.drawing.spans import Line, Span, Tone
+from tangleway.dashboard.drawing.table import Column, SortedTable
+from tangleway.dashboard.drawing.words import age_in_words
+from tangleway.dashboard.model import WELL, RosterRow, roster_of, tokens, urgency
+from tangleway.dashboard.screens.confirm import ConfirmScreen
+from tangleway.dashboard.screens.pane import Dashboard, Pane
+from tangleway.dashboard.widgets.alert_list import AlertList
+from tangleway.dashboard.widgets.live_table import LiveTable
+from tangleway.dashboard.widgets.titled_frame import TitledFrame
+
+FRAME_WIDTH, FRAME_HEIGHT = 4, 2
+"""The cells that a frame takes, with its padding."""
+
+NAME_WIDTH_MIN = 8
+
+MAP_KEY = 6
+
+
+class AlertsPane(Pane):
+    """The alerts above, and a row for each part below; the worst come first.
+
+    Args:
+        forget: Removes a seller from the town, and returns a sentence about that. None unless the
+            dashboard has the folder of `ledger run`.
+    """
+
+    NAME = "alerts"
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("tab", "app.focus_next", "List", key_display="Tab"),
+        Binding("d", "forget", "Has left"),
+        Binding(str(MAP_KEY), "map", "Map"),
+    ]
+
+    def __init__(self, dashboard: Dashboard, forget: Callable[[str], str] | None) -> None:
+        super().__init__(dashboard)
+        self._forget = forget
+        self._rows: list[RosterRow] = []
+        self._shape: tuple[int, bool, bool] | None = None
+        self._list = AlertList(self.update_content)
+        table = SortedTable(self._columns(NAME_WIDTH_MIN), lambda row: row.name, signs=self.signs)
+        self._table = LiveTable(table, lambda: self._rows, id="roster")
+        self._top_frame = TitledFrame(dashboard, self._list, leads_to=self.NAME, id="alert-frame")
+        self._lower_frame = TitledFrame(
+            dashboard, self._table, leads_to="agents", id="roster-frame"
+        )
+
+    def compose(self) -> ComposeResult:
+        """Create the widgets."""
+        yield self._top_frame
+        yield self._lower_frame
+
+    def own_bar(self, *, playback_state: str, columns: int) -> Line:
+        """Return the line that replaces status bar and tabs."""
+        return alerts_bar(
+            self.model,
+            roster_of(self.model),
+            self.signs,
+            playback_state=playback_state,
+            columns=columns,
+        )
+
+    def update_content(self) -> None:
+        """Update both lists; the alerts take the lines that they need, up to nearly half."""
+        model = self.model
+        self._rows = rows = roster_of(model)
+        names = [*(each.name for each in rows), *(each.subject for each in model.alerts.open)]
+        name_width = min(max([NAME_WIDTH_MIN, *map(len, names)]), self.dashboard.size.width // 6)
+        self._show_alerts(name_width)
+
+        if (shape := (name_width, model.is_fleet, bool(model.cars()))) != self._shape:
+            self._shape, self._table.table.columns = shape, self._columns(name_width)
+            self._table.table.sort_index = 0
+            self._table.refresh()
+        if not self._table.has_focus:
+            self._table.table.cursor = None  # It begins at the worst row.
+        self._table.update_content()
+        well = sum(each.state == WELL for each in rows)
+        self._lower_frame.label("Who should be there", f"{well} of {len(rows)} are well")
+
+    def _show_alerts(self, name_width: int) -> None:
+        model, (columns, height) = self.model, self.dashboard.size
+        alerts, query = model.alerts.open, parse(self.wanted or "")
+        wanted = [
+            each for each in alerts if query.matches(f"{each.subject} {each.text}", lambda _: None)
+        ]
+
+        def draw(alert: Alert, *, is_chosen: bool) -> list[Line]:
+            lines = alert_lines(
+                alert,
+                self.signs,
+                now_us=model.now_us,
+                name_width=name_width,
+                columns=columns - FRAME_WIDTH,
+                is_chosen=is_chosen,
+            )
+            return self.signs.show(lines)
+
+        used = self._list.show_alerts(wanted, draw, rows_max=max(2, height * 2 // 5 - FRAME_HEIGHT))
+        if not wanted:
+            calm = "Nothing is wrong." if is_informed(model) else "Waiting for everybody's report."
+            self._list.show([(Span("No alert matches." if alerts else calm, Tone.DIM),)])
+
+        frame, town = self._top_frame, None if model.owner else model.town
+        frame.styles.height = max(1, used) + FRAME_HEIGHT
+        for tone in (Tone.ERROR, Tone.WARN):
+            frame.set_class(bool(alerts) and sign_of(alerts[0]).tone is tone, tone)
+        place = [f"{self._list.place + 1} of {len(wanted)}"] if len(wanted) > 1 else []
+        frame.label("Alerts now", *place, foot=(Span(town.posts, Tone.DIM),) if town else ())
+
+    def _columns(self, name_width: int) -> tuple[Column[RosterRow], ...]:
+        def tone(row: RosterRow) -> Tone:
+            return Tone.PLAIN if row.state == WELL else sign_of(row.alert, is_known=False).tone
+
+        def heard(row: RosterRow) -> str:
+            return age_in_words((self.model.now_us - row.heard_us) / 1e6) if row.heard_us else "-"
+
+        column, is_fleet = Column[RosterRow], self.model.is_fleet
+        sums = [] if is_fleet else [_sums("today", lambda row: row.sold_today, rank=3)]
+        if self.model.cars():
+            sums.append(_sums("balance", lambda row: row.balance, rank=1))
+            sums.append(_sums("may spend", lambda row: row.limit_left, rank=2))
+        return (
+            column(
+                name="!",
+                width=2,
+                text=lambda row: self.signs.of(sign_of(row.alert, is_known=row.is_known)),
+                key=lambda row: (0, *urgency(row.alert)) if row.alert else (1,),
+                tone=lambda row: sign_of(row.alert, is_known=row.is_known).tone,
+            ),
+            column(name="name", width=name_width + 1, text=lambda row: row.name, tone=tone),
+            column(
+                name="kind", width=10, text=lambda row: row.kind, tone=lambda _: Tone.DIM, rank=4
+            ),
+            column(
+                name="state", width=8 if is_fleet else 11, text=lambda row: row.state, tone=tone
+            ),
+            column(
+                name="signal" if is_fleet else "heard",
+                width=7,
+                text=heard,
+                key=lambda row: -row.heard_us,
+                tone=tone,
+                right=True,
+            ),
+            column(
+                name="now",
+                head=" now",
+                width=22 if is_fleet else 18,
+                text=lambda row: f" {row.activity}",
+                grows=True,
+            ),
+            *sums,
+        )
+
+    @property
+    def subject(self) -> str:
+        """The name in the chosen alert or row."""
+        alert = self._list.chosen
+        return alert.subject if alert and not self._table.has_focus else super().subject
+
+    def look_for(self, text: str) -> None:
+        """Only show matching alerts and rows."""
+        super().look_for(text)
+        self.update_content()
+
+    def take_focus(self) -> None:
+        """Move the keyboard focus to the alerts."""
+        self._list.focus()
+
+    def open_chosen(self) -> bool:
+        """Open a seller's page, the ledger's screen, or else the log."""
+        if not super().open_chosen():
+            is_ledger = self.subject in {"ledger", *self.model.ledger.validators}
+            self.dashboard.action_go("ledger" if is_ledger else "log")
+        return True
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
+        """Offer keys only where they work; a site's map has another number."""
+        if action == "map":
+            return self.dashboard.key_of("map") == MAP_KEY
+        return action != "forget" or self._forget is not None
+
+    def action_map(self) -> None:
+        """Show the map."""
+        self.dashboard.action_go("map")
+
+    def action_forget(self) -> None:
+        """Ask whether the chosen seller has left for good."""
+        if not self.model.alerts.has(AlertCode.SILENT, name := self.subject):
+            self.notify("select a silent seller first")
+            return
+        details = "Its alert ends. If it runs again, it is expected again."
+        question = ConfirmScreen(f"Has {name} left for good?", details, asks_reason=False)
+        self.app.push_screen(question, partial(self._forget_seller, name))
+
+    async def _forget_seller(self, name: str, answer: dict[str, str] | None) -> None:
+        if answer is not None and self._forget is not None:
+            try:
+                self.notify(await asyncio.to_thread(self._forget, name), markup=False)
+            except TanglewayError as error:
+                self.notify(str(error), severity="error", markup=False)
+
+
+def _sums(name: str, amount: Callable[[RosterRow], int | None], *, rank: int) -> Column[RosterRow]:
+    def text(row: RosterRow) -> str:
+        if (value := amount(row)) is None:
+            return ""
+        return format_sum(value) if currency_in_use() else tokens(value)
+
+    return Column(
+        name=name,
+        width=max(9, len(name) + 1),
+        text=text,
+        key=lambda row: amount(row) or 0,
+        right=True,
+        rank=rank,
+    )

@@ -1,0 +1,60 @@
+"""A car's owner is told what must be mended, in time, and nothing else."""
+
+import pytest
+
+from ledger_core import TOKEN
+from tests.cars.road import AT_M, MONEY, trip
+from tests.visits.virtual_time import MINUTE, wait
+from vehicle_agent.real import OwnerReport
+
+pytestmark = pytest.mark.heavy
+
+
+async def report_of(car):
+    report = OwnerReport(car.agent._car, title=car.name)
+    await report.read_balance()
+    return report.present()
+
+
+@trip
+async def test_money_on_hold_makes_no_card_low(road):
+    await road.site()
+    anna = await road.car(purse={"toll_max": str(MONEY // 2 - 2)}, sellers=[])
+    anna.plug(1)
+    road.beside(anna.agent.charge("mill", energy="30 kWh"))
+    await wait(MINUTE)
+
+    report = await report_of(anna)
+
+    assert anna.spent > 4, "so much is on hold"
+    assert report.balance == pytest.approx(MONEY * TOKEN, abs=TOKEN)
+    assert report.activity.startswith("charges at mill")
+    assert not report.faults
+
+
+@trip
+async def test_a_card_is_low_before_it_is_empty(road):
+    await road.toll_gate()
+    anna = await road.car(purse={"toll_max": str(MONEY // 2)})
+    assert not (await report_of(anna)).faults
+
+    await anna.pass_barrier("bridge")
+    await wait(10)
+
+    assert "less than a day may need" in (await report_of(anna)).faults["card"]
+
+
+@trip
+@pytest.mark.parametrize("is_first", [True, False])
+async def test_a_refusal_is_an_alert_and_a_queue_is_none(road, is_first):
+    await road.toll_gate()
+    anna = await road.car(purse={"toll_max": "0.01" if is_first else "5"})
+    road.lanes["bridge"].show(anna.plate if is_first else "B-XY 1")
+    await anna.drive_to(AT_M["bridge"] - 2)
+    await wait(3 * MINUTE)
+
+    assert list((await report_of(anna)).faults) == (["bridge"] if is_first else [])
+
+    await anna.drive_to(AT_M["bridge"] + 300)
+    await wait(10)
+    assert not (await report_of(anna)).faults

@@ -1,0 +1,46 @@
+"""A town or a fleet opens on its alerts, and on everybody who should be there."""
+
+import re
+
+import pytest
+
+from tangleway.dashboard.app import DashboardApp
+from tangleway.dashboard.status import status_of
+from tangleway.dashboard.summary import summary
+from tests.unit.tangleway.dashboard.on_call import fleet, town
+from tests.unit.tangleway.dashboard.still import StillViewer, picture
+
+
+@pytest.mark.heavy
+async def test_each_alert_of_a_large_town_can_be_read_and_a_seller_forgotten():
+    forgotten = []
+    viewer = StillViewer(town(200))
+    app = DashboardApp(
+        viewer, on_call=True, ascii=True, forget=lambda name: str(forgotten.append(name))
+    )
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        assert re.search(r"21 alerts +payments work +sellers 180/200 +validators 2/3", picture(app))
+
+        await pilot.press("d", "escape", "down", "d", "enter", "end", "d")
+
+        assert "Start this validator, or read its log." in picture(app)
+    assert forgotten == ["site-020"]
+
+
+@pytest.mark.heavy
+async def test_a_fleet_shows_the_worst_cars_first():
+    app = DashboardApp(StillViewer(fleet(20)), on_call=True)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await pilot.pause()
+        rows = picture(app).partition("Who should be there")[2].splitlines()[2:]
+
+    assert re.search(r"van-5 +silent", rows[0])
+    assert re.search(r"van-3 +low card +12 s +drives, 71 % +3.10 +97", rows[1])
+
+
+def test_status_has_a_row_for_each_car():
+    car = status_of(fleet(3)).cars[2]
+
+    assert (car.state, car.balance, car.signal_age_s) == ("low card", 3_100_000, 12)
+    assert sum(line.startswith("car ") for line in summary(fleet(3))) == 3
