@@ -6,6 +6,7 @@ from tangleway.dashboard.model import Model, advance, new_model, take
 from tangleway.dashboard.observed import (
     AgentNews,
     AgentStateSeen,
+    AlarmRaised,
     LedgerState,
     MetricsTold,
     Observation,
@@ -85,6 +86,11 @@ def records(
 def refused(second: float, number: int, verdict: str = "SEQUENCE_USED") -> RecordsRefused:
     record = RefusedRecord(tx_id(number), key("anna"), verdict)
     return RecordsRefused(at_us=at(second), ledger_at_us=at(second), count=1, records=(record,))
+
+
+def alarm(second: float, validator: str = "city") -> AlarmRaised:
+    """Return the node's word that a validator has signed another ledger."""
+    return AlarmRaised(at_us=at(second), by="node", about=validator)
 
 
 def final(second: float, size: int, *names: str) -> RecordsFinal:

@@ -11,13 +11,22 @@ from textual.widgets import Input
 from tangleway.dashboard.app import PANES, DashboardApp
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.errors import ScreenError, ThemeError
-from tangleway.dashboard.model import Model
+from tangleway.dashboard.model import Model, take
 from tangleway.dashboard.screens.frame import Frame
 from tangleway.dashboard.screens.help import KEYS, HelpScreen, help_lines
 from tangleway.dashboard.widgets.city_map import CityMap
 from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.painted import Painted
-from tests.support.dashboard.heard import began, metrics, model_of, news, refused, session, until
+from tests.support.dashboard.heard import (
+    alarm,
+    began,
+    metrics,
+    model_of,
+    news,
+    refused,
+    session,
+    until,
+)
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
 
@@ -128,9 +137,8 @@ async def test_holding_still() -> None:
         assert not app.viewer.is_paused
 
 
-async def test_acknowledging() -> None:
-    """`a` closes all alerts, or the chosen one where they are listed."""
-    model = city()
+async def test_a_key_clears_evidence() -> None:
+    take(model := city(), alarm(2))
     app = app_of(model, start="log")
     async with app.run_test(size=(80, 24)) as pilot:
         assert model.alerts.open
@@ -165,7 +173,8 @@ def test_the_help_names_what_is_there() -> None:
 
 async def test_tab_goes_to_the_other_table() -> None:
     """The keyboard reaches alerts as well as the log."""
-    app = app_of(city(), start="log")
+    take(model := city(), alarm(2))
+    app = app_of(model, start="log")
     async with app.run_test(size=(80, 24)) as pilot:
         assert app.focused is table(pilot)
         await pilot.press("tab")

@@ -6,7 +6,7 @@ from tangleway.dashboard.drawing.bar import banner, ending, status_bar
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.model import Model, new_model, take
 from tangleway.dashboard.observed import RunEnded
-from tests.support.dashboard.heard import BEGIN_US, at, began, model_of, news, refused
+from tests.support.dashboard.heard import BEGIN_US, alarm, at, began, model_of, news
 from tests.support.dashboard.page_text import text
 
 PLAYS = "REPLAY x4 01:21/10:00"
@@ -19,7 +19,7 @@ def bar(model: Model, columns: int) -> str:
 
 def test_what_goes_first() -> None:
     """Where there is little room agents go first, then alerts; how it plays is always told."""
-    model = model_of(began(), refused(0, 1))
+    model = model_of(began(), alarm(0))
     assert bar(model, 100).endswith(PLAYS)
     for columns, goes in ((100, ""), (74, "agents"), (62, "alert"), (40, "ledger")):
         told = bar(model, columns)

@@ -6,6 +6,7 @@ from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.model import Model, take, update_alerts
 from tests.support.dashboard.heard import (
     SUPPLY,
+    alarm,
     began,
     final,
     ledger_state,
@@ -13,7 +14,6 @@ from tests.support.dashboard.heard import (
     model_of,
     news,
     records,
-    refused,
     session,
     until,
 )
@@ -53,12 +53,12 @@ def test_alerts_come_first() -> None:
     """Open alerts take at most half the lines; below are the newest words."""
     model = city()
     for number in range(9):
-        take(model, refused(5 + number / 10, number, f"VERDICT_{number}"))
+        take(model, alarm(5 + number / 10, f"liar-{number}"))
     lines = [text([line]) for line in happenings(model, Signs(), rows=6, columns=160)]
     assert len(lines) == 6
     assert ["!" in line for line in lines] == [True] * 3 + [False] * 3
-    assert "VERDICT_8" in lines[0]
-    assert "VERDICT_5" in lines[3]
+    assert "liar-0" in lines[0]
+    assert "liar-8" in lines[3]
     assert happenings(model, Signs(), rows=0, columns=160) == []
 
 

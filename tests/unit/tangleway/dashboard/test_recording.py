@@ -13,7 +13,15 @@ from tangleway.dashboard.observed import Observation, read_line
 from tangleway.dashboard.recording import MARK, PIECE_S, Recorder, Recording
 from tangleway.dashboard.replaying import SPEEDS, ReplayViewer
 from tangleway.runtime import ManualClock
-from tests.support.dashboard.heard import BEGIN_US, at, began, metrics, news, records, refused
+from tests.support.dashboard.heard import (
+    BEGIN_US,
+    alarm,
+    at,
+    began,
+    metrics,
+    news,
+    records,
+)
 
 LENGTH_S = 35
 """Three pieces and a half."""
@@ -21,7 +29,7 @@ LENGTH_S = 35
 
 def heard() -> list[Observation]:
     """Return what a viewer hears in a small city, twice a second."""
-    told: list[Observation] = [began(0), refused(0.1, 99_999)]
+    told: list[Observation] = [began(0), alarm(0.1)]
     for second in range(LENGTH_S):
         told.append(metrics(second + 0.2, size=second))
         told.append(records(second + 0.7, second))

@@ -95,7 +95,7 @@ def test_refusals_by_verdict() -> None:
     """Each refusal counts under its name, and is no alert."""
     model = model_of(began(), refused(1, 5), refused(2, 6), refused(3, 7, "EXPIRED"))
     assert model.ledger.refusals == {"SEQUENCE_USED": 2, "EXPIRED": 1}
-    assert [one.who for one in model.log.lines] == ["anna"] * 3
+    assert [one.who for one in model.log.lines[1:]] == ["anna"] * 3
     assert model.tangle.transactions[tx_id(5)].verdict == "SEQUENCE_USED"
 
 
