@@ -10,6 +10,9 @@ from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.runtime import driver_options
 
+AFTER_CHANGE_S = 0.01
+"""How long after a change of the load it is reported, to be safe from rounding. [story s]"""
+
 FOREVER_S = 1e12
 """A time that never comes. [story s]"""
 
@@ -22,7 +25,7 @@ class SimulatedMeterOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_un
     step_s: Annotated[int, msgspec.Meta(gt=0, multiple_of=60)] = S_PER_HOUR
     """How long each value of `building_w` lasts. [story s]"""
     every_s: Annotated[float, msgspec.Meta(gt=0)] = 10.0
-    """Interval between two values. [story s]"""
+    """Longest interval between two values. [story s]"""
     silent_at_s: float = FOREVER_S
     """When the meter stops answering. [story s]"""
     silent_for_s: float = FOREVER_S
@@ -51,4 +54,5 @@ class SimulatedMeter:
             now_s = self._clock.story_s()
             if not 0 <= now_s - options.silent_at_s < options.silent_for_s:
                 receive(options.load_w(now_s))
-            await self._clock.sleep_story(options.every_s)
+            changes_in_s = options.step_s - now_s % options.step_s + AFTER_CHANGE_S
+            await self._clock.sleep_story(min(options.every_s, changes_in_s))

@@ -81,7 +81,7 @@ def run(
 def _module_with(functions: Mapping[str, object]) -> str:
     """Return the source of a module that has copies of these functions, by their names."""
     try:
-        import cloudpickle
+        import cloudpickle  # type: ignore[import-untyped]  # it has no types
     except ImportError as error:
         raise InputError(
             f"a live story with functions needs cloudpickle: {install_advice('live')}"

@@ -255,3 +255,18 @@ def test_a_sweep_has_the_same_rows_in_processes_and_in_threads():
         rows = runpy.run_path(str(script))["sweep"](threads)
     assert printed.splitlines() == [str(row) for row in rows]
     assert rows[0]["longest_wait_min"] > rows[-1]["longest_wait_min"]
+
+
+def test_a_toll_moves_the_drivers_to_whom_six_minutes_are_worth_less(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    moved = runpy.run_path(str(EXAMPLES / "toll_road.py"))["moved"]
+    assert moved == {0: 0, 0.5: 1, 1: 4, 1.5: 7, 2: 8, 3: 9}
+    assert "7 of 10" in (tmp_path / "toll.svg").read_text()
+
+
+def test_a_solar_roof_fills_the_vans_that_a_building_leaves_short(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    without, with_roof = runpy.run_path(str(EXAMPLES / "solar_depot.py"))["runs"].values()
+    assert column(without, "kwh") == pytest.approx([24, 24, 40, 40], abs=0.1)
+    assert column(with_roof, "kwh") == pytest.approx([40] * 4, abs=0.1)
+    assert column(with_roof, "paid")[2] < 40 * 0.22  # At 18:00, a kWh costs 0.30.

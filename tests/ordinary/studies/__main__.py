@@ -35,6 +35,8 @@ def main(first_seed=0, count=500):
         for cause, example in faults.items():
             causes[cause].append(seed)
             print(f"seed {seed}: {cause}: {example[:250]}", flush=True)
+        if verdicts.total() % 10 == 0:
+            print(f"up to seed {seed}: {dict(verdicts)}", file=sys.stderr, flush=True)
 
     right = sum(verdicts[each] for each in GOOD)
     print(f"{right} of {count} studies are right ({time.process_time():.0f} s of processor time)")
