@@ -1,18 +1,21 @@
-"""The old name of `charger_agent.power.outlet_limits`, with the names that releases had there."""
+"""The old name of `charger_agent.power.power_sharing`, with the names that releases had there."""
 
 import sys
+from operator import attrgetter
 
-from charger_agent.power import outlet_draw, outlet_limits
-from charger_agent.power.outlet_limits import LimitWatch, PowerSharing
+from charger_agent.power import limit_watch, outlet_draw, power_sharing
+from charger_agent.power.limit_watch import LimitWatch
+from charger_agent.power.power_sharing import PowerSharing
 
-vars(outlet_limits).update(
-    DIES_AFTER_S=outlet_limits.LIMIT_DURATION_MIN_S,
+vars(power_sharing).update(
+    DIES_AFTER_S=power_sharing.LIMIT_DURATION_MIN_S,
     EXCEEDS_S=outlet_draw.EXCEEDS_S,
     IDLE_DRAW_W=outlet_draw.IDLE_DRAW_W,
     IGNORES_S=outlet_draw.IGNORES_S,
-    LOST_S=outlet_limits.SILENCE_MAX_S,
+    LOST_S=power_sharing.SILENCE_MAX_S,
     STEP_WH=100,
-    UNHEARD_S=outlet_limits.FOLLOW_TIMEOUT_S,
+    TRIES_AGAIN_S=limit_watch.TRIES_AGAIN_S,
+    UNHEARD_S=power_sharing.FOLLOW_TIMEOUT_S,
 )
 
 for _class, _old, _new in (
@@ -24,4 +27,11 @@ for _class, _old, _new in (
 ):
     setattr(_class, _old, getattr(_class, _new))
 
-sys.modules[__name__] = outlet_limits
+for _old, _new in {
+    "faults": "limit_faults",
+    "stuck_w": "stuck_w",
+    "unreached_w": "unexpiring_w",
+}.items():
+    setattr(PowerSharing, _old, property(attrgetter(f"_state.{_new}")))
+
+sys.modules[__name__] = power_sharing

@@ -4,7 +4,7 @@ import sys
 
 from charger_agent.drivers import ChargerStatus, ConnectionState
 from charger_agent.policy import bounds_of
-from charger_agent.power.allocation import LIMIT_LEAD_TIME_S
+from charger_agent.power.site_power import LIMIT_LEAD_TIME_S
 from charger_agent.sale import trade
 from charger_agent.sale.delivery import DEVICE_FAULTS, REPLUG, order_complete_error
 from charger_agent.visit import FOLLOWS_S

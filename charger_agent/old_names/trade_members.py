@@ -4,7 +4,7 @@ from collections.abc import Callable
 from operator import attrgetter
 from typing import TypeVar, cast
 
-from charger_agent.power.allocation import SitePower
+from charger_agent.power.site_power import SitePower
 from tangleway.negotiation import Terms
 from tangleway.runtime import DeliveryState
 

@@ -9,7 +9,7 @@ import pytest
 
 from charger_agent.drivers.ocpp import learned_quirks
 from charger_agent.drivers.ocpp.v16.transaction_book import StartedTransaction
-from charger_agent.power import outlet_limits
+from charger_agent.power import power_sharing
 from parking_agent import stays
 from tangleway.extras.grid import agent as feeder
 from tangleway.extras.till import purse
@@ -33,7 +33,7 @@ KINDS = {
     journal.RECEIPT_NOTE: journal.ReceiptNote,
     journal.SIGNED_NOTE: tuple[SignedValue, ...],
     learned_quirks.NOTE: learned_quirks.LearnedQuirks,
-    outlet_limits.LIMIT_NOTE: outlet_limits._SavedLimit,
+    power_sharing.LIMIT_NOTE: power_sharing.SavedLimit,
     progress.NOTE: progress.Progress,
     purse.ASKED_NOTE: purse._PendingRequest,
     purse.HELD_NOTE: Token,

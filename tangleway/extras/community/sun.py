@@ -22,9 +22,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from charger_agent.policy import UNNAMED_POWER_W
-from charger_agent.power.allocation import SitePower
 from charger_agent.power.forecast import CarLoad
 from charger_agent.power.planner import PlannedCar
+from charger_agent.power.site_power import SitePower
 from charger_agent.sale.trade import ChargingTrade
 from charger_agent.settings import ChargerSettings, SunSettings
 from charger_agent.visit import FLOWS_W

@@ -7,10 +7,10 @@ from collections.abc import Coroutine, Mapping
 from typing import Any
 
 import pytest
+from charger_agent.power_sharing import FOLLOW_TIMEOUT_S, LimitWatch, PowerSharing
 
 from charger_agent import DriverFaultedError, SharedLimit, fair_shares
 from charger_agent.drivers import DriverNotes, MemoryNotes
-from charger_agent.power.outlet_limits import FOLLOW_TIMEOUT_S, LimitWatch, PowerSharing
 from charger_agent.site import SiteLimits, share_power
 from tangleway.runtime import ManualClock, settle
 from tests.support.story_clock import BenchClock

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from charger_agent import Outlet, Site
-from charger_agent.power.shares import PowerClaim, allocate
+from charger_agent.power.allocation import PowerClaim, allocate
 from charger_agent.power.wiring import SharedLimit, SiteLimits, Wiring
 from tests.unit.charger_agent.power.garage import (
     AMPERE_W,
