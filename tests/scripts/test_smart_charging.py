@@ -65,8 +65,8 @@ def test_waiting_costs_no_fee_and_outlasts_a_restart_of_the_site():
     assert sale["paid"] == pytest.approx(4.40 + 2, abs=0.02)
 
 
-def test_five_cars_that_share_11_kw_are_ready():
-    sales = play(site("mill", NIGHT, outlets=5), cars=5, by_s="07:00").sales
+def test_five_cars_that_share_11_kw_are_ready_an_hour_early():
+    sales = play(site("mill", NIGHT, outlets=5), cars=5, by_s="08:00").sales
     assert [round(each["kwh"]) for each in sales] == [22] * 5
     assert max(each["end_h"] for each in sales) < 24 + 7
     assert sum(each["paid"] for each in sales) < 29  # Charging at once costs 30.80.

@@ -1,6 +1,6 @@
 """Makes a night cheap: routine work is rarer than in the product. `--exact` plays without this.
 
-Stations report each change at once, and their meters each minute around changes of power or price.
+Stations report each change at once, and their meters each minute at the ends of charges and prices.
 In between, they report every five minutes, and slices are large enough for that. So the site
 notices some things later than in life. The durations of tries, turns and limits stay as they are.
 """
@@ -10,6 +10,7 @@ from contextlib import ExitStack, contextmanager, suppress
 from itertools import takewhile
 from unittest.mock import patch
 
+from charger_agent.power.allocation import TRY_S
 from charger_agent.sale import outlet_watch, unsold_cables
 from tangleway.negotiation import ElementKind
 from tangleway.runtime.sessions.meter_polling import wait_until_due
@@ -35,7 +36,12 @@ RARER = {
     "charger_agent.sale.unsold_cables.CABLE_CHECK_INTERVAL_S": 5,
     "charger_agent.sale.outlet_watch.NEWS_WAIT_S": 3_600,
     "tangleway.runtime.sessions.meter_polling.POLL_MAX_S": 5,
-    "tangleway.runtime.sessions.sale.PAUSED_LOOK_S": 60,
+    "tangleway.runtime.sessions.sale.PAUSED_LOOK_S": 120,
+    "charger_agent.power.planner.PLAN_EVERY_S": 900,
+    "charger_agent.power.planner.RESTING_TRIAL_EVERY_S": 300,
+    "charger_agent.power.planner.TRIAL_EVERY_S": 15,
+    "vehicle_agent.real.gantry_watch.ADVERTS_INTERVAL_S": 3_600,
+    "vehicle_agent.real.barrier_watch.RETRY_S": 3_600,
     "tangleway.runtime.sessions.stalls.STALL_STEP_S": 300,
     "tangleway.runtime.sessions.buying.FOLLOW_S": 900,
     "tangleway.negotiation.buyer.SILENCE_US": (RESTING_S + 30) * 10**6,
@@ -109,8 +115,11 @@ def _interval_s(garage, bay):
     same = takewhile(lambda each: each.state == latest.state, reversed(bay.values))
     steady_s = (hour - min(each.hour for each in same)) * 3600
     if not latest.drawn_a:
-        return CHANGING_S if latest.offered_a and steady_s < STEADY_S else RESTING_S
-    if steady_s < CHANGING_S / 2:
+        if not latest.offered_a or steady_s >= TRY_S:
+            return RESTING_S
+        has_stopped = any(each.drawn_a for each in bay.values[-3:])
+        return CHANGING_S if has_stopped else TRY_S + 15 - steady_s
+    if steady_s < CHANGING_S / 2 and bay.kwh < 1:
         return CHANGING_S
     full_in_s = (bay.stay.kwh - bay.kwh) / (latest.drawn_a * bay.stay.phases * 0.23) * 3600
     price_in_s = (-hour % 1) * 3600 - CHANGING_S / 2
