@@ -1,5 +1,7 @@
 """A real car passes under a gantry at 130 km/h."""
 
+from unittest.mock import patch
+
 import msgspec
 import pytest
 
@@ -163,3 +165,29 @@ async def test_a_long_gap_around_the_gantry_pays_nothing_and_the_owner_is_told(r
         await wait(6 * MINUTE)
     (line,) = car.lines
     assert (car.spent, "no positions came for 360 s" in line) == (0, True)
+
+
+@trip
+async def test_a_gantry_that_the_owner_removes_from_the_list_gets_no_late_payment(road):
+    _, car = await gantry_and_car(road)
+    async with outage(road.town):
+        await drive(car)
+        car.settings["sellers"] = ["ring@" + "0" * 12]
+        await car.restart()
+    await wait(MINUTE)
+    assert (car.spent, car.lines[-1]) == (0, "Nothing bought at ring: it is no longer listed.")
+
+
+@trip
+async def test_a_car_gives_up_after_thirty_days(road):
+    _, car = await gantry_and_car(road)
+    async with outage(road.town):
+        await drive(car)
+        with patch("vehicle_agent.real.crossings.US_PER_DAY", 4 * 10**6):
+            await car.restart()
+            await wait(MINUTE)
+            assert "paid later" in car.lines[-1]
+            await wait(MINUTE)
+    await car.restart()
+    await wait(10)
+    assert (car.spent, "unpaid for 30 days" in car.lines[-1]) == (0, True)

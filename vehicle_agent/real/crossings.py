@@ -225,13 +225,13 @@ class GantryCrossings:
             await earlier.result()
         if crossing.visit.cost:
             return
-        if not (crossing.saved.is_called or self._sellers.named(crossing.gantry)):
-            raise RefusedError("it is no longer listed")
         if not await buyer.reaches_ledger():
             raise UnavailableError("the car cannot reach the node")
 
         crossing.visit = self._new_visit(crossing)
         seller = await self._sellers.current(crossing.order.seller)
+        if not (crossing.saved.is_called or await self._sellers.has(await buyer.find(seller))):
+            raise RefusedError("it is no longer listed")
         offer = await buyer.ask_at_barrier(msgspec.structs.replace(crossing.order, seller=seller))
         if isinstance(offer, Opening):  # The passage was free.
             return

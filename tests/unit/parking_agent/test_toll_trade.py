@@ -34,7 +34,7 @@ from tangleway.negotiation import (
     Tariff,
     Terms,
 )
-from tangleway.negotiation.arrears import arrears_in
+from tangleway.negotiation.arrears import arrears_after, arrears_in
 from tangleway.runtime import ManualClock
 from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.ledger.signing import signed
@@ -411,3 +411,10 @@ async def test_an_account_is_known_for_thirty_days_by_what_it_has_paid() -> None
     assert "has paid here" in book.why_not(BEN.public_key, 1).reason
     await clock.advance(86_400)
     assert "has paid here" in book.why_not(ANNA.public_key, 1).reason
+
+
+def test_a_buyer_owes_only_for_trusted_tolls_that_were_never_paid() -> None:
+    lost, refused, repaid = passage(ANNA, 1), passage(ANNA, 2), passage(ANNA, 3, arrears=FEE)
+    lost.on_trust, repaid.paid = True, 2 * FEE
+    assert arrears_after([lost, refused, lost]) == 2 * FEE
+    assert arrears_after([repaid, lost, lost, repaid]) == FEE

@@ -1,0 +1,30 @@
+"""The judge notices errors that are planted in an evening."""
+
+import pytest
+
+from tests.cars.road import TOLL
+from tests.ordinary.days.judge import Evening, Outcome, visits
+from tests.ordinary.days.plan import CarPlan, Day, MotorwayPlan
+
+RIGHT = {"gantry_paid": TOLL, "is_listed": False, "gate_paid": TOLL, "gate_wait_s": 2}
+
+
+@pytest.mark.parametrize(
+    ("aside_m", "planted", "faults"),
+    [
+        (0, {}, ["", ""]),
+        (0, {"gantry_paid": 2 * TOLL}, ["overpaid", ""]),
+        (0, {"gantry_paid": 0, "is_listed": True}, ["unpaid", ""]),
+        (0, {"is_listed": True}, ["wrong list", ""]),
+        (100, {}, ["overpaid", ""]),
+        (0, {"gate_wait_s": 120}, ["", "shut"]),
+        (0, {"gate_paid": 0}, ["", "unpaid"]),
+        (0, {"gate_paid": 2 * TOLL}, ["", "overpaid"]),
+    ],
+)
+def test_gantry_and_gate_are_judged(aside_m, planted, faults):
+    plan = CarPlan(motorway=MotorwayPlan(aside_m=aside_m))
+    nothing = dict.fromkeys(("plugged_s", "got_wh", "is_asleep", "spent"), 0)
+    car = Outcome(plan=plan, waits_s={}, passed_s={}, percent=80, bills=[], lines=[], **nothing)
+    car.evening = Evening(was_agent_down=False, lines=[], **(RIGHT | planted))
+    assert [each.fault for each in visits(Day(cars=[plan]), [car])[-2:]] == faults
