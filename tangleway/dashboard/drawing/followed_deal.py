@@ -71,7 +71,7 @@ def deal_lines(
 
     spare = rows - 1 - sum(map(len, blocks))
     for lines in blocks if spare >= len(blocks) else blocks[: spare > 0]:
-        lines.insert(0, ())
+        lines[:0] = [()] * (2 if spare >= 3 * len(blocks) else 1)
     return signs.show([_heading(session, columns), *chain.from_iterable(blocks)])
 
 
