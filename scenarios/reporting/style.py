@@ -100,7 +100,7 @@ footer{margin-top:56px;font-size:14px;color:var(--quiet)}
 font-size:14px;color:var(--quiet)}
 .key i{display:inline-block;width:12px;height:12px;border-radius:3px;background:currentColor;
 margin-right:6px}
-@media(max-width:600px){.plots svg .tick{font-size:16px}
+@media(max-width:600px){.plots svg .tick{font-size:14.5px}
 .checks :is(table,tbody,tr,td){display:block}
 .checks th{display:none}.checks td{border:0;padding:0 0 2px}.checks tr{padding:8px 0;
 border-bottom:1px solid var(--line)}.full .room svg{min-width:0}}

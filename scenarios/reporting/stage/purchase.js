@@ -11,11 +11,12 @@ class FollowedPurchase {
     };
   }
 
-  // Stays with a purchase to its end; then takes the newest of the most instructive kind.
+  // Stays with a purchase to its end; then takes the newest of the most instructive kind,
+  // if possible one that is already on the Tangle.
   choose(now) {
     const begun = run.sales.filter((sale) => sale.begins <= now).reverse();
     const current = begun.filter((sale) => now < sale.ends + STAYS_SHARE * run.ends);
-    current.sort((one, other) => one.rank - other.rank);
+    current.sort((one, other) => one.rank - other.rank || (one.held > now) - (other.held > now));
     this.choice = current.length ? current : begun.slice(0, 1);
     if (this.choice.includes(this.picked)) return this.picked;
     const stays = this.choice.includes(this.sale) && this.sale.rank === this.choice[0].rank;

@@ -1,8 +1,8 @@
 // The map. Only its ground is scaled: labels keep their size, and move aside for each other.
 
-const NAMED_CARS_MAX = 8;
+const FEW = 8; // More cars have no names, and more sellers leave each other's marks free.
 const ZOOM_MAX = 64;
-const STRETCH_MAX = 1.6; // how far a small town may be distorted to fill its frame
+const STRETCH_MAX = 4; // how far a small town may be distorted to fill its frame
 
 // Where a label may be, in this order: sideways in half widths, and downwards in lines.
 const AROUND = [[0, -1], [0, 1], [1, -1], [-1, -1], [1, 1], [-1, 1], [0, -2], [0, 2]];
@@ -80,7 +80,7 @@ class Town {
   layOut() {
     const isLarge = this.map.classList.contains("large");
     this.size = [this.map.clientWidth || 1, this.map.clientHeight || 1];
-    const used = isLarge ? [0.94, 0.94] : [0.84, 0.72];
+    const used = isLarge ? [0.94, 0.94] : [0.84, this.shops.length > FEW ? 0.88 : 0.72];
     const fitting = this.size.map((px, axis) => px * used[axis] / this.extent[axis]);
     const largest = Math.min(...fitting) * (isLarge ? 1 : STRETCH_MAX);
     this.scale = fitting.map((scale) => Math.min(scale, largest) * this.zoom);
@@ -94,10 +94,7 @@ class Town {
     byId("ground").setAttribute("viewBox", [...corner, ...seen].join(" "));
     this.map.classList.toggle("zoomed", this.zoom > 1);
 
-    const things = [...this.shops, ...this.places];
-    for (const thing of things) this.measure(thing);
-    this.taken = [];
-    for (const thing of things) this.put(thing, this.taken);
+    for (const thing of [...this.shops, ...this.places]) this.measure(thing);
     for (const car of this.cars) car.text = null;
   }
 
@@ -106,7 +103,8 @@ class Town {
   }
 
   // Moves a thing to its position, and its label to the first side that is free, if there is one.
-  put(thing, taken, isNamed = true) {
+  put(thing, taken) {
+    const isNamed = thing.isNamed ?? true;
     const [x, y] = this.pixels(thing.at), [mapWidth, mapHeight] = this.size;
     const isInside = x >= 0 && x <= mapWidth && y >= 0 && y <= mapHeight;
     const box = (isNamed && isInside ? SIDES[thing.kind] : []).map(([right, down]) => {
@@ -134,22 +132,40 @@ class Town {
     const served = new Map(run.sales
       .filter((sale) => sale.readings.length && sale.readings[0][0] <= now && now < sale.ends)
       .map((sale) => [sale.buyer, sale.service]));
-    const isOurs = (car) => car.name === followed?.buyer, taken = [...this.taken];
-    for (const shop of this.shops) shop.label.classList.toggle("ours", shop.name === followed?.seller);
-
-    for (const car of [...this.cars].sort((one, other) => isOurs(other) - isOurs(one))) {
+    for (const shop of this.shops) {
+      shop.isOurs = shop.label.classList.toggle("ours", shop.name === followed?.seller);
+    }
+    for (const car of this.cars) {
       const isMoving = this.move(car, now);
-      const state = served.get(car.name) ?? (isMoving ? "drives" : "stands");
-      const look = `car ${state}${isOurs(car) ? " ours" : ""}`;
-      const isNamed = isOurs(car) || this.cars.length <= NAMED_CARS_MAX;
-      const text = car.name + ({ charge: " charges", park: " is parked" }[state] ?? "");
-      car.spot.setAttribute("class", look);
-      car.label.className = "label " + look;
-      if (isNamed && text !== car.text) {
-        car.label.replaceChildren(html("b", {}, car.text = text));
-        this.measure(car);
-      }
-      this.put(car, taken, isNamed);
+      car.isOurs = car.name === followed?.buyer;
+      this.dress(car, served.get(car.name) ?? (isMoving ? "drives" : "stands"));
+    }
+
+    // A label that comes earlier gets the better side. A few sellers never give way.
+    const isCrowded = this.shops.length > FEW, taken = [];
+    const first = [
+      ...this.shops.filter((shop) => shop.isOurs || !isCrowded),
+      ...this.cars.filter((car) => car.isOurs),
+    ];
+    for (const thing of first) this.put(thing, taken);
+    for (const [x, y] of isCrowded ? this.shops.map((shop) => this.pixels(shop.at)) : []) {
+      taken.push({ x, y, width: 30, height: 30 });
+    }
+    for (const thing of [...this.shops, ...this.places, ...this.cars]) {
+      if (!first.includes(thing)) this.put(thing, taken);
+    }
+  }
+
+  dress(car, state) {
+    const look = `car ${state}${car.isOurs ? " ours" : ""}`;
+    const text = car.name + ({ charge: " charges", park: " is parked" }[state] ?? "");
+    car.isNamed = car.isOurs || this.cars.length <= FEW;
+    car.spot.setAttribute("class", look);
+    car.label.className = "label " + look;
+    if (car.isNamed && text !== car.text) {
+      car.text = text;
+      car.label.replaceChildren(html("b", {}, text));
+      this.measure(car);
     }
   }
 
