@@ -12,6 +12,7 @@ from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.buying import BOOKING_MAX_S
 from tangleway.negotiation import (
     DEARER_MAX,
+    START_PERCENT,
     DialogueState,
     ElementKind,
     Instant,
@@ -72,13 +73,16 @@ def expected_cost(terms: Terms, usage: Usage) -> int:
     return max(cost, min(terms.tariff.cost(late), terms.limits.amount_max))
 
 
-def is_dearer_than_offered(memory: DialogueState, *, charge_s: int = 0) -> bool:
+def is_dearer_than_offered(
+    memory: DialogueState, *, charge_s: int = 0, start_percent: int = 0
+) -> bool:
     """Return whether a charge costs much more than the offer promised.
 
     A charger with a price for time earns more if it delivers less power than promised.
 
     Args:
         charge_s: How long the car's own battery needs to charge. [story s]
+        start_percent: The share of the price that the car has accepted to pay in advance. [%]
     """
     terms, call = memory.terms, memory.call
     if terms is None or call is None or not call.needs.energy_wh:
@@ -87,7 +91,8 @@ def is_dearer_than_offered(memory: DialogueState, *, charge_s: int = 0) -> bool:
     needed = msgspec.structs.replace(needed, time_s=max(needed.time_s, charge_s))
     fair = share_of_price(terms, needed, memory.bill.usage)
     fee = start_fee(terms, reserved_s=memory.bill.usage.reserved_s)
-    return memory.bill.total > DEARER_MAX * fair + start_max(terms, needed) + fee
+    advance = start_max(terms, needed, percent=max(START_PERCENT, start_percent))
+    return memory.bill.total > DEARER_MAX * fair + advance + fee
 
 
 def next_demand_w(battery: Battery, charge: DialogueState, *, speed: float) -> int:

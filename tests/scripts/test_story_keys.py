@@ -88,6 +88,7 @@ def staff(*accounts):
             "charge_percent",
             60,
         ),
+        ({"tariff.minimum": "5", "car.purse.start_percent": 100}, "paid", 5),
         (IDLE_FEE | {"step.stays_s": "10 min"}, "end_h", 8.5),
         *((CHEAP_LATER | each, "paid", 2.2) for each in DEPARTURES),
         *((SUN_LATER | each, "charged_h", 9.5) for each in DEPARTURES),

@@ -16,6 +16,7 @@ from parking_agent import (
     Position,
     TollGate,
     TollPassage,
+    TollPricing,
     UnknownPassageError,
 )
 from parking_agent.settings import OfflineSettings
@@ -25,8 +26,10 @@ from tangleway.negotiation import (
     DialogueState,
     Element,
     ElementKind,
+    HourPrice,
     Limits,
     Needs,
+    Opening,
     Refusal,
     Role,
     Service,
@@ -35,7 +38,7 @@ from tangleway.negotiation import (
     Terms,
 )
 from tangleway.negotiation.arrears import arrears_after, arrears_in
-from tangleway.runtime import ManualClock
+from tangleway.runtime import ClockSettings, ManualClock, pass_turns
 from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.ledger.signing import signed
 from tests.support.town.shops import TOLL, gate as gate_settings, tariff
@@ -418,3 +421,24 @@ def test_a_buyer_owes_only_for_trusted_tolls_that_were_never_paid() -> None:
     lost.on_trust, repaid.paid = True, 2 * FEE
     assert arrears_after([lost, refused, lost]) == 2 * FEE
     assert arrears_after([repaid, lost, lost, repaid]) == FEE
+
+
+@pytest.mark.parametrize(
+    ("free_hour", "arrives_h", "answer", "position"),
+    [
+        (0, 0, Opening.ENTRY, Position.OPEN),
+        (2, 2.5, Opening.ENTRY, Position.CLOSED),
+        (0, 2.5, None, Position.CLOSED),
+    ],
+)
+async def test_a_free_gate_opens_only_while_it_is_free(free_hour, arrives_h, answer, position):
+    free = HourPrice(from_hour=free_hour, until_hour=free_hour + 1, percent=0)
+    pricing = TollPricing(classes={"car": TOLL}, hours=(free,))
+    lane = Gate(pricing=pricing, clock=ClockSettings(epoch_us=1))
+    await lane.trade.open()
+    memory = memory_of(Service.TOLL, Needs(arrival_us=lane.clock.now_us() + int(arrives_h * 3.6e9)))
+
+    assert lane.trade.serve_at_barrier(memory, call_of(memory)) is answer
+    await pass_turns()
+    await lane.clock.advance(1)
+    assert await lane.position() is position

@@ -113,6 +113,8 @@ def test_a_deadline_that_stays_behind_is_seen(
         ({}, []),
         ({"delivered": 151}, ["one_slice_always"]),
         ({"delivered": 151, "vouched": 51}, []),
+        ({"delivered": 160, "service": "park", "jump": 10}, []),
+        ({"delivered": 161, "service": "park", "jump": 10}, ["one_slice_always"]),
         ({"delivered": 151, "role": "buyer"}, []),
         ({"delivered": 151, "service": "toll"}, []),
         ({"delivered": 151, "state": "settled"}, []),

@@ -16,7 +16,7 @@ from tangleway.negotiation import (
     Tariff,
 )
 from tangleway.negotiation.bill import CHUNKS_MAX
-from tangleway.negotiation.exposure import UnpaidWindow
+from tangleway.negotiation.exposure import UnpaidWindow, price_jump
 from tests.support.dialogues.cast import HOLD_UNTIL_US, NOW_US, TERMS, chunks, reading, seller
 
 NOW = Instant(NOW_US, 0)
@@ -138,3 +138,18 @@ def test_a_parked_car_that_is_looked_at_owes_what_it_does_not_sign(second_s: int
     assert not UnpaidWindow(memory).must_wait, "the slice of 100 is not used up yet"
     UnpaidWindow(memory).add_reading(reading(0, 90))
     assert UnpaidWindow(memory).must_wait
+
+
+@pytest.mark.parametrize(
+    ("element", "jump"),
+    [
+        (Element(kind=ElementKind.TIME, price=3_600), 0),
+        (Element(kind=ElementKind.TIME, price=3_600, step=600), 600),
+        (Element(kind=ElementKind.FLAT, price=70, from_s=1_200), 70),
+        (Element(kind=ElementKind.FLAT, price=70, from_s=1_800), 0),
+    ],
+)
+def test_only_one_step_or_a_band_that_has_begun_counts_as_a_jump(element, jump):
+    memory = after(reading(0, 0), reading(0, 1_500))
+    memory.terms = structs.replace(TERMS, tariff=Tariff(elements=(element,)))
+    assert price_jump(memory) == jump
