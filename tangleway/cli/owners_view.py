@@ -9,6 +9,7 @@ from tangleway.buying import read_card
 from tangleway.cli.own_reports import car_files
 from tangleway.cli.own_sales import own_sellers
 from tangleway.cli.site.layout import SiteLayout, whole_site
+from tangleway.cli.watched_site import is_town
 from tangleway.dashboard.headless import Owner, OwnSeller
 from tangleway.negotiation import SELLERS
 from tangleway.node.operators import INVITATION
@@ -35,6 +36,7 @@ def owner_of(paths: Sequence[Path]) -> Owner | None:
         hidden_roles=frozenset(hidden),
         kiosks=tuple(name for site in sites for name in _kiosk_names(site)),
         cars=cars,
+        has_town=any(map(is_town, paths)),
     )
 
 

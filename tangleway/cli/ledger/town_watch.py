@@ -32,6 +32,9 @@ UPDATE_INTERVAL_S = 1.0
 REPEAT_US = 60 * US_PER_S
 """Interval at which unchanged findings are published again, to show that they still hold. [µs]"""
 
+HEARTBEAT_US = 5 * US_PER_S
+"""The same for the town's own findings, which show that this process is not frozen. [µs]"""
+
 
 class TownWatch:
     """Watches the town of a network's folder."""
@@ -55,6 +58,7 @@ class TownWatch:
         self._link = BrokerLink(
             BrokerSettings(url=broker.url), clock=clock, chance=chance, log=None
         )
+        self._own_address = Address(broker.network, TOWN, TOWN)
         self._published: dict[Address, Findings] = {}
         self._printed: dict[str, Alert] = {}
 
@@ -63,12 +67,15 @@ class TownWatch:
         for source in (BROKER, LEDGER):
             self._model.sources[source].expect_reconnections(self._clock.now_us())
         async with self._link:
-            await run_until_first_done(
-                self._keep_updating(),
-                self._viewer.run(),
-                self._dialer.run(),
-                self._service.run(self._model),
-            )
+            try:
+                await run_until_first_done(
+                    self._keep_updating(),
+                    self._viewer.run(),
+                    self._dialer.run(),
+                    self._service.run(self._model),
+                )
+            finally:
+                self._publish(self._own_address, Findings())  # An own broker would retain them.
 
     def _running_sellers(self) -> list[ShownAgent]:
         return [each for each in self._memory.sellers if each.is_present(self._model.now_us)]
@@ -109,7 +116,7 @@ class TownWatch:
                 about_sellers[each.subject] = (each,)
 
         town = Findings(alerts=tuple(about_town[:FINDINGS_MAX]), posts=self._service.posts_text)
-        self._publish(Address(self._network, TOWN, TOWN), town)
+        self._publish(self._own_address, town)
         for seller in self._memory.sellers:
             self._publish(
                 self._address_of(seller), Findings(alerts=about_sellers.get(seller.name, ()))
@@ -118,11 +125,12 @@ class TownWatch:
     def _publish(self, address: Address, findings: Findings) -> None:
         """Publish findings if they are new or due; withdraw empty ones."""
         now_us, before = self._clock.now_us(), self._published.get(address)
+        repeat_us = HEARTBEAT_US if address == self._own_address else REPEAT_US
         is_empty = findings == Findings()
         if (
             before
             and (before.alerts, before.posts) == (findings.alerts, findings.posts)
-            and (is_empty or abs(now_us - before.at_us) < REPEAT_US)
+            and (is_empty or abs(now_us - before.at_us) < repeat_us)
         ):
             return
         self._published[address] = dated = msgspec.structs.replace(findings, at_us=now_us)

@@ -31,6 +31,8 @@ class Owner(msgspec.Struct, frozen=True):
     """The names under which the owner's kiosks appear on the broker."""
     cars: tuple[str, ...] = ()
     """The names of the owner's real cars."""
+    has_town: bool = False
+    """Whether the owner has also named the whole town."""
 
     def sees(self, role: str, name: str) -> bool:
         """Return whether an agent on the broker belongs into the owner's view."""

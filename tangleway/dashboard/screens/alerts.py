@@ -114,7 +114,7 @@ class AlertsPane(Pane):
             calm = "Nothing is wrong." if is_informed(model) else "Waiting for everybody's report."
             self._list.show([(Span("No alert matches." if alerts else calm, Tone.DIM),)])
 
-        frame, town = self._top_frame, None if model.owner else model.town
+        frame, town = self._top_frame, model.town if model.shows_town else None
         frame.styles.height = max(1, used) + FRAME_HEIGHT
         for tone in (Tone.ERROR, Tone.WARN):
             frame.set_class(bool(alerts) and sign_of(alerts[0]).tone is tone, tone)

@@ -227,6 +227,8 @@ def test_stickers_warn_of_an_address_that_phones_cannot_reach(folder, address, w
     [
         (".", "site show mill 2", "site show --config mill 2"),
         (".", "status", "status"),
+        (".", "status a.toml b.toml --check", "status --config a.toml --config b.toml --check"),
+        (".", "watch --notify u --config a b", "watch --notify u --config a --config b"),
         (".", "doctor charger mill", "doctor charger --config mill"),
         ("mill", "status", "status --config ."),
         ("mill", "status --run x", "status --run x"),
