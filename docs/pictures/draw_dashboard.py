@@ -43,14 +43,13 @@ def draw(folder: Path) -> None:
     recording = Recording(file)
     viewer = Moment(recording, clock=SystemClock())
     viewer.seek(MOMENT * (recording.ended_us - recording.began_us) / US_PER_S)
-    asyncio.run(draw_screen(viewer, "map", title="tangleway dashboard"))
+    asyncio.run(draw_screen(DashboardApp(viewer, start="map"), title="tangleway dashboard"))
 
 
-async def draw_screen(viewer: Moment, screen: str, *, title: str) -> None:
+async def draw_screen(app: DashboardApp, *, title: str) -> None:
     """Write `dashboard_<screen>.svg`."""
-    app = DashboardApp(viewer, start=screen)
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
         app.update_content()
         await pilot.pause()
-        save_svg(f"dashboard_{screen}.svg", app.export_screenshot(title=title))
+        save_svg(f"dashboard_{app.pane.NAME}.svg", app.export_screenshot(title=title))

@@ -13,6 +13,7 @@ from docs.pictures.draw_dashboard import Moment, draw_screen
 from docs.pictures.terminal import FOLDER, save_svg, shown_by
 from ledger_core.units import US_PER_S
 from tangleway.dashboard.recording import Recording
+from tangleway.dashboard.run_window import RunWindowApp
 from tangleway.runtime import SystemClock
 from tests.support.processes.browser import browser
 
@@ -24,7 +25,7 @@ CHARGED_WH = 1_800
 
 SEEK = """
     byId('play').click();
-    byId('seek').value = run.sales.findLast((sale) => sale.service == 'charge').readings[7][0];
+    byId('seek').value = run.sales.findLast((sale) => sale.service == 'charge').readings[4][0];
     byId('seek').dispatchEvent(new Event('input'));
 """
 """Stops the page in the middle of a charge."""
@@ -42,7 +43,7 @@ def draw(folder: Path) -> None:
     save_svg("run_report.svg", console.export_svg(title="tangleway demo: the summary"))
 
     moment = _during_a_charge(Recording(recording))
-    asyncio.run(draw_screen(moment, "overview", title="tangleway demo"))
+    asyncio.run(draw_screen(RunWindowApp(moment, folder), title="tangleway demo"))
     (FOLDER / "run_page.png").write_bytes(asyncio.run(_screenshot(page)))
 
 

@@ -117,7 +117,7 @@ class Timeline:
         moments = _thinned([(at.until_us, got) for at, got in zip(pieces, sums, strict=True)])
         whole = max(1, delivered.quantity)
         return [
-            (self._story_s(at_us), 100 * got // whole, quantity(got, delivered.unit))
+            (self._story_s(at_us), 100 * got // whole, quantity(got, delivered.unit) if got else "")
             for at_us, got in [(pieces[0].from_us, 0), *moments]
         ]
 

@@ -7,7 +7,7 @@ const STRETCH_MAX = 4; // how far a small town may be distorted to fill its fram
 // Where a label may be, in this order: sideways in half widths, and downwards in lines.
 const AROUND = [[0, -1], [0, 1], [1, -1], [-1, -1], [1, 1], [-1, 1], [0, -2], [0, 2]];
 const SIDES = {
-  shop: AROUND.map(([right, down]) => [right, down * 1.15]),
+  shop: [...AROUND, [1, 0], [-1, 0]].map((side) => side.map((steps) => steps * 1.15)),
   place: [[1, 1.3], [-1, 1.3], [1, -1.3], [-1, -1.3]],
   car: [[0, 0], [1, 0], [-1, 0], ...AROUND, [1, 2], [-1, 2], [1, -2], [-1, -2]],
 };
