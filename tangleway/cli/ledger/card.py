@@ -22,13 +22,12 @@ from tangleway.basics.private_files import write_new_private
 from tangleway.buying import PrepaidCard, write_card
 from tangleway.cli.addresses import check_broker_address
 from tangleway.cli.ledger.account_names import AccountNames, checked_name
-from tangleway.cli.ledger.credit import NetworkFolder
+from tangleway.cli.ledger.credit import NetworkFolder, read_treasury
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, provisional_amount
 from tangleway.cli.network_folder import (
     CUSTOMERS,
     POLICY,
-    TREASURY,
     KnownNetwork,
     current_broker,
 )
@@ -39,7 +38,7 @@ from tangleway.cli.wallet.node import pay_written
 from tangleway.node.cosigning import policy_settings
 from tangleway.node.operators import INVITATION, Invitation, NetworkFollower
 from tangleway.pricing import KIOSK
-from tangleway.settings import KeyFileError, dump, read_key
+from tangleway.settings import KeyFileError, dump
 from tangleway.wallet import Payment, PaymentUnknownError, Teller, encode_address
 
 QR_SCALE = 4
@@ -113,7 +112,7 @@ def card(
     sale = _CardSale(folder, network, output=output, qr=qr, holder=holder, broker=broker)
     address = sale.address
     try:
-        sale.sell(read_key(treasury or folder / TREASURY), amount, no_wait=no_wait)
+        sale.sell(read_treasury(folder, treasury), amount, no_wait=no_wait)
     finally:
         if listed_as and sale.card:
             _add_customer(folder, address, listed_as)

@@ -7,7 +7,7 @@ from typing import Annotated
 import typer
 from typer import Argument, Option
 
-from ledger_core import format_money
+from ledger_core import InputError, KeyPair, format_money
 from tangleway.buying import read_card
 from tangleway.cli.ledger.account_names import AccountNames, is_address
 from tangleway.cli.lines import remark, say, say_json
@@ -60,8 +60,18 @@ def credit(
     adopt_currency(network.currency)
     wallet.check_amount(amount)
     account = account_of(payee, folder, network=network.name)
-    payer = read_key(treasury or folder / TREASURY)
+    payer = read_treasury(folder, treasury)
     wallet.pay_and_report(network, payer, account, amount=amount, no_wait=no_wait, json=json)
+
+
+def read_treasury(folder: Path, given: Path | None) -> KeyPair:
+    """Return the key of `--treasury`, or else that in a network's folder."""
+    site = None if given or (folder / TREASURY).exists() else site_at(folder)
+    if site is not None and site.kept_ledger and folder != site.data:
+        raise InputError(
+            f"only the network's treasurer issues its credit: for the site's own, name {site.data}"
+        )
+    return read_key(given or folder / TREASURY)
 
 
 def account_of(typed: str, folder: Path, *, network: str) -> bytes:

@@ -17,6 +17,7 @@ from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales import refunds
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.settings import load
+from tests.support.kiosk.parked_visitors import ended
 from tests.support.kiosk.refunded_stays import refund
 from tests.support.kiosk.town_kiosk import MEMBERS, TownKiosk, town_kiosk
 from tests.support.kiosk.visitor_phone import phone_of
@@ -222,3 +223,22 @@ def test_the_limit_may_name_the_cards_currency(tmp_path: Path) -> None:
     file = tmp_path / "kiosk.toml"
     file.write_text('card = "card.toml"\nsellers = ["a"]\naddress = "http://a"\nup_to = "30 EUR"')
     assert load(file, KioskSettings).up_to == 3_000 * CENT
+
+
+@pytest.mark.heavy
+async def test_each_page_of_a_stay_shows_its_whole_cost_after_a_restart(town, tmp_path):
+    async with town.playing(limit_s=100_000), open_shop(town, SQUARE):
+        async with town_kiosk(town, "square", currency=EURO) as at:
+            card = await new_card(at)
+            entry = await at.park(card)
+            await town.clock.sleep(30)
+
+        async with town_kiosk(town, "square", currency=EURO) as at:
+            first = await ended(at, entry.sale.number)
+            await town.clock.sleep(30)
+            await at.kiosk.begin("leaving", card, await at.kiosk.way_out(first))
+            assert (await ended(at, "leaving")).paid
+            spent = EURO.format_sum(GRANT - await at.cards.balance(card))
+            async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
+                for number in (first.number, "leaving"):
+                    assert f"{spent} Total" in read(await phone.load(f"/sale/{number}"))
