@@ -97,8 +97,9 @@ def serve_own_customers(mill):
     for outlet in "12":
         mill.until_outlet(outlet, "free")
         mill.do(f"site plug {outlet}")
+    start = "site start 2 --free --reason outage"
+    wait_for(lambda: "no cable is in" not in mill.attempt(start).stderr, "the guest's cable")
     mill.do("site tap 1 04A1B2C3")
-    mill.do("site start 2 --free --reason outage")
     mill.until_outlet("2", "charging")
     mill.until_charged("1")
     for outlet in "12":
