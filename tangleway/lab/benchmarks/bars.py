@@ -90,7 +90,6 @@ MEANINGS: Mapping[str, str] = {
     "dashboard.flood_key_ms": "1,000 agents, 5,000 payments/s: key to picture, slowest",
     "peers.node_on_postgresql": "a node of ours with its ledger on PostgreSQL",
     "peers.postgresql": "PostgreSQL, double entry, 32 clients, no signatures",
-    "peers.postgresql_signed": "the same with signatures",
     "peers.sqlite": "SQLite, signature and commit for each",
     "peers.redis": "Redis, signature and fsync for each",
     "peers.anvil": "anvil, in memory",

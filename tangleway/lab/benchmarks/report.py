@@ -52,6 +52,8 @@ class Peer(msgspec.Struct, frozen=True, kw_only=True):
     """Name of the reference, which was measured in the same runs."""
     median: float
     """Median of the reference, in the unit of the result."""
+    pairs: tuple[tuple[float, float], ...] = ()
+    """The result's and the reference's value in each run."""
 
 
 class Result(msgspec.Struct, frozen=True, kw_only=True):
@@ -144,8 +146,8 @@ def summarize(
     """
     peer, ratio = None, None
     if peer_name is not None:
-        peer = Peer(name=peer_name, median=median(peer_figures))
-        pairs = zip(figures, peer_figures, strict=True)
+        pairs = tuple(zip(figures, peer_figures, strict=True))
+        peer = Peer(name=peer_name, median=median(peer_figures), pairs=pairs)
         ratio = median(figure / beside for figure, beside in pairs)
     return Result(
         name=name,

@@ -38,7 +38,7 @@ def test_every_figure_has_its_row() -> None:
         assert row(text, name)[1] == "not measured"
     assert row(text, "node.throughput")[1:] == [
         "40,000 records/s (runs: 1)",
-        "2x p",
+        "2x p (40,000 ÷ 20,000)",
         "≥ 5x: no, 2.5 times off",
     ]
 

@@ -44,7 +44,7 @@ def test_ratio_is_taken_run_by_run() -> None:
     result = summarize(
         "x", [20.0, 2.0, 22.0], unit="1/s", peer_name="peer", peer_figures=[10.0, 1.0, 11.0]
     )
-    assert result.peer == Peer(name="peer", median=10.0)
+    assert result.peer == Peer(name="peer", median=10.0, pairs=((20, 10), (2, 1), (22, 11)))
     assert result.ratio == 2.0
 
 
@@ -83,7 +83,7 @@ def test_document_is_the_documented_json() -> None:
                 "min": 4.0,
                 "max": 4.0,
                 "runs": 1,
-                "peer": {"name": "c", "median": 2.0},
+                "peer": {"name": "c", "median": 2.0, "pairs": [[4.0, 2.0]]},
                 "ratio": 2.0,
             },
         ],
