@@ -23,6 +23,7 @@ def test_limits_hold_in_trouble(story, seeds):
         assert [(seed, each) for each in outcome.findings if not each.ok] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("story", "mistake", "broken"),
     [

@@ -21,6 +21,7 @@ def test_odd_devices(seed):
     assert outcome.unfinished == ()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "mistake", "invariant"),
     [

@@ -131,6 +131,7 @@ def test_invariants_hold_whenever_it_strikes(name: str, seed: int) -> None:
     assert not failures(simulate(story, seed).findings)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "where", "what", "spoilt", "found"), PLANTED)
 def test_a_planted_fault_is_found(
     monkeypatch: pytest.MonkeyPatch,

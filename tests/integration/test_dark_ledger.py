@@ -28,6 +28,7 @@ def test_whoever_delivered_before_an_outage_is_paid_after_it(story: Story, seed:
     assert not failures(simulate(story, seed))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PLANTS)
 def test_a_planted_fault_is_found(story: Story, name: str) -> None:
     """Each costs a seller its money, or keeps snapshots from counting."""

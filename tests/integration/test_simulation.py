@@ -161,6 +161,7 @@ def test_a_seed_gives_one_run_whoever_plays_it(town: Story, tmp_path: Path) -> N
     assert len(set(beside.values())) == 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PLANTS)
 def test_a_planted_fault_is_found(town: Story, name: str) -> None:
     """Each mistake of a program breaks an invariant in some seed that holds without it."""

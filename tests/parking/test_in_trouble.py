@@ -22,6 +22,7 @@ def test_parking_in_trouble(seed):
     assert outcome.unfinished == ()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mistake", "invariant"),
     [

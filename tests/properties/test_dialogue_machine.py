@@ -323,6 +323,7 @@ PLANTED: list[tuple[object, str, object, str]] = [
 """What is spoilt, and a word of the check that finds it."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("where", "what", "spoilt", "words"), PLANTED)
 def test_a_planted_fault_is_found(
     monkeypatch: pytest.MonkeyPatch, where: object, what: str, spoilt: object, words: str

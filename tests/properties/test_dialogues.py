@@ -213,6 +213,7 @@ def _said_nothing(self: BuyerDialogue, fact: ExternalEvent, **_: object) -> list
     return self._with_ended_if_over([])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("plant", "faults", "words"),
     [
@@ -234,6 +235,7 @@ def test_a_planted_fault_is_found(
     assert any(words in message for message in found), found
 
 
+@pytest.mark.slow
 def test_a_deposit_that_is_not_written_down_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     """Where cars do not come, books differ that say nothing of it."""
     forget_the_deposit(monkeypatch)

@@ -21,6 +21,7 @@ def test_thieves_gain_nothing(story: Path, seed: int) -> None:
     assert [each for each in outcome.findings if not each.ok] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("story", "mistake", "broken"),
     [
