@@ -36,6 +36,7 @@ class KnownPrices:
         """By number: since when each version is known, and its prices. [story s]"""
         self._notes: tuple[str, ...] = ()
         self._problem = self._doubt = ""
+        self._is_outdated = False  # Whether the latest delivery had only past prices.
         self.changed = asyncio.Event()
         """Set with each new version."""
 
@@ -78,7 +79,7 @@ class KnownPrices:
         holds = "the posted price holds" if is_missing else "its earlier prices hold"
         if self._problem:
             return f"{self._name} cannot be read, so {holds}: {self._problem}"
-        if is_missing:
+        if is_missing or self._is_outdated:
             return f"{self._name} has no price for this hour, so {holds}: {self.advice}"
         return self._doubt and f"{self._name} {self._doubt}"
 
@@ -98,6 +99,7 @@ class KnownPrices:
                 message = "the energy prices may have been misread: check them"
                 self._log.warning(message, file=self._name, reason=note)
         self._notes, self._doubt = delivery.notes, delivery.doubt
+        self._is_outdated = max(delivery.by_start_s, default=0) < self._now().timestamp()
         if delivery.by_start_s.items() <= self.latest.items():
             return
 

@@ -72,6 +72,9 @@ async def test_a_file_that_is_unreadable_or_has_run_out_is_an_alert_until_it_is_
     (tmp_path / "away").rename(path)
     assert not prices.faults
 
+    write(path, {"17:30": 100, "17:45": 100})
+    assert "its earlier prices hold: renew the file" in prices.faults["price file"]
+
 
 @pytest.mark.parametrize("price", [84.1, 8.41])
 async def test_a_file_without_a_unit_is_an_alert_with_advice_that_a_site_can_follow(
