@@ -1,70 +1,167 @@
-"""The verb `wallet purchases`: lists a car's purchases with time, place, seller and price."""
+"""The verb `wallet purchases`: lists what cars have bought, from their journals."""
 
+import re
+import sys
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Annotated, Any
 
 import msgspec
 import typer
-from typer import Option
+from typer import Argument, Option
 
-from ledger_core import Currency, currency_in_use, format_money
+from ledger_core import Currency, InputError, currency_in_use, format_money
 from ledger_core.units import US_PER_S
 from tangleway.basics.text_table import table_lines
-from tangleway.cli.lines import say, say_json
+from tangleway.buying import read_card
+from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency
-from tangleway.cli.options import Config, Json
-from tangleway.negotiation import DialogueState
-from tangleway.runtime import Entry, JournalReader
-from tangleway.settings import load
+from tangleway.cli.options import Json
+from tangleway.cli.table_output import PRINTED, TableFile, TableForm, write_table
+from tangleway.cli.wallet.tax_table import CarPurchase, tax_lines, tax_table, with_joined_stays
+from tangleway.runtime import JournalReader
+from tangleway.scripting.checkout import folder_of
+from tangleway.settings import load, read_table
 from vehicle_agent import VehicleSettings
+from vehicle_agent.real import CarSettings
 
 KEY_SHOWN = 8
 """Number of digits of a seller's key that are shown, to distinguish sellers with the same name."""
 
+SHOWN_PURCHASES = 100
+
 verbs = typer.Typer(rich_markup_mode=None)
 
 
-@verbs.command("purchases", epilog="Example: tangleway wallet purchases --config vehicle.toml")
+@verbs.command(
+    "purchases",
+    epilog="Example: tangleway wallet purchases anna.toml ben.toml --month 2026-05 -o may.xlsx",
+)
 def purchases(
-    config: Config,
+    files: Annotated[
+        list[Path] | None, Argument(metavar="[FILE]...", help="Settings or cards of the cars.")
+    ] = None,
     *,
+    config: Annotated[
+        list[Path] | None, Option(metavar="FILE", help="The same as an argument.")
+    ] = None,
+    month: Annotated[
+        str | None, Option(metavar="YYYY-MM", help="Only this month, by this machine's clock.")
+    ] = None,
     latest: Annotated[
-        int, Option(metavar="N", min=1, max=100_000, help="Show at most this many purchases.")
-    ] = 100,
+        int | None,
+        Option(
+            metavar="N",
+            min=1,
+            max=100_000,
+            help="Show at most this many purchases; default: 100, but all for a month or a file.",
+        ),
+    ] = None,
+    output: TableFile = PRINTED,
+    form: TableForm = None,
     json: Json = False,
 ) -> None:
-    """List a car's purchases and their sellers.
+    """List the purchases of cars, with seller, sum, VAT and receipt number.
 
-    Reads the car's journal, also while the car is driving. The oldest purchase comes first.
+    Reads the cars' journals, also while they are driving. The oldest purchase comes first.
     """
-    settings = load(config, VehicleSettings)
+    cars, is_export = [*(files or ()), *(config or ())], output != PRINTED or form is not None
+    if not cars:
+        raise InputError("no car is named: add its file, such as car.toml")
+    if month is not None and not re.fullmatch(r"[0-9]{4}-(0[1-9]|1[0-2])", month):
+        raise InputError(f"{month!r} is not a month: write it like 2026-05")
+    if json and is_export:
+        raise InputError("--json prints its document: leave out -o and --format")
+    if len(cars) == 1 and not (month or is_export or _card_file(cars[0])):
+        _show_with_places(cars[0], latest or SHOWN_PURCHASES, json=json)
+        return
+
+    found = [each for each in _purchases_of(cars) if month in {None, f"{each.time:%Y-%m}"}]
+    shown = found[-(latest or (len(found) if month or is_export else SHOWN_PURCHASES)) :]
+    if len(shown) < len(found):
+        remark(f"tangleway: these are the latest {len(shown)} of {len(found)} purchases")
+    if json:
+        _say_document([*map(_purchase_facts, shown)])
+    elif is_export:
+        write_table(tax_table(shown), output, form)
+    elif shown:
+        say(*tax_lines(shown))
+    else:
+        say(f"Nothing was bought in {month}." if month else "Nothing was bought yet.")
+
+
+def _card_file(file: Path) -> Path | None:
+    """Return the card of a real car's file, which may be that card; None for a car with a key."""
+    table = read_table(file)
+    if "card" in table:
+        return Path(load(file, CarSettings, environment={}).card)
+    return file if "key" in table else None
+
+
+def _journal_of(file: Path) -> tuple[Path, Currency]:
+    if (card_file := _card_file(file)) is None:
+        settings = load(file, VehicleSettings)
+        return Path(settings.journal).resolve(), Currency(settings.ledger.currency)
+    card = read_card(card_file)
+    return folder_of(card) / "journal.db", Currency(card.currency)
+
+
+def _purchases_of(files: list[Path]) -> list[CarPurchase]:
+    """Return all purchases, oldest first. Two files with the same journal count once."""
+    found: list[CarPurchase] = []
+    journals = {_journal_of(file): file for file in reversed(files)}
+    has_namesakes = len({file.stem for file in journals.values()}) < len(journals)
+    for (path, named), file in journals.items():
+        if not path.exists():
+            remark(f"tangleway: {file} has no journal at {path}: run this where its agent runs")
+            continue
+        with JournalReader(path) as journal:
+            currency, entries = named or journal.currency(), journal.purchases(sys.maxsize)
+        car = str(file) if has_namesakes else file.stem
+        found += with_joined_stays(CarPurchase.of(it, car=car, currency=currency) for it in entries)
+    return sorted(found, key=lambda each: (each.time, each.car))
+
+
+def _show_with_places(file: Path, latest: int, *, json: bool) -> None:
+    """Show each payment of a car with a key, and where on its map it was made."""
+    settings = load(file, VehicleSettings)
     roads = None if settings.wish else settings.road_network()  # A real car has no map.
     with JournalReader(Path(settings.journal)) as journal:
-        adopt_currency(Currency(settings.ledger.currency) or journal.currency())
-        found = [_purchase_facts(entry) for entry in journal.purchases(latest)]
+        adopt_currency(currency := Currency(settings.ledger.currency) or journal.currency())
+        found = [
+            _purchase_facts(CarPurchase.of(entry, car=file.stem, currency=currency))
+            for entry in journal.purchases(latest)
+        ]
     for each in found:
-        position_m = each["position_m"]
-        each["near"] = None if position_m is None or roads is None else roads.nearest(position_m)
+        if roads is not None and each["position_m"] is not None:
+            each["near"] = roads.nearest(each["position_m"])
     if json:
-        say_json({"schema": "tangleway.wallet.purchases/1", "purchases": found}, indent=2)
+        _say_document(found)
     else:
         say(*_purchase_lines(found))
 
 
-def _purchase_facts(entry: Entry) -> dict[str, Any]:
+def _say_document(found: list[dict[str, Any]]) -> None:
+    say_json({"schema": "tangleway.wallet.purchases/1", "purchases": found}, indent=2)
+
+
+def _purchase_facts(purchase: CarPurchase) -> dict[str, Any]:
     """Return one purchase as JSON values; amounts are base units, times microseconds."""
-    memory = DialogueState.decode(entry.snapshot)
+    entry, memory = purchase.entry, purchase.memory
     return {
         "at_us": entry.changed_at_us,
+        "car": purchase.car,
         "service": entry.service,
-        "quantity": entry.quantity,
+        "quantity": purchase.quantity,
         "unit": entry.unit,
-        "paid": entry.paid - memory.credited,
+        "paid": purchase.paid,
+        "vat": purchase.vat,
+        "currency": purchase.currency.code,
         "seller": memory.partner_name,
         "seller_key": entry.partner,
         "place": memory.terms.place if memory.terms else "",
         "position_m": memory.partner_position_m,
+        "near": None,
         "dialogue": entry.dialogue,
         "transactions": list(entry.transactions),
         "receipt": msgspec.to_builtins(memory.issued),
