@@ -182,6 +182,12 @@ class CarBuyer(CardBuyer):
         if not balance or money >= (wanted or offer.terms.limits.amount_max):
             return await self._within(offer, wanted or left)
         if money > 0:
+            limits = offer.terms.limits
+            with suppress(OfferRefusedError):
+                return await self._within(offer, money)
+            # A lower maximum may not do, as with prices by the hour. Then the order itself shrinks.
+            energy_wh = max(1, limits.energy_wh_max * money // max(money, limits.amount_max))
+            offer = await self.price(msgspec.structs.replace(offer.order, energy_wh=energy_wh))
             with suppress(OfferRefusedError):
                 return await self._within(offer, money)
         if offer.is_open:

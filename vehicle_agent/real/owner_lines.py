@@ -32,8 +32,6 @@ class OwnerLines:
         self._shown: list[tuple[str, str]] = []  # Each line with its seller's name.
         self.trouble: CarTrouble | None = None
         """The latest failure, until that seller serves the car or the car leaves."""
-        self.listeners: list[Callable[[CarTrouble], object]] = []
-        """Each is called once for each new trouble."""
 
     def tell(self, line: str) -> None:
         """Show a line."""
@@ -66,8 +64,6 @@ class OwnerLines:
             self.trouble = CarTrouble(kind=kind, seller=name, line=visible(line), since_us=now_us)
         if is_new:
             self.tell(line)
-            for listener in self.listeners:
-                listener(self.trouble)
 
     def end_trouble(self, seller: str = "") -> None:
         """Record that the trouble at a seller, or at any, is over."""

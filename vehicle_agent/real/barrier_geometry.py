@@ -1,0 +1,61 @@
+"""Where a car is in relation to a barrier, as far as its signals tell."""
+
+import math
+
+from tangleway.basics.locations import BarrierLocation, angle_between, heading_to
+from vehicle_agent.drivers import CarSignals
+
+BARRIER_M = 25.0
+"""How near a barrier a car asks: three cars of a queue, and a receiver's error. [m]"""
+
+FACING_DEGREES = 60.0
+"""How much a car's heading may differ from a barrier's."""
+
+BEYOND_M = 10.0
+"""A car that has paid, and is so far behind the barrier, has got through. [m]"""
+
+AWAY_M = 60.0
+"""How near a barrier a car asks its camera; further away, an approach ends. [m]"""
+
+LOST_S = 60.0
+"""A moving car whose position is older has lost it, as under a roof. [s]"""
+
+
+class BarrierGeometry:
+    """Compares one car's latest position with barriers."""
+
+    def __init__(self, signals: CarSignals) -> None:
+        self._signals = signals
+
+    def faces(self, barrier: BarrierLocation) -> bool:
+        """Return whether the car is at a barrier, and heads in its direction."""
+        heading = self._signals.heading
+        if self._signals.distance_m(barrier.location) > BARRIER_M:
+            return False
+        if barrier.heading is None:
+            return True
+        return heading is not None and angle_between(heading, barrier.heading) <= FACING_DEGREES
+
+    def is_beyond(self, barrier: BarrierLocation) -> bool:
+        """Return whether the car is clearly behind a barrier."""
+        location = self._signals.location
+        heading = self._signals.heading if barrier.heading is None else barrier.heading
+        if location is None or heading is None:
+            return False
+        angle = math.radians(heading_to(barrier.location, location) - heading)
+        return self._signals.distance_m(barrier.location) * math.cos(angle) > BEYOND_M
+
+    def is_in_reach(self, barrier: BarrierLocation) -> bool:
+        """Return whether the car may have got near a barrier by now."""
+        return self._signals.distance_m(barrier.location) <= AWAY_M + self._signals.unseen_m
+
+    def may_wait_at(self, barrier: BarrierLocation) -> bool:
+        """Return whether the car was last seen at a barrier, or was lost on its way there."""
+        signals = self._signals
+        if signals.distance_m(barrier.location) <= BARRIER_M:
+            return True
+        is_lost = signals.unseen_m and signals.age_s > LOST_S
+        if not is_lost or signals.location is None or signals.heading is None:
+            return False
+        bearing = heading_to(signals.location, barrier.location)
+        return angle_between(signals.heading, bearing) <= FACING_DEGREES
