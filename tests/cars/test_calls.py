@@ -7,8 +7,10 @@ import pytest
 
 import tangleway as tw
 from ledger_core import InputError, RefusedError
+from tangleway.cli.real_cars import _run_fleet
 from tangleway.runtime import end_tasks
 from tests.cars.road import AT_M, TOLL, entry_of, trip
+from tests.support.processes.servers import free_port
 from tests.visits.virtual_time import MINUTE, wait, wait_until
 from vehicle_agent.real import files_for_car
 
@@ -168,3 +170,18 @@ async def test_a_car_is_refused_before_the_process_runs_out_of_files(road):
         await road.car()
         with pytest.raises(InputError, match="only 128 files, too few for car number 2: raise"):
             files_for_car().__enter__()
+
+
+@trip
+async def test_a_failing_car_is_named_once_and_comes_back_while_the_fleet_runs(road, capsys):
+    files = [road.folder / f"{each}.toml" for each in ("anna", "ben")]
+    source = f'\n[data]\nsource = "gpsd"\ngpsd = "127.0.0.1:{free_port()}"'
+    files[0].write_text('card = "anna"' + source)
+    files[1].write_text('card = "ben"')
+    fleet = road.beside(_run_fleet(files))
+    await wait(90)
+    files[1].write_text('card = "ben"' + source)
+    await wait(MINUTE)
+    out, err = capsys.readouterr()
+    assert (out.count("The car is ready"), err.count("ben.toml does not run")) == (2, 1)
+    assert not fleet.done()

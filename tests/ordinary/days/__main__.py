@@ -80,9 +80,12 @@ def main():
         day, began_s = generated_day(seed), time.process_time()
         try:
             own = visits(day, outcomes := play(day, is_exact=options.exact))
+        except KeyboardInterrupt:
+            break
         except Exception as error:
-            if options.verbose:
+            if options.count == 1:
                 raise
+            outcomes = []
             own = [Visit("crash", it.name, it.source, repr(error), [], 0, 0, 1) for it in day.cars]
         found += [(seed, each) for each in own]
         failed = (f"[{described(each)}]" for each in own if each.fault)

@@ -1,7 +1,7 @@
 """Makes a day cheap: routine work is rarer than in the product. `--exact` plays without this.
 
-Meters and cameras are read when something changes, and otherwise rarely. The timers of the cars
-stay as they are.
+Meters and cameras are read when something changes, and otherwise rarely. The timers with which
+cars decide stay as they are.
 """
 
 import asyncio
@@ -89,11 +89,14 @@ def cheap_day(road):
         _lanes_with_news(road),
         _slower("charger_agent.staff", CHECK_INTERVAL_S=600, RETRY_INTERVAL_S=600),
         _slower("charger_agent", WATCH_S=2, NEWS_WAIT_S=600, PING_S=600),
+        _slower("charger_agent.drivers.ocpp.listener", SILENT_S=1_800),
+        _slower("vehicle_agent.real", ADVERTS_INTERVAL_S=60),
         _slower("tangleway.negotiation.buyer", SILENCE_US=200 * 10**6),
         _slower("tangleway.runtime", REPORT_EVERY_S=600, RESTORE_INTERVAL_S=600, FOLLOW_S=300),
         _slower("tangleway.runtime", POLL_MIN_S=15, POLL_MAX_S=15, ATTEMPT_EVERY_S=120),
         patch.object(sale, "wait_until_due", wait_for_meter),
         patch.object(ReceiptFetcher, "run", lambda *_: asyncio.Event().wait()),
+        patch.object(ReceiptFetcher, "until_done", lambda *_: wait(0)),
         patch("tangleway.runtime.Telemetry.publish", lambda *_, **__: None),
         patch("ledger_core.keys.verify_one_by_sodium", lambda *_: True),  # Nobody forges here.
     ):

@@ -1,5 +1,6 @@
 """The agents of a garage's cars: the product's `Vehicle`, with a source that reads the cable."""
 
+from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
@@ -8,7 +9,9 @@ from ledger_core import TOKEN
 from tests.ordinary.nights.plan import time_of_day
 from tests.support.town.town import key_of
 from tests.visits.virtual_time import wait
-from vehicle_agent.real import CarBuyer
+from vehicle_agent import HomeWish
+from vehicle_agent.drivers import CarDataOptions, CarSignals
+from vehicle_agent.real import CarBuyer, RealCar
 
 GARAGE_AT = (48.0, 11.0)
 BATTERY_KWH, EFFICIENCY = 75, 0.9
@@ -20,10 +23,22 @@ async def start_agents(garage):
     enter(patch("tangleway.scripting.vehicle.read_card", lambda file: Path(file).name))
     enter(patch("tangleway.scripting.vehicle.folder_of", lambda _: None))
     enter(patch("tangleway.scripting.vehicle.log_quietly", lambda: None))
+    enter(patch("tangleway.scripting.vehicle.RealCar", partial(_real_car, garage)))
     stays = [each for each in garage.night.stays if each.payer == "agent" or each.has_agent]
     for stay in {each.outlet: each for each in reversed(stays)}.values():
         await site.town.grant(f"car{stay.outlet}", 400 * TOKEN)
         site.beside(_run_agent(garage, stay))
+
+
+def _real_car(garage, settings, buyer, **more):
+    for stay in garage.night.stays:
+        if stay.has_wish and Path(settings.card).name == f"car{stay.outlet}":
+            data = CarDataOptions(plugged="plugged", charging="charging")
+            wish = HomeWish(
+                seller=garage.site.name, outlet=str(stay.outlet), at_most=40 * TOKEN, data=data
+            )
+            more |= {"wish": wish, "signals": CarSignals(buyer.runtime.clock)}
+    return RealCar(settings, buyer, **more)
 
 
 def _settings(stay, seller):

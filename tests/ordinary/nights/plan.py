@@ -80,6 +80,8 @@ class Stay:
     own_limit: int = 80
     heat_is_charge: bool = True
     """Whether the car reports that it charges while it preheats."""
+    has_wish: bool = False
+    """Whether its agent has a `[wish]` for its outlet."""
     daily_limit: str = "40"
 
 

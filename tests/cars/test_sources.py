@@ -1,0 +1,279 @@
+"""Ordinary visits with the habits of real sources, and the rare days with a cable in doubt."""
+
+from unittest.mock import patch
+
+import pytest
+
+from ledger_core import TOKEN
+from tests.cars.road import AT_M, KWH_PRICE, TOLL, trip
+from tests.ordinary.days.drivers import Car, pay_as_guest
+from tests.ordinary.days.plan import CarPlan
+from tests.ordinary.days.shortcuts import SAMPLE_S, cheap_day, spare_values
+from tests.visits.virtual_time import MINUTE, now, wait
+
+TESLA = {"source": "teslamate", "parked_s": 30}
+TRACKER = {"source": "tracker", "moving_s": 5, "parked_s": 60}
+
+
+def assistant(poll_min):
+    return {"source": "home assistant", "moving_s": 0, "parked_s": poll_min * MINUTE}
+
+
+async def open_site(road, **site):
+    road.stack.enter_context(cheap_day(road))
+    await road.site(options={"sample_s": SAMPLE_S}, **site)
+    spare_values(road.station)
+
+
+async def parked(road, settings=None, **habits):
+    car = await Car.on(road, CarPlan(**habits), **settings or {})
+    car.at_m = AT_M["mill"] - 50
+    await car.park_at(AT_M["mill"])
+    return car
+
+
+async def charged(*cars, within_min=45):
+    for _ in range(within_min):
+        await wait(MINUTE)
+        if all(each.percent >= 79.9 and not each.is_charging() for each in cars):
+            return
+    pytest.fail(str([(each.percent, each.lines) for each in cars]))
+
+
+def told(car, words):
+    return sum(words in each for each in car.lines)
+
+
+# Cables.
+
+
+@trip
+@pytest.mark.parametrize(
+    ("habits", "after_min"),
+    [
+        (TESLA, 5),
+        ({"source": "teslamate, polling", "parked_s": 15, "timer_s": 20 * MINUTE}, 0),
+        (assistant(15) | {"battery_wh": 12_000}, 4),
+        (assistant(30) | {"battery_wh": 20_000}, 4),
+        ({"source": "evcc", "moving_s": 0, "parked_s": 30, "named_s": 10 * MINUTE}, 1),
+        ({"stored": 0.88, "first_percent": 30}, 0),
+    ],
+)
+async def test_a_car_reaches_its_goal_with_one_start_fee(road, habits, after_min):
+    await open_site(road, start_fee=0.5)
+    anna = await parked(road, **habits)
+    await wait(after_min * MINUTE)
+    anna.plug()
+    await charged(anna, within_min=90)
+    await wait(MINUTE)
+    assert anna.spent == pytest.approx(0.5 + anna.got_wh / 1_000 * KWH_PRICE, abs=0.02)
+
+
+@trip
+@pytest.mark.parametrize("event", ["restart", "down on arrival", "the last speed stays"])
+async def test_a_teslas_last_position_finds_the_site(road, event):
+    await open_site(road)
+    anna = await Car.on(road, CarPlan(**TESLA))
+    if event == "down on arrival":
+        road.beside(anna.restart(after_s=3 * MINUTE))
+    await anna.drive_to(AT_M["mill"])
+    anna.is_parked = True
+    if event == "restart":
+        await anna.restart()
+    await wait(42 * MINUTE if event == "the last speed stays" else MINUTE)
+    anna.plug()
+    await charged(anna)
+
+
+@trip
+@pytest.mark.parametrize("how", ["late report", "prompt report", "own outlet", "call"])
+async def test_only_a_late_report_lets_others_pay_first_and_says_so(road, how):
+    await open_site(road)
+    anna = await road.car(outlets={"mill": 2} if how == "own outlet" else {})
+    anna.at_m = AT_M["mill"]
+    await wait(2)
+    anna.report_nothing()
+    await wait(MINUTE)
+    anna.plug(2)
+    if how == "own outlet":
+        road.station.plug_in(1, 11_000)
+    await wait(1 if how == "prompt report" else 25)
+    anna.silent.clear()
+    if how == "call":
+        road.beside(anna.agent.charge("mill"))
+
+    reported_s = now()
+    await anna.until(anna.is_charging, 170)
+    waits = how == "late report"
+    assert now() - reported_s == pytest.approx(150 * waits, abs=15)
+    assert (told(anna, "Waiting up to 150 s"), road.outlet(1).energy_wh) == (waits, 0)
+
+
+@trip
+@pytest.mark.parametrize("moves_s", [0, 15])
+async def test_a_cable_is_moved_from_a_faulty_outlet_between_two_reports(road, moves_s):
+    await open_site(road)
+    anna = await parked(road, timer_s=30, **TRACKER)
+    await wait(55)
+    anna.plug(1)
+    await wait(moves_s)
+    road.station.break_down(1)
+    anna.unplug()
+    await wait(3)
+    anna.plug(2)
+    await anna.until(anna.is_charging, 300)
+
+
+@trip
+@pytest.mark.parametrize("has_own_limit", [True, False])
+async def test_two_agents_who_take_each_others_cables_both_get_their_charge(road, has_own_limit):
+    await open_site(road)
+    habits = {"has_own_limit": has_own_limit, "battery_wh": 12_000}
+    anna = await parked(road, outlet=2, first_percent=70, **habits)
+    ben = await parked(road, name="ben", outlet=1, first_percent=20, **habits)
+    await wait(10)
+    for car in (anna, ben):
+        car.plug()
+        car.agent.report(plugged=True)
+        await wait(0.01)
+    await charged(anna, ben, within_min=65)
+    assert (told(anna, "outlet 1."), told(ben, "outlet 2.")) == (1, 1), anna.lines
+
+    for car in (anna, ben):
+        car.unplug()
+    await wait(2 * MINUTE)
+    for car in (anna, ben):
+        assert car.spent == pytest.approx(car.got_wh / 1_000 * KWH_PRICE, abs=2 * KWH_PRICE)
+
+
+@trip
+async def test_a_car_whose_employer_pays_buys_nothing_until_it_is_unplugged(road):
+    await open_site(road)
+    anna = await parked(road, first_percent=20, **TRACKER)
+    await wait(10)
+    anna.plug()
+    road.station.plug_in(1, 11_000)
+    await wait(10)
+    await pay_as_guest(road, 2, energy_wh=1_500)
+    await wait(5 * MINUTE)
+    assert (anna.spent, told(anna, "Somebody else pays")) == (0, 1)
+    await anna.restart()
+    await wait(5 * MINUTE)
+    assert anna.spent == 0
+
+    anna.unplug()
+    await wait(2 * MINUTE)
+    anna.plug()
+    await anna.until(anna.is_charging, 240)
+
+
+@trip
+async def test_a_car_that_has_left_unseen_tries_no_neighbours_cable(road):
+    await open_site(road)
+    anna = await parked(road, has_own_limit=True, **assistant(15))
+    road.station.plug_in(1, 11_000)
+    await wait(10)
+    anna.plug()
+    await charged(anna)
+    await wait(7 * MINUTE)
+    anna.unplug()
+    await wait(20 * MINUTE)
+    assert (road.outlet(1).energy_wh, told(anna, "Nothing bought")) == (0, 0)
+
+
+# The way home.
+
+
+@trip
+@pytest.mark.parametrize(
+    ("settings", "cause"),
+    [({"purse": {"daily_spend_max": "40"}}, "the purse's limits"), ({"money": 40}, "the card has")],
+)
+async def test_a_fast_charge_leaves_the_money_for_two_tolls(road, settings, cause):
+    await road.toll_gate()
+    with patch("tests.cars.road.KWH_PRICE", 3.16):
+        await road.site(power_w=150_000, outlets=1)
+    anna = await parked(road, settings, outlet=1, battery_wh=19_000, first_percent=10)
+    anna.plug(power_w=150_000)
+    await wait(6 * MINUTE)
+    anna.unplug()
+    anna.at_m = 0
+    await anna.through("bridge")
+    assert (road.earned("mill"), road.earned("bridge")) == (pytest.approx(30, abs=0.5), TOLL)
+    assert told(anna, f"has ended early, because {cause}") == 1, anna.lines
+
+
+@trip
+@pytest.mark.parametrize("has_car_park", [True, False])
+async def test_a_low_card_charges_only_if_no_exit_needs_its_money(road, has_car_park):
+    await open_site(road)
+    if has_car_park:
+        await road.car_park()
+    anna = await Car.on(road, CarPlan(battery_wh=60_000), money=4)
+    if has_car_park:
+        await anna.through("entry")
+    await anna.park_at(AT_M["mill"])
+    anna.plug()
+    await wait(3 * MINUTE)
+    assert (not anna.is_charging(), told(anna, "for the way home")) == (has_car_park, has_car_park)
+    if has_car_park:
+        await anna.depart()
+        assert anna.waits_s["exit"] < 10
+
+
+# Barriers.
+
+
+@trip
+@pytest.mark.parametrize("is_dirty", [False, True])
+async def test_an_entry_under_a_roof_opens_or_the_owner_reads_why_not(road, is_dirty):
+    await road.car_park()
+    anna = await Car.on(road, CarPlan(is_dirty=is_dirty))
+    anna.has_roof = True
+    await anna.through("entry")
+    assert (anna.waits_s["entry"] > 3, told(anna, "not read the car's plate")) == (is_dirty,) * 2
+
+
+@trip
+@pytest.mark.parametrize("is_released", [False, True])
+@pytest.mark.parametrize("wrong", [{"speed_kmh": 9}, {"heading": 0}])
+async def test_only_a_gate_that_says_so_lets_its_camera_decide(road, wrong, is_released):
+    await road.toll_gate()
+    anna, lane = await road.car(), road.lanes["bridge"]
+    for advert in anna.agent._runtime.discovery.last_heard() if is_released else ():
+        del advert.details["camera_decides"]
+    vars(anna).update(wrong, at_m=AT_M["bridge"] - 2)
+    for plate, openings in (("F-RE 1234", 0), (None, 0), (anna.plate, not is_released)):
+        lane.show(plate)
+        await wait(1.5)
+        assert lane.openings == openings
+
+
+@trip
+@pytest.mark.parametrize("moving_s", [15, 60])
+async def test_rare_positions_pay_no_second_toll_for_the_next_car(road, moving_s):
+    await road.toll_gate(has_camera=False)
+    anna = await Car.on(road, CarPlan(moving_s=moving_s, **TESLA))
+    await anna.through("bridge")
+    road.lanes["bridge"].show("F-RE 1234")
+    await anna.drive_to(2_000)
+    assert anna.spent == TOLL
+
+
+@trip
+@pytest.mark.parametrize(("barrier", "money"), [("bridge", 1), ("exit", 0.1)])
+async def test_a_low_card_is_named_once_and_a_top_up_opens_the_barrier(road, barrier, money):
+    await (road.toll_gate() if barrier == "bridge" else road.car_park())
+    anna, lane = await Car.on(road, CarPlan(**TESLA), money=money), road.lanes[barrier]
+    if barrier == "exit":
+        await anna.through("entry")
+        await anna.park_at(AT_M["mill"])
+        await wait(6 * MINUTE)
+        assert told(anna, "The exit of square may stay shut, because the card") == 1
+    await anna.drive_to(AT_M[barrier] - 2)
+    lane.show(anna.plate)
+    await wait(6 * MINUTE)
+    (refusal,) = [each for each in anna.lines if each.startswith("Nothing bought")]
+    assert "ask its issuer to add" in refusal
+    await road.town.grant(anna.name, 20 * TOKEN)
+    await anna.until(lambda: lane.openings, 20)

@@ -1,0 +1,91 @@
+"""When a meter and a car's reports agree, and when they do not."""
+
+import pytest
+
+from tangleway.buying import NOT_OUR_CAR, PurchaseProgress
+from tangleway.negotiation import Cause
+from tests.support.town.home_car import CarData
+from vehicle_agent.real.cable_check import CHARGES_ELSEWHERE, CableCheck
+
+
+class Cable:
+    """An outlet of 3.6 kW, so that a second is a Wh. It is its own clock."""
+
+    def __init__(self, *, looks_s=30, step_wh=1):
+        self._now_s, self._energy_wh, self._step_wh = 10**9, 0, step_wh
+        self.car = CarData(self, plugged=1, charging=0, charge=50)
+        self.car.look_interval_s = looks_s
+        self.check = CableCheck(self.car, self)
+        self.check.begin(energy_wh=0, power_w=3_600)
+
+    def now_us(self):
+        return self._now_s * 10**6
+
+    def go_on(self, seconds, cause=None, **reported):
+        """Let energy flow, or not for a cause; return the first contradiction, if there is one."""
+        self.car.say(**reported)
+        for _ in range(seconds // 5):
+            self._now_s += 5
+            self._energy_wh += 0 if cause else 5
+            rest = dict.fromkeys(("has_begun", "time_s", "cost", "power_w", "left_s"), 0)
+            shown_wh = self._energy_wh - self._energy_wh % self._step_wh
+            self.check.record(PurchaseProgress(energy_wh=shown_wh, obstacle_cause=cause, **rest))
+            if self.check.contradiction:
+                break
+        return self.check.contradiction
+
+
+@pytest.mark.parametrize(
+    ("looks_s", "step_wh", "after_s"),
+    [(30, 1, 105), (1_800, 1, 1_875), (30, 60, 150), (30, 1_000, 2_030)],
+)
+def test_a_flow_is_anothers_once_the_source_must_have_seen_it(looks_s, step_wh, after_s):
+    cable = Cable(looks_s=looks_s, step_wh=step_wh)
+    assert (cable.go_on(after_s - 5), cable.go_on(5)) == ("", NOT_OUR_CAR)
+
+
+@pytest.mark.parametrize("report", [{"charging": 1}, {"charge": 51}])
+@pytest.mark.parametrize("cause", [None, Cause.CAR_RESTS])
+def test_a_report_confirms_only_a_cable_with_energy(report, cause):
+    cable = Cable()
+    cable.go_on(10, cause, **report)
+    assert cable.check.is_confirmed is (cause is None)
+
+
+@pytest.mark.parametrize(("pause", "is_swap"), [(Cause.CAR_RESTS, False), (Cause.LOW_POWER, True)])
+def test_a_confirmed_cable_may_take_5_kwh_and_preheats_only_after_a_rest(pause, is_swap):
+    cable = Cable()
+    cable.go_on(60, charging=1)
+    cable.go_on(600, pause, charging=0)
+    assert (cable.go_on(5_000), cable.check.may_be_swapped) == ("", is_swap)
+    assert cable.go_on(5) == NOT_OUR_CAR
+
+
+def test_an_unplugged_car_does_not_preheat():
+    cable = Cable()
+    cable.go_on(60, charging=1)
+    assert cable.go_on(105, plugged=0, charging=0) == NOT_OUR_CAR
+
+
+@pytest.mark.parametrize(
+    ("cause", "seconds", "percent", "verdict"),
+    [
+        (Cause.CAR_RESTS, 90, 51, CHARGES_ELSEWHERE),
+        (Cause.CAR_RESTS, 60, 51, ""),
+        (Cause.CAR_RESTS, 90, 50, ""),
+        (Cause.DEVICE_SILENT, 90, 51, ""),
+    ],
+)
+def test_a_battery_that_fills_at_a_resting_outlet_is_elsewhere(cause, seconds, percent, verdict):
+    cable = Cable()
+    cable.go_on(600, cause)
+    cable.go_on(seconds, cause, charging=1)
+    assert cable.go_on(5, cause, charge=percent) == verdict
+
+
+def test_only_offered_power_can_be_refused():
+    cable, seen = Cable(), []
+    for seconds, cause in ((900, Cause.LOW_POWER), (295, Cause.CAR_RESTS), (10, Cause.CAR_RESTS)):
+        cable.go_on(seconds, cause)
+        seen.append(cable.check.is_idle)
+    assert seen == [False, False, True]

@@ -1,0 +1,32 @@
+"""An owner reads each cause once."""
+
+import pytest
+
+from ledger_core import RefusedError, UnavailableError
+from tangleway.buying import EmptyCardError, OverLimitError
+from tangleway.runtime import ManualClock
+from vehicle_agent.real.owner_lines import OwnerLines
+from vehicle_agent.real.troubles import LowCardError
+
+
+@pytest.mark.parametrize(
+    ("error", "kind"),
+    [
+        (EmptyCardError, "card"),
+        (LowCardError, "card"),
+        (OverLimitError, "limit"),
+        (UnavailableError, "offline"),
+        (RefusedError, "refused"),
+    ],
+)
+def test_a_cause_is_told_once_for_each_visit_whatever_its_sums_are(error, kind):
+    lines = OwnerLines((shown := []).append, ManualClock())
+    for due in ("9.50", "10.25"):
+        lines.not_bought("mill@09be", error(f"mill: {due} is due"))
+        lines.allow_repeats("bridge")
+    assert (shown, lines.trouble.kind) == (["Nothing bought at mill: 9.50 is due."], kind)
+
+    lines.allow_repeats("mill@09be")
+    assert lines.trouble is None
+    lines.not_bought("mill", error("1 is due"))
+    assert len(shown) == 2
