@@ -1,0 +1,69 @@
+"""What the site learns from a car's meter. Here, a watt stands for an ampere."""
+
+import pytest
+
+from charger_agent.power.allocation import PowerClaim
+from charger_agent.visit import SitePause
+
+
+@pytest.mark.parametrize(
+    ("amperes_by_second", "is_resting", "wish_a"),
+    [
+        ({0: 0, 269: 0}, False, 32),
+        ({0: 0, 270: 0}, True, 10),
+        ({0: 0, 270: 0, 280: 2}, False, 32),
+        ({10: 16, 69: 0}, False, 32),
+        ({10: 16, 70: 0}, True, 10),
+        ({149: 8}, False, 32),
+        ({150: 8}, False, 11),
+        ({150: 1}, False, 6),
+        ({150: 14}, False, 17),
+        ({150: 8, 160: 15}, False, 32),
+        ({150: 8, 160: 6}, False, 11),
+        ({150: 8, 160: 5}, False, 8),
+        ({150: 8, 160: 9}, False, 11),
+        ({150: 8, 160: 10}, False, 13),
+    ],
+)
+def test_the_wish_of_a_car_that_is_offered_16_a(amperes_by_second, is_resting, wish_a):
+    claim = PowerClaim(most_w=32, least_w=6)
+    claim.grant(16, 1_000)
+    for second, amperes in amperes_by_second.items():
+        claim.observe(amperes, 1_000 + second, ampere_w=1)
+    assert (claim.is_resting, claim.wish_w) == (is_resting, wish_a)
+
+
+@pytest.mark.parametrize(
+    ("before_a", "after_a", "switched_raised_tried"),
+    [
+        (0, 6, (5, 5, 0)),
+        (6, 10, (0, 5, 5)),
+        (10, 6, (0, 0, 5)),
+        (9, 0, (5, 0, 0)),
+        (6, 6, (0, 0, 0)),
+    ],
+)
+def test_turns_and_tries_are_timed_by_the_share(before_a, after_a, switched_raised_tried):
+    claim = PowerClaim(most_w=32, least_w=6, limit_w=before_a)
+    claim.grant(after_a, 5)
+    assert (claim.switched_s, claim.raised_s, claim.tried_s) == switched_raised_tried
+
+
+@pytest.mark.parametrize(
+    ("readings", "is_running"),
+    [
+        pytest.param("16+ 0- 16-", True, id="asleep"),
+        pytest.param("16+ 0- 16- 16+", False, id="awake again"),
+        pytest.param("16+ 16- 0-", False, id="full before the pause"),
+        pytest.param("16+ 7+ 7+ 7-", True, id="needs 8 A"),
+        pytest.param("16+ 7+ 7+ 7+ 7-", False, id="full at 7 A"),
+        pytest.param("16+ 10-", False, id="full at 10 A"),
+    ],
+)
+def test_a_pause_lasts_until_the_car_takes_power_again(readings, is_running):
+    """A reading comes every 10 s. It has the offered amperes, and a plus if the car takes power."""
+    pause = SitePause()
+    for number, reading in enumerate(readings.split()):
+        flowed_at_s = 10 * number if reading.endswith("+") else None
+        pause.update(10 * number, offered_w=int(reading[:-1]), enough_w=10, flowed_at_s=flowed_at_s)
+    assert pause.is_running is is_running
