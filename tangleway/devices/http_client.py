@@ -35,7 +35,7 @@ class _NoRedirects(urllib.request.HTTPRedirectHandler):
 class _WebRedirects(urllib.request.HTTPRedirectHandler):
     """Follows redirects, but never from HTTPS to a plain connection or to another protocol."""
 
-    def redirect_request(self, *arguments: Any) -> urllib.request.Request | None:  # type: ignore[override] # noqa: ANN401 (urllib passes all six by position)
+    def redirect_request(self, *arguments: Any) -> urllib.request.Request | None:  # noqa: ANN401 (urllib passes all six by position)
         request, response, *_, url = arguments
         response.close()  # The library would read its body without a limit.
         is_allowed = url.startswith(("https://", f"{request.type}://"))

@@ -35,7 +35,7 @@ from tangleway.cli.site.layout import OCPP_PORTS, SiteLayout
 from tangleway.cli.site.own_address import lan_address
 from tangleway.cli.site.own_driver import EXAMPLE_OPTIONS, driver_file, driver_source
 from tangleway.cli.site.site_file import check_files_and_devices, read_parts
-from tangleway.cli.site.supply import Supply, outlet_power, power_text, watts, with_unit
+from tangleway.cli.site.supply import GridSupply, outlet_power, power_text, watts, with_unit
 from tangleway.node.operators import Invitation
 from tangleway.runtime.accounts import machine_zone
 from tangleway.settings import SettingsError, read_table
@@ -356,9 +356,9 @@ class _Draft(msgspec.Struct):
         return "127.0.0.1" if self.is_emulated else for_real_ones()
 
     @property
-    def _supply(self) -> Supply | None:
+    def _supply(self) -> GridSupply | None:
         """The supply; None if only its power is known."""
-        return None if watts(text := self.value("supply")) else Supply.parse(text)
+        return None if watts(text := self.value("supply")) else GridSupply.parse(text)
 
     @property
     def _voltage_v(self) -> int:

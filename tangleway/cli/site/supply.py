@@ -29,7 +29,7 @@ ROUNDING = 1.01
 
 
 @dataclass(frozen=True)
-class Supply:
+class GridSupply:
     """A grid connection."""
 
     phases: int

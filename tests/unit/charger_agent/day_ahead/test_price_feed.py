@@ -13,7 +13,7 @@ import structlog
 
 from charger_agent.day_ahead.feed_address import FeedAddress
 from tangleway.devices import http_client
-from tangleway.runtime import SqlJournal
+from tangleway.runtime import ManualClock, SqlJournal
 from tests.support.project import ROOT
 from tests.unit.charger_agent.day_ahead import layouts
 from tests.unit.charger_agent.day_ahead.priced_site import DAY, NEXT_DAY, PricedSite, market, posted
@@ -59,12 +59,12 @@ class FedSite(PricedSite):
     @asynccontextmanager
     async def running(self):
         """Run the site, from the end of its first fetch."""
-        self._pauses_s, sleep = asyncio.Queue(), self.clock.sleep
+        self._pauses_s = asyncio.Queue()
 
         async def noted_sleep(seconds):
             if seconds > 60:  # Shorter ones are time limits.
                 self._pauses_s.put_nowait(seconds)
-            await sleep(seconds)
+            await ManualClock.sleep(self.clock, seconds)
 
         self.clock.sleep = noted_sleep
         await self.prices.open()

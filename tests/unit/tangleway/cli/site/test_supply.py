@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from ledger_core import InputError
-from tangleway.cli.site.supply import Supply, outlet_power, power_text, watts
+from tangleway.cli.site.supply import GridSupply, outlet_power, power_text, watts
 
 
 def test_any_spelling_gives_the_same_supply():
@@ -16,17 +16,17 @@ def test_any_spelling_gives_the_same_supply():
         times, voltage = chance.choice("xX*\u00d7"), chance.choice([*voltages])
         parts = (phases, times, current_a, "A", chance.choice(",/@ "), voltage, "V")
         text = "".join(f"{each}{' ' * chance.randrange(3)}" for each in parts)
-        assert Supply.parse(text) == Supply(phases, current_a, voltages[voltage])
+        assert GridSupply.parse(text) == GridSupply(phases, current_a, voltages[voltage])
 
 
 @pytest.mark.parametrize("text", ["", "80 A", "2 x 80 A, 240 V", "1 x 0 A", "3 x 63 A, 690 V"])
 def test_anything_else_gets_an_example(text):
     with pytest.raises(InputError, match="1 x 80 A, 240 V"):
-        Supply.parse(text)
+        GridSupply.parse(text)
 
 
 def test_208_volts_lie_between_two_phases():
-    supply = Supply.parse("3 x 100 A, 208 V")
+    supply = GridSupply.parse("3 x 100 A, 208 V")
     assert (supply.power_w(is_direct=False), supply.power_w(is_direct=True)) == (20_800, 36_026)
 
 
