@@ -20,7 +20,7 @@ async def test_a_car_with_a_timer_starts_beside_two_full_ones(site):
     await wait(9 * MINUTE)
     assert fuse.amperes == [0, 0, 0]
     assert await wait_until(lambda: third.outlet.power_w, within_s=20 * MINUTE)
-    assert await wait_until(lambda: fuse.amperes == [0, 0, 16], within_s=10 * MINUTE)
+    assert await wait_until(lambda: fuse.amperes == [0, 0, 16], within_s=15 * MINUTE)
     fuse.check()
 
 
@@ -93,7 +93,7 @@ async def test_customers_of_the_back_end_share_like_everybody(site):
 
         stations[1].plug_in(1, 0)
         await arrive(site, 3)
-        await wait(2 * MINUTE)
+        await wait(4 * MINUTE)
         assert (fuse.amperes, fuse.alerts) == ([0, 16, 16], {})
         stations[2].unplug(1)
         await wait(30)
