@@ -1,6 +1,5 @@
 """An issued receipt never changes, and each document has the next number."""
 
-import datetime as dt
 import shutil
 import sqlite3
 from concurrent.futures import ThreadPoolExecutor
@@ -11,29 +10,17 @@ from unittest import mock
 import pytest
 from msgspec.structs import replace
 
-from ledger_core import Currency, UnavailableError
+from ledger_core import UnavailableError
 from tangleway.records import RecordSettings, TaxSettings, sales_receipt
 from tangleway.runtime.accounts import (
     ReceiptBook,
-    SaleDocument,
     after_refunds,
     completed_copies,
     receipt_id,
     split_number,
 )
 from tests.support.records.sold import sold
-
-EURO = Currency("EUR")
-NOW = dt.datetime(2027, 3, 1, tzinfo=dt.UTC)
-
-
-def draft(sale: str, percentage: str = "19") -> SaleDocument:
-    taxes = (TaxSettings(percentage=percentage, account_number="DE1"),)
-    seller = RecordSettings(
-        operator="Łódź <b>", address="Lane 1, Town", time_zone="Europe/Berlin", taxes=taxes
-    )
-    content = sales_receipt(sold(), seller, EURO)
-    return SaleDocument(sale=sale, sessions=("0a" * 16, sale), content=content, dated=content.ended)
+from tests.unit.tangleway.runtime.accounts.samples import EURO, NOW, draft, taxed
 
 
 def test_a_new_rate_changes_no_receipt_and_no_later_credit_note(tmp_path: Path) -> None:
@@ -152,3 +139,59 @@ def test_a_row_that_an_earlier_release_writes_meanwhile_keeps_its_number(tmp_pat
 
     assert book.with_number(7) == [replace(first, running_number=7)]
     assert book.issue(draft("cd"), refunded=0, at=NOW)[0].running_number == 8
+
+
+def test_a_book_that_does_not_exist_is_empty_and_stays_so(tmp_path):
+    book = ReceiptBook(tmp_path / "new")
+    book.adopt(ReceiptBook(tmp_path))
+    assert book.with_number(1) == book.of_sale("ab") == book.tax_periods() == []
+    assert not book.lacks_documents_of(book)
+    assert not book.file.parent.exists()
+
+
+def test_a_period_finds_whole_sales(tmp_path):
+    book = ReceiptBook(tmp_path)
+    book.issue(draft("cd"), refunded=0, at=NOW)
+    refunded = book.issue(draft("ab"), refunded=10_000, at=NOW)
+    march_us = int(NOW.timestamp()) * 10**6
+    assert book.with_dates(range(march_us, march_us + 1)) == refunded
+    assert book.sales_by_session().items() >= {("ab", "ab"), ("cd", "cd")}
+
+
+def test_a_copy_lacks_later_documents_until_it_adopts_them(tmp_path):
+    book, copy = ReceiptBook(tmp_path / "book"), ReceiptBook(tmp_path / "copy")
+    for sale in ("ab", "cd"):
+        book.issue(replace(draft(sale), member="Anna"), refunded=0, at=NOW)
+        assert (copy.lacks_documents_of(book), book.lacks_documents_of(copy)) == (True, False)
+        copy.adopt(book)
+        assert not copy.lacks_documents_of(book)
+    assert [each.member for each in copy.with_number(2)] == ["Anna"]
+    assert copy.file.stat().st_mode & 0o777 == 0o600
+
+
+def test_series_and_rates_begin_although_the_clock_is_behind(tmp_path):
+    book = ReceiptBook(tmp_path)
+    assert book.begin_series(now_us=86_400_000_000 + 1 + 2 * 20 + 3 * 400) == "R700102CDF"
+    book.begin_series(now_us=1, prefix="LATER")
+    assert book.issue(draft("ab"), refunded=0, at=NOW)[0].number == "LATER-1"
+
+    for now_us, percentage in ((100, "19"), (200, "19"), (50, "21")):
+        book.note_start(taxed(percentage), now_us=now_us)
+    assert book.tax_periods() == [(100, taxed("19").taxes), (101, taxed("21").taxes)]
+    rates = [book.seller_at(taxed("7"), at_us) for at_us in (99, 100, 101)]
+    assert rates == [taxed("19"), taxed("19"), taxed("7")]
+
+
+def test_a_book_from_before_series_is_read_unchanged_and_then_continued(tmp_path):
+    first = ReceiptBook(tmp_path).issue(draft("ab"), refunded=0, at=NOW)
+    book = ReceiptBook(tmp_path)
+    with closing(sqlite3.connect(book.file)) as file:
+        file.executescript("DROP TABLE series; DROP TABLE tax_period; DROP INDEX by_number")
+        for column in ("series", "number", "member"):
+            file.execute(f"ALTER TABLE document DROP {column}")
+    content = book.file.read_bytes()
+
+    assert book.with_number(1) == first
+    assert book.with_number(1, series="R") == book.tax_periods() == []
+    assert book.file.read_bytes() == content
+    assert book.issue(draft("cd"), refunded=0, at=NOW)[0].number == 2

@@ -3,14 +3,17 @@
 import datetime as dt
 from pathlib import Path
 
+import pytest
 from msgspec.structs import replace
 
-from tangleway.negotiation import DialogueState, Role, Service
+from tangleway.negotiation import DialogueState, Element, ElementKind, Role, Service, State, Tariff
 from tangleway.runtime import ManualClock
 from tangleway.runtime.accounts import SalesBook
+from tangleway.runtime.accounts.rules import OPEN_REFUND_NOTE, SellerPeriod, save_period
 from tangleway.runtime.journal.journal import Entry, Journal, MemoryJournal
 from tangleway.runtime.journal.sql_journal import SqlJournal
 from tests.support.records.sold import sold
+from tests.unit.tangleway.runtime.accounts.samples import COST, charge
 
 NOON_US = round(dt.datetime.fromisoformat("2026-07-15T12:00").timestamp() * 1e6)
 """A Wednesday, by the clock on this machine's wall."""
@@ -77,3 +80,72 @@ async def test_today_and_this_week(tmp_path: Path) -> None:
         await clock.advance(24 * 3_600)
         assert book.news == {"today": (0, 0), "week": (4, 5_000_000), "places": {}}
     await file.close()
+
+
+async def loaded(journal, *, now_us=NOON_US):
+    book = SalesBook(journal, ManualClock(now_us=now_us))
+    await book.load()
+    return book
+
+
+@pytest.mark.parametrize(
+    ("hours_ago", "today", "week"), [(12, 1, 1), (13, 0, 1), (60, 0, 1), (61, 0, 0)]
+)
+async def test_sales_and_refunds_count_from_midnight(hours_ago, today, week):
+    journal, then_us = MemoryJournal(), NOON_US - hours_ago * HOUR_US
+    old_entry, refunded = charge(number=2, advance=100, credited=130)
+    await journal.note_all((await loaded(journal, now_us=then_us)).refund_notes(refunded))
+    await journal.save(old_entry)
+    await journal.save(charge(at_us=then_us)[0])
+
+    news = (await loaded(journal)).news
+
+    assert (news["today"], news["week"]) == ((today, today * COST), (week, week * COST))
+    assert news.get("refunded") == ((30 * today, 30) if week else None)
+
+
+@pytest.mark.parametrize(("credited", "refunded"), [(0, None), (100, None), (130, (30, 30))])
+async def test_an_advance_is_no_income_and_no_refund_also_after_a_restart(credited, refunded):
+    journal = MemoryJournal()
+    entry, state = charge(at_us=NOON_US, advance=100, credited=credited)
+    running, refunding = await loaded(journal), await loaded(journal)
+    running.add(state)
+    await journal.save(entry)
+    await journal.note(OPEN_REFUND_NOTE + entry.dialogue, None if credited else b"1")
+
+    for book in (running, await loaded(journal)):
+        assert (book.news["places"], book.news.get("refunded")) == ({"mill-1": (1, COST)}, refunded)
+    assert bool(refunding.refund_notes(state)) == bool(refunded)
+    assert refunding.news.get("refunded") == refunded
+
+
+@pytest.mark.parametrize(
+    ("price", "state", "count"),
+    [(0, State.SETTLED, 1), (0, State.UNPAID, 0), (400_000, State.SETTLED, 0)],
+)
+async def test_a_free_charge_counts_but_an_unpaid_one_does_not(price, state, count):
+    session = sold(tariff=Tariff(elements=(Element(kind=ElementKind.ENERGY, price=price),)))
+    book = await loaded(MemoryJournal())
+    book.add(replace(charge()[1], terms=session.terms, bill=session.bill, paid=0, state=state))
+    assert book.week == (count, 0)
+
+
+async def test_a_lost_payment_counts_again_when_it_is_recovered():
+    journal, (entry, _) = MemoryJournal(), charge(at_us=NOON_US)
+    await journal.save(entry)
+    book = await loaded(journal)
+    await book.book_lost(entry.dialogue)
+    assert book.week == (await loaded(journal)).week == (0, 0)
+    await book.book_recovered(entry.dialogue)
+    assert book.week == (1, COST)
+
+
+async def test_sales_in_an_earlier_network_do_not_count():
+    journal = MemoryJournal()
+    for number, at_us in enumerate((NOON_US - HOUR_US, NOON_US)):
+        period = SellerPeriod(
+            since_us=at_us, name="mill", key=b"", network=f"net-{number}", network_number=number
+        )
+        await save_period(journal, period)
+        await journal.save(charge(at_us=at_us, number=number, credited=30)[0])
+    assert (await loaded(journal)).week == (1, COST)

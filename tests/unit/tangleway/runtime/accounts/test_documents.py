@@ -1,0 +1,52 @@
+"""The sums and numbers on receipts and credit notes."""
+
+import pytest
+from msgspec.structs import replace
+
+from tangleway.records import ReceiptLine
+from tangleway.runtime.accounts.documents import credit_note, joined_receipt, split_number
+from tests.unit.tangleway.runtime.accounts.samples import NOW, draft, taxed
+
+CENT = 10_000
+
+
+def part(cents, **changes):
+    lines = (ReceiptLine(kind="fee", amount=cents * CENT),)
+    return replace(draft("ab", "25").content, lines=lines, total=cents * CENT, **changes)
+
+
+@pytest.mark.parametrize(
+    ("cents", "lines", "tax"),
+    [(500, [200, 300], 100), (505, [200, 305], 101), (450, [200, 300, -50], 90)],
+)
+def test_the_lines_of_a_joined_receipt_add_up(cents, lines, tax):
+    first, last = part(200, place="7"), part(300, place="", started=NOW, ended=NOW)
+    joined = joined_receipt([first, last], taxed("25").taxes, total=cents * CENT)
+
+    assert [each.amount / CENT for each in (*joined.lines, *joined.taxes)] == [*lines, tax]
+    assert (joined.place, joined.started, joined.ended) == ("7", first.started, NOW)
+    assert joined.usage.energy_wh == 10_002
+
+
+def test_each_credit_note_has_only_its_own_refund():
+    documents = [replace(draft("ab"), content=part(500), running_number=1, series="R")]
+    for cents in (100, 150):
+        documents.append(credit_note(documents, cents * CENT, NOW))
+    second = documents[-1].content
+
+    assert (second.number[-3:], second.total, documents[-1].number) == ("-C2", -50 * CENT, 0)
+    assert [each.amount / CENT for each in (*second.lines, *second.taxes)] == [-50, -10]
+
+
+@pytest.mark.parametrize("lacks", [["taxes"], ["address"], ["taxes", "address"]])
+def test_taxes_or_an_address_are_a_sellers_data(lacks):
+    document = replace(draft("ab"), content=part(1, **dict.fromkeys(lacks, ())))
+    assert document.has_sellers_data == (len(lacks) == 1)
+
+
+@pytest.mark.parametrize(
+    ("typed", "number"),
+    [(" #17.", ("", 17)), ("r261229kqx-3", ("R261229KQX", 3)), ("017", None), ("3f9a", None)],
+)
+def test_a_number_is_read_as_people_type_it(typed, number):
+    assert split_number(typed) == number

@@ -1,0 +1,97 @@
+"""What a sale counts for, and whose it is."""
+
+import pytest
+from msgspec.structs import replace
+
+from ledger_core import Currency
+from tangleway.negotiation import Service
+from tangleway.runtime.accounts.rules import (
+    PERIOD_NOTE,
+    PaidRefund,
+    SellerAccounts,
+    SellerPeriod,
+    energy_cost_of,
+    is_free_sale,
+    save_period,
+    stay_of,
+)
+from tangleway.runtime.errors import JournalDamagedError
+from tangleway.runtime.journal.journal import MemoryJournal
+from tests.support.records.sold import sold
+from tests.unit.tangleway.runtime.accounts.samples import COST, charge
+
+MILL = SellerPeriod(since_us=100, name="mill", key=b"s" * 32, network="yard", network_number=7)
+RENAMED = replace(MILL, since_us=200, name="weir", key=b"w" * 32, currency="EUR")
+JOINED = replace(RENAMED, since_us=300, network="town", network_number=8, own_network="yard")
+MOVED = replace(JOINED, since_us=400, network="city", network_number=9)
+
+
+@pytest.mark.parametrize(
+    ("credited", "is_open", "returned", "refund"),
+    [
+        (0, False, 0, None),
+        (0, True, 100, None),
+        (60, True, 60, None),
+        (100, False, 100, None),
+        (130, False, 100, PaidRefund(at_us=500, amount=30)),
+    ],
+)
+def test_money_that_is_given_back_is_first_the_advance(*, credited, is_open, returned, refund):
+    entry, state = charge(advance=100, credited=credited)
+    sale = SellerAccounts([], {}, {entry.dialogue} if is_open else set()).booked(entry, state)
+    assert (sale.paid, sale.advance, sale.refund) == (COST + 100 - returned, returned, refund)
+
+
+@pytest.mark.parametrize(
+    ("service", "stay_s", "cost"), [(Service.CHARGE, 1_500, 5_001 * 400_000), (Service.PARK, 0, 0)]
+)
+def test_only_a_charge_has_a_stay_and_a_cost_of_energy(service, stay_s, cost):
+    session = sold(service)
+    assert stay_of(service, session.bill) == stay_s
+    assert (energy_cost_of(session.terms, session.bill), energy_cost_of(None, session.bill)) == (
+        cost,
+        0,
+    )
+
+
+@pytest.mark.parametrize(
+    "change", [{}, {"quantity": 0}, {"paid": 1}, {"billed": 1}, {"state": "unpaid"}]
+)
+def test_a_free_sale_has_delivered_without_a_bill(change):
+    free = replace(charge()[0], quantity=1, paid=0, billed=0)
+    assert is_free_sale(replace(free, **change)) == (not change)
+
+
+@pytest.mark.parametrize(
+    ("ended_us", "terms", "origin", "is_current"),
+    [
+        (99, {}, ("mill", "yard", "EUR", "town"), True),
+        (99, {"network": 6, "seller": b"x" * 32}, ("78787878", "number 6", None, ""), False),
+        (100, {"seller": b"x" * 32}, ("mill", "yard", "EUR", "town"), True),
+        (200, {}, ("weir", "yard", "EUR", "town"), True),
+        (300, {"network": 8}, ("weir", "town", "EUR", ""), False),
+        (400, {}, ("weir", "yard", "EUR", "city"), True),
+        (400, {"network": 9}, ("weir", "city", "EUR", ""), True),
+    ],
+)
+def test_a_sale_belongs_to_the_period_of_its_end(*, ended_us, terms, origin, is_current):
+    accounts = SellerAccounts([MILL, RENAMED, JOINED, MOVED], {}, frozenset())
+    terms, (seller, network, currency, counts_with) = replace(sold().terms, **terms), origin
+    assert accounts.origin(ended_us, terms) == (seller, network, Currency(currency), counts_with)
+    assert accounts.is_current(ended_us, terms) == is_current
+
+
+def test_tokens_get_no_currency_from_another_network():
+    assert SellerAccounts([MILL, JOINED], {}, frozenset()).origin(100).currency == Currency()
+
+
+async def test_only_a_change_begins_a_period():
+    journal = MemoryJournal()
+    for period in (MILL, RENAMED, replace(RENAMED, since_us=250), JOINED):
+        await save_period(journal, period)
+    assert SellerAccounts.of(await journal.notes(PERIOD_NOTE)).periods == [MILL, RENAMED, JOINED]
+
+
+def test_a_damaged_period_is_named():
+    with pytest.raises(JournalDamagedError, match="restore the journal"):
+        SellerAccounts.of({f"{PERIOD_NOTE}0": b"{"})
