@@ -23,7 +23,7 @@ class LocalReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     at_us: int = 0
     """When the car has written it; 0 if there is no report. [µs since 1970]"""
     has_stopped: bool = False
-    """Whether the car's agent has ended."""
+    """Whether a car's agent has ended, or a site together with its own node and broker."""
     activity: str = ""
     """What the car does, in a few words."""
     balance: int | None = None

@@ -6,7 +6,7 @@ from contextlib import suppress
 from ledger_core import RefusedError, TanglewayError, UnavailableError
 from ledger_core.units import US_PER_S
 from tangleway.basics.heartbeat import has_runner
-from tangleway.runtime.discovery import Findings, unreachable_alert
+from tangleway.runtime.discovery import TownFindings, unreachable_alert
 from tangleway.runtime.disk_watch import disk_problem, unusable_disk
 from tangleway.runtime.runtime import Runtime
 
@@ -33,7 +33,7 @@ class OwnChecks:
 
     def __init__(self, runtime: Runtime, endpoint: Callable[[], str] | None = None) -> None:
         self._runtime, self._endpoint = runtime, endpoint
-        self._findings = Findings()
+        self._findings = TownFindings()
         self._answered_us: dict[str, int] = {}
         self._lacked_broker: dict[str, bool] = {}
         if endpoint and runtime.follower is not None and runtime.follower.node:
@@ -78,7 +78,7 @@ class OwnChecks:
         else:
             self._runtime.problems[about], self._answered_us[about] = "", on.clock.now_us()
 
-    def _take_findings(self, findings: Findings) -> None:
+    def _take_findings(self, findings: TownFindings) -> None:
         """Adopt only the finding about the present address, and never a stranger's words."""
         if self._endpoint is None:
             return

@@ -24,7 +24,7 @@ from tangleway.dashboard.model import (
     may_last,
 )
 from tangleway.runtime import BrokerSettings, Clock, run_until_first_done
-from tangleway.runtime.discovery import FINDINGS_MAX, TOWN, Findings, unreachable_alert
+from tangleway.runtime.discovery import FINDINGS_MAX, TOWN, TownFindings, unreachable_alert
 from tangleway.runtime.links import Address, BrokerLink, TopicKind
 
 UPDATE_INTERVAL_S = 1.0
@@ -59,7 +59,7 @@ class TownWatch:
             BrokerSettings(url=broker.url), clock=clock, chance=chance, log=None
         )
         self._own_address = Address(broker.network, TOWN, TOWN)
-        self._published: dict[Address, Findings] = {}
+        self._published: dict[Address, TownFindings] = {}
         self._printed: dict[str, Alert] = {}
 
     async def run(self) -> None:
@@ -75,7 +75,7 @@ class TownWatch:
                     self._service.run(self._model),
                 )
             finally:
-                self._publish(self._own_address, Findings())  # An own broker would retain them.
+                self._publish(self._own_address, TownFindings())  # An own broker would retain them.
 
     def _running_sellers(self) -> list[ShownAgent]:
         return [each for each in self._memory.sellers if each.is_present(self._model.now_us)]
@@ -103,7 +103,7 @@ class TownWatch:
         ]
         own = fault_alerts(faults | self._service.notifier.faults, RUNNER)
         model.own_findings = (*own, *unreachable)
-        model.findings = {f"{TOWN}/{TOWN}": Findings(at_us=model.now_us)}
+        model.findings = {f"{TOWN}/{TOWN}": TownFindings(at_us=model.now_us)}
 
     def _publish_findings(self) -> None:
         model = self._model
@@ -115,18 +115,18 @@ class TownWatch:
             elif each.code is AlertCode.SILENT or each.key in own:
                 about_sellers[each.subject] = (each,)
 
-        town = Findings(alerts=tuple(about_town[:FINDINGS_MAX]), posts=self._service.posts_text)
+        town = TownFindings(alerts=tuple(about_town[:FINDINGS_MAX]), posts=self._service.posts_text)
         self._publish(self._own_address, town)
         for seller in self._memory.sellers:
             self._publish(
-                self._address_of(seller), Findings(alerts=about_sellers.get(seller.name, ()))
+                self._address_of(seller), TownFindings(alerts=about_sellers.get(seller.name, ()))
             )
 
-    def _publish(self, address: Address, findings: Findings) -> None:
+    def _publish(self, address: Address, findings: TownFindings) -> None:
         """Publish findings if they are new or due; withdraw empty ones."""
         now_us, before = self._clock.now_us(), self._published.get(address)
         repeat_us = HEARTBEAT_US if address == self._own_address else REPEAT_US
-        is_empty = findings == Findings()
+        is_empty = findings == TownFindings()
         if (
             before
             and (before.alerts, before.posts) == (findings.alerts, findings.posts)

@@ -10,7 +10,7 @@ from .discovery import (
 from .findings import (
     FINDINGS_MAX as FINDINGS_MAX,
     TOWN as TOWN,
-    Findings as Findings,
+    TownFindings as TownFindings,
     unreachable_alert as unreachable_alert,
 )
 from .home_assistant import (

@@ -21,7 +21,7 @@ VALID_US = 300 * US_PER_S
 """How long findings count. They are repeated each minute, and clocks may differ. [µs]"""
 
 
-class Findings(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+class TownFindings(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The content of a topic `findings`."""
 
     at_us: int = 0

@@ -200,6 +200,12 @@ def test_status_names_a_source_that_never_answers():
     assert keys(until(model, 11, silent=("ledger",))) == ["offline ledger"]
 
 
+def test_a_stopped_site_is_named_instead_of_its_own_node_and_broker():
+    model = watched(report(0, "mill", has_stopped=True), to=0, owner=MILL)
+
+    assert keys(model, is_last_look=True) == ["silent mill"]
+
+
 def test_a_runner_explains_its_silent_charger():
     cause = report(2, "mill", runner_faults={"disk space": "it is full: delete files"})
     (alert,) = watched(ONLINE, KILLED, cause, to=5, owner=MILL).alerts.open
