@@ -225,7 +225,9 @@ class GantryCrossings:
             await earlier.result()
         if crossing.visit.cost:
             return
-        if not await buyer.reaches_ledger():
+        if crossing.error is not None:  # A weak connection may always fail the quick check.
+            await self._runtime.questions.account(self._runtime.wallet.public_key)
+        elif not await buyer.reaches_ledger():
             raise UnavailableError("the car cannot reach the node")
 
         crossing.visit = self._new_visit(crossing)

@@ -255,7 +255,7 @@ def _find_proof(name: str, data: Path, *, near: list[Path | None]) -> Path:
         InputError: No receipt has this name, or several have.
     """
     folder, beginning = data.parent if data.is_file() else data, receipt_id(name)
-    if (issued := numbered_receipt(name, books_near([folder, *near]))) is not None:
+    if (issued := numbered_receipt(name, books_near([data, folder, *near]))) is not None:
         beginning = issued.sessions[-1]
     elif not ID.fullmatch(beginning):
         raise InputError(f"{name!r} is not a receipt's id: copy its 12 letters and digits")
