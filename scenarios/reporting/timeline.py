@@ -30,7 +30,7 @@ LEAD_SHARE = 0.02
 """The part of the animation before the first movement or purchase."""
 
 
-class Timeline:
+class StageTimeline:
     """The animated part of a run."""
 
     def __init__(self, picture: Picture) -> None:

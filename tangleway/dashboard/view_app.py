@@ -12,6 +12,7 @@ from typing import ClassVar
 from textual.app import App
 from textual.binding import Binding, BindingType
 
+from ledger_core import TOKENS, use_currency
 from tangleway.dashboard.export import write_view
 from tangleway.dashboard.screens.pane import Pane
 from tangleway.dashboard.viewer import OpeningViewer, Viewer
@@ -167,6 +168,7 @@ class ViewApp(App[int]):
 
     async def _replace_viewer(self, viewer: Viewer) -> None:
         await self._stop_viewer()
+        use_currency(TOKENS)  # until the new run names its own
         self.viewer = viewer
         self._viewer_task = asyncio.create_task(self._run_viewer())
 

@@ -101,8 +101,9 @@ def _label(model: Model, tx: Tx) -> tuple[str, str]:
     payee = model.name_of(opening.target) if opening else ""
     payer = model.name_of(tx.issuer)
     who, deed, below = entry_words(tx.kind, payer=payer, payee=payee, amount=tx.amount)
-    above = f"{cut(who, LABEL_COLUMNS - 1 - len(deed))} {deed}"
-    return cut(above, LABEL_COLUMNS), cut(below, LABEL_COLUMNS)
+    if len(who) > (room := LABEL_COLUMNS - 1 - len(deed)):
+        who = cut(who, room - 2) + who[-2:]  # A fleet's cars differ only in their numbers.
+    return cut(f"{who} {deed}", LABEL_COLUMNS), cut(below, LABEL_COLUMNS)
 
 
 def _write_label(canvas: Canvas, label: tuple[str, str], cell: Cell, *, is_followed: bool) -> None:

@@ -1,6 +1,7 @@
 from . import (
     agents as agents,
     numbers as numbers,
+    purchase_words as purchase_words,
     sessions as sessions,
 )
 from .agents import (

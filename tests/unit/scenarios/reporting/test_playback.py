@@ -11,7 +11,7 @@ from scenarios import find_story, load_story
 from scenarios.books.loads import QuarterLoad
 from scenarios.reporting import page_of
 from scenarios.reporting.city import PlayedCity
-from scenarios.reporting.timeline import Timeline
+from scenarios.reporting.timeline import StageTimeline
 from scenarios.simulation import simulate
 from tests.support.processes.browser import PROGRAM, browser
 
@@ -60,7 +60,7 @@ def test_only_the_student_avoids_the_tolls(picture):
 
 
 def test_a_charge_is_two_entries_that_refer_to_earlier_ones(picture):
-    data = Timeline(picture).data()
+    data = StageTimeline(picture).data()
     sale = next(each for each in data["sales"] if each["seller"] == "port-charger")
     assert [" ".join(data["entries"][index][3:]).split()[:2] for index in sale["entries"]] == [
         ["van", "holds"],
