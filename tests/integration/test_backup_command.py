@@ -310,6 +310,8 @@ def test_the_treasury_is_followed_and_moved_on_a_pruned_node(street: Shop) -> No
     supply = street.ask("tangleway ledger supply street")
     assert supply["address"] == address_of(street.key("street/treasury.key"))
     assert supply["circulating"] == 5 * TOKEN + EVERY + 1
+    later = street.ask("tangleway ledger statement street --month 2999-01")["total"]
+    assert later["opening"] == later["closing"] == supply["circulating"]
 
     street.stop()
     assert "accounts: 1," in street.do("tangleway ledger move street --to new")

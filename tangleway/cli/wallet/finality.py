@@ -46,18 +46,18 @@ def pay_finally(
     """
 
     async def work(client: LedgerClient, teller: Teller) -> Payment | None:
-        try:
-            payment = await pay(teller)
-            if payment and not no_wait and not await becomes_final(client, payment.id):
-                raise _not_final_error(payment, node)
-        except asyncio.CancelledError:
-            remark("tangleway: interrupted: check `tangleway wallet history` before you pay again")
-            raise
+        payment = await pay(teller)
+        if payment and not no_wait and not await becomes_final(client, payment.id):
+            raise _not_final_error(payment, node)
         if payment and no_wait:
             remark(f"tangleway: to see whether it is final: {check_command(payment.id, node)}")
         return payment
 
-    return run_with_node(node, network, work)
+    try:
+        return run_with_node(node, network, work)
+    except (KeyboardInterrupt, asyncio.CancelledError):
+        remark("tangleway: interrupted: check `tangleway wallet history` before you pay again")
+        raise
 
 
 async def require_final_account(client: LedgerClient, account: bytes) -> None:

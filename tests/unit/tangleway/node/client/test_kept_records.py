@@ -48,6 +48,8 @@ async def test_it_is_not_repeated_for_ever(three: Records, monkeypatch: pytest.M
     kept = KeptRecords()
     kept.add(three, {})
     kept.mark_lost()
+    assert kept.lost() is not None, "a new node may wait long for its validators"
+    kept.process_answers(three, [Answer(Verdict.UNKNOWN_PARENT, None)] * 3)
     assert kept.lost() is None
 
 
