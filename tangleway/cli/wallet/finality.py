@@ -19,7 +19,7 @@ from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
 from tangleway.wallet import Payment, PaymentUnknownError, Teller
 
-FINAL_TIMEOUT_S = 12.0
+FINAL_TIMEOUT_S = 10.0
 """How long a command waits for the validators. With its start and its look for a takeover, it then
 ends within 20 s. [s]"""
 

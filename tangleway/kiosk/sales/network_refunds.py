@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ledger_core import ZERO, UnavailableError, id_of_record, parse_records
 from ledger_core.units import US_PER_S
-from tangleway.kiosk.sales.refunds import CHECK_S, REFUNDS_NOTE, SellerRefunds
+from tangleway.kiosk.sales.refunds import CHECK_S, SellerRefunds, watch_new_keys
 from tangleway.node import LedgerClient
 from tangleway.node.operators import NetworkFollower
 from tangleway.runtime import Absent, DebtEntry, LedgerSettings, Proofs, Runtime, Wallet
@@ -57,10 +57,7 @@ class NetworkRefunds(SellerRefunds):
         return earlier_refunds_note(self._runtime.network_number)
 
     async def _find_and_pass_on(self) -> None:
-        watched = await self._journal.notes(self._position_note)
-        for name in await self._journal.notes(REFUNDS_NOTE):  # A seller may have a new key.
-            if (here := self._position_note + name.removeprefix(REFUNDS_NOTE)) not in watched:
-                await self._journal.note(here, b"-1")
+        await watch_new_keys(self._runtime, prefix=self._position_note)
         await self._find_all()
 
     async def _save_debt(self, debt: DebtEntry) -> None:
