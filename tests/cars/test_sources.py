@@ -181,6 +181,17 @@ async def test_a_car_that_has_left_unseen_tries_no_neighbours_cable(road):
     assert (road.outlet(1).energy_wh, told(anna, "Nothing bought")) == (0, 0)
 
 
+@trip
+async def test_the_last_try_leaves_a_cable_that_takes_nothing(road):
+    await open_site(road)
+    anna = await parked(road, outlet=3)
+    road.station.plug_in(1, 11_000)
+    road.station.plug_in(2, 11_000, needs_wh=0)
+    anna.plug()
+    await charged(anna)
+    assert told(anna, "Charging at") == 3
+
+
 # The way home.
 
 

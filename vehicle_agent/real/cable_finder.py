@@ -88,11 +88,17 @@ class CableFinder:
         raise errors[self.site]
 
     async def has_another(self, search: CableSearch, site: str) -> bool:
-        """Return whether an unsold cable fits, while the car still buys at its present one."""
-        car = search.details(self._signals, now_us=self._clock.now_us(), may_guess=True)
+        """Return whether an unsold cable fits, while the car still buys at its present one.
+
+        The last try is not risked for a cable at which another driver has bought before.
+        """
+        may_guess = not search.is_used_up(self._signals)
+        car = search.details(self._signals, now_us=self._clock.now_us(), may_guess=may_guess)
         try:
             offer = await self._buyer.price(PurchaseOrder(seller=site, car=car))
-        except (RefusedError, UnavailableError):
+        except (RefusedError, UnavailableError) as error:
+            if cause_of(error) is Cause.OTHER_CAR_CAME and not may_guess:
+                return True
             search.passed_over = ()  # All have had their turn.
             return False
         await self._buyer.decline(offer, ONLY_ASKS)

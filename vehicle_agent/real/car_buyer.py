@@ -47,6 +47,9 @@ ADVERTS_TIMEOUT_S = 2.0
 ITEM_MAX = 20 * TOKEN
 """The highest price of an item whose order has no limit: enough for a car wash. [base units]"""
 
+SHRUNK_WH_MIN = 1_000
+"""The smallest order for which the rest of a car's money is worth a start. [Wh]"""
+
 OPENINGS = {
     Ending.ENTRY_OPENS: Opening.ENTRY,
     Ending.EXIT_IS_FREE: Opening.EXIT,
@@ -181,12 +184,14 @@ class CarBuyer(CardBuyer):
         money, wanted = min(balance, left) - kept, offer.order.at_most
         if not balance or money >= (wanted or offer.terms.limits.amount_max):
             return await self._within(offer, wanted or left)
+
+        limits = offer.terms.limits
         if money > 0:
-            limits = offer.terms.limits
             with suppress(OfferRefusedError):
                 return await self._within(offer, money)
-            # A lower maximum may not do, as with prices by the hour. Then the order itself shrinks.
-            energy_wh = max(1, limits.energy_wh_max * money // max(money, limits.amount_max))
+        # A lower maximum may not do, as with prices by the hour. Then the order itself shrinks.
+        energy_wh = limits.energy_wh_max * money // max(1, money, limits.amount_max)
+        if energy_wh >= SHRUNK_WH_MIN:
             offer = await self.price(msgspec.structs.replace(offer.order, energy_wh=energy_wh))
             with suppress(OfferRefusedError):
                 return await self._within(offer, money)

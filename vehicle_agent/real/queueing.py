@@ -77,6 +77,8 @@ class BarrierTurn:
     @property
     def is_long(self) -> bool:
         """Whether the same refusal has lasted so long that the owner should know."""
+        if self._cause is Cause.IN_USE:  # A queue that moves is no news.
+            return self._has_lasted(Cause.IN_USE, MISREAD_S * 2 / 3)
         return self._clock.now_us() >= self._since_us + MISREAD_S / 3 * US_PER_S
 
     def pause_after(self, error: TanglewayError) -> float | None:

@@ -112,7 +112,10 @@ verbs = typer.Typer(
                 "Return a car's anonymous trip tokens to its own account.",
             ),
             "check": ("wallet.check", "Tell whether a payment is final, still open, or lost."),
-            "purchases": ("wallet.purchases", "List a car's purchases and their sellers."),
+            "purchases": (
+                "wallet.purchases",
+                "List the purchases of cars, with seller, sum, VAT and receipt number.",
+            ),
             "till": (
                 ADD_ONS["till"]["commands"],
                 "Check that a till can pay out all trip tokens it has sold.",

@@ -43,7 +43,7 @@ async def test_a_moving_car_may_be_further_than_its_position(east_m, motion, age
 @pytest.mark.parametrize(
     ("cause", "has_stay", "after_s", "then"),
     [
-        (Cause.IN_USE, False, 19, (7, False, False, 0.25)),
+        (Cause.IN_USE, False, 39, (7, False, False, 0.25)),
         (Cause.IN_USE, False, 59, (7, False, True, 0.25)),
         (Cause.IN_USE, False, 60, (None, False, True, 0.25)),
         (Cause.NO_CAR_AT_BARRIER, False, 59, (7, False, True, 0.25)),
