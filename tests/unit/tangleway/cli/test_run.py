@@ -10,6 +10,7 @@ import pytest
 from scenarios import RunOptions, RunResult, Story, Tell
 from scenarios.errors import ResultFileError
 from tangleway.cli.command import run_command
+from tests.unit.scenarios.reporting.pictures import picture
 from tests.unit.tangleway.cli.run_results import result, session
 
 
@@ -46,7 +47,8 @@ def _full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     async def play(_story: Story, _options: RunOptions, _tell: Tell) -> RunResult:
         return result(session())
 
-    async def draw(*_given: object) -> None: ...
+    async def draw(*_given):
+        return picture()
 
     def refuse(*_given: object) -> NoReturn:
         raise ResultFileError("the page can not be written: No space left on device")
