@@ -38,6 +38,7 @@ PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
     "site.syncs": RatioLimit(1, "at most"),
     "site.written_mb": RatioLimit(4, "at most"),
     "study.day_s": RatioLimit(2, "at most"),
+    "study.stays_s": RatioLimit(5, "at most"),
     "study.large_s": RatioLimit(12, "at most"),
 }
 """The limit of each promised result, or its limits by vector instructions."""
@@ -73,6 +74,7 @@ MEANINGS: Mapping[str, str] = {
     "study.day_s": "a simulated day of 100 cars: processor time",
     "study.large_s": "the same with 1,000 cars",
     "study.large_mb": "the same: resident memory",
+    "study.stays_s": "ten simulated stays of eight hours: processor time",
     "channels.five_p99_ms": "data channel: 5,000 messages/s to 5 readers, p99",
     "channels.many_p99_ms": "100 messages/s to 200 readers, of which 20 decode at once, p99",
     "growth.rate_ratio": "rate at 5 million records ÷ at 100,000",

@@ -9,6 +9,8 @@ import math
 import os
 import subprocess
 import sys
+import time
+from importlib import import_module
 from importlib.util import find_spec
 
 from ledger_core import CheckFailedError, UnavailableError
@@ -17,6 +19,7 @@ from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 
 CARS, CARS_QUICK = 100, 3
+STAYS, STAYS_QUICK = 10, 1
 LARGER = 10
 """The large town has so many times the cars."""
 
@@ -28,7 +31,7 @@ def run(options: Options) -> list[Result]:
     """Simulate a small and a large town, each in a process of its own.
 
     Returns:
-        ``study.day_s``, ``study.large_s`` and ``study.large_mb``.
+        ``study.day_s``, ``study.large_s``, ``study.large_mb`` and ``study.stays_s``.
     """
     cars = CARS_QUICK if options.is_quick else CARS
     acn_python = os.environ.get("ACN_PYTHON") or (sys.executable if find_spec("acnportal") else "")
@@ -47,7 +50,42 @@ def run(options: Options) -> list[Result]:
         summarize("study.day_s", day_s, unit="s", peer_name=acn, peer_figures=acn_s),
         summarize("study.large_s", large_s, unit="s", peer_name=small, peer_figures=day_s),
         summarize("study.large_mb", [each["resident_mb"] for each in large], unit="MB"),
+        _stays(options),
     ]
+
+
+def _stays(options: Options) -> Result:
+    """Compare cars that spend eight hours in bays with as many at outlets."""
+    cars = STAYS_QUICK if options.is_quick else STAYS
+    park = {"step": "park", "duration_s": "8 h"}
+    charge = {"step": "charge", "energy_wh": "20 kWh", "stays_s": "8 h"}
+    _office_day_s(1, charge)  # Loads the modules.
+    stays_s, charges_s = [], []
+    for _ in range(options.runs):
+        stays_s.append(_office_day_s(cars, park))
+        charges_s.append(_office_day_s(cars, charge))
+    peer = "charges of that length"
+    return summarize("study.stays_s", stays_s, unit="s", peer_name=peer, peer_figures=charges_s)
+
+
+def _office_day_s(cars: int, step: dict[str, str]) -> float:
+    """Return the processor time of a story in which all cars take one step. [s]"""
+
+    def seller(name: str, kind: str, price: str) -> dict[str, object]:
+        pricing = {"published": True, "tariff": {"elements": [{"kind": kind, "price": price}]}}
+        return {"name": name, "place": "office", "pricing": pricing}
+
+    car = {"name": "car", "place": "office", "funds": "50", "itinerary": [step | {"budget": "20"}]}
+    story = {
+        "place": [{"name": "office", "position_m": [0, 0]}],
+        "car_park": [seller("garage", "time", "1") | {"bays": cars}],
+        "charger": [seller("site", "energy", "0.40") | {"outlets": cars, "site_power_w": "220 kW"}],
+        "vehicle": [car | {"count": cars}],
+        "must": {step["step"]: cars},
+    }
+    began_s = time.process_time()
+    import_module("tangleway").simulate(story)
+    return time.process_time() - began_s
 
 
 def _cost(python: str, simulator: str, cars: int) -> dict[str, float]:
