@@ -103,7 +103,7 @@ class DashboardApp(ViewApp):
     BINDINGS: ClassVar[list[BindingType]] = [
         *(
             Binding(str(index + 1), f"go_to_tab({index})", "Screen", show=False)
-            for index in range(len(PANES) + 2)
+            for index in range(len(PANES) + 1)
         ),
         Binding("enter", "open", "Open", key_display="Enter"),
         Binding("slash", "find", "Find"),
@@ -278,7 +278,9 @@ class DashboardApp(ViewApp):
 
     def action_help(self) -> None:
         """Show help on all keys and symbols."""
-        self.push_screen(HelpScreen(self.signs, has_site=self._site is not None))
+        self.push_screen(
+            HelpScreen(self.signs, has_site=self._site is not None, has_alerts=ALERTS in self._tabs)
+        )
 
     async def action_quit(self) -> None:
         """Close the dashboard; the run continues."""

@@ -6,7 +6,7 @@ from contextlib import suppress
 from ledger_core import RefusedError, TanglewayError, UnavailableError
 from ledger_core.units import US_PER_S
 from tangleway.basics.heartbeat import has_runner
-from tangleway.runtime.discovery import TownFindings, unreachable_alert
+from tangleway.basics.town_findings import TownFindings, unreachable_alert
 from tangleway.runtime.disk_watch import disk_problem, unusable_disk
 from tangleway.runtime.runtime import Runtime
 

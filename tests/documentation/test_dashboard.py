@@ -8,6 +8,7 @@ from textual.keys import key_to_character
 
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.run_window import RunWindowApp
+from tangleway.dashboard.screens.alerts import AlertsPane
 from tangleway.dashboard.screens.help import KEYS, SITE_KEYS
 from tangleway.dashboard.screens.outlets import OutletsPane
 from tangleway.dashboard.screens.overview import OverviewPane
@@ -15,6 +16,7 @@ from tangleway.dashboard.screens.page import PagePane
 from tangleway.dashboard.screens.site_keys import SitePane
 from tangleway.dashboard.screens.tangle import TanglePane
 from tangleway.dashboard.view_app import ViewApp
+from tangleway.dashboard.widgets.alert_list import AlertList
 from tangleway.dashboard.widgets.city_map import CityMap
 from tangleway.dashboard.widgets.linked_text import LinkedText
 from tangleway.dashboard.widgets.live_table import LiveTable
@@ -23,6 +25,8 @@ from tangleway.dashboard.widgets.tangle_view import TangleView
 ALL_KEYS = (*KEYS, *SITE_KEYS.values())
 
 WITH_KEYS = (
+    AlertsPane,
+    AlertList,
     OutletsPane,
     OverviewPane,
     SitePane,
@@ -39,6 +43,7 @@ WITH_KEYS = (
 
 NAMES = {
     "escape": "Esc",
+    "tab": "Tab",
     "slash": "/",
     "enter": "Enter",
     "space": "Space",

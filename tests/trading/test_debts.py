@@ -59,7 +59,7 @@ async def town() -> Town:
 
 async def watching(town: Town) -> Model:
     """Return a dashboard's model, which follows the town's telemetry from now on."""
-    model, link = new_model(town.clock.now_us(), sources={}), MemoryLink(town.broker)
+    model, link = new_model(town.clock.now_us(), sources={"broker": ""}), MemoryLink(town.broker)
 
     def receive(topic: str, payload: bytes) -> None:
         if (heard := read_news(topic, payload)) is not None:
@@ -67,7 +67,8 @@ async def watching(town: Town) -> Model:
             advance(model, town.clock.now_us())
 
     await link.__aenter__()
-    link.listen(Address("town", "+", "+").topic(TopicKind.TELEMETRY), receive)
+    for kind in (TopicKind.STATE, TopicKind.TELEMETRY):
+        link.listen(Address("town", "+", "+").topic(kind), receive)
     return model
 
 

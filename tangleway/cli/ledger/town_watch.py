@@ -10,6 +10,7 @@ import msgspec
 
 from ledger_core.units import US_PER_S
 from tangleway.basics.alerts import Alert, AlertCode, fault_alerts, merged
+from tangleway.basics.town_findings import FINDINGS_MAX, TOWN, TownFindings, unreachable_alert
 from tangleway.cli.alert_service import AlertService
 from tangleway.cli.ledger.dialing import SellerDialer
 from tangleway.cli.ledger.town_memory import TownMemory
@@ -24,7 +25,6 @@ from tangleway.dashboard.model import (
     may_last,
 )
 from tangleway.runtime import BrokerSettings, Clock, run_until_first_done
-from tangleway.runtime.discovery import FINDINGS_MAX, TOWN, TownFindings, unreachable_alert
 from tangleway.runtime.links import Address, BrokerLink, TopicKind
 
 UPDATE_INTERVAL_S = 1.0

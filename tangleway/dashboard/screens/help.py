@@ -48,9 +48,9 @@ class HelpScreen(ModalScreen[None]):
         Binding("escape,question_mark,q,enter", "dismiss", "Close")
     ]
 
-    def __init__(self, signs: Signs, *, has_site: bool = False) -> None:
+    def __init__(self, signs: Signs, *, has_site: bool = False, has_alerts: bool = False) -> None:
         super().__init__()
-        self._has_site = has_site
+        self._has_site, self._has_alerts = has_site, has_alerts
         self._signs = signs
 
     def compose(self) -> ComposeResult:
@@ -59,14 +59,17 @@ class HelpScreen(ModalScreen[None]):
 
     def on_mount(self) -> None:
         """Write the page."""
-        page, lines = self.query_one(Painted), help_lines(self._signs, has_site=self._has_site)
+        page = self.query_one(Painted)
+        lines = help_lines(self._signs, has_site=self._has_site, has_alerts=self._has_alerts)
         page.styles.height = len(lines) + 2
         page.show(lines)
 
 
-def help_lines(signs: Signs, *, has_site: bool = False) -> list[Line]:
+def help_lines(signs: Signs, *, has_site: bool = False, has_alerts: bool = False) -> list[Line]:
     """Return the lines of the page."""
     keys = [SITE_KEYS.get(each[0], each) if has_site else each for each in KEYS]
+    if has_alerts:  # That screen has the key of the overview.
+        keys = [(name, text.replace("overview", "alerts")) for name, text in keys]
     lines: list[Line] = [(Span(f"{name:9}", Tone.STRONG), Span(text)) for name, text in keys]
     lines.append(())
     lines.append(_sign_line("Agents", list(ACTIVITIES.items())[:5], signs))

@@ -7,12 +7,6 @@ from .directory import (
 from .discovery import (
     Discovery as Discovery,
 )
-from .findings import (
-    FINDINGS_MAX as FINDINGS_MAX,
-    TOWN as TOWN,
-    TownFindings as TownFindings,
-    unreachable_alert as unreachable_alert,
-)
 from .home_assistant import (
     announce as announce,
 )

@@ -2,9 +2,9 @@
 
 from ledger_core import TOKEN
 from tangleway.basics.local_reports import LocalReport
+from tangleway.basics.town_findings import unreachable_alert
 from tangleway.dashboard.model import Owner, new_model, take
 from tangleway.dashboard.observed import CheckpointSigned, ReportRead
-from tangleway.runtime.discovery import unreachable_alert
 from tests.support.dashboard.heard import at, final, ledger_state, news, records, until
 
 VALIDATORS = ("city", "college", "works")
