@@ -4,7 +4,7 @@ from collections import defaultdict
 from collections.abc import Mapping
 
 from scenarios.story.document import Story
-from tangleway.runtime.clock import STORY_BEGINS
+from tangleway.runtime import UTC, place_time
 
 NAMES_MAX = 3
 """Maximum number of agents that a sentence names: a fleet often shares one mistake."""
@@ -34,7 +34,7 @@ def in_story_terms(alerts: Mapping[str, str], story: Story) -> Mapping[str, str]
     """Return a seller's alerts; one about its prices also names the date that it looks for."""
     if (text := alerts.get("price file")) is None:
         return alerts
-    day = story.first_day or STORY_BEGINS.date()
+    day = place_time(UTC, first_day=story.first_day).date()
     return {**alerts, "price file": f"{text} (by begins_at, the story's first day is {day})"}
 
 
