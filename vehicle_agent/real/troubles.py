@@ -47,6 +47,9 @@ class TroubleKind(StrEnum):
         return cls.OFFLINE if isinstance(reason, UnavailableError) else None
 
 
+LACKS_MONEY = frozenset({TroubleKind.CARD, TroubleKind.LIMIT})
+
+
 class CarTrouble(msgspec.Struct, frozen=True, kw_only=True):
     """A purchase that a car could not make."""
 
