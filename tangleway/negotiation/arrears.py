@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 
 from tangleway.negotiation.memory import DialogueState
-from tangleway.negotiation.terms import ElementKind
+from tangleway.negotiation.services import ElementKind
 
 
 def arrears_in(memory: DialogueState) -> int:

@@ -45,7 +45,7 @@ class Fix(NamedTuple):
     heading: float | None = None
 
 
-class Leg(NamedTuple):
+class PathLeg(NamedTuple):
     """The way between two positions."""
 
     start: Fix
@@ -103,9 +103,9 @@ class DrivenPath:
     def __init__(self) -> None:
         self._start: Fix | None = None
 
-    def extend(self, fix: Fix) -> Leg | None:
+    def extend(self, fix: Fix) -> PathLeg | None:
         """Add a position; return the leg that it completes, if any."""
-        leg = Leg(self._start or fix, fix)
+        leg = PathLeg(self._start or fix, fix)
         if leg.length_m < LEG_MIN_M:
             self._start = leg.start._replace(at_us=fix.at_us)
             return None

@@ -7,7 +7,7 @@ from ledger_core.units import US_PER_S
 from tangleway.runtime import Advert, Runtime
 from vehicle_agent.drivers import CarSignals
 from vehicle_agent.real.crossings import GantryCrossings
-from vehicle_agent.real.driven_path import DrivenPath, Fix, Leg
+from vehicle_agent.real.driven_path import DrivenPath, Fix, PathLeg
 from vehicle_agent.real.listed_sellers import ListedSellers
 from vehicle_agent.real.owner_lines import OwnerLines
 from vehicle_agent.real.saved_tolls import SavedTollAdverts
@@ -44,7 +44,7 @@ class GantryWatch:
         self._signals, self._adverts, self._crossings = signals, adverts, crossings
         self._sellers, self._lines = sellers, lines
         self._path = DrivenPath()
-        self._legs: asyncio.Queue[Leg] = asyncio.Queue(WAITING_LEGS_MAX)
+        self._legs: asyncio.Queue[PathLeg] = asyncio.Queue(WAITING_LEGS_MAX)
         self._leg_count = self._slow_legs = 0
         self._crossed: dict[str, tuple[int, int]] = {}
         """The leg's number and the time of each gantry's latest crossing."""
@@ -91,7 +91,7 @@ class GantryWatch:
             self._crossed[advert.agent] = (self._leg_count, at_us)
             await self._crossings.add_seen(advert, at_us=at_us)
 
-    async def _tell_of_gap(self, advert: Advert, leg: Leg) -> None:
+    async def _tell_of_gap(self, advert: Advert, leg: PathLeg) -> None:
         if await self._sellers.has(advert):
             self._lines.tell(
                 f"Nothing bought at {advert.agent}: no positions came for {leg.time_s:.0f} s near"
