@@ -193,9 +193,11 @@ def _of_documents(
         began=min(parts[0].began, days.local(receipt.dated_us)),
         ended=days.local(receipt.dated_us),
     )
-    if extra:
+    if extra < 0 and any(each.is_lost for each in sales):
+        loss = PaidRefund(at_us=receipt.dated_us, amount=-extra)
+        yield _refund(whole, loss, days)._replace(stated=(-extra, 0), other=LOST)
+    elif extra:
         other = DEBT if any(each.debt for each in parts) else DIFFERENCE
-        other = LOST if any(each.is_lost for each in sales) else other
         yield whole._replace(sale=whole.sale._replace(paid=extra), other=other)
     yield whole._replace(document=receipt, stated=(0, total))
 

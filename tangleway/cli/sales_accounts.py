@@ -236,7 +236,7 @@ def _payments(group: list[Movement]) -> list[Cell]:
 def _prices(each: Movement) -> tuple[Cell, Cell, Cell]:
     """Return the start fee, the unit price and the minimum price; a refund has none."""
     terms, about, currency = each.sale.terms, SERVICES[each.sale.service], each.origin.currency
-    if terms is None or not each.is_sale:
+    if terms is None or not (each.is_sale or each.sale.is_lost):
         return Decimal(0), Decimal(0), Decimal(0)
     fee = 0 if about.paid_at_once else terms.tariff.price(ElementKind.FLAT)
     if each.document and each.document.site:  # A kiosk's debt has its own row.

@@ -26,7 +26,7 @@ class Journal(list):
     days = Days(zone=dt.UTC)
 
 
-def accounts(folder, *, refund=None, credited=0):
+def accounts(folder, *, refund=None, credited=0, is_lost=False):
     """Anna's charge of 1.26 € ends in March. It is paid in April, with the kiosk's debt."""
     book, content = (
         ReceiptBook(folder),
@@ -36,6 +36,7 @@ def accounts(folder, *, refund=None, credited=0):
     receipt = SaleDocument(sale="s", sessions=("ab",), content=content, dated=dated, member="Anna")
     book.issue(receipt, refunded=credited, at=APRIL)
     sale = BookedSale("ab", Service.CHARGE, None, "", 0, APRIL_US, 63, 4_471_000, refund)
+    sale = sale._replace(paid=0, is_lost=True) if is_lost else sale
     origin, files = SaleOrigin("mill", "pilot", EURO), SalesFiles(Path(), Path())
     journal = Journal([StoredSale(sale, origin, files, SimpleNamespace(owed=3_210_000))])
     return AccountTables(movements_of(journal, has_folders=False, books=[book]), SELLER)
@@ -65,3 +66,12 @@ def test_a_refund_lowers_a_bill_by_its_credit_note_alone(tmp_path):
         assert lines(tables.totals_table("member"), "to bill") == bills
         rows = lines(tables.sales_table(), "kind", "given back")
         assert rows[2:] == ["refund 1.26", "difference 3.21"]
+
+
+def test_a_lost_payment_leaves_its_receipt_but_earns_nothing(tmp_path):
+    totals = accounts(tmp_path, is_lost=True).totals_table("month")
+    assert lines(totals, "month", "EUR", "given back") == [
+        "2027-03 1.26 0.00",
+        "lost 2027-03 0.00 1.26",
+        "rounding 2027-03 0.00 0.00",
+    ]
