@@ -206,6 +206,7 @@ def test_a_charger_with_its_own_key_file_keeps_its_files(town, mill):
 
 def test_a_released_kiosk_moves_with_its_credit_and_its_refunds(town, mill, tmp_path):
     released = released_sources("7744058d", tmp_path / "sources")
+    mill.edit(r"^site_voltage_v .*\n", "")  # That release does not know the key.
     join(town)
     mill.start(env=os.environ | {"PYTHONPATH": str(released)})
     town.type(f"ledger credit street {re.search(r'street1[a-z0-9]+', mill.said)[0]} 10000")

@@ -25,6 +25,8 @@ ADDRESS_LENGTH_MIN = 40
 
 
 class AccountKind(StrEnum):
+    """What an account's owner does in the town."""
+
     SELLER = "seller"
     HOLDER = "holder"
 

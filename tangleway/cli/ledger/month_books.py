@@ -21,7 +21,7 @@ PRUNED = (
 )
 
 
-class Column(StrEnum):
+class BookColumn(StrEnum):
     OPENING = "opening"
     CREDIT = "credit"
     """From the treasury."""
@@ -36,7 +36,7 @@ class Column(StrEnum):
     CLOSING = "closing"
 
 
-DEBITS = frozenset({Column.SPENDING, Column.CASH_OUTS})
+DEBITS = frozenset({BookColumn.SPENDING, BookColumn.CASH_OUTS})
 """The columns whose amounts lower a balance."""
 
 
@@ -78,7 +78,7 @@ class MonthBooks:
     ) -> None:
         self._month_us, self._treasuries = month_us, set(treasuries)
         self._snapshot_size = snapshot.size if snapshot else 0
-        self._sums: defaultdict[bytes, Counter[Column]] = defaultdict(Counter)
+        self._sums: defaultdict[bytes, Counter[BookColumn]] = defaultdict(Counter)
         self._payees: dict[bytes, bytes] = {}  # of open holds, by their ids
         self._sales: set[bytes] = set()  # The ids of payments, which credit notes name.
         self._successors: dict[bytes, bytes] = {}
@@ -89,9 +89,9 @@ class MonthBooks:
 
         for row in snapshot.accounts if snapshot else ():
             if (key := row["key"].tobytes()) not in self._treasuries:
-                self._sums[key][Column.OPENING] += int(row["balance"])
+                self._sums[key][BookColumn.OPENING] += int(row["balance"])
         for hold in snapshot.open_holds() if snapshot else ():
-            self._sums[hold.payer][Column.OPENING] += hold.amount
+            self._sums[hold.payer][BookColumn.OPENING] += hold.amount
             self._payees[hold.id] = hold.payee
 
     def add(self, records: Records, *, first: int, at_us: int) -> None:
@@ -120,13 +120,13 @@ class MonthBooks:
                 case Kind.DATA if target == successor_channel(issuer):
                     self._add_successor(issuer, digest)
 
-    def accounts(self) -> dict[bytes, Counter[Column]]:
+    def accounts(self) -> dict[bytes, Counter[BookColumn]]:
         """Return each account's sums. A replaced key counts with its successor. [base units]"""
-        joined: defaultdict[bytes, Counter[Column]] = defaultdict(Counter)
+        joined: defaultdict[bytes, Counter[BookColumn]] = defaultdict(Counter)
         for key, sums in self._sums.items():
             joined[self.current_key(key)].update(sums)
         for sums in joined.values():
-            sums[Column.CLOSING] = sum(
+            sums[BookColumn.CLOSING] = sum(
                 -each if name in DEBITS else each for name, each in sums.items()
             )
         return dict(joined)
@@ -146,9 +146,9 @@ class MonthBooks:
         """Add a transfer. A toll's digest names its terms, and a credit note's a payment."""
         may_refund_pruned = self._snapshot_size and payment.payer in self.sellers
         if digest == ZERO:
-            self._book(payment, Column.TRANSFERS, Column.TRANSFERS)
+            self._book(payment, BookColumn.TRANSFERS, BookColumn.TRANSFERS)
         elif digest in self._sales or may_refund_pruned:
-            self._book(payment, Column.EARNINGS, Column.SPENDING)
+            self._book(payment, BookColumn.EARNINGS, BookColumn.SPENDING)
         else:
             self._add_sale(payment)
 
@@ -156,15 +156,15 @@ class MonthBooks:
         self._sales.add(payment.id)
         if payment.payer not in self._treasuries:
             self.sellers.add(payment.payee)
-        self._book(payment, Column.SPENDING, Column.EARNINGS)
+        self._book(payment, BookColumn.SPENDING, BookColumn.EARNINGS)
 
-    def _book(self, payment: _Payment, payers: Column, payees: Column) -> None:
+    def _book(self, payment: _Payment, payers: BookColumn, payees: BookColumn) -> None:
         """Enter a payment in a column of its payer and one of its payee."""
         if payment.payer in self._treasuries:
-            payees = Column.CREDIT
+            payees = BookColumn.CREDIT
             self.holders.add(payment.payee)
         elif payment.payee in self._treasuries:
-            payers = Column.CASH_OUTS
+            payers = BookColumn.CASH_OUTS
             if payment.at_us in self._month_us:
                 reference = payment.id.hex()[:REFERENCE_DIGITS]
                 self.cash_outs.append(
@@ -178,6 +178,6 @@ class MonthBooks:
             if key in self._treasuries:
                 continue
             if is_earlier != is_in_snapshot:  # The snapshot lacks it, or has it too early.
-                self._sums[key][Column.OPENING] += change if is_earlier else -change
+                self._sums[key][BookColumn.OPENING] += change if is_earlier else -change
             if payment.at_us in self._month_us:
                 self._sums[key][column] += -change if column in DEBITS else change

@@ -9,11 +9,11 @@ from ledger_core import TOKEN, currency_in_use
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.workbooks import SalesTable
 from tangleway.cli.ledger.account_names import AccountKind, NamedAccount
-from tangleway.cli.ledger.month_books import CashOut, Column, MonthBooks
+from tangleway.cli.ledger.month_books import BookColumn, CashOut, MonthBooks
 from tangleway.cli.sold_sessions import Days
 from tangleway.wallet import encode_address
 
-HEADINGS = tuple(each.replace("_", "-") for each in Column)
+HEADINGS = tuple(each.replace("_", "-") for each in BookColumn)
 
 ADDRESS_END = 8
 """How many of its last characters stand for an address in a terminal."""
@@ -23,7 +23,7 @@ class _Row(NamedTuple):
     name: str
     kind: str
     address: str
-    sums: Counter[Column]
+    sums: Counter[BookColumn]
 
     @property
     def label(self) -> str:
@@ -49,7 +49,7 @@ class Statement:
         self._total = _Row("total", "", "", Counter())
         for key, sums in books.accounts().items():
             self._total.sums.update(sums)
-            if key not in kinds and not (sums[Column.OPENING] or sums[Column.CLOSING]):
+            if key not in kinds and not (sums[BookColumn.OPENING] or sums[BookColumn.CLOSING]):
                 others.sums.update(sums)
             elif key in owners or any(sums.values()):
                 name, address = (
@@ -70,7 +70,7 @@ class Statement:
         yield f"{self._network}, {self._days.first:%Y-%m}, in {money.code or 'tokens'}"
         yield ""
         rows = [
-            (row.label, row.kind, *(_rounded(row.sums[each]) for each in Column))
+            (row.label, row.kind, *(_rounded(row.sums[each]) for each in BookColumn))
             for row in (*self._rows, self._total)
         ]
         yield from table_lines([("name", "kind", *HEADINGS), *rows], numbers=HEADINGS)
@@ -95,7 +95,13 @@ class Statement:
         """Return a row for each account and the total, with exact amounts, so that all add up."""
         unit = currency_in_use().code or "tokens"
         rows = [
-            (row.name, row.kind, *(_exact(row.sums[each]) for each in Column), unit, row.address)
+            (
+                row.name,
+                row.kind,
+                *(_exact(row.sums[each]) for each in BookColumn),
+                unit,
+                row.address,
+            )
             for row in (*self._rows, self._total)
         ]
         head = ("name", "kind", *HEADINGS, "currency", "address")
@@ -138,7 +144,7 @@ def _rank(row: _Row) -> tuple[bool, bool, str, str]:
 
 
 def _sums(row: _Row) -> dict[str, int]:
-    return {str(each): row.sums[each] for each in Column}
+    return {str(each): row.sums[each] for each in BookColumn}
 
 
 def _rounded(amount: int) -> str:

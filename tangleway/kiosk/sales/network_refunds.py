@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from ledger_core import ZERO, UnavailableError, id_of_record, parse_records
 from ledger_core.units import US_PER_S
 from tangleway.kiosk.sales.refunds import CHECK_S, SellerRefunds, watch_new_keys
-from tangleway.node import LedgerClient
+from tangleway.node.client import LedgerClient
 from tangleway.node.operators import NetworkFollower
 from tangleway.runtime import Absent, DebtEntry, LedgerSettings, Proofs, Runtime, Wallet
 

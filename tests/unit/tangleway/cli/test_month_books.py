@@ -7,7 +7,7 @@ import pytest
 
 from ledger_core import KeyPair, RefusedError, data, hold, id_of_record, settle, transfer
 from ledger_core.proofs.snapshots import ACCOUNT_ROW
-from tangleway.cli.ledger.month_books import Column, MonthBooks
+from tangleway.cli.ledger.month_books import BookColumn, MonthBooks
 from tangleway.node.client import successor_channel
 from tests.support.ledger.signing import signed
 
@@ -60,7 +60,7 @@ def books_from(first, known=None):
 @pytest.mark.parametrize(("first", "known"), [(0, None), (2, EARLY), (1, LATE), (2, LATE)])
 def test_a_month_has_the_same_sums_however_much_was_pruned(first, known):
     books = books_from(first, known)
-    assert {key: [sums[each] for each in Column] for key, sums in books.accounts().items()} == {
+    assert {key: [sums[each] for each in BookColumn] for key, sums in books.accounts().items()} == {
         ANNA.public_key: [970, 50, 0, 193, -2, 0, 825],
         NEW_MILL.public_key: [30, 0, 193, 0, 2, 100, 125],
     }
