@@ -65,6 +65,11 @@ def test_as_many_full_cars_as_possible_can_preheat(expected):
     assert amperes(32, [resting() for _ in expected], 1_000) == expected
 
 
+@pytest.mark.parametrize(("site_a", "expected"), [(20, [8, 6, 6]), (7, [7, 0, 0])])
+def test_a_car_gets_the_8_a_that_it_needs_if_the_site_has_them(site_a, expected):
+    assert amperes(site_a, [car(needs_w=8 * AMPERE_W), car(), car()]) == expected
+
+
 def test_a_lower_rank_is_served_in_full_first():
     assert amperes(46, [car(rank=1), car(), car(rank=1), car(rank=2)]) == [7, 32, 7, 0]
 

@@ -50,6 +50,23 @@ def test_turns_and_tries_are_timed_by_the_share(before_a, after_a, switched_rais
 
 
 @pytest.mark.parametrize(
+    ("limit_a", "drawn_a", "is_tried_soon", "least_a"),
+    [(6, 6, True, 8), (9, 9, True, 10), (16, 16, True, 6), (16, 3, False, 6), (6, 0, False, 6)],
+)
+def test_a_car_that_stops_and_goes_on_in_a_try(limit_a, drawn_a, is_tried_soon, least_a):
+    claim = PowerClaim(most_w=32, least_w=6, limit_w=limit_a, has_charged=True)
+    claim.observe(drawn_a, 0, ampere_w=1)
+    claim.observe(0, 300, ampere_w=1)
+    claim.grant(0, 300)
+    assert claim.is_try_due(900, since_s=300) is is_tried_soon
+    assert not claim.is_try_due(1_800, since_s=1_170)
+
+    claim.grant(10, 3_600)
+    claim.observe(10, 3_610, ampere_w=1)
+    assert claim.start_w == least_a
+
+
+@pytest.mark.parametrize(
     ("readings", "is_running"),
     [
         pytest.param("16+ 0- 16-", True, id="asleep"),
