@@ -144,8 +144,8 @@ class DashboardApp(ViewApp):
         if theme not in self.available_themes:
             from tangleway.dashboard.errors import ThemeError
 
-            names = ", ".join(sorted(self.available_themes))
-            raise ThemeError(f"There is no theme {theme!r}: choose one of {names}.")
+            themes = ", ".join(sorted(self.available_themes))
+            raise ThemeError(f"There is no theme {theme!r}: choose one of {themes}.")
         self._wanted_theme = theme
         self._crash_log = None if state is None else state / CRASH_LOG
 

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from ledger_core import TOKEN, currency_in_use
 from tangleway.basics.text_table import table_lines
-from tangleway.basics.workbooks import SalesTable
+from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.cli.ledger.account_names import AccountKind, NamedAccount
 from tangleway.cli.ledger.month_books import BookColumn, CashOut, MonthBooks
 from tangleway.cli.sold_sessions import Days
@@ -94,7 +94,7 @@ class Statement:
     def accounts_table(self) -> SalesTable:
         """Return a row for each account and the total, with exact amounts, so that all add up."""
         unit = currency_in_use().code or "tokens"
-        rows = [
+        rows: list[tuple[Cell, ...]] = [
             (
                 row.name,
                 row.kind,

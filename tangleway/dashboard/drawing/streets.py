@@ -83,7 +83,8 @@ class Streets:
             if distance_m <= ON_ROAD_M:
                 return RoadSpot(near, part)
 
-        around = itertools.product(*((at - 1, at, at + 1) for at in self._square(position)))
+        east, north = self._square(position)
+        around = itertools.product(range(east - 1, east + 2), range(north - 1, north + 2))
         roads = {road for square in around for road in self._roads_in.get(square, ())}
         distances = ((*self._distance_and_part(road, position), road) for road in roads)
         distance_m, part, road = min(distances, default=(math.inf, 0.0, 0))
