@@ -216,4 +216,4 @@ def test_a_released_kiosk_moves_with_its_credit_and_its_refunds(town, mill, tmp_
     mill.restart()
     refund(mill, sale)
     assert sell_to_a_visitor(mill)["network"] == "pilot"
-    assert "10,000.00" in town.type(re.search("tangleway ledger cash-out .*", mill.said)[0])
+    assert "10000.00" in town.type(re.search("tangleway ledger cash-out .*", mill.said)[0])
