@@ -204,6 +204,7 @@ def test_a_charger_with_its_own_key_file_keeps_its_files(town, mill):
     assert not {"journal.db", "charger.key"} & {each.name for each in Path("mill/data").iterdir()}
 
 
+@pytest.mark.slow
 def test_a_released_kiosk_moves_with_its_credit_and_its_refunds(town, mill, tmp_path):
     released = released_sources("7744058d", tmp_path / "sources")
     mill.edit(r"^site_voltage_v .*\n", "")  # That release does not know the key.
