@@ -4,6 +4,7 @@ from .mqtt_car import (
     MqttCar as MqttCar,
 )
 from .readings import (
+    PERCENT_MAX as PERCENT_MAX,
     CarReading as CarReading,
     CarValue as CarValue,
 )

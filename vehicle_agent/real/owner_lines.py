@@ -9,7 +9,7 @@ from tangleway.basics.visible_text import visible
 from tangleway.buying import Ending, Visit
 from tangleway.negotiation import Service
 from tangleway.runtime import Clock
-from vehicle_agent.real.troubles import CarTrouble, TroubleKind
+from vehicle_agent.real.troubles import CarTrouble, CarTroubleKind
 
 WH_PER_KWH = 1_000
 
@@ -49,14 +49,14 @@ class OwnerLines:
         self.end_trouble(seller)
 
     def not_bought(
-        self, seller: str, reason: object, kind: TroubleKind = TroubleKind.REFUSED
+        self, seller: str, reason: object, kind: CarTroubleKind = CarTroubleKind.REFUSED
     ) -> None:
         """Show once why a purchase was not made; an error's own kind replaces `kind`."""
         name = seller_name(seller)
         line = f"Nothing bought at {name}: {str(reason).removeprefix(f'{name}: ')}."
-        self.report_trouble(seller, line, TroubleKind.of(reason) or kind)
+        self.report_trouble(seller, line, CarTroubleKind.of(reason) or kind)
 
-    def report_trouble(self, seller: str, line: str, kind: TroubleKind) -> None:
+    def report_trouble(self, seller: str, line: str, kind: CarTroubleKind) -> None:
         """Show a failure once, even if the sums in its line change."""
         is_new = self._is_new(re.sub(r"[\d.,]+", "", line), seller)
         if is_new or self.trouble is None:

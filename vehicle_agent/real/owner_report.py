@@ -19,7 +19,7 @@ from tangleway.supervision.own_posts import posting
 from vehicle_agent.drivers import CarValue
 from vehicle_agent.real.car import RealCar
 from vehicle_agent.real.owner_lines import seller_name
-from vehicle_agent.real.troubles import LowCardError, TroubleKind
+from vehicle_agent.real.troubles import CarTroubleKind, LowCardError
 
 REPORT_INTERVAL_S = 5.0
 
@@ -85,7 +85,7 @@ class OwnerReport:
             faults["card"] = str(low).replace("the card", "it", 1)
         if self._runtime.clock.now_us() - self._began_us >= CONNECTING_US:
             faults["signals"] = car.signals.source_problem
-        if (trouble := car.lines.trouble) and trouble.kind is not TroubleKind.QUEUE:
+        if (trouble := car.lines.trouble) and trouble.kind is not CarTroubleKind.QUEUE:
             faults[trouble.seller or "purchase"] = trouble.line.rstrip(".")
         return {about: text for about, text in faults.items() if text}
 

@@ -34,7 +34,7 @@ from vehicle_agent.real.car_buyer import CarBuyer
 from vehicle_agent.real.owner_lines import OwnerLines, seller_name
 from vehicle_agent.real.queueing import OPEN_AGAIN_S
 from vehicle_agent.real.spending import CarBudget
-from vehicle_agent.real.troubles import LowCardError, TroubleKind
+from vehicle_agent.real.troubles import CarTroubleKind, LowCardError
 
 HELD_TIMES_S = (4 * S_PER_HOUR, S_PER_HOUR, 15 * S_PER_MINUTE, S_PER_MINUTE)
 """The times that an agreement may put on hold; the first that the car can afford is taken. [s]"""
@@ -294,11 +294,11 @@ class CarParkVisit:
             offer = await self._ask_for_time(self._order, stay=self._stay)
         except LowCardError as error:
             line = f"The exit of {seller_name(seller)} may stay shut, because {error}."
-            self._lines.report_trouble(seller, line, TroubleKind.CARD)
+            self._lines.report_trouble(seller, line, CarTroubleKind.CARD)
             raise
         except OverLimitError:
             reason = "a limit is reached; the rest is due at the exit"
-            self._lines.not_bought(seller, reason, TroubleKind.LIMIT)
+            self._lines.not_bought(seller, reason, CarTroubleKind.LIMIT)
             raise
         except OfferRefusedError as error:
             if error.why is not Ending.EXIT_IS_FREE:

@@ -19,7 +19,7 @@ class LowCardError(OverLimitError):
         return cls(f"the card {has}: ask its issuer to add {money_noun()}")
 
 
-class TroubleKind(StrEnum):
+class CarTroubleKind(StrEnum):
     """What keeps a car from being served."""
 
     CARD = "card"
@@ -38,7 +38,7 @@ class TroubleKind(StrEnum):
     """The seller refuses for another reason."""
 
     @classmethod
-    def of(cls, reason: object) -> "TroubleKind | None":
+    def of(cls, reason: object) -> "CarTroubleKind | None":
         """Return the kind that an error's type shows, if any."""
         if isinstance(reason, EmptyCardError | LowCardError):
             return cls.CARD
@@ -47,13 +47,13 @@ class TroubleKind(StrEnum):
         return cls.OFFLINE if isinstance(reason, UnavailableError) else None
 
 
-LACKS_MONEY = frozenset({TroubleKind.CARD, TroubleKind.LIMIT})
+LACKS_MONEY = frozenset({CarTroubleKind.CARD, CarTroubleKind.LIMIT})
 
 
 class CarTrouble(msgspec.Struct, frozen=True, kw_only=True):
     """A purchase that a car could not make."""
 
-    kind: TroubleKind
+    kind: CarTroubleKind
     seller: str
     """The seller's name."""
     line: str

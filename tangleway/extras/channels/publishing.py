@@ -13,7 +13,7 @@ from tangleway.node import LedgerClient
 from tangleway.runtime import Clock, Link, PublishLink, ZmqPublisher, end_tasks
 
 
-class Ways(NamedTuple):
+class PublishingLinks(NamedTuple):
     """The connections of a publisher."""
 
     carrier: PublishLink
@@ -32,7 +32,7 @@ async def ways_to_readers(
     *,
     broker: Callable[[], AbstractAsyncContextManager[Link]],
     hears_broker: bool,
-) -> AsyncIterator[Ways]:
+) -> AsyncIterator[PublishingLinks]:
     """Open a publisher's connections during a `with` block.
 
     Args:
@@ -44,10 +44,10 @@ async def ways_to_readers(
     async with AsyncExitStack() as stack:
         if endpoint is None:
             link = await stack.enter_async_context(broker())
-            yield Ways(link, link, None)
+            yield PublishingLinks(link, link, None)
             return
         speaker = await stack.enter_async_context(ZmqPublisher(endpoint, key_pair))
-        yield Ways(
+        yield PublishingLinks(
             speaker, await stack.enter_async_context(broker()) if hears_broker else None, speaker
         )
 
