@@ -103,7 +103,12 @@ class Bench:
     """A watt-hour costs 1, and so does a second of blocking, if it has a price."""
 
     def __init__(
-        self, *, tells_cars: bool = True, has_blocking_fee: bool = False, start_fee: int = 0
+        self,
+        *,
+        tells_cars: bool = True,
+        has_blocking_fee: bool = False,
+        start_fee: int = 0,
+        **site: object,
     ) -> None:
         self.clock, self._journal = ManualClock(), MemoryJournal()
         self.device = Driver.device = Device(self.clock, tells_cars=tells_cars)
@@ -113,6 +118,7 @@ class Bench:
             outlets=(OutletSettings(name="1", driver=f"{__name__}:Driver", power_w_max=POWER_W),),
             site_power_w=POWER_W,
             pricing=Pricing(tariff=tariff(energy=1_000, **fees), load_percent=0),
+            **site,
         )
         self._dialogues = 0
         self.debt = 0
@@ -150,13 +156,13 @@ class Bench:
                 reading.latest = await self.trade.read(reading.terms)
 
     def ask(
-        self, who: str, *, energy_wh: int = 10_000, goes_on: bool = True, is_rest: bool = False
+        self, who: str, *, energy_wh: int = 10_000, goes_on: bool = True, **call: object
     ) -> DialogueState | str:
         """Return a buyer's agreement, or why it gets none."""
         self._dialogues += 1
         memory = memory_of(Service.CHARGE, Needs(energy_wh=energy_wh, place="1"), self._dialogues)
         memory.partner = key_of(who).public_key
-        memory.call = msgspec.structs.replace(call_of(memory), goes_on=goes_on, is_rest=is_rest)
+        memory.call = msgspec.structs.replace(call_of(memory), goes_on=goes_on, **call)
         terms = self.trade.quote(memory, memory.call, None)
         if not isinstance(terms, Terms):
             return terms

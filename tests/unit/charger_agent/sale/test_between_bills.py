@@ -4,6 +4,7 @@ import pytest
 
 from charger_agent import DriverSilentError
 from charger_agent.sale.between_bills import SAVE_S, STOPS_WITHIN_S, UNPLUG_S
+from charger_agent.settings import SunSettings
 from tests.unit.charger_agent.outlet_bench import Bench, billed_wh
 
 pytestmark = pytest.mark.heavy
@@ -90,6 +91,19 @@ async def test_an_outage_is_paid_although_its_sale_has_ended(leaves: bool) -> No
         assert not bench.device.is_on
         paid_later = bench.debt if leaves else await carried_wh(bench)
         assert paid_later == pytest.approx(1_000, abs=10)
+
+
+@pytest.mark.parametrize(("sun", "owed_s"), [(SunSettings(surplus_w=(0,) * 24), 60), (None, 250)])
+async def test_no_debt_grows_before_ready_by_where_cars_can_wait(sun, owed_s) -> None:
+    async with Bench(has_blocking_fee=True, sun=sun) as bench:
+        bench.device.plug_in()
+        sale = await bench.start(ready_by_us=bench.clock.now_us() + 200 * 10**6)
+        await bench.wait(10, sale)
+        await bench.stop(sale)
+        await bench.wait(UNPLUG_S + 250)
+        bench.device.has_car = False
+        await bench.wait(2)
+        assert bench.debt == pytest.approx(owed_s, abs=5)
 
 
 async def test_a_blocking_fee_goes_on_after_a_restart() -> None:
