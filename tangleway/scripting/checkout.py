@@ -13,6 +13,7 @@ from ledger_core import InputError, UnavailableError, format_cost
 from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.buying import (
     CardBuyer,
+    OfferRefusedError,
     PrepaidCard,
     PurchaseOrder,
     PurchaseProgress,
@@ -22,7 +23,7 @@ from tangleway.buying import (
     follow_seller,
 )
 from tangleway.dashboard import state_folder
-from tangleway.negotiation import Service
+from tangleway.negotiation import Ending, Service, State
 from tangleway.settings import UNITS, quantity
 from vehicle_agent.real import is_recent_toll
 
@@ -33,6 +34,8 @@ whole order again. An earlier one was only plugged in again. [µs]"""
 STOP_S = 10.0
 """How long an interrupted program waits for the payment of what was delivered. After that, its next
 purchase completes the payment. [real s]"""
+
+FREE_PASSAGE = "the passage is free"
 
 Watch = Callable[[PurchaseProgress], object]
 
@@ -74,6 +77,21 @@ async def with_current_seller(buyer: CardBuyer, order: PurchaseOrder) -> Purchas
     return order
 
 
+def _free_passage(gate: str) -> PurchaseResult:
+    """Return the result at a gate that has opened without an agreement."""
+    return PurchaseResult(
+        service=str(Service.TOLL),
+        seller=gate,
+        place=gate,
+        state=str(State.REFUSED),
+        reason=FREE_PASSAGE,
+        energy_wh=0,
+        time_s=0,
+        paid=0,
+        dialogue="",
+    )
+
+
 class PurchaseLoop(ABC):
     """Makes agreements until an order is met, and continues one that a crash has interrupted.
 
@@ -101,7 +119,12 @@ class PurchaseLoop(ABC):
         """Like `buy`, but the visit stays saved until the caller has passed the result on."""
         visit = await self._open_visit()
         if (result := await self._paid_before_crash(visit)) is None:
-            purchase = self._buyer.follow(visit) or await self._begin(visit)
+            try:
+                purchase = self._buyer.follow(visit) or await self._begin(visit)
+            except OfferRefusedError as error:
+                if error.why is not Ending.ENTRY_OPENS or visit.entry:
+                    raise
+                return visit, _free_passage(self._order.seller.partition("@")[0])
             result = await self._follow_to_end(purchase, visit)
 
             while (rest := await self._buy_rest(visit)) is not None:

@@ -20,6 +20,7 @@ from tangleway.runtime import Advert
 from tangleway.scripting.bought import Bought, bought_in
 from tangleway.scripting.calling import log_quietly
 from tangleway.scripting.checkout import (
+    FREE_PASSAGE,
     ProgramPurchase,
     Watch,
     folder_of,
@@ -46,8 +47,6 @@ PAYMENT_TIMEOUT_S = 2.0
 
 GATE_TIMEOUT_S = 75.0
 """How long a call waits at a shut gate for the result of its payment, which goes on. [real s]"""
-
-FREE_PASSAGE = "the passage is free"
 
 PAID_LATER = "the gantry or the node is offline, so the car pays later"
 
@@ -167,7 +166,7 @@ class Vehicle:
 
         has_paid = await self._car.new_turn().take(ask)
         if gate.latest is None or not (has_paid or gate.has_just_paid):
-            return _toll_without_payment(advert, FREE_PASSAGE)
+            return _toll_without_payment(advert.agent, FREE_PASSAGE)
         await self._buyer.await_payment(gate.latest, within_s=PAYMENT_TIMEOUT_S)
         bought = await bought_in(gate.latest, self._runtime)
         await gate.close_visit()
@@ -179,7 +178,7 @@ class Vehicle:
         if is_paid and crossing.visit.cost:
             bought = await bought_in(crossing.visit, self._runtime)
         else:
-            bought = _toll_without_payment(advert, FREE_PASSAGE if is_paid else PAID_LATER)
+            bought = _toll_without_payment(advert.agent, FREE_PASSAGE if is_paid else PAID_LATER)
         await self._car.crossings.close_call(crossing, is_paid=is_paid)
         return bought
 
@@ -315,6 +314,8 @@ class Vehicle:
                     self._buyer, order, is_my_car=is_my_car, watch=watch, until=until
                 )
                 visit, result = await purchase.buy_and_keep()
+                if not result.dialogue:
+                    return _toll_without_payment(result.seller, result.reason)
                 bought = await bought_in(visit, self._runtime)
                 if not result.is_inside:
                     await self._buyer.forget()
@@ -359,11 +360,11 @@ class Vehicle:
             raise
 
 
-def _toll_without_payment(gate: Advert, reason: str) -> Bought:
+def _toll_without_payment(gate: str, reason: str) -> Bought:
     return Bought(
         service=Service.TOLL,
-        seller=gate.agent,
-        place=gate.agent,
+        seller=gate,
+        place=gate,
         energy_wh=0,
         time_s=0,
         paid=0.0,

@@ -167,5 +167,7 @@ async def test_a_car_that_has_signed_in_vain_is_told_and_can_pay_after_the_outag
 @trip
 async def test_a_call_at_a_free_gate_pays_nothing(road):
     await TollSeller(road, "bridge", pricing=TollPricing(classes={"car": 0})).start()
-    bought = await (await known_car(road)).agent.toll("bridge")
-    assert (bought.paid, bought.reason) == (0, "the passage is free")
+    car = await known_car(road)
+    for call in (car.agent.toll, car.agent.buy):
+        bought = await call("bridge")
+        assert (bought.paid, bought.reason) == (0, "the passage is free")
