@@ -31,6 +31,8 @@ def story_doubts(story: Story, table: Mapping[str, Any]) -> tuple[str, ...]:
             *_small_numbers(replace(story, place=(), road=()), written),
             *_map_doubts(story),
             *_device_doubts(story, written),
+            *_grid_doubts(story, written),
+            *_class_doubts(story),
             *_seller_doubts(story),
             *(
                 f"{vehicle.name}: {doubt}"
@@ -76,6 +78,33 @@ def _device_doubts(story: Story, written: Mapping[str, Any]) -> Iterator[str]:
             yield f"{key} delays no car, because queues at barriers are not modelled: delete it"
         elif key.endswith(".pricing.first_hour") and value and story.begins_s:
             yield f"{key} has no effect, because begins_at sets the story's clock: delete it"
+
+
+def _grid_doubts(story: Story, written: Mapping[str, Any]) -> Iterator[str]:
+    times = [
+        (at_s, key)
+        for key, at_s in written.items()
+        if ".operator.options." in key and key.endswith(".at_s")
+        if isinstance(at_s, int | float) and at_s > 0
+    ]
+    first_s, first_key = min(times, default=(0, ""))
+    if 0 < story.begins_s <= first_s:
+        yield (
+            f"{first_key} counts from begins_at, but up to version 0.3.0 from midnight: write the"
+            ' operator\'s times as times of day such as "17:00", or with a unit such as "9 h"'
+        )
+
+
+def _class_doubts(story: Story) -> Iterator[str]:
+    vehicles: tuple[Any, ...] = story.vehicle
+    gates: tuple[Any, ...] = story.toll_gate
+    classes = {each.vehicle_class for each in vehicles}
+    for gate in gates:
+        if classes and classes.isdisjoint(gate.pricing.classes):
+            yield (
+                f"{gate.name}: no vehicle of the story can pass: add a price for"
+                f" {min(classes)!r} to pricing.classes"
+            )
 
 
 def _seller_doubts(story: Story) -> Iterator[str]:

@@ -74,6 +74,7 @@ def staff(*accounts):
         ({"outlet.options.car_phases": 1}, "end_h", 9.5),
         (grid_order("08:15"), "end_h", 8.75),
         (grid_order("2 h"), "end_h", 8.5),
+        (grid_order(900), "end_h", 8.75),
         ({"car.starts_s": "09:00", "step.leaves_s": "10:00"}, "start_h", 9),
         (staff("car"), "paid", 2.2),
         ({"pricing.hours": [HALF | {"percent": 0}]}, "paid", 0),
@@ -114,6 +115,7 @@ def test_a_key_acts(changes, key, expected):
         ({"pricing.first_hour": 8}, "first_hour"),
         ({"farm.position_m": [0.03, 0.01]}, "degrees"),
         (staff(), "no members"),
+        (grid_order(29_700), "at_s counts from begins_at"),
     ],
 )
 def test_a_key_warns_in_python_and_on_the_page(changes, words):

@@ -84,3 +84,8 @@ def test_tolls_count_against_a_charger_that_saves_one_token(toll, onward, seller
     step = tw.simulate(story).steps[0]
 
     assert (step["seller"], step["kwh"]) == (seller, 10)
+
+
+def test_a_gate_that_no_vehicle_can_pass_warns():
+    with pytest.warns(UserWarning, match="bridge: .* add a price for 'car'"):
+        tw.simulate(crossing("1", classes={"cars": "1"}))
