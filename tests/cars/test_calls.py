@@ -123,6 +123,25 @@ async def test_a_cancelled_charge_ends_and_is_paid(road):
 
 
 @trip
+@pytest.mark.parametrize(
+    ("energy", "rest_minutes", "goes_on"),
+    [("2 kWh", 4, True), ("2 kWh", 7, False), (None, 4, False)],
+)
+async def test_a_call_for_an_energy_outlasts_a_short_rest(road, energy, rest_minutes, goes_on):
+    await road.site()
+    anna = await silent_car(road)
+    anna.plug(2)
+    charging = road.beside(anna.agent.charge("mill", energy=energy))
+    await wait(MINUTE)
+    road.station.plug_in(2, 0)
+    await wait(rest_minutes * MINUTE)
+    anna.plug(2)
+    await wait(30)
+    assert bool(anna.is_charging()) is goes_on
+    assert charging.done() is not goes_on
+
+
+@trip
 async def test_offers_have_cost_and_distance_and_buy_nothing(road):
     await road.site()
     anna = await road.car()

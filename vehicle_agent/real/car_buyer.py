@@ -50,6 +50,10 @@ ITEM_MAX = 20 * TOKEN
 SHRUNK_WH_MIN = 1_000
 """The smallest order for which the rest of a car's money is worth a start. [Wh]"""
 
+REST_S = 300.0
+"""How long a car may pause, or need to wake, if its program has named an energy or a time. Such a
+call must return in the end, so it cannot outlast every rest. [real s]"""
+
 OPENINGS = {
     Ending.ENTRY_OPENS: Opening.ENTRY,
     Ending.EXIT_IS_FREE: Opening.EXIT,
@@ -90,6 +94,9 @@ class CarBuyer(CardBuyer):
     async def find(self, name: str) -> Advert:
         """Return a seller's advert; for a toll, it may be a saved one."""
         return self.toll_adverts.instead_of_live(name) or await super().find(name)
+
+    def _rest_s(self, order: PurchaseOrder, /) -> float:
+        return REST_S if order.energy_wh or order.ready_by_us else 0
 
     # Several visits at once.
 
