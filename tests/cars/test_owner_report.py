@@ -58,3 +58,20 @@ async def test_a_refusal_is_an_alert_and_a_queue_is_none(road, is_first):
     await anna.drive_to(AT_M["bridge"] + 300)
     await wait(10)
     assert not (await report_of(anna)).faults
+
+
+@trip
+async def test_a_stations_outage_is_no_alert_once_it_is_over_and_the_car_is_full(road):
+    await road.site()
+    anna = await road.car(outlets={"mill": "1"})
+    anna.at_m, anna.outlet = AT_M["mill"], 1
+    road.station.plug_in(1, 11_000, needs_wh=50)
+    await wait(MINUTE)
+
+    road.station.link.cut()
+    await wait(2 * MINUTE)
+    assert list((await report_of(anna)).faults) == ["mill"], anna.lines
+
+    road.station.link.restore()
+    await wait(2 * MINUTE)
+    assert not (await report_of(anna)).faults, anna.lines
