@@ -250,3 +250,12 @@ def test_nobody_is_missed_after_a_trip_or_a_run():
     over = model_of(began(), news(0, "anna", "vehicle"), RunEnded(at_us=at(1), ok=True))
 
     assert keys(until(done, 60)) == keys(until(over, 60)) == []
+
+
+def test_a_broker_with_a_new_password_is_not_called_silent():
+    model = watched(to=1)
+    for second in range(2, 40):
+        take(model, SourceDown(at_us=at(second), source="broker", reason="Not authorized"))
+
+    (alert,) = (each for each in present_alerts(model) if each.subject == "broker")
+    assert alert.problem.startswith("refuses the password")
