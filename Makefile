@@ -21,8 +21,8 @@ unexport VIRTUAL_ENV PYTHONPATH PYTHONHOME
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test check second-tier plain lint manual pictures format translations audit \
-	clean python
+.PHONY: help setup demo test check second-tier plain lint manual pictures rates format translations \
+	audit clean python
 
 help:  ## say what there is to make
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "make %-12s %s\n", $$1, $$2}' Makefile
@@ -63,6 +63,14 @@ PLAIN_TESTS := tests/unit/ledger_core \
 
 plain: $(SETUP)
 	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,-r fE $(PLAIN_TESTS))
+
+# The first of the seeds that are played: `make rates SEED=9000` tries other days.
+SEED ?= 10000
+
+rates: $(SETUP)  ## measure how often ordinary days, nights and studies work (an hour)
+	-$(BIN)/python -m tests.ordinary.days $(SEED) 200
+	-$(BIN)/python -m tests.ordinary.nights $(SEED) 60
+	-$(BIN)/python -m tests.ordinary.studies $(SEED) 500
 
 lint: $(SETUP)  ## check style, types and import arrows
 	$(BIN)/ruff check

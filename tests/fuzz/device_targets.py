@@ -13,6 +13,7 @@ from ledger_core.engines.lanes.curve import decode
 from parking_agent.drivers.mqtt_sensor import time_of
 from parking_agent.drivers.sensing import meaning_of, value_at
 from parking_agent.plates import Plate
+from tangleway.cli.site.supply import GridSupply
 from tangleway.dashboard.drawing.query import parse as parse_query
 from tangleway.devices import fields_of
 from tangleway.extras.channels import Channel
@@ -119,6 +120,10 @@ def _channels() -> list[Target]:
         ),
         Target(name="key of a till", read=TillKey.decode, samples=[b"\xff" * (BITS // 8)]),
         Target(name="message of a channel", read=SealedMessage.parse, samples=[message.data]),
+        Target(
+            name="supply", read=lambda data: GridSupply.parse(_text(data)),
+            samples=[b"3 x 63 A, 230/400 V"],
+        ),
         Target(
             name="messages of a channel", read=lambda data: list(split_messages(data)),
             samples=[joined_messages([message, message])],
