@@ -3,6 +3,8 @@
 import pytest
 
 import tangleway as tw
+from tangleway.dashboard.drawing.city import ROUND_A_TOLL
+from vehicle_agent.car import Car
 
 BRIDGE_MIN, RING_MIN = 7.2, 7.6
 DRIVE = {"step": "drive", "to": "east"}
@@ -89,3 +91,15 @@ def test_tolls_count_against_a_charger_that_saves_one_token(toll, onward, seller
 def test_a_gate_that_no_vehicle_can_pass_warns():
     with pytest.warns(UserWarning, match="bridge: .* add a price for 'car'"):
         tw.simulate(crossing("1", classes={"cars": "1"}))
+
+
+@pytest.mark.parametrize(("policy", "suffix"), [("cheapest", ROUND_A_TOLL), ("fastest", "")])
+def test_a_car_tells_the_map_that_it_saves_a_toll(monkeypatch, policy, suffix):
+    told, arrive = [], Car.arrive
+    monkeypatch.setattr(
+        Car, "arrive", lambda car, at_s: told.append(car.doing) or arrive(car, at_s)
+    )
+
+    tw.simulate(crossing("4.90", policy=policy))
+
+    assert told == [f"driving to east{suffix}"]

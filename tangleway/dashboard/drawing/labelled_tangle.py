@@ -42,7 +42,7 @@ def tangle_lines(
 
 
 def tangle_legend(model: Model, signs: Signs) -> Line:
-    """Return the meaning of the entries' two signs."""
+    """Return the meaning of the entries' two signs, and of lines that end in the open."""
     ledger, meaning = model.ledger, "a later entry refers to it"
     if model.tangle.has_quorum:
         among = f" of {len(ledger.validators)}" if ledger.validators else ""
@@ -50,6 +50,7 @@ def tangle_legend(model: Model, signs: Signs) -> Line:
     return (
         *(Span(signs.of(NEW), Tone.OK), Span(" new  ", Tone.DIM)),
         *(Span(signs.of(FINAL), Tone.OK), Span(f" {meaning}", Tone.DIM)),
+        Span("  loose ends: older entries", Tone.DIM),
     )
 
 

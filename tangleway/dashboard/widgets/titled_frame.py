@@ -39,7 +39,7 @@ class TitledFrame(Vertical):
     def label(self, title: str, *notes: str, foot: Line = ()) -> None:
         """Show a title with the first of the notes that fits, and a line in the lower edge."""
         key = self._dashboard.key_of(self._leads_to)
-        head: Line = (Span(f"{key} ", Tone.MARK), Span(title, Tone.STRONG))
+        head: Line = (Span(f"[{key}] ", Tone.MARK), Span(title, Tone.STRONG))
         room = self.size.width - width(head) - 2  # A title has a space on both sides.
         head += tuple(Span(f" {note}", Tone.DIM) for note in notes if len(note) < room)[:1]
         if (shown := (head, foot, self.app.theme)) != self._shown:
