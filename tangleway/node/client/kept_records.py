@@ -84,14 +84,18 @@ class KeptRecords:
         indexed_payloads = [(index, payload) for index, payload in payloads if payload is not None]
         return parse_records(b"".join(self._lost)), indexed_payloads
 
+    def start_countdown(self) -> None:
+        """Record that the node has judged the lost records: `REPEATED_FOR_S` counts from then."""
+        until_s = asyncio.get_running_loop().time() + REPEATED_FOR_S
+        self._repeated_until_s = min(self._repeated_until_s, until_s)
+
     def process_answers(self, records: Records, found: Sequence[Answer]) -> None:
         """Process the answers to records that the node had lost and that were submitted again.
 
         Records that are refused only temporarily will be submitted once more.
         """
         if any(answer.verdict is not Verdict.BUSY for answer in found):
-            until_s = asyncio.get_running_loop().time() + REPEATED_FOR_S
-            self._repeated_until_s = min(self._repeated_until_s, until_s)
+            self.start_countdown()
         for record, answer in zip(_split_records(records), found, strict=True):
             if answer.verdict not in NOT_YET:
                 self._lost.pop(record, None)

@@ -10,9 +10,10 @@ from pathlib import Path
 import zmq
 
 from ledger_core import Policy
-from tangleway.node import LedgerClient
+from tangleway.node import LedgerClient, LimitSettings
 from tangleway.node.protocol import Socket, client_socket, connect
 from tangleway.node.server import AdmissionQueue, Node
+from tangleway.node.server.admission import AdmissionLimits
 from tangleway.node.server.server import Server
 from tests.support.node.street import NODE_PAIR, HandClock, notary_of, opened
 from tests.support.patience import PATIENCE_MS, PATIENCE_S
@@ -39,6 +40,7 @@ async def serving(
     endpoint: str = "tcp://127.0.0.1:*",
     admission: AdmissionQueue | None = None,
     policy: Policy | None = None,
+    limits: LimitSettings | None = None,
 ) -> AsyncIterator[Served]:
     """Serve the street's ledger as long as the block lasts."""
     async with opened(path, HandClock(), window=1_000) as state:
@@ -50,6 +52,7 @@ async def serving(
             notary=notary,
             clock=HandClock(),
             random=random.Random(1),
+            limits=AdmissionLimits(state.ledger, limits) if limits else None,
         )
         server = Server(node, state.index, key_pair=NODE_PAIR)
         try:

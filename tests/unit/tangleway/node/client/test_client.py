@@ -3,7 +3,7 @@
 import asyncio
 import math
 from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from pathlib import Path
 
 import msgspec
@@ -34,13 +34,14 @@ from tangleway.node import (
     ForgedRecordError,
     HoldStatus,
     LedgerClient,
+    LimitSettings,
     NodeClosedError,
     NodeOverloadedError,
     NodeSilentError,
     RequestError,
     RequestRefusedError,
 )
-from tangleway.node.client import Finality
+from tangleway.node.client import Finality, kept_records
 from tangleway.node.errors import OldCopyError
 from tangleway.node.protocol import (
     AccountState,
@@ -505,3 +506,22 @@ async def test_a_node_that_still_has_it_is_paid(tmp_path: Path) -> None:
         for sequence in (1, 2):
             [answer] = await client.submit(pay(ANN, BEN, sequence=sequence))
             assert answer.verdict is Verdict.ACCEPTED
+
+
+async def test_a_lost_record_that_the_next_operator_refuses_is_given_up(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise, the client could never pay again."""
+    monkeypatch.setattr(kept_records, "REPEATED_FOR_S", -1.0)
+    for name in ("old", "new"):
+        (tmp_path / name).mkdir()
+    async with serving(tmp_path / "old") as old, old.client() as client:
+        await client.submit(pay(ANN, BEN, amount=1))
+        next_key = KeyPair.generate()
+        monkeypatch.setattr("tests.support.node.street_server.NODE_PAIR", next_key)
+        async with serving(tmp_path / "new", limits=LimitSettings(first_payment=100)) as new:
+            client.follow(Policy(log_key("street", next_key.public_key)), new.endpoint)
+            with suppress(RequestRefusedError):
+                await client.account(ANN.public_key)
+            (answer,) = await client.submit(pay(ANN, BEN, amount=100))
+    assert answer.verdict is Verdict.ACCEPTED
