@@ -211,10 +211,13 @@ def test_a_released_kiosk_moves_with_its_credit_and_its_refunds(town, mill, tmp_
     join(town)
     mill.start(env=os.environ | {"PYTHONPATH": str(released)})
     town.type(f"ledger credit street {re.search(r'street1[a-z0-9]+', mill.said)[0]} 10000")
+    mill.card = mill.ask("kiosk card 5000")["code"]  # Without credit, the start has made none.
     sale = sell_to_a_visitor(mill)
     assert sale["network"] == "street"
 
     mill.restart()
     refund(mill, sale)
+    paid = Decimal(sale["EUR"]) * 10**6
+    wait_for(lambda: mill.ask("kiosk cards")["refunded"] == paid, "the refund on the card")
     assert sell_to_a_visitor(mill)["network"] == "pilot"
     assert "10000.00" in town.type(re.search("tangleway ledger cash-out .*", mill.said)[0])
