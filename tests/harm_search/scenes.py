@@ -269,6 +269,7 @@ def toll_road(gate_name: str, dishonest: str) -> Scene:
     table |= {"pricing": {"classes": {"car": TOLL_PRICE}}}
     is_buyer = dishonest == "mallory"
     cars = [car("anna", leaves_s=60), *([car("mallory")] if is_buyer else [])]
+    cars = [each | {"policy": "fastest"} for each in cars]  # The cheapest way has no gate.
     return Scene(
         story=story(1.0, 3_000, toll_gate=[table], vehicle=cars),
         dishonest=frozenset({dishonest}),
