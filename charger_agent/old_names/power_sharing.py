@@ -3,9 +3,8 @@
 import sys
 from operator import attrgetter
 
-from charger_agent.power import limit_watch, outlet_draw, power_sharing
-from charger_agent.power.limit_watch import LimitWatch
-from charger_agent.power.power_sharing import PowerSharing
+from charger_agent.power import outlet_draw, power_sharing
+from charger_agent.power.power_sharing import LimitWatch, PowerSharing
 
 vars(power_sharing).update(
     DIES_AFTER_S=power_sharing.LIMIT_DURATION_MIN_S,
@@ -14,7 +13,6 @@ vars(power_sharing).update(
     IGNORES_S=outlet_draw.IGNORES_S,
     LOST_S=power_sharing.SILENCE_MAX_S,
     STEP_WH=100,
-    TRIES_AGAIN_S=limit_watch.TRIES_AGAIN_S,
     UNHEARD_S=power_sharing.FOLLOW_TIMEOUT_S,
 )
 

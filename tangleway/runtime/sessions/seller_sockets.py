@@ -42,11 +42,6 @@ def needs_seller_sockets(runtime: Runtime) -> bool:
     return runtime.own is not None or may_move or host in ALL_ADDRESSES
 
 
-def ledger_of_peer(runtime: Runtime, peer: bytes) -> Runtime:
-    """Return the runtime for the ledger on which a connection's buyer pays."""
-    return runtime.own if runtime.own and peer.startswith(OWN) else runtime
-
-
 class SellerSockets:
     """One `Listener` for all sockets of a seller. It keeps their adverts up to date."""
 
