@@ -15,10 +15,13 @@ def arrears_in(memory: DialogueState) -> int:
 
 
 def arrears_after(tolls: Iterable[DialogueState]) -> int:
-    """Return what a buyer may owe after its tolls at one gate, oldest first. [base units]"""
+    """Return what a buyer may owe after its tolls at one gate, oldest first. [base units]
+
+    A payment that the ledger may still accept counts as made, or the gate could collect it twice.
+    """
     owed = 0
     for toll in tolls:
-        if toll.paid > toll.credited:
+        if toll.paid > toll.credited or not toll.ended:
             owed = max(0, owed - arrears_in(toll))
         elif toll.on_trust and not toll.paid and toll.terms is not None:
             owed += toll.terms.limits.amount_max - arrears_in(toll)

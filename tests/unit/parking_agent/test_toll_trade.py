@@ -417,8 +417,11 @@ async def test_an_account_is_known_for_thirty_days_by_what_it_has_paid() -> None
 
 
 def test_a_buyer_owes_only_for_trusted_tolls_that_were_never_paid() -> None:
-    lost, refused, repaid = passage(ANNA, 1), passage(ANNA, 2), passage(ANNA, 3, arrears=FEE)
-    lost.on_trust, repaid.paid = True, 2 * FEE
+    lost, refused = (passage(ANNA, number, state=State.UNPAID) for number in (1, 2))
+    repaid = passage(ANNA, 3, arrears=FEE, state=State.SETTLED)
+    under_way = passage(ANNA, 4, arrears=FEE)
+    lost.on_trust, under_way.on_trust, repaid.paid = True, True, 2 * FEE
+    assert arrears_after([under_way]) == arrears_after([lost, under_way]) == 0
     assert arrears_after([lost, refused, lost]) == 2 * FEE
     assert arrears_after([repaid, lost, lost, repaid]) == FEE
 
