@@ -158,6 +158,19 @@ async def test_an_agent_says_once_that_its_source_is_too_slow(road):
 
 
 @trip
+@pytest.mark.parametrize(
+    ("first_gap_s", "before_m", "spent"), [(60, 1_000, 0), (60, 300, TOLL), (15, 1_000, TOLL)]
+)
+async def test_a_slow_source_needs_a_position_near_the_gantry(road, first_gap_s, before_m, spent):
+    _, car = await gantry_and_car(road)
+    for at_s, gap_s in ((-first_gap_s, first_gap_s), (0, 60), (60, 5)):
+        report(car, GANTRY_M - before_m + at_s * STEP_M)
+        await wait(gap_s)
+    (line,) = car.lines
+    assert (car.spent, "no positions came for 60 s" in line) == (spent, not spent)
+
+
+@trip
 async def test_a_long_gap_around_the_gantry_pays_nothing_and_the_owner_is_told(road):
     _, car = await gantry_and_car(road)
     for at_m in (0, 3_000):

@@ -21,6 +21,9 @@ SURE_LEG_M = 1_000.0
 GAP_MAX_S, GAP_MAX_M = 300.0, 10_000.0
 """The longest gap that is bridged, as in a tunnel. After more, the car may have taken any road."""
 
+NEAR_M = 400.0
+"""With reports every 15 s, one of them is so near to a gantry, even at 190 km/h. [m]"""
+
 ASIDE_M = 40.0
 """How far beside a gantry's location a car may seem to pass: four lanes, and a bad receiver. [m]"""
 
@@ -75,6 +78,10 @@ class PathLeg(NamedTuple):
             return None
         driven_s = min(self.time_s, self.length_m / SLOWEST_M_S)
         return self.end.at_us - int((1 - share) * driven_s * US_PER_S)
+
+    def has_end_near(self, gantry: GantryLocation) -> bool:
+        """Return whether a position is near enough to tell the gantry's road from another."""
+        return any(distance_m(fix.location, gantry.location) <= NEAR_M for fix in self)
 
     def may_have_crossed(self, gantry: GantryLocation) -> bool:
         """Return whether a way under the gantry is hardly longer than the straight line."""

@@ -57,10 +57,13 @@ class GantryWatch:
             leg = await self._legs.get()
             self._leg_count += 1
             self._slow_legs = self._slow_legs + 1 if leg.time_s > SLOW_LEG_S else 0
+            # One slow leg after a quick one is a tunnel, which is bridged.
+            is_slow_source = self._slow_legs >= min(2, self._leg_count)
             for advert in self._adverts.with_heard():
                 if advert.gantry is None:
                     continue
-                if (at_us := leg.crossed_us(advert.gantry)) is not None:
+                at_us = leg.crossed_us(advert.gantry)
+                if at_us is not None and (not is_slow_source or leg.has_end_near(advert.gantry)):
                     await self._add_crossing(advert, at_us)
                 elif leg.time_s > SLOW_LEG_S and leg.may_have_crossed(advert.gantry):
                     await self._tell_of_gap(advert, leg)
