@@ -8,7 +8,7 @@ from collections import defaultdict
 
 import structlog
 
-from tests.ordinary.days.judge import EVENING_SERVICES, Visit, visits
+from tests.ordinary.days.judge import EVENING_SERVICES, crashed_visits, visits
 from tests.ordinary.days.plan import SOURCES, generated_day
 from tests.ordinary.days.stage import play
 
@@ -85,8 +85,7 @@ def main():
         except Exception as error:
             if options.count == 1:
                 raise
-            outcomes = []
-            own = [Visit("crash", it.name, it.source, repr(error), [], 0, 0, 1) for it in day.cars]
+            outcomes, own = [], crashed_visits(day, error)
         found += [(seed, each) for each in own]
         failed = (f"[{described(each)}]" for each in own if each.fault)
         say(f"day {seed}: {len(own)} visits, {time.process_time() - began_s:.1f} s", *failed)

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.ordinary.days.judge import Bill, Outcome, visits
+from tests.ordinary.days.judge import Bill, Outcome, crashed_visits, visits
 from tests.ordinary.days.plan import CarPlan, Day, generated_day
 from tests.ordinary.days.stage import play
 
@@ -52,6 +52,24 @@ def test_a_planted_error_is_found(planted, faults):
 def test_a_true_line_names_the_cause_during_the_visit(line, is_true):
     (visit,) = failed(percent=50, is_asleep=True, lines=[line])
     assert visit.is_told is is_true
+
+
+@pytest.mark.parametrize(
+    ("bought_wh", "is_accepted"),
+    [({1: 7_000, 3: 400}, True), ({1: 7_001}, False), ({3: 500}, False), ({1: 9, 3: 500}, False)],
+)
+def test_a_swap_excuses_only_energy_at_the_other_cars_outlet(bought_wh, is_accepted):
+    ben = replace(GOOD, plan=CarPlan(name="ben", outlet=1))
+    bills = [Bill("mill", wh * 0.0004, outlet, wh) for outlet, wh in bought_wh.items()]
+    anna = replace(GOOD, waits_s={}, bills=bills)
+    charge, *_ = visits(Day(cars=[anna.plan, ben.plan]), [anna, ben])
+    assert charge.is_loss_accepted is is_accepted
+
+
+def test_a_crash_fails_each_visit_without_an_excuse():
+    found = crashed_visits(Day(cars=[GOOD.plan]), KeyError())
+    assert [each.service for each in found if each.fault] == ["toll", "park, cameras", "charge"]
+    assert not any(each.is_told or each.is_loss_accepted for each in found)
 
 
 @pytest.mark.heavy
