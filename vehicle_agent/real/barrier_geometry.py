@@ -45,6 +45,11 @@ class BarrierGeometry:
         angle = math.radians(heading_to(barrier.location, location) - heading)
         return self._signals.distance_m(barrier.location) * math.cos(angle) > BEYOND_M
 
+    def is_before(self, barrier: BarrierLocation) -> bool:
+        """Return whether the car was last seen at a barrier, and not clearly behind it."""
+        is_near = self._signals.distance_m(barrier.location) <= BARRIER_M
+        return is_near and not self.is_beyond(barrier)
+
     def is_in_reach(self, barrier: BarrierLocation) -> bool:
         """Return whether the car may have got near a barrier by now."""
         return self._signals.distance_m(barrier.location) <= AWAY_M + self._signals.unseen_m

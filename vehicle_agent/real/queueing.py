@@ -93,6 +93,11 @@ class BarrierTurn:
             return BESIDE_PAUSE_S
         return PAUSES_S[min(self._refusals, len(PAUSES_S)) - 1]
 
+    def note_opening(self) -> None:
+        """Forget that the lane was empty: the barrier has seen a car since."""
+        if self._cause is Cause.NO_CAR_AT_BARRIER:
+            self._cause = None
+
     async def take(self, ask: Callable[[CarDetails], Awaitable[ResultT]]) -> ResultT:
         """Repeat a program's request until it is served. Without a plate, it is believed."""
         until_us = self._clock.now_us() + QUEUE_TIMEOUT_S * US_PER_S
