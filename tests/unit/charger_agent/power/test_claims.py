@@ -66,6 +66,16 @@ def test_a_car_that_stops_and_goes_on_in_a_try(limit_a, drawn_a, is_tried_soon, 
     assert claim.start_w == least_a
 
 
+@pytest.mark.parametrize(("limit_a", "drawn_a", "hours"), [(7, 4, 3), (19, 16, 1), (6, 5, 1)])
+def test_a_car_whose_charge_has_tapered_off_is_tried_rarely(limit_a, drawn_a, hours):
+    claim = PowerClaim(most_w=32, least_w=6, limit_w=limit_a, has_charged=True)
+    claim.observe(drawn_a, 0, ampere_w=1)
+    claim.observe(0, 300, ampere_w=1)
+    claim.grant(0, 300)
+    assert not claim.is_try_due(hours * 3_600 - 1, since_s=1_170)
+    assert claim.is_try_due(hours * 3_600, since_s=1_170)
+
+
 @pytest.mark.parametrize(
     ("readings", "is_running"),
     [
