@@ -4,6 +4,7 @@ import math
 
 import pytest
 
+from tangleway.lab.fakes.ocpp_station import FakeConnector
 from tangleway.runtime import end_tasks
 from tests.ordinary.nights.garage import badge_of, play
 from tests.ordinary.nights.judge import failures, is_counted_apart, worth
@@ -139,6 +140,17 @@ def test_a_station_that_ends_its_transaction_at_0_a_has_paused(driver):
     night = alone("visitor", 21.8, 23.2, 4, ready=23.2, named_kwh=10, fee=6, driver=driver)
     played_rightly(night, beside=end_at_zero)
     assert 1 <= len(ends) <= 2
+
+
+def test_a_station_may_report_charging_while_it_wakes_its_car(monkeypatch):
+    def activity(connector, usual=FakeConnector.activity):
+        return "Charging" if usual(connector) == "SuspendedEV" else usual(connector)
+
+    monkeypatch.setattr(FakeConnector, "activity", activity)
+    night = alone("member", 21.75, 22.15, 3, ready=23.2, named_kwh=10, wakes_s=240)
+    (outcome,) = play(night, is_exact=True).values()
+    assert start_of(outcome) > 22
+    assert outcome.kwh > 0.5, outcome.lines
 
 
 def test_a_tap_stops_an_own_outlet_for_good_and_the_next_one_charges_at_once():
