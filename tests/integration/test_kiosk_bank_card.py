@@ -57,8 +57,9 @@ async def test_a_stranger_pays_by_bank_card(
             await mill.plug(2)
 
             async def has_charged() -> bool:
-                shown = await until_shown(page, "kWh")
-                return float(re.search(r"([\d.]+)\skWh", shown)[1]) >= CHARGED_KWH
+                shown = await until_shown(page, "kWh")  # At first, that is only the price's unit.
+                energy = re.search(r"([\d.]+)\skWh", shown)
+                return bool(energy) and float(energy[1]) >= CHARGED_KWH
 
             await until(has_charged, "energy")
             await tap(page, "[value=stop]")
