@@ -12,7 +12,7 @@ DRAWN, LEFT = "\x1b[?1049h", "\x1b[?1049l"
 """What a terminal is told when a picture begins, and when it is as before."""
 
 
-def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
+async def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
     """After `q` lines tell how it goes on, and Ctrl+C stops every process."""
     folder = tmp_path / "run"
     with on_a_screen("run", "one_charge", "--data", str(folder), state=tmp_path) as typist:
@@ -21,6 +21,7 @@ def test_a_run_goes_on_without_its_dashboard(tmp_path: Path) -> None:
         typist.wait_for("The Tangle")
         typist.press("q")
         typist.wait_for("the run continues; Ctrl+C stops it")
+        await until((folder / "processes.json").exists, "the start of the processes")
         with all_gone(list(processes(folder).values())):
             typist.press("\x03")
             code, seen = typist.read_to_the_end()

@@ -5,6 +5,7 @@ from collections import Counter
 from contextlib import nullcontext
 from itertools import cycle
 from subprocess import run
+from unittest.mock import AsyncMock
 
 import msgspec
 import numpy as np
@@ -23,6 +24,7 @@ from scenarios.story.document import Must, Story, TroubleTable
 from tangleway.node.process.compiled_code import find_folder, name_to_numba
 from tangleway.runtime import ReceiptNote, ReceiptState
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
+from tangleway.runtime.sessions.payment_collector import PaymentCollector
 from tangleway.runtime.sessions.receipts import LONGEST_PAUSE_S
 from tests.integration.simulated_failures import failures
 from tests.integration.town_without_till import town_without_till
@@ -125,11 +127,13 @@ def test_seconds_that_nobody_has_signed_cost_no_seller(
 ) -> None:
     """All validators are cut off, and 20 s are lost with a disk: cars pay when they start again.
 
-    Only if the node offers any parents, as released ones do, must some payments be signed again.
-    After the earlier loss, a car park settles before the car has submitted its hold again.
+    Only if the node offers any parents and sellers keep no holds, as in earlier releases, must some
+    payments be signed again. After the earlier loss, a car park settles before the car has
+    submitted its hold again.
     """
     if parents == "any":
         monkeypatch.setattr("tangleway.node.server.node.FinalTips", lambda state, _: state.tips)
+        monkeypatch.setattr(PaymentCollector, "_keep_hold_record", AsyncMock())
     cuts = [Trouble(at_s=at_s, kind="cut", whom=each.name, lasts_s=24.0) for each in town.validator]
     lost = Trouble(at_s=at_s + 0.05, kind="old copy", whom=NODE, lasts_s=2.0)
     monkeypatch.setattr("scenarios.simulation.play._all_troubles", lambda _: [*cuts, lost])

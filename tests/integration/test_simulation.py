@@ -116,9 +116,10 @@ def test_a_feeder_is_never_overbooked() -> None:
 
 def test_a_world_that_has_ended_leaves_memory() -> None:
     """Nothing keeps a world alive, or a hunt would fill the machine."""
+    earlier = [each for each in gc.get_objects() if type(each) is World]  # of other tests
     assert not failures(simulate(load_story(find_story("one_charge")), 1))
     gc.collect()
-    assert not [each for each in gc.get_objects() if type(each) is World]
+    assert not [each for each in gc.get_objects() if type(each) is World and each not in earlier]
 
 
 @pytest.mark.parametrize("seed", SEEDS)

@@ -4,6 +4,7 @@ import asyncio
 import json
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import NoReturn, Self
 
 import pytest
@@ -35,7 +36,12 @@ Output = pytest.CaptureFixture[str]
 
 
 class MemoryClient(MemoryLedger):
-    """The ledger in memory in place of the client that a verb opens."""
+    """The ledger in memory in place of the client that a verb opens. It has no validators."""
+
+    policy = None
+
+    async def checkpoint(self):
+        return SimpleNamespace(quorum=0)
 
     async def __aenter__(self) -> Self:
         return self
