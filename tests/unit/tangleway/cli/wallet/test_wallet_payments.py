@@ -168,6 +168,7 @@ def test_whoever_waits_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
         await asyncio.wait_for(is_told.wait(), PATIENCE_S)
 
     monkeypatch.setattr(wallet_node, "remark", remark)
+    monkeypatch.setattr(wallet_node.Teller, "network_number", wait)  # the first question
     wallet_node.run_with_node(node_address(NODE[1], NODE[3]), NETWORK, wait)
     assert said == ["tangleway: waiting for the node at tcp://127.0.0.1:9 …"]
 
