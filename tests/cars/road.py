@@ -13,8 +13,6 @@ from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
 
-import pytest
-
 import tangleway as tw
 from charger_agent import OutletSettings, Pricing
 from charger_agent.agent import ChargerAgent
@@ -50,7 +48,7 @@ def entry_of(seller):
 
 
 def trip(story):
-    """Turn `async def test_…(road, …)` into a heavy test."""
+    """Turn `async def test_…(road, …)` into a test."""
 
     async def play(cases):
         async with AsyncExitStack() as stack:
@@ -64,14 +62,13 @@ def trip(story):
                 for task in failed:
                     task.result()
 
-    @pytest.mark.heavy
     def test(**cases):
         with asyncio.Runner(loop_factory=SkippingLoop) as runner:
             runner.run(play(cases))
 
     test.__signature__ = inspect.Signature([*inspect.signature(story).parameters.values()][1:])
     test.__name__, test.__doc__ = story.__name__, story.__doc__
-    test.pytestmark += getattr(story, "pytestmark", [])
+    test.pytestmark = getattr(story, "pytestmark", [])
     return test
 
 

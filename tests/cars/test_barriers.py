@@ -14,6 +14,7 @@ def price_since(entered_s):
     return pytest.approx((now() - entered_s) / HOUR * HOUR_PRICE, abs=0.03)
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_car_pays_a_toll_parks_charges_and_leaves(road):
     await road.toll_gate()
@@ -44,6 +45,7 @@ async def test_a_car_pays_a_toll_parks_charges_and_leaves(road):
     assert len([*(road.folder / "anna").glob("*.json")]) == 3
 
 
+@pytest.mark.heavy
 @trip
 async def test_three_cars_behind_a_driver_without_an_agent_each_pay_once(road):
     await road.toll_gate()
@@ -104,6 +106,7 @@ async def test_a_position_that_is_no_longer_renewed_buys_nothing(road):
     assert anna.spent == 0
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("read_as", ["M-AM 4771", ""])
 async def test_a_dirty_plate_passes_within_70_s(road, read_as):
@@ -117,6 +120,7 @@ async def test_a_dirty_plate_passes_within_70_s(road, read_as):
     assert anna.spent < TOLL + 0.1
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_jam_of_two_minutes_costs_nothing_more(road):
     """Nor for the car behind, nor for the first one when it stands again behind the barrier."""
@@ -152,6 +156,7 @@ async def test_a_gate_without_a_camera_is_paid_only_once_more(road):
     assert "call the staff" in anna.lines[-1]
 
 
+@pytest.mark.heavy
 @trip
 async def test_each_round_trip_is_paid(road):
     await road.toll_gate()
@@ -195,6 +200,7 @@ async def test_a_toll_above_a_limit_is_not_paid(road, limit):
     assert (anna.spent, line.startswith("Nothing bought at bridge: "), "2.00" in line) == (0, 1, 1)
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_car_whose_position_ends_at_the_ramp_gets_out_hours_later(road):
     """Its limit lets it put one hour on hold at a time."""
@@ -208,6 +214,7 @@ async def test_a_car_whose_position_ends_at_the_ramp_gets_out_hours_later(road):
     assert anna.spent == price_since(entered_s)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_underground", [False, True])
 async def test_a_limit_that_runs_out_keeps_no_car_inside(road, is_underground):
@@ -223,6 +230,7 @@ async def test_a_limit_that_runs_out_keeps_no_car_inside(road, is_underground):
     assert anna.spent == price_since(entered_s)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("limit", ["40", "0.05"])
 async def test_a_car_leaves_while_the_ledger_is_offline_and_pays_later(road, limit):
@@ -252,6 +260,7 @@ async def test_only_a_real_drive_ends_the_stay_of_a_car_that_has_slipped_out(roa
     assert 0.05 < anna.spent == pytest.approx(road.earned("square"))
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(("stranger_after_s", "exits"), [(30, 1), (3, 2)])
 async def test_a_car_in_a_bay_beside_the_exit_still_gets_out(road, stranger_after_s, exits):
@@ -267,6 +276,7 @@ async def test_a_car_in_a_bay_beside_the_exit_still_gets_out(road, stranger_afte
     assert lane.openings == exits
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(("has_camera", "before_m"), [(True, 8), (False, 18)])
 async def test_a_car_that_rolls_on_between_two_reports_pays_once(road, has_camera, before_m):

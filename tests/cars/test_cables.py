@@ -32,6 +32,7 @@ async def test_a_car_without_a_position_says_why_it_buys_nothing(road):
     assert anna.lines == ["The car reports no position, so it asks no site by itself."]
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("reports_charging", [True, False])
 async def test_strangers_who_plug_in_six_seconds_apart_get_nothing(road, reports_charging):
@@ -49,6 +50,7 @@ async def test_strangers_who_plug_in_six_seconds_apart_get_nothing(road, reports
     assert anna.is_charging()
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_strangers_cable_of_the_same_moment_is_tried_once(road):
     await road.site()
@@ -60,6 +62,7 @@ async def test_a_strangers_cable_of_the_same_moment_is_tried_once(road):
     assert anna.is_charging()
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_false_cable_tries_two_outlets_at_most(road):
     await road.site()
@@ -91,6 +94,7 @@ async def test_no_cable_is_guessed_at_a_fast_charger(road):
     await anna.until(anna.is_charging)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("outlets", [(1, 2), (2, 1)])
 async def test_of_two_cars_that_plug_in_together_one_leaves_and_one_charges_on(road, outlets):
@@ -111,6 +115,7 @@ async def test_of_two_cars_that_plug_in_together_one_leaves_and_one_charges_on(r
     assert anna.spent == spent < 0.5
 
 
+@pytest.mark.heavy
 @trip
 async def test_the_agent_restarts_while_parked_and_charging(road):
     await road.car_park()
@@ -149,6 +154,7 @@ async def test_a_wrong_signal_ends_no_charge(road):
     assert road.earned("mill") == 0
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_charge_ends_at_the_wanted_percent_and_the_next_cable_begins_another(road):
     await road.site()
@@ -203,6 +209,7 @@ async def test_a_simulated_car_buys_its_own_cable_or_says_where_to_plug_in(road,
     assert (advice in told[: told.index("held")]) is not is_plugged_first
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_source_that_is_ten_minutes_late_opens_no_barrier_but_charges(road):
     await road.toll_gate()
@@ -222,6 +229,7 @@ async def test_a_source_that_is_ten_minutes_late_opens_no_barrier_but_charges(ro
     assert road.earned("bridge") == 0
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_parked_car_need_not_repeat_that_it_has_enough(road):
     await road.site()

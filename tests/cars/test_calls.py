@@ -21,6 +21,7 @@ async def silent_car(road, **settings):
     return car
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("settings", [{}, {"plate": "", "sellers": []}])
 async def test_a_whole_trip_by_calls_alone(road, settings):
@@ -49,6 +50,7 @@ async def test_a_whole_trip_by_calls_alone(road, settings):
     assert not stay.is_inside
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("call", ["toll", "buy"])
 async def test_a_call_beside_reports_buys_nothing_twice(road, call):
@@ -93,6 +95,7 @@ async def test_a_toll_whose_result_was_lost_counts_for_five_minutes(road, with_b
     assert road.earned("bridge") == (tolls + 1) * TOLL
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("outlet", ["", "2"])
 async def test_an_ordered_charge_goes_on_after_a_crash(road, outlet):

@@ -7,8 +7,6 @@ from tests.cars.road import AT_M, MONEY, trip
 from tests.visits.virtual_time import MINUTE, wait
 from vehicle_agent.real import OwnerReport
 
-pytestmark = pytest.mark.heavy
-
 
 async def report_of(car):
     report = OwnerReport(car.agent._car, title=car.name)

@@ -9,6 +9,7 @@ from tests.cars.road import AT_M, KWH_PRICE, trip
 from tests.visits.virtual_time import HOUR, MINUTE, now, wait
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("how", ["by itself", "by a call", "at a named outlet"])
 async def test_a_car_waits_for_the_cheap_hours_in_one_agreement(road, how):

@@ -47,6 +47,7 @@ def told(car, words):
 # Cables.
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(
     ("habits", "after_min"),
@@ -69,6 +70,7 @@ async def test_a_car_reaches_its_goal_with_one_start_fee(road, habits, after_min
     assert anna.spent == pytest.approx(0.5 + anna.got_wh / 1_000 * KWH_PRICE, abs=0.02)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("event", ["restart", "down on arrival", "the last speed stays"])
 async def test_a_teslas_last_position_finds_the_site(road, event):
@@ -124,6 +126,7 @@ async def test_a_cable_is_moved_from_a_faulty_outlet_between_two_reports(road, m
     await anna.until(anna.is_charging, 300)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("has_own_limit", [True, False])
 async def test_two_agents_who_take_each_others_cables_both_get_their_charge(road, has_own_limit):
@@ -146,6 +149,7 @@ async def test_two_agents_who_take_each_others_cables_both_get_their_charge(road
         assert car.spent == pytest.approx(car.got_wh / 1_000 * KWH_PRICE, abs=2 * KWH_PRICE)
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_car_whose_employer_pays_buys_nothing_until_it_is_unplugged(road):
     await open_site(road)
@@ -167,6 +171,7 @@ async def test_a_car_whose_employer_pays_buys_nothing_until_it_is_unplugged(road
     await anna.until(anna.is_charging, 240)
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_car_that_has_left_unseen_tries_no_neighbours_cable(road):
     await open_site(road)
@@ -181,6 +186,7 @@ async def test_a_car_that_has_left_unseen_tries_no_neighbours_cable(road):
     assert (road.outlet(1).energy_wh, told(anna, "Nothing bought")) == (0, 0)
 
 
+@pytest.mark.heavy
 @trip
 async def test_the_last_try_leaves_a_cable_that_takes_nothing(road):
     await open_site(road)
@@ -195,6 +201,7 @@ async def test_the_last_try_leaves_a_cable_that_takes_nothing(road):
 # The way home.
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(
     ("settings", "cause"),
@@ -235,6 +242,7 @@ async def test_a_low_card_charges_only_if_no_exit_needs_its_money(road, has_car_
 # Barriers.
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_dirty", [False, True])
 async def test_an_entry_under_a_roof_opens_or_the_owner_reads_why_not(road, is_dirty):
@@ -271,6 +279,7 @@ async def test_rare_positions_pay_no_second_toll_for_the_next_car(road, moving_s
     assert anna.spent == TOLL
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(("barrier", "money"), [("bridge", 1), ("exit", 0.1)])
 async def test_a_low_card_is_named_once_and_a_top_up_opens_the_barrier(road, barrier, money):

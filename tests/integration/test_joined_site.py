@@ -15,7 +15,7 @@ from tests.integration.whole_site import owner_in, released_sources, wait_for
 from tests.support.processes.mosquitto_server import MosquittoServer
 from tests.support.processes.running_command import run_here
 
-pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 SLOW_CLOCK = """
 import time

@@ -16,7 +16,7 @@ import pytest
 from tests.integration.town_owners import owners_in
 from tests.integration.whole_site import wait_for
 
-pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 
 @pytest.fixture

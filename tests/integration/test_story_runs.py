@@ -85,7 +85,6 @@ def check_session_receipt(run: Path, agent: str, dialogue: str) -> None:
     assert (refused.returncode, json.loads(refused.stdout)["ok"]) == (6, False)
 
 
-@pytest.mark.heavy
 def test_air_and_bays(tmp_path: Path) -> None:
     """Sensors sell to cars and to a city, each a process, and the report says what it was worth."""
     result, printed = played("air_and_bays", tmp_path)
@@ -94,7 +93,6 @@ def test_air_and_bays(tmp_path: Path) -> None:
     assert "parking with data about free bays" in printed
 
 
-@pytest.mark.heavy
 @pytest.mark.timeout(540)  # The story's own time limit is 420 s.
 def test_real_people(tmp_path: Path) -> None:
     """A phone, a card, a car id and a wish charge cars, while each process is killed once."""
@@ -104,7 +102,6 @@ def test_real_people(tmp_path: Path) -> None:
     assert killed == {"node", "mill", "kiosk", "anna"}
 
 
-@pytest.mark.heavy
 def test_commute(tmp_path: Path) -> None:
     """Cars charge, park and pay tolls, each agent in a process of its own."""
     result, printed = played("commute", tmp_path)
@@ -130,7 +127,6 @@ def test_commute(tmp_path: Path) -> None:
     )
 
 
-@pytest.mark.heavy
 def test_demo(tmp_path: Path) -> None:
     """Cars haggle, three operators sign, and each payment becomes final."""
     result, printed = played("demo", tmp_path)
@@ -142,7 +138,6 @@ def test_demo(tmp_path: Path) -> None:
     assert "nothing missing" in printed
 
 
-@pytest.mark.heavy
 def test_one_charge_while_the_node_is_killed(tmp_path: Path) -> None:
     """One car hears two chargers and charges at one; the node dies meanwhile, the books agree."""
     target, folder = tmp_path / "result.json", tmp_path / "run"
@@ -184,7 +179,6 @@ def check_result(result: dict[str, Any]) -> None:
     assert supply["minted"] == supply["balances"] + supply["holds"] == 10**12
 
 
-@pytest.mark.heavy
 def test_two_nodes(tmp_path: Path, server_program: Callable[[str], Path]) -> None:
     """The active node is killed, then the database's primary; all is paid, and proved by files."""
     server_program("postgres")
@@ -197,7 +191,6 @@ def test_two_nodes(tmp_path: Path, server_program: Callable[[str], Path]) -> Non
     assert (verified.returncode, "valid" in verified.stdout) == (0, True)
 
 
-@pytest.mark.heavy
 def test_a_town_goes_on_without_the_nodes_operator(tmp_path: Path) -> None:
     result, _ = played("lost_operator", tmp_path)
     assert all(finding["ok"] for finding in result["invariants"])
@@ -214,7 +207,6 @@ def test_two_nodes_need_a_database(tmp_path: Path, monkeypatch: pytest.MonkeyPat
     assert caught.value.exit_code == 3
 
 
-@pytest.mark.heavy
 def test_stopped_from_outside(tmp_path: Path) -> None:
     """A signal stops everything in order, leaves no process behind and no result."""
     target, folder = tmp_path / "result.json", tmp_path / "run"
@@ -229,7 +221,6 @@ def test_stopped_from_outside(tmp_path: Path) -> None:
     assert not target.exists()
 
 
-@pytest.mark.heavy
 def test_killed_from_outside(tmp_path: Path) -> None:
     """Even a runner that is killed, and can stop nothing, leaves no process behind."""
     folder = tmp_path / "run"

@@ -17,7 +17,7 @@ from tests.integration.town_owners import owners_in
 from tests.integration.whole_site import wait_for
 from tests.support.processes.running_command import run_here
 
-pytestmark = [pytest.mark.heavy, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 
 EURO = 1_000_000
 HOLDERS = {"anna": "Anna Müller", "ben": "=Ben & <Co>"}

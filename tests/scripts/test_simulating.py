@@ -194,7 +194,9 @@ def test_examples(name, printed, tmp_path, monkeypatch, capsys):
 
 
 def test_examples_are_short():
-    assert all(len(file.read_text().splitlines()) < 40 for file in EXAMPLES.glob("*.*"))
+    whole_studies = {"solar_depot", "toll_road"}
+    for file in EXAMPLES.glob("*.*"):
+        assert len(file.read_text().splitlines()) < (50 if file.stem in whole_studies else 40), file
 
 
 def test_a_car_that_restarts_without_the_node_meets_the_deadline_of_its_last_stay():

@@ -14,8 +14,6 @@ from ledger_core import InputError
 from tangleway.settings import dump
 from tests.support.processes.forked_process import COMMAND, run as run_process
 
-pytestmark = pytest.mark.heavy
-
 ENERGY = {"kind": "energy", "price": 0.40}
 IDLE_FEE = {"tariff.elements": [ENERGY, {"kind": "parking_time", "price": "6"}]}
 SMALL = {"site.site_power_w": "11 kW"}

@@ -72,7 +72,6 @@ def test_a_crash_fails_each_visit_without_an_excuse():
     assert not any(each.is_told or each.is_loss_accepted for each in found)
 
 
-@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [1, 2, 4, 5, 16])
 def test_all_visits_of_a_day_work(seed):
     day = generated_day(seed)

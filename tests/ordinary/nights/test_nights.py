@@ -11,8 +11,6 @@ from tests.ordinary.nights.judge import failures, is_counted_apart, worth
 from tests.ordinary.nights.plan import Night, Outage, Stay, generated_night
 from tests.visits.virtual_time import wait
 
-pytestmark = pytest.mark.heavy
-
 OWN = {"has_own_outlet": True, "taps_s": None}
 DROP = Outage(17.99, "network", 3, (1,))
 

@@ -225,7 +225,6 @@ def test_the_limit_may_name_the_cards_currency(tmp_path: Path) -> None:
     assert load(file, KioskSettings).up_to == 3_000 * CENT
 
 
-@pytest.mark.heavy
 async def test_each_page_of_a_stay_shows_its_whole_cost_after_a_restart(town, tmp_path):
     async with town.playing(limit_s=100_000), open_shop(town, SQUARE):
         async with town_kiosk(town, "square", currency=EURO) as at:
