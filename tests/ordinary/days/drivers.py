@@ -138,14 +138,20 @@ class Car(DrivenCar):
         await wait(2)
         self.is_parked = True
 
-    async def through(self, barrier):
-        """Queue among strangers, and record how long the car waits as the first one."""
+    async def through(self, barrier, *, coming=None):
+        """Queue among strangers, and record how long the car waits as the first one.
+
+        Cars that follow each other share the list `coming`, and leave room for those in it.
+        """
         if not self.plan.moving_s:  # Its driver pays by hand.
             return
         lane, line_m = self.road.lanes[barrier], AT_M[barrier] - 2
         ahead, behind = self.plan.ahead.get(barrier, []), self.plan.behind.get(barrier, [])
-        await self.drive_to(line_m - CAR_M * (len(lane.queue) + len(ahead)))
-        lane.queue += [*ahead, self, *behind]
+        group, coming = [*ahead, self, *behind], [] if coming is None else coming
+        coming += group
+        await self.drive_to(line_m - CAR_M * (len(lane.queue) + coming.index(self)))
+        del coming[: len(group)]
+        lane.queue += group
         for pays_s in ahead + behind:
             self.road.beside(stranger_in_lane(lane, pays_s))
         while cars_ahead := lane.queue.index(self):

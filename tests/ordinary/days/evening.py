@@ -21,6 +21,9 @@ TUNNEL_M, JAM_M = 300, 60
 OPPOSITE_M = 15
 """How far the opposite carriageway lies to the north."""
 
+HEADWAY_S = 5
+"""The least time between two cars that turn into the gate's single lane."""
+
 
 async def play_evening(road, day, cars):
     """Return each car's `Evening` by its name."""
@@ -36,7 +39,9 @@ async def play_evening(road, day, cars):
         await wait(day.outage_s)
         async with outage(road.town, of_broker=day.is_broker_down):
             await trips
-            await asyncio.gather(*(_to_gate(each) for each in cars if paid_before[each.name]))
+            junction, coming = asyncio.Lock(), []
+            known = [each for each in cars if paid_before[each.name]]
+            await asyncio.gather(*(_to_gate(each, junction, coming) for each in known))
     were_down = await trips
     await wait(2 * MINUTE)
 
@@ -109,13 +114,16 @@ def _course(east_m, radius_m):
     return reach_m**2 / radius_m * (math.cos(phase) - 1), -reach_m / radius_m * math.sin(phase)
 
 
-async def _to_gate(car):
+async def _to_gate(car, junction, coming):
     if car.plan.motorway.restarts_in_outage:
         await car.restart(after_s=car.plan.down_s)
     car.north_m, car.speed_kmh, car.heading = 150, 100, 270  # on a bypass
     while car.at_m > AT_M["bridge"] - 400:
         car.at_m -= 28
         await wait(1)
+    car.speed_kmh = 0
+    async with junction:
+        await wait(HEADWAY_S)
     car.north_m, car.heading = 0, 90
-    await car.through("bridge")
+    await car.through("bridge", coming=coming)
     await car.park_at(AT_M["bridge"] + 100)
