@@ -49,6 +49,7 @@ def test_the_books_are_whole(shop: Shop) -> None:
 
 
 def test_the_card_charges_again(shop: Shop) -> None:
+    shop.do("tangleway ledger confirm-clock")  # The last payment is more than a day old.
     shop.start(START_SITE)
     shop.start(START_KIOSK)
     assert shop.ask("tangleway kiosk cards kiosk.toml")["owed"] == FACTS["cards"]["owed"]
