@@ -3,7 +3,8 @@
     python -m tests.planted_bugs AREA COUNT --seed 1
 
 Each bug is planted in a copy of the sources. Answer a survivor that changes behaviour with a small
-test, or delete its code if nothing needs it.
+test, or delete its code if nothing needs it. After a timeout, the verdict is UNCLEAR: try that bug
+again on an idle machine, with `--only`.
 """
 
 import argparse
@@ -11,19 +12,30 @@ import ast
 import copy
 import os
 import random
+import re
+import resource
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
+from importlib.util import cache_from_source
 from pathlib import Path
 from typing import NamedTuple
 
 from tests.support.project import ROOT
+from tests.tiers import is_first_file
 
 AREAS = {
-    "book": (("tangleway/runtime/accounts/*.py",), ("tests/unit/tangleway/runtime/accounts",)),
-    "power": (("charger_agent/power/*.py",), ("tests/unit/charger_agent/power",)),
-    "car": (("vehicle_agent/real/*.py",), ("tests/unit/vehicle_agent/real", "tests/cars")),
+    "book": (
+        ("tangleway/runtime/accounts/*.py",),
+        ("tests/unit/tangleway/runtime/accounts/test_*.py",),
+    ),
+    "power": (("charger_agent/power/*.py",), ("tests/unit/charger_agent/power/test_*.py",)),
+    "car": (
+        ("vehicle_agent/real/*.py",),
+        ("tests/unit/vehicle_agent/real/test_*.py", "tests/cars/test_*.py"),
+    ),
 }
 """The sources of each area, and its tests."""
 
@@ -42,7 +54,12 @@ PAIRS = (
 OTHER = dict(PAIRS) | {second: first for first, second in PAIRS}
 
 HANG_S = 120
-"""A test that takes so long has noticed the bug."""
+"""When to stop waiting for a test. The machine may be to blame, so the verdict is `UNCLEAR`."""
+
+ENDLESS_S = 60
+"""Processor time that only an endless loop needs: several times that of an area's tests."""
+
+CAUGHT, SURVIVED, UNCLEAR = "caught", "SURVIVED", "UNCLEAR"
 
 
 class Bug(NamedTuple):
@@ -103,21 +120,62 @@ def possible_bugs(patterns):
     ]
 
 
-def do_tests_pass(tests, folder):
-    command = [sys.executable, "-B", "-m", "pytest", "-x", "--tier=first", f"--timeout={HANG_S}"]
-    variables = os.environ | {"PYTHONPATH": str(folder)}
-    done = subprocess.run([*command, *tests], cwd=folder, env=variables, capture_output=True)
-    return done.returncode == 0
+def quick_files(paths):
+    files = [file for path in paths for file in sorted(ROOT.glob(path))]
+    return [file.relative_to(ROOT) for file in files if is_first_file(file)]
 
 
-def survives(bug, tests, folder):
+def likeliest_first(tests, module):
+    """Sort files of tests: a module's own, then those with a similar name, then its importers."""
+
+    def likelihood(test):
+        shared_words = sum(word[:5] in test.stem for word in module.stem.split("_"))
+        is_imported = f".{module.stem} import" in (ROOT / test).read_text("utf-8")
+        return test.stem == f"test_{module.stem}", shared_words, is_imported
+
+    return sorted(tests, key=likelihood, reverse=True)
+
+
+def limit_processor_time():
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    resource.setrlimit(resource.RLIMIT_CPU, (ENDLESS_S, ENDLESS_S + 1))
+
+
+def run_tests(tests, folder):
+    """Run tests up to the first failure. Return the verdict on a bug, and its reason."""
+    options = ["-qx", "--tb=no", "--tier=first", f"--timeout={HANG_S}"]
+    done = subprocess.run(
+        [sys.executable, "-m", "pytest", *options, *tests],
+        cwd=folder,
+        env=os.environ | {"PYTHONPATH": str(folder), "HYPOTHESIS_PROFILE": "ci", "COLUMNS": "300"},
+        preexec_fn=limit_processor_time,
+        capture_output=True,
+        text=True,
+    )
+    if done.returncode == 0:
+        return SURVIVED, "all tests pass"
+    if done.returncode == -signal.SIGXCPU:
+        return CAUGHT, "an endless loop"
+    failure = re.search(r"^(?:FAILED|ERROR) (.*)", done.stdout, re.MULTILINE)
+    if failure is None:
+        return UNCLEAR, f"pytest ended with {done.returncode}: {done.stderr.strip()}"
+    return UNCLEAR if "Timeout" in failure[1] else CAUGHT, failure[1]
+
+
+def rewrite(file, source):
+    file.write_bytes(source)
+    # Python would miss a change within the same second that keeps the file's size.
+    Path(cache_from_source(file)).unlink(missing_ok=True)
+
+
+def try_bug(bug, tests, folder):
     file = folder / bug.file
     source = file.read_bytes()
-    file.write_bytes(bug.planted_in(source))
+    rewrite(file, bug.planted_in(source))
     try:
-        return do_tests_pass(tests, folder)
+        return run_tests(likeliest_first(tests, bug.file), folder)
     finally:
-        file.write_bytes(source)
+        rewrite(file, source)
 
 
 def main():
@@ -125,18 +183,25 @@ def main():
     parser.add_argument("area", choices=AREAS)
     parser.add_argument("count", type=int)
     parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--only", type=int, nargs="+", help="try only the bugs with these numbers")
     options = parser.parse_args()
 
-    patterns, tests = AREAS[options.area]
-    bugs = random.Random(options.seed).sample(possible_bugs(patterns), options.count)
+    sources, test_patterns = AREAS[options.area]
+    tests, possible = quick_files(test_patterns), possible_bugs(sources)
+    if not 0 < options.count <= len(possible):
+        parser.error(f"the count must be from 1 to {len(possible)}")
+    bugs = random.Random(options.seed).sample(possible, options.count)
+
     with tempfile.TemporaryDirectory() as temporary:
         left_out = shutil.ignore_patterns(".*", "node_modules", "build", "env")
         folder = shutil.copytree(ROOT, Path(temporary, "sources"), ignore=left_out)
-        if not do_tests_pass(tests, folder):
-            sys.exit("The tests fail without a planted bug: mend that first.")
-        for bug in bugs:
-            verdict = "SURVIVED" if survives(bug, tests, folder) else "caught  "
-            print(verdict, bug, flush=True)  # noqa: T201
+        verdict, reason = run_tests(tests, folder)
+        if verdict != SURVIVED:
+            sys.exit(f"The tests fail without a planted bug: mend that first ({reason}).")
+        for number, bug in enumerate(bugs, start=1):
+            if not options.only or number in options.only:
+                verdict, reason = try_bug(bug, tests, folder)
+                print(f"{number:3} {verdict:8} {bug}\n{'':12} {reason}", flush=True)  # noqa: T201
 
 
 if __name__ == "__main__":
