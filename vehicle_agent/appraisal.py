@@ -8,13 +8,12 @@ import math
 
 import msgspec
 
-from ledger_core.units import S_PER_HOUR, US_PER_S
+from ledger_core.units import US_PER_S
 from tangleway.buying import BOOKING_MAX_S
 from tangleway.negotiation import (
     DEARER_MAX,
     START_PERCENT,
     DialogueState,
-    ElementKind,
     Instant,
     Needs,
     Service,
@@ -25,8 +24,6 @@ from tangleway.negotiation import (
     start_fee,
     start_max,
 )
-from tangleway.negotiation.exposure import METER_LATEST_S, VOUCHER_S
-from vehicle_agent.battery import Battery
 
 SHARE_MIN = 2
 """Divisor for the smallest acceptable offer: 2 means that an offer must cover half of the need."""
@@ -35,9 +32,6 @@ SHARE_MIN = 2
 LATE_S = 900
 """Assumed delay of a car that leaves a car park. When offers are compared, their prices include
 this time. [story s]"""
-
-ESTIMATES = 5
-"""Number of rounds in which a mean power is estimated; each removes most of the error."""
 
 
 def expected_usage(
@@ -93,33 +87,6 @@ def is_dearer_than_offered(
     fee = start_fee(terms, reserved_s=memory.bill.usage.reserved_s)
     advance = start_max(terms, needed, percent=max(START_PERCENT, start_percent))
     return memory.bill.total > DEARER_MAX * fair + advance + fee
-
-
-def next_demand_w(battery: Battery, charge: DialogueState, *, speed: float) -> int:
-    """Return the mean power that a battery takes until the next voucher. [W]
-
-    Only vouchers tell a site of a new demand. With the mean, a battery that takes less and less
-    needs the same time whatever the size of a slice is.
-    """
-    terms, demand_w = charge.terms, battery.demand_w
-    if terms is None or not demand_w or not terms.limits.power_w_max:
-        return demand_w
-
-    limit_w, price = terms.limits.power_w_max, terms.tariff.price(ElementKind.ENERGY)
-    slice_wh = 1_000 * terms.slice_amount / price if price else math.inf
-    left_wh = terms.limits.energy_wh_max - charge.bill.usage.energy_wh
-    mean_w = min(demand_w, limit_w)
-    for _ in range(ESTIMATES):  # The energy until the next voucher depends on the mean, too.
-        second_wh = mean_w * speed / S_PER_HOUR  # In a real second.
-        chunk_wh = max(slice_wh / 2, slice_wh - VOUCHER_S * second_wh)
-        next_wh = int(min(chunk_wh, METER_LATEST_S * second_wh, left_wh, battery.missing_wh(100)))
-        if next_wh <= 0:
-            return demand_w
-        time_s = battery.time_to_charge_s(next_wh, power_w_limit=limit_w)
-        mean_w = round(next_wh * S_PER_HOUR / time_s)
-        if mean_w >= limit_w:
-            return demand_w
-    return mean_w
 
 
 def stay_cost_max(stay: DialogueState, now: Instant, *, left_s: float, speed: float) -> int | None:

@@ -214,3 +214,15 @@ def test_a_table_with_a_function_plays_live(tmp_path, capfd):
     )
 
     assert "0.77" in capfd.readouterr().out
+
+
+@pytest.mark.parametrize("timing", [{"step.leaves_s": "11:00"}, {"top.begins_at": "08:50"}])
+def test_a_battery_follows_its_curve_despite_a_start_fee_and_a_change_of_price(timing):
+    site = {"site.site_power_w": "150 kW", "outlet.power_w_max": "150 kW"}
+    site["tariff.elements"] = [ENERGY, {"kind": "flat", "price": "1.50"}]
+    car = {"car.battery.capacity_wh": "40 kWh", "car.charge_percent": 80, "step.energy_wh": "8 kWh"}
+
+    [step] = tw.simulate(story(CHEAP_LATER | site | car | timing)).steps
+
+    # The power falls from 50 to 8 kW, so 8 kWh take 8 ln(50 / 8) / 42 hours.
+    assert step["charged_h"] - step["start_h"] == pytest.approx(0.349, abs=0.01)
