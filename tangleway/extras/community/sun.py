@@ -15,6 +15,7 @@ The site's planner asks `SunWaiting`, and starts the cars. A *sleeper* is a buye
 power after waiting; it is not asked to wait again.
 """
 
+import asyncio
 import datetime as dt
 import math
 from collections.abc import Coroutine, Sequence
@@ -206,6 +207,7 @@ class SunWaiting:
         self._sleepers = power.site.sleepers
         self._saved_sleepers = JournalNotes(runtime.journal, SLEEPER_NOTE, bool)
         self._naps: dict[PlannedCar, _Nap] = {}
+        self._has_new_nap = asyncio.Event()
 
     def decide(self, cars: Sequence[PlannedCar]) -> dict[str, bool]:
         """Let patient cars wait for which there is no surplus now; the most urgent starts first."""
@@ -239,6 +241,7 @@ class SunWaiting:
             waits[car.outlet] = left_w * 2 < load.power_w or ahead.good_start_s(load) > 0
             if waits[car.outlet]:
                 self._naps[car] = _Nap(car.visit.meter.delivered_wh)
+                self._has_new_nap.set()
             else:
                 left_w -= load.power_w
         return waits
@@ -247,6 +250,9 @@ class SunWaiting:
         """Remember the buyers of cars that take no power after waiting, until cancelled."""
         self._sleepers.update(map(bytes.fromhex, await self._saved_sleepers.all()))
         while True:
+            if not self._naps:
+                self._has_new_nap.clear()
+                await self._has_new_nap.wait()
             for car, nap in list(self._naps.items()):
                 if not car.visit.has_outlet:
                     del self._naps[car]
