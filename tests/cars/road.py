@@ -78,6 +78,8 @@ class RoadLane:
     def __init__(self):
         self.queue, self.front, self.unread = [], None, ""
         self.open_until_s, self.openings = 0.0, 0
+        self.coming = []
+        """The cars that drive towards the queue, in their order."""
 
     def open(self, seconds):
         self.open_until_s, self.openings = now() + seconds, self.openings + 1

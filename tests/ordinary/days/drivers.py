@@ -29,6 +29,9 @@ class TimedLines(list):
         super().append(line)
         self.times_s.append(round(now()))
 
+    def with_times(self):
+        return list(zip(self.times_s, self, strict=True))
+
 
 class Car(DrivenCar):
     """A car whose agent knows only what its source reports."""
@@ -42,6 +45,7 @@ class Car(DrivenCar):
         self._earlier_wh = 0
         self.north_m, self.is_in_tunnel = 0, False
         self.waits_s, self.passed_s = {}, {}
+        self.stops_s = []
 
         self.source = SOURCE_TYPES[plan.source](self)
         self.settings = {
@@ -70,6 +74,10 @@ class Car(DrivenCar):
     async def start(self):
         _broker.set(self.source.broker)
         await super().start()
+
+    async def restart(self, *, after_s=5):
+        self.stops_s.append(now())
+        await super().restart(after_s=after_s)
 
     # The battery.
 
@@ -138,18 +146,17 @@ class Car(DrivenCar):
         await wait(2)
         self.is_parked = True
 
-    async def through(self, barrier, *, coming=None):
-        """Queue among strangers, and record how long the car waits as the first one.
-
-        Cars that follow each other share the list `coming`, and leave room for those in it.
-        """
+    async def through(self, barrier):
+        """Queue among strangers, and record how long the car waits as the first one."""
         if not self.plan.moving_s:  # Its driver pays by hand.
             return
         lane, line_m = self.road.lanes[barrier], AT_M[barrier] - 2
         ahead, behind = self.plan.ahead.get(barrier, []), self.plan.behind.get(barrier, [])
-        group, coming = [*ahead, self, *behind], [] if coming is None else coming
+        group, coming = [*ahead, self, *behind], lane.coming
         coming += group
         await self.drive_to(line_m - CAR_M * (len(lane.queue) + coming.index(self)))
+        while coming[: len(group)] != group:
+            await wait(1)
         del coming[: len(group)]
         lane.queue += group
         for pays_s in ahead + behind:

@@ -39,9 +39,9 @@ async def play_evening(road, day, cars):
         await wait(day.outage_s)
         async with outage(road.town, of_broker=day.is_broker_down):
             await trips
-            junction, coming = asyncio.Lock(), []
+            junction = asyncio.Lock()
             known = [each for each in cars if paid_before[each.name]]
-            await asyncio.gather(*(_to_gate(each, junction, coming) for each in known))
+            await asyncio.gather(*(_to_gate(each, junction) for each in known))
     were_down = await trips
     await wait(2 * MINUTE)
 
@@ -52,7 +52,8 @@ async def play_evening(road, day, cars):
             was_agent_down=was_down,
             gate_paid=_paid(road, car, "bridge") - paid_before[car.name],
             gate_wait_s=car.waits_s.get("bridge"),
-            lines=car.lines[lines_before[car.name] :],
+            gate_passed_s=car.passed_s.get("bridge", 0),
+            lines=car.lines.with_times()[lines_before[car.name] :],
         )
         for car, was_down in zip(cars, were_down, strict=True)
     }
@@ -114,7 +115,7 @@ def _course(east_m, radius_m):
     return reach_m**2 / radius_m * (math.cos(phase) - 1), -reach_m / radius_m * math.sin(phase)
 
 
-async def _to_gate(car, junction, coming):
+async def _to_gate(car, junction):
     if car.plan.motorway.restarts_in_outage:
         await car.restart(after_s=car.plan.down_s)
     car.north_m, car.speed_kmh, car.heading = 150, 100, 270  # on a bypass
@@ -125,5 +126,5 @@ async def _to_gate(car, junction, coming):
     async with junction:
         await wait(HEADWAY_S)
     car.north_m, car.heading = 0, 90
-    await car.through("bridge", coming=coming)
+    await car.through("bridge")
     await car.park_at(AT_M["bridge"] + 100)

@@ -122,7 +122,8 @@ def _outcome(car, sales):
         is_asleep=car.is_asleep,
         spent=car.spent,
         bills=bills,
-        lines=list(zip(car.lines.times_s, car.lines, strict=True)),
+        lines=car.lines.with_times(),
+        stops_s=car.stops_s,
     )
 
 

@@ -9,6 +9,15 @@ from tests.ordinary.days.plan import CarPlan, Day, MotorwayPlan
 RIGHT = {"gantry_paid": TOLL, "is_listed": False, "gate_paid": TOLL, "gate_wait_s": 2}
 
 
+def judged(aside_m=0, lines=(), **planted):
+    plan = CarPlan(motorway=MotorwayPlan(aside_m=aside_m))
+    nothing = dict.fromkeys(("plugged_s", "got_wh", "is_asleep", "spent"), 0)
+    car = Outcome(plan=plan, waits_s={}, passed_s={}, percent=80, bills=[], lines=[], **nothing)
+    car.stops_s = [870]
+    car.evening = Evening(was_agent_down=False, gate_passed_s=1_000, lines=lines, **RIGHT | planted)
+    return visits(Day(cars=[plan]), [car])[-2:]
+
+
 @pytest.mark.parametrize(
     ("aside_m", "planted", "faults"),
     [
@@ -23,8 +32,13 @@ RIGHT = {"gantry_paid": TOLL, "is_listed": False, "gate_paid": TOLL, "gate_wait_
     ],
 )
 def test_gantry_and_gate_are_judged(aside_m, planted, faults):
-    plan = CarPlan(motorway=MotorwayPlan(aside_m=aside_m))
-    nothing = dict.fromkeys(("plugged_s", "got_wh", "is_asleep", "spent"), 0)
-    car = Outcome(plan=plan, waits_s={}, passed_s={}, percent=80, bills=[], lines=[], **nothing)
-    car.evening = Evening(was_agent_down=False, lines=[], **(RIGHT | planted))
-    assert [each.fault for each in visits(Day(cars=[plan]), [car])[-2:]] == faults
+    assert [each.fault for each in judged(aside_m, **planted)] == faults
+
+
+@pytest.mark.parametrize(
+    ("at_s", "seller", "is_told"),
+    [(950, "bridge", True), (700, "bridge", False), (950, "ring", False)],
+)
+def test_a_shut_gate_needs_a_line_about_that_passage(at_s, seller, is_told):
+    _, toll = judged(gate_wait_s=120, lines=[(at_s, f"{seller}: the agent was not running")])
+    assert toll.is_told is is_told
