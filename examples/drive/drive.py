@@ -1,6 +1,7 @@
 """Replay track.gpx. The car only reports its signals, and pays four sellers by itself."""
 
 import asyncio
+import sys
 from datetime import datetime
 from pathlib import Path
 from xml.etree import ElementTree
@@ -58,4 +59,9 @@ async def main():
         print(f"Receipt: {receipt.relative_to(HERE)}")
 
 
-asyncio.run(main())
+try:
+    asyncio.run(main())
+except tw.TanglewayError as error:
+    sys.exit(f"The drive has failed: {error}.")
+except TimeoutError:
+    sys.exit(f"The car was not served for two minutes: read the logs in {HERE / 'run-*'}.")

@@ -99,10 +99,16 @@ class EmulatedStreet:
         async with AsyncExitStack() as stack:
             street = cls(Path(tempfile.mkdtemp(prefix="run-", dir=runs)), stack)
             stack.enter_context(patch.dict(os.environ, XDG_STATE_HOME=str(street.folder)))
-            async with asyncio.timeout(START_TIMEOUT_S):
-                await street._start(settings, changes or {})
-                if has_gantry:
-                    await street._start_gantry(settings, (changes or {}).get(GANTRY, {}))
+            try:
+                async with asyncio.timeout(START_TIMEOUT_S):
+                    await street._start(settings, changes or {})
+                    if has_gantry:
+                        await street._start_gantry(settings, (changes or {}).get(GANTRY, {}))
+            except TimeoutError as error:
+                raise UnavailableError(
+                    f"the sellers did not start within {START_TIMEOUT_S} s: read their logs in"
+                    f" {street.folder}, or try again when the machine is less busy"
+                ) from error
             yield street
 
     async def new_card(self, name: str) -> Path:

@@ -1,6 +1,7 @@
 """The example `drive` works from a wheel."""
 
 import os
+import runpy
 import shlex
 import shutil
 import subprocess
@@ -11,6 +12,15 @@ import pytest
 
 from tests.support.processes.running_command import run_here
 from tests.support.project import ROOT
+
+
+@pytest.mark.heavy
+def test_a_start_that_takes_too_long_ends_with_a_sentence(tmp_path, monkeypatch):
+    monkeypatch.setattr("tangleway.lab.street.START_TIMEOUT_S", 0.1)
+    monkeypatch.setattr("tangleway.lab.street.log_quietly", lambda: None)
+    folder = shutil.copytree(ROOT / "examples/drive", tmp_path / "drive")
+    with pytest.raises(SystemExit, match=r"did not start within 0\.1 s: read their logs in .*run-"):
+        runpy.run_path(str(folder / "drive.py"))
 
 
 @pytest.mark.heavy
