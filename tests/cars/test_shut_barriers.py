@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.cars.road import AT_M, trip
+from tests.cars.road import AT_M, TOLL, trip
 from tests.ordinary.days.drivers import Car
 from tests.ordinary.days.plan import CarPlan
 from tests.visits.virtual_time import wait
@@ -43,3 +43,46 @@ async def test_a_restart_is_named_if_the_car_has_come_meanwhile(road, source, do
     await anna.through("bridge")
     await anna.drive_to(500)
     assert sum("was not running" in each for each in anna.lines) == lines
+
+
+@trip
+@pytest.mark.parametrize("ahead_s", [[9, 28], [12, 15, 18]])
+async def test_a_car_far_back_in_a_queue_keeps_a_toll_for_itself(road, ahead_s):
+    await road.toll_gate(has_camera=False)
+    anna = await Car.on(road, CarPlan(ahead={"bridge": ahead_s}))
+    await anna.through("bridge")
+    assert anna.waits_s["bridge"] <= 30
+    assert anna.spent <= 2 * TOLL
+
+
+@trip
+async def test_a_gap_between_two_cars_is_no_empty_lane(road):
+    await road.car_park(has_camera=False)
+    anna = await Car.on(road, CarPlan(source="teslamate", delay_s=1, ahead={"exit": [13, 23]}))
+    await anna.through("entry")
+    await anna.through("exit")
+    assert anna.waits_s["exit"] <= 30
+
+
+@trip
+async def test_a_car_that_stops_just_behind_a_gate_is_not_sent_to_the_staff(road):
+    await road.toll_gate(has_camera=False)
+    anna = await road.car()
+    await anna.pass_barrier("bridge", behind_m=8)
+    await wait(100)
+    assert anna.lines == ["Paid 2.50 tokens for the toll at bridge."]
+
+
+@trip
+@pytest.mark.parametrize(
+    ("has_paid", "stops_m", "words"),
+    [(False, AT_M["exit"] - 2, "has no stay there"), (True, 1_400, "has not ended at its exit")],
+)
+async def test_a_passage_on_another_cars_opening_is_explained(road, has_paid, stops_m, words):
+    await road.car_park(has_camera=False)
+    anna = await road.car()
+    if has_paid:
+        await anna.pass_barrier("entry")
+    await anna.drive_to(stops_m)
+    await wait(40)
+    assert ["no camera" in each for each in anna.lines if words in each] == [True]

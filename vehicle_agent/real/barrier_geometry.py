@@ -38,12 +38,16 @@ class BarrierGeometry:
 
     def is_beyond(self, barrier: BarrierLocation) -> bool:
         """Return whether the car is clearly behind a barrier."""
+        return self.way_to_m(barrier) < -BEYOND_M
+
+    def way_to_m(self, barrier: BarrierLocation) -> float:
+        """Return how far ahead a barrier is along its lane; 0 if that is unknown."""
         location = self._signals.location
         heading = self._signals.heading if barrier.heading is None else barrier.heading
         if location is None or heading is None:
-            return False
+            return 0
         angle = math.radians(heading_to(barrier.location, location) - heading)
-        return self._signals.distance_m(barrier.location) * math.cos(angle) > BEYOND_M
+        return -self._signals.distance_m(barrier.location) * math.cos(angle)
 
     def is_before(self, barrier: BarrierLocation) -> bool:
         """Return whether the car was last seen at a barrier, and not clearly behind it."""
@@ -58,9 +62,15 @@ class BarrierGeometry:
         """Return whether the car was last seen at a barrier, or was lost on its way there."""
         signals = self._signals
         if signals.distance_m(barrier.location) <= BARRIER_M:
-            return True
+            return not self.is_beyond(barrier) and not self._is_oncoming(barrier)
         is_lost = signals.unseen_m and signals.age_s > LOST_S
         if not is_lost or signals.location is None or signals.heading is None:
             return False
         bearing = heading_to(signals.location, barrier.location)
         return angle_between(signals.heading, bearing) <= FACING_DEGREES
+
+    def _is_oncoming(self, barrier: BarrierLocation) -> bool:
+        heading = self._signals.heading
+        if heading is None or barrier.heading is None:
+            return False
+        return angle_between(heading, barrier.heading + 180) <= FACING_DEGREES

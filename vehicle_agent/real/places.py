@@ -11,6 +11,7 @@ from tangleway.basics.plate_text import plate_checksum
 from tangleway.buying import PurchaseOrder
 from tangleway.negotiation import CarDetails
 from tangleway.runtime import Advert, end_tasks
+from vehicle_agent.real.approach import Approach
 from vehicle_agent.real.car_buyer import CarBuyer
 from vehicle_agent.real.listed_sellers import list_entry
 from vehicle_agent.real.owner_lines import OwnerLines
@@ -80,6 +81,15 @@ class BarrierPlaces:
                 order, buyer, budget=self._budget, lines=self._lines
             )
         return self.car_parks[seller]
+
+    def opened_us(self, approach: Approach) -> int:
+        """Return when a barrier has last opened for this passage; 0 if it has not."""
+        if approach.kind == "gate":
+            return self.gate(approach.seller).opened_us
+        park = self.car_park(approach.seller)
+        if approach.kind == "exit":
+            return park.exit_opened_us
+        return park.entry_opened_us if park.is_inside else 0
 
     def parked_at(self) -> list[Location]:
         """Return the locations of the car parks in which the car is."""

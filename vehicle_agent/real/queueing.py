@@ -57,18 +57,27 @@ class BarrierTurn:
         self._refused_at = signals.location
         self._checksum, self._signals, self._clock = checksum, signals, clock
         self._cause: Cause | None = None
-        self._since_us = 0
+        self._since_us = self._refused_us = 0
         self._refusals = 0
+        self.held_back_us = 0
+        """Since when the car has let others go first, without asking."""
 
     def details(self, *, may_be_misread: bool = True) -> CarDetails:
         """Return what to add to the next request."""
-        is_misread = may_be_misread and self._has_lasted(Cause.IN_USE, MISREAD_S)
+        is_misread = may_be_misread and self._was_occupied_for(MISREAD_S)
         return CarDetails(is_at_barrier=True, plate_checksum=None if is_misread else self._checksum)
 
     @property
     def is_elsewhere(self) -> bool:
         """Whether the lane has stayed empty, so that the car only parks beside it."""
-        return self._has_lasted(Cause.NO_CAR_AT_BARRIER, self._empty_s) and not self._has_rolled
+        empty_us = self._refused_us - max(self._since_us, self._signals.moved_us)
+        return self.is_lane_empty and empty_us >= self._empty_s * US_PER_S
+
+    @property
+    def is_lane_empty(self) -> bool:
+        """Whether the barrier's latest answer was that it sees no car, where the car is now."""
+        is_current = self._refused_us >= self._signals.moved_us and not self._has_rolled
+        return self._cause is Cause.NO_CAR_AT_BARRIER and is_current
 
     @property
     def _has_rolled(self) -> bool:
@@ -78,7 +87,7 @@ class BarrierTurn:
     def is_long(self) -> bool:
         """Whether the same refusal has lasted so long that the owner should know."""
         if self._cause is Cause.IN_USE:  # A queue that moves is no news.
-            return self._has_lasted(Cause.IN_USE, MISREAD_S * 2 / 3)
+            return self._was_occupied_for(MISREAD_S * 2 / 3)
         return self._clock.now_us() >= self._since_us + MISREAD_S / 3 * US_PER_S
 
     def pause_after(self, error: TanglewayError) -> float | None:
@@ -88,13 +97,17 @@ class BarrierTurn:
         if cause is not self._cause or (cause is Cause.NO_CAR_AT_BARRIER and self._has_rolled):
             self._refused_at = self._signals.location
             self._cause, self._since_us, self._refusals = cause, self._clock.now_us(), 0
-        self._refusals += 1
+            if cause is Cause.NO_CAR_AT_BARRIER and self.held_back_us:  # There was no queue.
+                self._since_us = self.held_back_us
+        self._refusals, self.held_back_us = self._refusals + 1, 0
+        self._refused_us = self._clock.now_us()
         if self.is_elsewhere:
             return BESIDE_PAUSE_S
         return PAUSES_S[min(self._refusals, len(PAUSES_S)) - 1]
 
     def note_opening(self) -> None:
         """Forget that the lane was empty: the barrier has seen a car since."""
+        self.held_back_us = 0
         if self._cause is Cause.NO_CAR_AT_BARRIER:
             self._cause = None
 
@@ -110,6 +123,6 @@ class BarrierTurn:
                     raise
             await self._clock.sleep(pause_s)
 
-    def _has_lasted(self, cause: Cause, time_s: float) -> bool:
+    def _was_occupied_for(self, time_s: float) -> bool:
         since_us = max(self._since_us, self._signals.moved_us)
-        return cause is self._cause and self._clock.now_us() >= since_us + time_s * US_PER_S
+        return self._cause is Cause.IN_USE and self._clock.now_us() >= since_us + time_s * US_PER_S

@@ -23,7 +23,8 @@ def report(signals, east_m, *, speed_kmh=0, heading=90):
         (-24, {"heading": 150}, 0, "faces is_in_reach may_wait_at"),
         (-24, {"heading": 29}, 0, "is_in_reach may_wait_at"),
         (9, {}, 0, "faces is_in_reach may_wait_at"),
-        (11, {"heading": 270}, 0, "is_beyond is_in_reach may_wait_at"),
+        (11, {}, 0, "faces is_beyond is_in_reach"),
+        (-5, {"heading": 270}, 0, "is_in_reach"),
         (-26, {}, 100, "is_in_reach"),
         (-61, {}, 100, ""),
         (-209, {"speed_kmh": 50}, 10, "is_in_reach"),
@@ -62,3 +63,21 @@ async def test_a_lasting_refusal_counts_until_the_car_moves(cause, has_stay, aft
     assert (turn.details().plate_checksum, turn.is_elsewhere, turn.is_long, pause_s) == then
     report(signals, -2, speed_kmh=7)
     assert (turn.details().plate_checksum, turn.is_elsewhere) == (7, False)
+
+
+@pytest.mark.parametrize(("gap_s", "reach_m"), [(15, 0), (60, 150)])
+async def test_a_car_with_rare_positions_may_be_gone_after_an_opening(gap_s, reach_m):
+    report(signals := CarSignals(clock := ManualClock()), -2)
+    await clock.advance(gap_s)
+    report(signals, -2)
+    signals.expect_move()
+    await clock.advance(10)
+    assert signals.unseen_m == reach_m
+
+
+@pytest.mark.parametrize(("back_m", "faces"), [(3, True), (11, False)])
+async def test_a_receivers_error_does_not_turn_a_car_that_moves_up(back_m, faces):
+    report(signals := CarSignals(clock := ManualClock()), -9)
+    await clock.advance(5)
+    report(signals, -9 - back_m, speed_kmh=7, heading=None)
+    assert BarrierGeometry(signals).faces(TO_THE_EAST) is faces
