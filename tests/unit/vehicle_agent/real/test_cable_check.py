@@ -11,6 +11,8 @@ from vehicle_agent.real.cable_check import CHARGES_ELSEWHERE, CableCheck
 class Cable:
     """An outlet of 3.6 kW, so that a second is a Wh. It is its own clock."""
 
+    waits_until_us = 0
+
     def __init__(self, *, looks_s=30, step_wh=1):
         self._now_s, self._energy_wh, self._step_wh = 10**9, 0, step_wh
         self.car = CarData(self, plugged=1, charging=0, charge=50)
@@ -28,6 +30,7 @@ class Cable:
             self._now_s += 5
             self._energy_wh += 0 if cause else 5
             rest = dict.fromkeys(("has_begun", "time_s", "cost", "power_w", "left_s"), 0)
+            rest["waits_until_us"] = self.waits_until_us
             shown_wh = self._energy_wh - self._energy_wh % self._step_wh
             self.check.record(PurchaseProgress(energy_wh=shown_wh, obstacle_cause=cause, **rest))
             if self.check.contradiction:
@@ -89,3 +92,74 @@ def test_only_offered_power_can_be_refused():
         cable.go_on(seconds, cause)
         seen.append(cable.check.is_idle)
     assert seen == [False, False, True]
+
+
+@pytest.mark.parametrize(
+    ("percents", "is_confirmed"),
+    [([50.4], False), ([50.25, 50.5], True), ([40], False), ([40, 41], True)],
+)
+def test_half_a_percent_above_the_lowest_state_of_charge_is_a_rise(percents, is_confirmed):
+    cable = Cable()
+    for percent in percents:
+        cable.go_on(5, charge=percent)
+    assert cable.check.is_confirmed is is_confirmed
+
+
+@pytest.mark.parametrize(
+    ("rest_s", "report", "is_confirmed"),
+    [(70, {"charging": 1}, True), (75, {"charging": 1}, False), (75, {"charge": 51}, True)],
+)
+def test_only_a_rise_confirms_a_flow_that_is_over(rest_s, report, is_confirmed):
+    cable = Cable()
+    cable.go_on(10)
+    cable.go_on(rest_s, Cause.CAR_RESTS)
+    cable.go_on(5, Cause.CAR_RESTS, **report)
+    assert cable.check.is_confirmed is is_confirmed
+
+
+@pytest.mark.parametrize(("rest_s", "after_s"), [(295, 5), (300, 90)])
+def test_a_flow_after_five_minutes_of_rest_gets_its_own_time(rest_s, after_s):
+    cable = Cable(looks_s=200)
+    cable.go_on(80)
+    assert cable.go_on(rest_s, Cause.CAR_RESTS) == ""
+    cable.car.look_interval_s = 30
+    assert (cable.go_on(after_s - 5), cable.go_on(5)) == ("", NOT_OUR_CAR)
+
+
+@pytest.mark.parametrize(
+    ("looks_s", "charging", "cause", "is_idle"),
+    [
+        (220, 0, Cause.CAR_RESTS, True),
+        (225, 0, Cause.CAR_RESTS, False),
+        (30, 1, Cause.CAR_RESTS, False),
+        (30, 0, Cause.DEVICE_SILENT, False),
+    ],
+)
+def test_an_unconfirmed_cable_is_idle_once_the_source_has_looked(looks_s, charging, cause, is_idle):
+    cable = Cable(looks_s=looks_s)
+    cable.go_on(10, charging=charging)
+    cable.go_on(295, cause)
+    assert not cable.check.is_idle
+    cable.go_on(5, cause)
+    assert cable.check.is_idle is is_idle
+
+
+@pytest.mark.parametrize(("seconds", "verdict"), [(75, ""), (80, CHARGES_ELSEWHERE)])
+@pytest.mark.parametrize("waits_for_price", [True, False])
+def test_a_battery_that_fills_while_power_is_withheld_is_elsewhere(
+    seconds, verdict, waits_for_price
+):
+    cable, cause = Cable(), Cause.IN_USE if waits_for_price else Cause.LOW_POWER
+    cable.waits_until_us = int(waits_for_price)
+    cable.go_on(seconds, cause, charging=1)
+    assert cable.go_on(5, cause, charge=51) == verdict
+
+
+def test_a_rest_excuses_no_flow_after_the_car_has_charged_again():
+    cable = Cable()
+    cable.go_on(300, Cause.CAR_RESTS)
+    cable.go_on(10, charging=1)
+    cable.go_on(100, charging=0)
+    assert not cable.check.may_be_swapped
+    cable.go_on(5)
+    assert cable.check.may_be_swapped

@@ -6,7 +6,7 @@ import random
 import pytest
 
 from tangleway.basics.locations import GantryLocation
-from vehicle_agent.real.driven_path import DrivenPath, Fix
+from vehicle_agent.real.driven_path import DrivenPath, Fix, PathLeg
 
 GANTRY = GantryLocation(location=(0, 0), heading=90)
 
@@ -32,6 +32,10 @@ PATHS = {
     "through a tunnel": ([(0, -2_000, 0), (200, 2_000, 0)], [100]),
     "seen again after an hour": ([(0, -2_000, 0), (3_600, 2_000, 0)], []),
     "from far away": ([(0, -90_000, 0), (1, 100, 0)], []),
+    "the longest tunnel": ([(0, -2_000, 0), (300, 2_000, 0)], [150]),
+    "at a slant": ([(0, -100, -60), (16, 300, 180)], [4]),
+    "at a slant beside it": ([(0, -300, -30), (16, 100, 90)], []),
+    "before a sharp turn": ([(0, -200, 0, 90), (16, 200, 0, 180)], [8]),
     "after a silent night": ([(0, -100, 0), (30_000, 100, 0)], [29_980]),
 }
 
@@ -61,3 +65,17 @@ def test_a_wandering_position_in_a_jam_crosses_only_with_its_car(speed_m_s, coun
     error = random.Random(1).gauss
     reports = [(at_s, error((at_s - 300) * speed_m_s, 8), error(0, 8)) for at_s in range(600)]
     assert len(crossed_s(*reports)) == count
+
+
+@pytest.mark.parametrize(
+    ("from_m", "to_m", "north_m", "may_have"),
+    [
+        (-1_000, 1_000, 450, True),
+        (-1_000, 1_000, 470, False),
+        (-900, 0, 0, True),
+        (0, 900, 0, False),
+    ],
+)
+def test_a_gap_may_hide_a_crossing_if_the_detour_is_a_tenth(from_m, to_m, north_m, may_have):
+    leg = PathLeg(*(Fix((north_m / 111_195, each / 111_195), 0) for each in (from_m, to_m)))
+    assert leg.may_have_crossed(GANTRY) is may_have

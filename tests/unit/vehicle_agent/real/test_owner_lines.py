@@ -30,3 +30,18 @@ def test_a_cause_is_told_once_for_each_visit_whatever_its_sums_are(error, kind):
     assert lines.trouble is None
     lines.not_bought("mill", error("1 is due"))
     assert len(shown) == 2
+
+
+def test_the_latest_trouble_lasts_until_its_own_seller_serves_and_may_come_back():
+    lines = OwnerLines((shown := []).append, ManualClock())
+    for seller in ("bridge", "mill", "bridge"):
+        lines.not_bought(seller, "no")
+    lines.end_trouble("bridge")
+    assert lines.trouble.seller == "mill"
+    lines.end_trouble("mill")
+    lines.not_bought("bridge", "no")
+    assert (lines.trouble.seller, len(shown)) == ("bridge", 2)
+
+    lines.allow_repeats()
+    lines.not_bought("mill", "no")
+    assert len(shown) == 3

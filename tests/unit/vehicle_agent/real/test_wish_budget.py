@@ -18,8 +18,6 @@ from vehicle_agent.drivers import CarDataOptions
 from vehicle_agent.real.spending import BUDGET_NOTE, CarBudget, latest_time_us
 from vehicle_agent.wish import HomeWish
 
-pytestmark = pytest.mark.heavy
-
 BERLIN = ZoneInfo("Europe/Berlin")
 
 AT_MOST = 6_000_000

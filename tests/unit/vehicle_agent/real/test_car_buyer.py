@@ -1,0 +1,144 @@
+"""The owner's limits, applied to each kind of offer."""
+
+from contextlib import suppress
+
+import pytest
+from msgspec.structs import replace
+
+from ledger_core import TOKEN
+from tangleway.buying import SOLD_BY, EmptyCardError, OverLimitError, PurchaseOrder
+from tangleway.negotiation import Service
+from tests.unit.vehicle_agent.real.bench import purse
+from tests.unit.vehicle_agent.real.scripted_sellers import (
+    ScriptedCarPark,
+    ScriptedGate,
+)
+from vehicle_agent.errors import LossLimitError
+from vehicle_agent.real.troubles import LowCardError
+
+SHOP = next(role for role in SOLD_BY if SOLD_BY[role] is Service.ITEM)
+
+
+def ask(car, seller, **order):
+    return car.do(car.agent.buyer.ask(PurchaseOrder(seller=seller.entry, **order)))
+
+
+def buy(car, seller, **order):
+    car.do(car.agent.buyer.buy(offer := ask(car, seller, **order)))
+    return offer.terms.limits.amount_max / TOKEN
+
+
+@pytest.mark.parametrize("takes_counters", [True, False])
+@pytest.mark.parametrize(
+    ("balance", "limit", "gate", "held"),
+    [
+        (20, 20, "unlisted", 20),
+        (12, 16, "unlisted", 12),
+        (16, 12, "unlisted", 12),
+        (22, 99, "bridge", 12),
+        (99, 16, "bridge", 8),
+        (10.4, 99, "bridge", 0.4),
+    ],
+)
+def test_a_charge_shrinks_and_leaves_money_for_the_way_home(
+    car, mill, takes_counters, balance, limit, gate, held
+):
+    ScriptedGate(car, gate)
+    car.balance, mill.takes_counters = round(balance * TOKEN), takes_counters
+    car.start(purse=purse(daily_spend_max=limit))
+    assert buy(car, mill, energy_wh=50_000) == held
+    assert mill.running.needs.energy_wh == (50_000 if takes_counters else held * 2_500)
+
+
+@pytest.mark.parametrize(("at_most", "limit"), [(3, 10), (10, 3)])
+def test_the_lower_of_an_orders_limit_and_the_owners_applies(car, mill, at_most, limit):
+    car.start(purse=purse(daily_spend_max=limit))
+    assert buy(car, mill, at_most=at_most * TOKEN) == 3
+
+
+@pytest.mark.parametrize(
+    ("balance", "limit", "error", "told"),
+    [
+        (0, 99, EmptyCardError, "is empty"),
+        (10, 99, LowCardError, "has only 10.00 tokens, and 10.00 tokens must stay"),
+        (0.6, 0.6, LowCardError, "has only 0.60"),
+        (99, 0.6, OverLimitError, "leave only 0.60 tokens, and 0.30 tokens must stay"),
+    ],
+)
+def test_a_charge_without_money_names_card_or_limit(car, mill, balance, limit, error, told):
+    ScriptedCarPark(car)
+    car.balance, mill.takes_counters = round(balance * TOKEN), False
+    car.start(purse=purse(daily_spend_max=limit))
+    with pytest.raises(error, match=told):
+        ask(car, mill)
+
+
+def test_a_price_may_equal_its_limit(car, mill):
+    car.start(kwh_price_max=400_000, purse=purse(toll_max=2, daily_spend_max=6))
+    assert (buy(car, mill, energy_wh=10_000), buy(car, ScriptedGate(car))) == (4, 2)
+
+
+@pytest.mark.parametrize(
+    ("balance", "limits", "at_most", "told"),
+    [
+        (9, {"toll_max": 1.99}, None, "toll_max is 1.99"),
+        (9, {"monthly_spend_max": 1.99}, None, "leave only 1.99"),
+        (9, {}, TOKEN, "your limit is 1"),
+        (1, {}, TOKEN, "your limit is 1"),
+        (1, {}, None, "the card has only 1.00"),
+    ],
+)
+def test_a_refused_toll_names_what_is_too_low(car, balance, limits, at_most, told):
+    car.balance = balance * TOKEN
+    car.start(purse=purse(**limits))
+    with pytest.raises(OverLimitError, match=told):
+        ask(car, ScriptedGate(car), at_most=at_most)
+
+
+@pytest.mark.parametrize(("role", "at_most"), [("toll", None), (SHOP, 30 * TOKEN), (SHOP, None)])
+def test_an_item_above_20_needs_a_limit_in_its_order(car, role, at_most):
+    shop = ScriptedGate(car)
+    shop.price, car.adverts["bridge"] = 21 * TOKEN, replace(shop.advert, role=role)
+    car.start(purse=purse(toll_max=30))
+    with suppress(OverLimitError):
+        buy(car, shop, at_most=at_most)
+    assert len(shop.sales) == (role == "toll" or at_most is not None)
+
+
+def test_two_offers_cannot_use_the_same_money(car):
+    car.start(purse=purse(daily_spend_max=3))
+    first, second = (ask(car, ScriptedGate(car, name)) for name in ("bridge", "ring"))
+    car.do(car.agent.buyer.buy(first))
+    with pytest.raises(OverLimitError):
+        car.do(car.agent.buyer.buy(second))
+
+
+def test_money_that_was_taken_for_nothing_stops_charges_but_no_toll(car, mill):
+    car.start(purse=purse(daily_loss_max=1))
+    buy(car, mill)
+    mill.running.end(paid=2 * TOKEN)
+    assert buy(car, ScriptedGate(car)) == 2
+    with pytest.raises(LossLimitError):
+        buy(car, mill)
+
+
+@pytest.mark.parametrize("has_ledger", [True, False])
+def test_a_gate_that_sells_offline_is_found_without_the_broker(car, has_ledger):
+    gate = ScriptedGate(car, offline=True)
+    car.start(sellers=())
+    buy(car, gate)
+    car.adverts.clear()
+    car.has_ledger = has_ledger
+    car.start()
+    buy(car, gate)
+    assert [each.pays_offline for each in gate.sales] == [False, not has_ledger]
+
+
+def test_each_visit_is_saved_apart_from_the_cards_own(car, mill):
+    car.start()
+    buy(car, mill)
+    other = car.agent.buyer.for_visit("other")
+    car.do(other.forget())
+    assert car.do(other.reopen()) == []
+    car.start()
+    assert car.do(car.agent.buyer.reopen()) == [mill.running]

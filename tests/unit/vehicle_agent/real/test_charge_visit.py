@@ -1,0 +1,170 @@
+"""When a car ends a charge or changes its cable, and what its owner reads meanwhile."""
+
+import pytest
+
+from ledger_core import TOKEN
+from tangleway.buying import Ending
+from tangleway.negotiation import Cause
+from tests.unit.vehicle_agent.real.bench import purse
+
+
+def look(car, seconds):
+    """Wait, while the car's source looks at it."""
+    for _ in range(seconds // 50):
+        car.wait(50)
+        car.signals.report_look()
+
+
+@pytest.fixture
+def sale(car, mill):
+    """Return a charge at the car's own cable, before its first energy."""
+    car.park(purse=purse(daily_spend_max=50))
+    car.plug(mill, "1")
+    car.wait(5)
+    return mill.running
+
+
+@pytest.mark.parametrize(("strangers", "sold"), [("1", ["1", "4"]), ("123", ["1", "2"])])
+def test_a_car_has_two_tries_even_across_a_restart(car, mill, strangers, sold):
+    car.park()
+    mill.plug(*strangers)
+    car.plug(mill, "4")
+    look(car, 500)
+    assert car.told("has tried other cars' cables") == ("4" not in sold)
+    car.start()
+    car.report(0)
+    car.say(plugged=1, charging=0)
+    look(car, 200)
+    assert (mill.sold, bool(mill.running)) == (sold, "4" in sold)
+    assert mill.sales[0].memory.latest.time_s <= 120
+
+
+@pytest.mark.parametrize(("is_silent", "sold"), [(True, ["1", "1"]), (False, ["1"])])
+def test_an_outlet_is_tried_again_if_it_was_left_in_silence(car, mill, sale, is_silent, sold):
+    mill.own = None
+    car.wait(400) if is_silent else look(car, 400)
+    assert (mill.sold, mill.running) == (["1"], None)
+    car.say(charge=50)
+    car.wait(3)
+    assert mill.sold == sold
+
+
+def test_cables_that_take_nothing_have_turns_and_cost_no_try(car, mill):
+    car.park()
+    mill.plug("1")
+    car.plug(mill, "2")
+    mill.resting = {"1", "2"}
+    car.wait(440)
+    assert mill.sold == ["1"]
+    car.wait(450)
+    assert (mill.sold, car.told("tries another one"), car.trouble) == (["1", "2", "1"], 1, None)
+
+
+@pytest.mark.parametrize(("outlets", "asked_s"), [({}, [3, 303, 363, 483]), ({"mill": 1}, [3])])
+def test_a_sleeping_car_keeps_its_sole_cable(car, mill, outlets, asked_s):
+    car.park(outlets=outlets)
+    car.plug(mill, "1")
+    mill.resting = {"1"}
+    car.wait(290)
+    assert not car.told("asleep")
+    car.wait(300)
+    assert (mill.asked_s, car.told("asleep"), bool(mill.running)) == (asked_s, 1, True)
+
+
+@pytest.mark.parametrize(("other", "sold"), [("2", ["1", "2"]), ("", ["1"])])
+def test_a_cable_that_charges_on_without_the_car_is_swapped_if_another_fits(
+    car, mill, sale, other, sold
+):
+    mill.plug(*other, ago_s=5)
+    car.wait(100)
+    mill.own = other
+    car.say(charging=0)
+    look(car, 200)
+    assert (mill.sold, bool(mill.running)) == (sold, True)
+
+
+@pytest.mark.parametrize(
+    ("has_energy", "plugged", "speed_kmh", "goes_on"),
+    [(True, 0, 20, False), (True, 1, 20, True), (True, 0, 0, True), (False, 0, 20, True)],
+)
+def test_a_car_has_driven_off_if_it_moves_unplugged_after_its_first_energy(
+    car, sale, has_energy, plugged, speed_kmh, goes_on
+):
+    car.wait(20 * has_energy)
+    car.say(plugged=plugged)
+    car.report(5, speed_kmh=speed_kmh)
+    car.wait(40)
+    assert sale.is_running is goes_on
+
+
+def test_a_charge_ends_at_the_wanted_percent_with_its_bill(car, mill, sale):
+    for percent in (79, 80, 80):
+        car.say(charge=percent)
+        car.wait(15)
+    assert (len(mill.sales), car.lines[1:]) == (
+        1,
+        ["Paid 0.04 tokens for 0.10 kWh from outlet 1 at mill."],
+    )
+    ((_, logged),) = car.log
+    assert (logged["energy_wh"], logged["tokens"], logged["left_today"]) == (100, "0.04", "49.96")
+
+
+@pytest.mark.parametrize(
+    ("state", "told", "trouble"),
+    [
+        ({"waits_until_us": 1}, ["a lower price"], None),
+        ({"obstacle_cause": Cause.LOW_POWER}, ["too little power"], None),
+        ({"obstacle": "it rests", "obstacle_cause": Cause.CAR_RESTS}, [], None),
+        ({"obstacle": "a fuse has blown"}, ["waits: a fuse has blown"], "not_charging"),
+    ],
+)
+def test_each_wait_is_explained_once(car, mill, sale, state, told, trouble):
+    mill.resting = {"1"}
+    sale.change(**state)
+    began_us = car.clock.now_us()
+    car.wait(40)
+    assert car.has_told(*told, after=1)
+    assert (car.trouble, len(car.log)) == (trouble, "obstacle" in state)
+    assert not trouble or car.agent.lines.trouble.since_us == began_us
+    sale.change(obstacle="")
+    car.wait(1)
+    assert car.trouble is None
+
+
+@pytest.mark.parametrize(
+    ("after_s", "ending", "paid", "lines"),
+    [
+        (0, Ending.FAULT, 0, ["Nothing bought at mill: why."]),
+        (0, Ending.USED_UP, 0, []),
+        (0, Ending.FAULT, 1, ["Paid 1.00 tokens for 0.00 kWh from outlet 1 at mill: why."]),
+        (15, Ending.CAR_GONE, 0, ["Paid 0.00 tokens for 0.05 kWh from outlet 1 at mill."]),
+    ],
+)
+def test_an_end_is_told_with_its_reason_unless_it_is_usual(car, sale, after_s, ending, paid, lines):
+    car.wait(after_s)
+    sale.end(ending, "why", paid=paid * TOKEN)
+    car.wait(1)
+    assert car.lines[1:] == lines
+
+
+@pytest.mark.parametrize(
+    ("changes", "goes_on"),
+    [({"plate": ""}, True), ({"kwh_price_max": TOKEN}, False), ({"purse": purse()}, False)],
+)
+def test_a_charge_outlasts_a_restart_with_the_same_limits(car, sale, changes, goes_on):
+    car.wait(20)
+    car.start(**changes)
+    assert sale.is_running is goes_on
+    car.say(charge=80)
+    car.wait(20)
+    assert not sale.is_running
+
+
+@pytest.mark.parametrize("is_confirmed", [True, False])
+def test_only_a_confirmed_cable_may_preheat_after_a_restart(car, mill, sale, is_confirmed):
+    car.wait(20 * is_confirmed)
+    mill.own = None
+    car.start()
+    car.say(plugged=1, charging=0)
+    car.wait(150)
+    assert sale.is_running is is_confirmed

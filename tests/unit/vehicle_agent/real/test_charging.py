@@ -1,0 +1,367 @@
+"""When a car orders energy by itself, for a wish or for a program, and how much."""
+
+import pytest
+
+from ledger_core import TOKEN, RefusedError
+from tangleway.buying import Ending, PurchaseOrder
+from tangleway.negotiation import Cause
+from tests.unit.vehicle_agent.real.scripted_sellers import (
+    SILENT,
+    ScriptedSite,
+    entry_of,
+)
+from vehicle_agent.drivers import CarDataOptions
+from vehicle_agent.wish import HomeWish
+
+HOUR = 3_600
+WISH = HomeWish(
+    seller=entry_of("mill"),
+    outlet="1",
+    at_most=60 * TOKEN,
+    data=CarDataOptions(plugged="p", charging="c"),
+)
+
+
+def charge(car, mill, seconds=35, **settings):
+    car.park(**settings)
+    car.plug(mill, "1")
+    car.wait(seconds)
+
+
+def order(car, energy_wh=200, seller="mill", **more):
+    wanted = PurchaseOrder(seller=entry_of(seller), energy_wh=energy_wh, **more)
+    return car.agent.charging.order(wanted)
+
+
+def ordered_wh(site):
+    return [each.needs.energy_wh for each in site.sales]
+
+
+# By itself.
+
+
+@pytest.mark.parametrize(
+    ("wish", "percent", "age_s", "energy_wh"),
+    [
+        (None, 60, 1_000, [12_000]),
+        (None, 80, 0, []),
+        (None, None, 0, [50_000]),
+        (WISH, 60, 0, [12_000]),
+        (WISH, 60, 1_000, [100_000]),
+    ],
+)
+def test_a_car_orders_a_fifth_more_than_it_lacks(car, mill, wish, percent, age_s, energy_wh):
+    car.park(wish=wish)
+    if percent:
+        car.say(charge=percent)
+    car.wait(age_s)
+    car.plug(mill, "1")
+    car.wait(20)
+    assert (ordered_wh(mill), car.told("has enough energy")) == (energy_wh, not energy_wh)
+    assert all(each.options["may_rest"] and each.options["is_rest"] for each in mill.sales)
+
+
+@pytest.mark.parametrize("wish", [None, WISH])
+@pytest.mark.parametrize(("ending", "sales"), [(Ending.INTERRUPTED, 2), (Ending.AT_DEVICE, 1)])
+def test_only_an_interrupted_charge_goes_on_at_the_same_cable(car, mill, wish, ending, sales):
+    car.park(wish=wish)
+    car.say(charge=60)
+    car.plug(mill, "1")
+    car.wait(35)
+    mill.running.end(ending)
+    car.wait(35)
+    assert (ordered_wh(mill), car.trouble) == ([12_000, 11_900][:sales], None)
+
+    car.unplug(mill)
+    car.plug(mill, "1")
+    car.wait(5)
+    assert ordered_wh(mill)[sales:] == [12_000]
+    assert (car.told("Charging at"), car.told(", in all")) == (2, sales - 1)
+
+
+def test_a_charge_that_has_ended_during_a_restart_counts(car, mill):
+    charge(car, mill)
+    car.stop()
+    mill.running.end(Ending.INTERRUPTED)
+    car.start(after_s=60)
+    car.say(plugged=1, charging=0)
+    car.wait(5)
+    assert ordered_wh(mill) == [50_000, 49_900]
+
+
+@pytest.mark.parametrize(
+    ("wish", "asked_s"),
+    [
+        (None, [3, 15, 37, 79, 153, 315, 637, 1_239, 1_841]),
+        (WISH, [1, 11, 31, 71, 151, 311, 631, 1_231, 1_831]),
+    ],
+)
+def test_pauses_double_up_to_ten_minutes_and_are_short_after_a_charge(car, mill, wish, asked_s):
+    mill.refusal = SILENT
+    charge(car, mill, 1_300, wish=wish)
+    assert (len(car.lines), len(car.log), car.trouble) == (1, 1, "offline")
+    mill.refusal = None
+    car.wait(541)
+    assert (mill.asked_s, car.trouble) == (asked_s, None)
+
+    car.wait(600 if wish else 30)
+    mill.running.end(Ending.INTERRUPTED)
+    car.wait(13)
+    assert mill.running
+
+
+@pytest.mark.parametrize("wish", [None, WISH])
+def test_a_move_ends_the_pause_of_a_car_that_may_be_anywhere(car, mill, wish):
+    mill.refusal = SILENT
+    charge(car, mill, 400, wish=wish)
+    mill.requests.clear()
+    car.report(30)
+    car.wait(20)
+    assert mill.asked_s == ([] if wish else [403, 415])
+
+
+def test_a_car_that_is_unplugged_at_once_asks_nobody(car, mill):
+    charge(car, mill, 1)
+    car.unplug(mill)
+    assert not mill.requests
+
+
+def test_a_card_that_runs_out_is_named(car, mill):
+    charge(car, mill)
+    car.balance = 0
+    mill.running.end(Ending.USED_UP)
+    car.wait(20)
+    assert (car.told("has ended early, because the card is empty"), car.trouble) == (1, "card")
+
+
+@pytest.mark.parametrize(("free_s", "restarts"), [(280, False), (350, False), (350, True)])
+def test_five_minutes_on_other_money_end_all_buying_until_the_next_cable(
+    car, mill, free_s, restarts
+):
+    mill.refusal, is_long = Cause.IN_USE, free_s > 300
+    charge(car, mill, 5)
+    car.say(charging=1)
+    mill.refusal = None
+    car.wait(free_s)
+    assert (mill.sales, car.told("Somebody else pays"), not car.trouble) == ([], is_long, is_long)
+    if restarts:
+        car.start()
+        car.report(0)
+    car.say(plugged=1, charging=0)
+    car.wait(160)
+    assert bool(mill.running) is not is_long
+
+    car.unplug(mill)
+    car.start()
+    car.report(0)
+    car.plug(mill, "2")
+    car.wait(15)
+    car.say(plugged=1)
+    car.wait(5)
+    assert mill.running
+
+
+@pytest.mark.parametrize(("looks_rarely", "after_s"), [(False, 10), (True, 90)])
+def test_a_pulled_cable_was_anothers_once_the_car_is_seen_plugged_in(
+    car, mill, looks_rarely, after_s
+):
+    charge(car, mill, 200)
+    car.signals.looks_rarely, car.signals.look_interval_s = looks_rarely, HOUR
+    mill.plug("2", ago_s=200)
+    mill.unplug("1")
+    for seconds, sold in ((12 + after_s - 5, ["1"]), (2, ["1", "2"])):
+        car.wait(seconds)
+        car.say(plugged=1)
+        car.wait(3)
+        assert mill.sold == sold
+
+
+@pytest.mark.parametrize(("seconds", "sold"), [(5, "123"), (20, "12")])
+def test_a_pulled_cable_costs_a_try_only_if_it_has_cost_money(car, mill, seconds, sold):
+    car.park()
+    mill.plug("1", "2", "3")
+    car.say(plugged=1)
+    car.wait(152)
+    for outlet in "12":
+        car.wait(mill.running.at_s + seconds - car.now_s)
+        mill.unplug(outlet)
+        car.wait(25)
+        car.say(plugged=1)
+        car.wait(3)
+    assert mill.sold == [*sold]
+
+
+@pytest.mark.parametrize(
+    ("refusal", "seconds", "at_m", "searches"),
+    [
+        (Cause.IN_USE, 35, 0, True),
+        (Cause.OUT_OF_ORDER, 5, 0, True),
+        (Cause.OUT_OF_ORDER, 35, 0, False),
+        (SILENT, 5, 0, False),
+        (SILENT, 35, 300, True),
+    ],
+)
+def test_a_car_waits_for_its_outlet_unless_that_is_taken_dead_or_far(
+    car, mill, refusal, seconds, at_m, searches
+):
+    dock = ScriptedSite(car, "dock", at_m=150)
+    charge(car, mill, seconds)
+    mill.running.end(Ending.FAULT)
+    mill.refusal = refusal
+    car.stand(at_m, 120)
+    assert bool(dock.requests) is searches
+
+
+# For a wish.
+
+
+@pytest.mark.parametrize(
+    ("outlet", "charging", "told"), [("2", 0, "sees no cable"), ("1", 1, "nothing flows here")]
+)
+def test_a_wish_buys_nothing_for_a_car_that_is_elsewhere(car, mill, outlet, charging, told):
+    car.park(wish=WISH)
+    car.say(charging=charging)
+    car.plug(mill, outlet)
+    car.wait(5)
+    assert (mill.sales, car.told(told)) == ([], 1)
+
+
+def test_a_wish_pays_for_two_guests_in_six_hours(car, mill):
+    car.park(wish=WISH)
+    car.say(plugged=1)
+    for seconds, sales in ((HOUR, 1), (HOUR, 2), (4 * HOUR, 2), (2 * HOUR, 3)):
+        mill.plug("1")
+        car.wait(seconds)
+        assert (len(mill.sales), mill.running) == (sales, None)
+
+
+def test_a_wish_tries_its_cable_again_when_a_silent_source_is_back(car, mill):
+    charge(car, mill, 5, wish=WISH)
+    mill.own = None
+    car.wait(150)
+    assert (mill.sold, mill.running) == (["1"], None)
+    car.say(charge=50)
+    car.wait(60)
+    assert mill.running
+
+
+@pytest.mark.parametrize(("later_s", "sales"), [(2, 1), (3, 2)])
+def test_a_wish_notices_a_new_cable_that_its_data_has_missed(car, mill, later_s, sales):
+    charge(car, mill, 30, wish=WISH)
+    mill.running.end(Ending.FULL)
+    car.wait(later_s)
+    mill.plug("1")
+    car.wait(20)
+    assert len(mill.sales) == sales
+
+
+@pytest.mark.parametrize(("back_s", "sales"), [(12, 1), (13, 2)])
+def test_an_end_in_the_future_blocks_no_charge(car, mill, back_s, sales):
+    charge(car, mill, 30, wish=WISH)
+    mill.running.end(Ending.AT_DEVICE)
+    car.clock.offset_us = -back_s * 10**6
+    car.wait(10)
+    assert len(mill.sales) == sales
+
+
+# For a program.
+
+
+def test_an_order_replaces_the_cars_own_charge_and_its_goal(car, mill):
+    charge(car, mill)
+    mill.plug("2")
+    car.say(charge=90)
+    assert car.do(order(car)).energy_wh == 200
+    car.say(charge=50)
+    car.wait(60)
+    assert mill.sold == ["1", "1"]
+
+    car.unplug(mill)
+    car.plug(mill, "3")
+    car.wait(10)
+    assert mill.sold == ["1", "1", "3"]
+
+
+@pytest.mark.parametrize(("wanted", "sold"), [({"place": "2"}, "2"), ({"seller": "dock"}, "3")])
+def test_an_order_may_name_another_outlet_or_site(car, mill, wanted, sold):
+    ScriptedSite(car, "dock", at_m=900).plug("3")
+    charge(car, mill)
+    assert car.do(order(car, **wanted)).latest.terms.place == sold
+
+
+@pytest.mark.parametrize(("place", "sold"), [("", ["1", "2"]), ("1", ["1"])])
+def test_an_order_checks_only_a_cable_that_it_has_guessed(car, mill, place, sold):
+    car.park(sellers=())
+    mill.plug("1")
+    car.plug(mill, "2")
+    assert (car.do(order(car, 600, place=place)).energy_wh, mill.sold) == (600, sold)
+    assert mill.sold_s[0] <= 3
+
+
+def test_an_interrupted_order_buys_its_rest(car, mill):
+    car.start()
+    mill.plug("1")
+    call = car.beside(order(car))
+    for _ in range(2):
+        car.wait(20)
+        mill.running.end(Ending.INTERRUPTED)
+    assert (car.do(call).energy_wh, ordered_wh(mill)) == (200, [200, 150, 100])
+
+
+@pytest.mark.parametrize(
+    ("after_s", "change", "sales"),
+    [
+        (11 * HOUR, None, 1),
+        (12 * HOUR, None, 2),
+        (5, "result", 2),
+        (5, "energy", 2),
+        (599, "cable", 1),
+        (600, "cable", 2),
+    ],
+)
+def test_an_order_whose_result_was_lost_is_not_bought_twice(car, mill, after_s, change, sales):
+    car.start()
+    mill.plug("1")
+    car.do(order(car, place="1"))
+    if change == "result":
+        car.do(car.agent.charging.close_order())
+    car.start(after_s=after_s)
+    if change == "cable":
+        mill.plug("1")
+    car.do(order(car, 100 if change == "energy" else 200, place="1"))
+    assert len(mill.sales) == sales
+
+
+@pytest.mark.parametrize(("is_cancelled", "sales"), [(False, 1), (True, 2)])
+@pytest.mark.parametrize("after_s", [5, 20])
+def test_a_repeated_order_joins_its_charge_unless_that_was_cancelled(
+    car, mill, is_cancelled, sales, after_s
+):
+    car.start()
+    call = car.beside(order(car, place="1"))
+    car.wait(after_s)
+    if is_cancelled:
+        call.cancel()
+        car.wait(1)
+    assert bool(mill.running) is not is_cancelled
+    assert (car.do(order(car, place="1")).energy_wh, len(mill.sales)) == (200, sales)
+
+
+@pytest.mark.parametrize(("ago_s", "sold_s"), [(0, 2), (20, 4), (60, 30), (200, 32)])
+def test_an_order_waits_half_a_minute_before_it_takes_an_old_cable(car, mill, ago_s, sold_s):
+    car.start()
+    mill.plug("1", ago_s=ago_s)
+    car.do(order(car, 50))
+    assert mill.sold_s == [sold_s]
+
+
+@pytest.mark.parametrize(("refusal", "after_s"), [(None, 62), (Cause.OUT_OF_ORDER, 2)])
+def test_an_order_waits_a_minute_for_a_cable_that_is_newer_than_the_last_unplugged(
+    car, mill, refusal, after_s
+):
+    car.park()
+    mill.plug("1", ago_s=10)
+    mill.refusal = refusal
+    with pytest.raises(RefusedError):
+        car.do(order(car))
+    assert car.now_s == 1 + after_s

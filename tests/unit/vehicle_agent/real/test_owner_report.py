@@ -1,0 +1,69 @@
+"""A car's row in `status`, and its alerts."""
+
+from unittest.mock import AsyncMock
+
+from ledger_core import TOKEN
+from tangleway.basics.local_reports import CAR, read_local_report, report_file
+from tangleway.negotiation import CarDetails
+from tests.unit.vehicle_agent.real.bench import purse
+from tests.unit.vehicle_agent.real.scripted_sellers import (
+    ScriptedCarPark,
+)
+from vehicle_agent.real import OwnerReport
+
+
+def present(car):
+    return OwnerReport(car.agent, title="anna").present()
+
+
+def test_the_activity_follows_a_trip(car, mill):
+    square = ScriptedCarPark(car, at_m=900)
+    car.start()
+    stay = car.agent.places.car_park(square.entry)
+    steps = {
+        "ready": lambda: None,
+        "drives": lambda: car.drive(-50),
+        "stands": lambda: car.stand(0),
+        "plugged in": lambda: car.plug(mill, "1"),
+        "parked at square": lambda: car.do(stay.enter(CarDetails())),
+        "charges at mill": lambda: car.wait(5),
+        "waits at mill, 0 %": lambda: car.say(charging=0, charge=0),
+    }
+    for activity, step in steps.items():
+        step()
+        assert present(car).activity == activity
+    assert (present(car).signal_us, present(car).limit_left) == (car.clock.now_us(), None)
+
+
+def test_a_source_has_ten_seconds_to_connect(car):
+    car.start()
+    report, car.signals.receiver_problem = OwnerReport(car.agent, title="anna"), "no gpsd"
+    car.runtime.problems = {"disk": "full", "debts": ""}
+    car.wait(9)
+    assert report.faults() == {"disk": "full"}
+    car.wait(1)
+    car.agent.lines.not_bought("mill@ab", "no")
+    assert report.faults() == {
+        "disk": "full",
+        "signals": "no gpsd",
+        "mill": "Nothing bought at mill: no",
+    }
+
+
+def test_the_file_follows_the_balance_until_the_car_stops(car, tmp_path, monkeypatch):
+    async def run():
+        async with OwnerReport(car.agent, title="anna").running():
+            await car.clock.sleep(25)
+
+    monkeypatch.setattr("vehicle_agent.real.owner_report.OwnChecks", lambda _: AsyncMock())
+    car.start(purse=purse(daily_spend_max=30))
+    car.runtime.folder, seen = tmp_path, []
+    running = car.beside(run())
+    for seconds, tokens in ((2, 100), (10, 10), (20, 9)):
+        car.balance = tokens * TOKEN
+        car.wait(seconds)
+        report = read_local_report(report_file(tmp_path, CAR))
+        seen.append((report.balance / TOKEN, [*report.faults], report.has_stopped))
+    running.result()
+    assert seen == [(100, [], False), (10, [], False), (9, ["card"], True)]
+    assert report.limit_left == 30 * TOKEN

@@ -1,0 +1,28 @@
+"""A step at a barrier outlasts its caller, but not the car."""
+
+import pytest
+
+from ledger_core import RefusedError
+
+
+@pytest.mark.parametrize("is_closed", [True, False])
+def test_only_the_end_of_the_car_cancels_a_step(car, is_closed):
+    async def step():
+        await car.clock.sleep(5)
+        car.lines.append("done")
+        raise RefusedError("nobody waits for this")
+
+    car.start()
+    car.beside(car.agent.places.complete(step())).cancel()
+    if is_closed:
+        car.stop()
+    car.wait(10)
+    assert (car.told("done"), car.loop.failure) == (not is_closed, None)
+
+
+def test_a_gate_is_known_with_or_without_its_key(car):
+    car.start()
+    for name in ("bridge@ab", "ring@cd"):
+        car.agent.places.gate(name)
+    met = map(car.agent.places.has_met_gate, ("bridge", "ring@cd", "ring@ab", "mill"))
+    assert [*met] == [True, True, False, False]
