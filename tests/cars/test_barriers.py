@@ -66,6 +66,7 @@ async def test_three_cars_behind_a_driver_without_an_agent_each_pay_once(road):
     assert [each.spent for each in cars] == 3 * [pytest.approx(TOLL + 0.03, abs=0.02)]
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("has_camera", [True, False])
 async def test_a_car_in_the_opposite_lane_pays_nothing(road, has_camera):
@@ -81,6 +82,7 @@ async def test_a_car_in_the_opposite_lane_pays_nothing(road, has_camera):
     assert (anna.spent, road.lanes["bridge"].openings) == (0, 0)
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_car_that_parks_beside_a_gate_pays_for_nobody(road):
     await road.toll_gate(has_camera=False)
@@ -135,6 +137,7 @@ async def test_a_jam_of_two_minutes_costs_nothing_more(road):
     assert (anna.spent, ben.spent) == (TOLL, TOLL)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("has_camera", [True, False])
 async def test_a_car_park_opens_again_for_a_car_that_was_held_up(road, has_camera):
@@ -145,6 +148,7 @@ async def test_a_car_park_opens_again_for_a_car_that_was_held_up(road, has_camer
     assert 0 < anna.spent < 0.2
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_gate_without_a_camera_is_paid_only_once_more(road):
     await road.toll_gate(has_camera=False)
@@ -246,6 +250,7 @@ async def test_a_car_leaves_while_the_ledger_is_offline_and_pays_later(road, lim
     assert anna.spent == road.earned("square") == price
 
 
+@pytest.mark.heavy
 @trip
 async def test_only_a_real_drive_ends_the_stay_of_a_car_that_has_slipped_out(road):
     await road.car_park()

@@ -22,6 +22,7 @@ async def at_site(road, name="anna", **settings):
     return car
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_car_without_a_position_says_why_it_buys_nothing(road):
     await road.site()

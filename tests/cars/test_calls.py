@@ -125,6 +125,7 @@ async def test_a_cancelled_charge_ends_and_is_paid(road):
     assert anna.spent == pytest.approx(road.earned("mill")) != 0
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(
     ("energy", "rest_minutes", "goes_on"),
@@ -174,6 +175,7 @@ async def test_a_call_that_makes_no_sense_buys_nothing(road):
     assert anna.spent == 0
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_call_before_the_cable_waits_for_it(road):
     await road.site()

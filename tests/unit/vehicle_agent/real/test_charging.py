@@ -365,3 +365,16 @@ def test_an_order_waits_a_minute_for_a_cable_that_is_newer_than_the_last_unplugg
     with pytest.raises(RefusedError):
         car.do(order(car))
     assert car.now_s == 1 + after_s
+
+
+@pytest.mark.parametrize(
+    ("energy_wh", "ready_by_us", "rest_s"), [(None, 0, 90), (200, 0, 300), (None, 1, 300)]
+)
+def test_an_order_for_an_energy_or_a_time_outlasts_a_longer_rest(
+    car, mill, energy_wh, ready_by_us, rest_s
+):
+    car.start()
+    call = car.beside(order(car, energy_wh, place="1", ready_by_us=ready_by_us))
+    car.wait(15)
+    mill.resting = {"1"}
+    assert (car.do(call).ending, car.now_s) == (Ending.FULL, 15 + rest_s)

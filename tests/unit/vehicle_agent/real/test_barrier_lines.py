@@ -1,0 +1,226 @@
+"""What an owner reads if a barrier stays shut or opens late, and when nothing is said."""
+
+import pytest
+
+from tangleway.negotiation import CarDetails, Cause
+from tests.unit.vehicle_agent.real.scripted_sellers import (
+    SILENT,
+    ScriptedCarPark,
+    ScriptedGate,
+    east,
+)
+
+
+@pytest.mark.parametrize(
+    ("refusal", "camera", "after_s", "told", "trouble"),
+    [
+        (Cause.IN_USE, True, 40, "has not read the car's plate", "queue"),
+        (Cause.IN_USE, False, 40, Cause.IN_USE, "queue"),
+        (Cause.NO_CAR_AT_BARRIER, True, 20, Cause.NO_CAR_AT_BARRIER, "queue"),
+        (Cause.OUT_OF_ORDER, False, 0, Cause.OUT_OF_ORDER, "barrier"),
+        (SILENT, False, 0, "does not answer", "offline"),
+    ],
+)
+def test_a_refusal_is_told_at_once_and_a_queue_later(car, refusal, camera, after_s, told, trouble):
+    ScriptedGate(car, camera=camera).refusal = refusal
+    car.start()
+    car.stand(-2, after_s - 5)
+    assert car.has_told()
+    car.stand(-2, 5 if after_s else 80)
+    assert (car.has_told(told), car.trouble) == (True, trouble)
+    car.drive(-100)
+    assert car.trouble is None
+
+
+@pytest.mark.parametrize(
+    ("camera", "refusal", "told"),
+    [
+        (False, SILENT, "does not answer"),
+        (False, Cause.FULL, "another car"),
+        (True, Cause.FULL, "full"),
+    ],
+)
+def test_a_refused_second_opening_is_a_trouble_until_the_barrier_opens(car, camera, refusal, told):
+    square = ScriptedCarPark(car, camera=camera)
+    car.start()
+    car.stand(-2)
+    square.refusal = refusal
+    car.stand(-2, 80)
+    assert car.has_told("Parking", told)
+    square.refusal = None
+    car.stand(-2, 10)
+    assert car.trouble is None
+
+
+@pytest.mark.parametrize(
+    ("camera", "refusal", "settings", "told"),
+    [
+        (False, None, {"plate": ""}, "it has no camera to ask, and the car's position is too old"),
+        (True, None, {"plate": ""}, "file has no plate"),
+        (True, Cause.IN_USE, {}, "has not read the car's plate"),
+        (True, SILENT, {}, "does not answer"),
+        (True, None, {"sellers": ()}, "it is not listed"),
+    ],
+)
+def test_a_car_that_is_lost_before_a_barrier_is_told_why(car, camera, refusal, settings, told):
+    ScriptedGate(car, camera=camera).refusal = refusal
+    car.start(**settings)
+    car.drive(-70, every_s=70)
+    assert car.has_told()
+    car.wait(10)
+    assert car.has_told(told)
+
+
+@pytest.mark.parametrize(
+    ("at_m", "heading", "state", "lines"),
+    [
+        (-5, 209, "", 1),
+        (-5, None, "", 1),
+        (-5, 210, "", 0),
+        (11, 180, "", 0),
+        (-26, 90, "", 0),
+        (-5, 180, "plugged", 0),
+        (-5, 180, "parked", 0),
+    ],
+)
+def test_a_car_with_a_wrong_heading_is_told_if_it_may_wait_there(car, at_m, heading, state, lines):
+    ScriptedGate(car)
+    square = ScriptedCarPark(car, at_m=200)
+    car.start()
+    car.say(plugged=state == "plugged")
+    if state == "parked":
+        car.agent.places.car_park("hall")
+        car.do(car.agent.places.car_park(square.entry).enter(CarDetails()))
+    car.stand(at_m, 70, heading=heading)
+    assert car.told("does not show it standing there") == lines
+
+
+def test_a_queue_that_moves_is_no_news(car):
+    ScriptedGate(car)
+    car.start()
+    for at_m in (-24, -20, -16, -12):
+        car.drive(at_m, every_s=1)
+        car.stand(at_m, 20)
+    assert car.has_told()
+
+
+@pytest.mark.parametrize(
+    "why_not", [None, "camera", "cable", "behind", "far", "moves", "old", "next"]
+)
+def test_a_car_that_stands_75_s_after_an_opening_may_be_left_behind(car, why_not):
+    ScriptedGate(car, reads_plates=why_not == "camera")
+    car.start()
+    car.stand(-2)
+    if why_not == "next":
+        ScriptedGate(car, "ring", camera=True, at_m=40)
+    at_m = {"behind": 11, "far": -26}.get(why_not, -2)
+    car.report(at_m, speed_kmh=5, heading=180)
+    car.say(plugged=why_not == "cable")
+    car.stand(at_m, heading=180)
+    car.wait(65)
+    for lines in (0, why_not is None):
+        if why_not != "old":
+            car.report(at_m, speed_kmh=5 * (why_not == "moves"), heading=180)
+        car.wait(1)
+        assert car.told("still waits at bridge") == lines
+
+
+@pytest.mark.parametrize(
+    ("starts", "gap_s", "reads_plates", "told"),
+    [
+        (1, None, False, []),
+        (2, None, True, ["was not running"]),
+        (2, 30, False, []),
+        (1, 31, False, ["its position rarely"]),
+        (1, 31, True, []),
+    ],
+)
+def test_a_late_opening_is_explained(car, starts, gap_s, reads_plates, told):
+    ScriptedGate(car, reads_plates=reads_plates)
+    for _ in range(starts):
+        car.start()
+    if gap_s:
+        car.drive(-400, every_s=gap_s)
+    car.stand(-2)
+    assert car.has_told("Paid", *told)
+
+
+def test_a_car_with_rare_positions_counts_as_gone_after_an_opening(car):
+    gate = ScriptedGate(car)
+    car.start()
+    car.signals.repeats_position, car.signals.fresh_s = False, 90
+    for gate.refusal in (SILENT, None):
+        car.report(-2)
+        car.wait(45)
+    assert car.has_told("does not answer", "Paid", "rarely")
+    assert car.signals.unseen_m > 0
+
+
+@pytest.mark.parametrize(
+    ("camera", "plate", "starts", "told"),
+    [
+        (False, "", 1, "another car's opening."),
+        (True, "", 1, "has no plate."),
+        (True, "M-A 1", 2, "the car's plate, or the agent was not running."),
+    ],
+)
+def test_an_exit_without_a_stay_is_explained_and_not_asked(car, camera, plate, starts, told):
+    square = ScriptedCarPark(car, camera=camera)
+    for _ in range(starts):
+        car.start(plate=plate)
+    car.stand(290)
+    car.drive(298, every_s=5)
+    car.stand(298, 15)
+    assert car.has_told()
+    car.stand(298)
+    assert (car.has_told(told), square.requests) == (True, [])
+
+
+@pytest.mark.parametrize("why_not", ["cable", "unlisted", "stay", "entry", "moves", "turned"])
+def test_no_stay_is_missed_unless_the_car_waits_at_a_listed_exit(car, why_not):
+    square = ScriptedCarPark(car, exit_m=5 if why_not == "entry" else 300)
+    car.start(**({"sellers": ()} if why_not == "unlisted" else {}))
+    if why_not == "stay":
+        car.stand(-2)
+    square.refusal, at_m = Cause.FULL, 0 if why_not == "entry" else 298
+    car.say(plugged=why_not == "cable")
+    car.stand(at_m)
+    car.report(at_m, speed_kmh=5 * (why_not == "moves"), heading=0 if why_not == "turned" else 90)
+    car.wait(30)
+    assert not car.told("has no stay")
+
+
+@pytest.mark.parametrize("stops_s", [0, 5])
+def test_a_stay_that_has_not_ended_at_the_exit_is_explained(car, stops_s):
+    ScriptedCarPark(car)
+    car.start()
+    car.stand(-2)
+    car.stand(298, stops_s)
+    car.drive(400, 600, 800, 1_000)
+    assert car.told("has not ended at its exit") == (not stops_s)
+
+
+@pytest.mark.parametrize(
+    ("at_m", "state", "lines"),
+    [
+        (-2, "", 1),
+        (298, "", 0),
+        (-2, "parked", 0),
+        (298, "parked", 1),
+        *[(-2, each, 0) for each in ("first run", "unlisted", "slow", "cable", "heading", "seen")],
+    ],
+)
+def test_a_restart_that_finds_an_old_position_at_a_barrier_is_explained(car, at_m, state, lines):
+    ScriptedCarPark(car)
+    if state != "first run":
+        car.start()
+    if state == "parked":
+        car.stand(-2)
+    car.start(**({"sellers": ()} if state == "unlisted" else {}))
+    if state == "seen":
+        car.report(at_m, heading=None)
+    car.signals.location, car.signals.is_slow = east(at_m), state == "slow"
+    car.signals.heading = 90 if state == "heading" else None
+    car.say(plugged=state == "cable")
+    car.wait(20)
+    assert car.told("has not seen the car move") == lines
