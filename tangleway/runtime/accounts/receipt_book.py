@@ -113,7 +113,7 @@ class ReceiptBook:
 
     def with_dates(self, times_us: range) -> list[SaleDocument]:
         """Return the documents of all sales that have one in a period. [µs since 1970]"""
-        is_within = DOCUMENTS.c.dated_us.between(times_us.start, times_us.stop)
+        is_within = DOCUMENTS.c.dated_us.between(times_us.start, times_us.stop - 1)
         return self._read(DOCUMENTS.c.sale.in_(select(DOCUMENTS.c.sale).where(is_within)))
 
     def sales_by_session(self) -> dict[str, str]:
@@ -166,9 +166,12 @@ class ReceiptBook:
                 file.execute(insert(TAXES).prefix_with("OR IGNORE").values(row))
 
     def tax_periods(self) -> TaxPeriods:
-        rows = sorted(self._rows(TAXES, "since_us", "taxes"))
+        if not self.exists():
+            return []
         decode = msgspec.json.Decoder(tuple[TaxSettings, ...]).decode
-        return [(row.since_us, decode(row.taxes)) for row in rows]
+        with self._database.transaction() as file:
+            rows = sorted(_rows_of(file, TAXES, "since_us", "taxes"))
+            return [(row.since_us, decode(row.taxes)) for row in rows]
 
     def seller_at(self, seller: RecordSettings | None, at_us: int) -> RecordSettings | None:
         """Return a seller's current data, but with the taxes of a time. [µs since 1970]"""
@@ -195,14 +198,18 @@ class ReceiptBook:
         if not self.exists():
             return []
         with self._database.transaction() as file:
-            has_table = inspect(file).has_table(table.name)
-            return file.execute(select(*table.c[columns])).all() if has_table else []
+            return _rows_of(file, table, *columns)
 
     def _read(self, condition: ColumnElement[bool]) -> list[SaleDocument]:
         if not self.exists():
             return []
         with self._database.transaction() as file:
             return _select(file, condition)
+
+
+def _rows_of(file: Connection, table: Table, *columns: str) -> Sequence[Row[Any]]:
+    has_table = inspect(file).has_table(table.name)
+    return file.execute(select(*table.c[columns])).all() if has_table else []
 
 
 def _select(file: Connection, condition: ColumnElement[bool]) -> list[SaleDocument]:

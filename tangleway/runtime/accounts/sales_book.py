@@ -204,7 +204,7 @@ class SalesBook:
 
     def _add_booked(self, sale: BookedSale) -> None:
         self._sales.pop(sale.dialogue, None)
-        if sale.paid:
+        if sale.paid or sale.is_free:
             place = sale.terms.bay if sale.terms else ""
             self._sales[sale.dialogue] = _Sum(_rounded(sale.paid), sale.ended_us, place)
         if sale.refund is not None:

@@ -50,3 +50,7 @@ def test_taxes_or_an_address_are_a_sellers_data(lacks):
 )
 def test_a_number_is_read_as_people_type_it(typed, number):
     assert split_number(typed) == number
+
+
+def test_a_joined_receipt_names_the_last_place():
+    assert joined_receipt([part(0, place="7"), part(0, place="8")], (), total=0).place == "8"

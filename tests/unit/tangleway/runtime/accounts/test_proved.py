@@ -5,12 +5,26 @@ import os
 import pytest
 from msgspec.structs import replace
 
+from tangleway.negotiation import Element, ElementKind, SessionReceipt, Tariff
 from tangleway.runtime import ManualClock, SqlJournal
 from tangleway.runtime.accounts import SalesBook
-from tangleway.runtime.accounts.proved import GIVEN_BACK_FILE, proved_sales
+from tangleway.runtime.accounts.proved import GIVEN_BACK_FILE, proved_sales, write_given_back
 from tangleway.runtime.accounts.rules import PaidRefund, SellerPeriod, save_period
 from tangleway.runtime.journal.journal import MemoryJournal
-from tests.support.dialogues.finished_sessions import BILL, PASSED, RELEASED, SETTLED, TERMS, TOLL
+from tests.support.dialogues.cast import bill, reading
+from tests.support.dialogues.finished_sessions import (
+    BILL,
+    PASSED,
+    RELEASED,
+    SETTLED,
+    TERMS,
+    TOLL,
+    conversation,
+    hold_record,
+    ledger_receipt,
+    pieces,
+    settle_record,
+)
 from tests.unit.tangleway.runtime.accounts.samples import charge
 
 NAME, ENDED_US = TERMS.dialogue.hex(), BILL.chunks[-1].end.at_us
@@ -47,15 +61,46 @@ async def test_the_latest_refund_survives_beside_the_receipt(tmp_path):
     assert (sale.began_us, sale.ended_us) == (BILL.chunks[0].start.at_us, ENDED_US)
 
 
-async def test_the_weeks_sum_has_a_sale_that_the_journal_lacks(tmp_path):
-    proved(tmp_path, SETTLED)
+def free_receipt(energy_wh):
+    terms = replace(TERMS, tariff=Tariff(elements=(Element(kind=ElementKind.ENERGY, price=0),)))
+    billed = bill(reading(0, 0), reading(0, 0), reading(energy_wh, 300), terms=terms)
+    hold = hold_record(terms)
+    ledger = ledger_receipt(settle_record(hold, amount=0, number=1, over=billed), hold)
+    return SessionReceipt.of(conversation(terms, pieces(billed)), terms=terms, ledger=ledger)
+
+
+def test_a_transfer_for_other_terms_is_no_sale(tmp_path):
+    assert not proved(tmp_path, replace(SETTLED, ledger=PASSED.ledger))
+
+
+def test_a_refund_is_noted_before_the_first_receipt(tmp_path):
+    (sale,) = proved(tmp_path, SETTLED)
+    write_given_back(folder := tmp_path / "new/receipts", sale._replace(advance=100))
+    assert proved(folder, SETTLED)[0].paid == 399_900
+
+
+@pytest.mark.parametrize(
+    ("receipt", "journal_paid", "week"),
+    [
+        (SETTLED, 0, (1, 400_000)),
+        (SETTLED, 7, (1, 7)),
+        (free_receipt(1), 0, (1, 0)),
+        (free_receipt(0), 0, (0, 0)),
+    ],
+)
+async def test_the_weeks_sum_has_a_sale_that_the_journal_lacks(
+    tmp_path, receipt, journal_paid, week
+):
+    proved(tmp_path, receipt)
     os.utime(tmp_path / f"{NAME}.json", (0, ENDED_US / 1e6))
     journal = await SqlJournal.open(tmp_path / "journal.db")
     await save_period(
         journal,
         SellerPeriod(name="mill", key=TERMS.seller, network="yard", network_number=TERMS.network),
     )
+    if journal_paid:
+        await journal.save(replace(charge(at_us=ENDED_US)[0], dialogue=NAME, paid=journal_paid))
     book = SalesBook(journal, ManualClock(now_us=ENDED_US), receipts=tmp_path)
     await book.load()
     await journal.close()
-    assert book.week == (1, 400_000)
+    assert book.week == week

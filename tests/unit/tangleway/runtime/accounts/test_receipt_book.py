@@ -10,7 +10,8 @@ from unittest import mock
 import pytest
 from msgspec.structs import replace
 
-from ledger_core import UnavailableError
+from ledger_core import Currency, UnavailableError
+from ledger_core.units import US_PER_DAY
 from tangleway.records import RecordSettings, TaxSettings, sales_receipt
 from tangleway.runtime.accounts import (
     ReceiptBook,
@@ -19,6 +20,7 @@ from tangleway.runtime.accounts import (
     receipt_id,
     split_number,
 )
+from tangleway.runtime.accounts.book_database import DOCUMENTS, BookDatabase
 from tests.support.records.sold import sold
 from tests.unit.tangleway.runtime.accounts.samples import EURO, NOW, draft, taxed
 
@@ -82,7 +84,7 @@ def test_programs_that_share_a_book_leave_no_gap_and_no_double(tmp_path: Path) -
 def test_a_damaged_book_is_named_and_left_alone(tmp_path: Path) -> None:
     book = ReceiptBook(tmp_path)
     book.file.write_bytes(damaged := b"no database " * 99)
-    with pytest.raises(UnavailableError, match=r"cannot use the book of receipts .*issued\.db"):
+    with pytest.raises(UnavailableError, match=r"receipts .*issued\.db \(file is not a database\)"):
         book.issue(draft("ab"), refunded=0, at=NOW)
     assert book.file.read_bytes() == damaged
 
@@ -119,7 +121,7 @@ def test_a_late_receipt_has_the_rate_of_its_day(tmp_path: Path) -> None:
     assert rates == ["19", "19", "7"]
 
 
-def test_the_file_is_opened_once_unless_it_is_replaced(tmp_path: Path) -> None:
+def test_the_file_is_opened_once_unless_it_is_replaced_or_closed(tmp_path: Path) -> None:
     book = ReceiptBook(tmp_path)
     with mock.patch("sqlite3.connect", wraps=sqlite3.connect) as connect:
         for sale in ("ab", "cd"):
@@ -128,6 +130,11 @@ def test_the_file_is_opened_once_unless_it_is_replaced(tmp_path: Path) -> None:
 
     shutil.copy(book.file, tmp_path / "copy").replace(book.file)
     assert book.issue(draft("ef"), refunded=0, at=NOW) == ReceiptBook(tmp_path).with_number(3)
+
+    book.close()
+    with mock.patch("sqlite3.connect", wraps=sqlite3.connect) as connect:
+        assert book.of_sale("ef")
+    assert connect.call_count == 1
 
 
 def test_a_row_that_an_earlier_release_writes_meanwhile_keeps_its_number(tmp_path: Path) -> None:
@@ -195,3 +202,82 @@ def test_a_book_from_before_series_is_read_unchanged_and_then_continued(tmp_path
     assert book.with_number(1, series="R") == book.tax_periods() == []
     assert book.file.read_bytes() == content
     assert book.issue(draft("cd"), refunded=0, at=NOW)[0].number == 2
+
+
+def test_a_sale_at_midnight_belongs_to_the_new_month_alone(tmp_path):
+    book, march_us, month_us = ReceiptBook(tmp_path), int(NOW.timestamp()) * 10**6, 28 * US_PER_DAY
+    february, march = (
+        book.issue(replace(draft(sale), dated=dated), refunded=0, at=NOW)
+        for sale, dated in (("ab", NOW - NOW.resolution), ("cd", NOW))
+    )
+    assert book.with_dates(range(march_us - month_us, march_us)) == february
+    assert book.with_dates(range(march_us, march_us + month_us)) == march
+
+
+def test_two_taxes_are_stored_and_refunded_each_at_its_rate(tmp_path):
+    taxes = (TaxSettings(name="GST", percentage="5"), TaxSettings(name="QST", percentage="9.975"))
+    content = sales_receipt(sold(paid=2_300_000), replace(taxed("0"), taxes=taxes), EURO)
+    receipt = replace(draft("ab"), content=content, site="mill", payment_id="pi_1", card="4242")
+    book = ReceiptBook(tmp_path)
+    issued = book.issue(receipt, refunded=1_150_000, at=NOW)
+
+    assert book.of_sale("ab") == issued
+    cents = [[tax.amount / EURO.step for tax in each.content.taxes] for each in issued]
+    assert cents == [[10, 20], [-5, -10]]
+    assert after_refunds(receipt, 9_000_000).total == 0
+
+
+def test_a_book_of_tokens_adopts_a_series_that_has_no_document_yet(tmp_path):
+    book, other = ReceiptBook(tmp_path), ReceiptBook(tmp_path / "other")
+    receipt = replace(draft("ab"), content=sales_receipt(sold(), None, Currency()))
+    book.issue(receipt, refunded=0, at=NOW)
+    other.begin_series(now_us=1, prefix="NEW")
+    book.adopt(other)
+    issued = book.issue(receipt, refunded=1, at=NOW)
+    assert [book.with_number(1, series=each) for each in ("", "NEW")] == [issued[:1], issued[1:]]
+
+
+def test_without_a_seller_or_periods_no_rate_is_replaced(tmp_path):
+    book = ReceiptBook(tmp_path)
+    book.file.touch()
+    assert not book.exists()
+    book.note_start(None, now_us=10)
+    assert (book.exists(), book.seller_at(taxed("7"), 5)) == (True, taxed("7"))
+    for now_us, rate in ((20, "19"), (30, "16"), (40, "19")):
+        book.note_start(taxed(rate), now_us=now_us)
+    assert (book.seller_at(None, 30), book.seller_at(taxed("19"), 30)) == (None, taxed("16"))
+
+
+def test_damaged_rates_are_named_like_any_damage(tmp_path):
+    book = ReceiptBook(tmp_path)
+    book.note_start(taxed("19"), now_us=1)
+    with closing(sqlite3.connect(book.file)) as file, file:
+        file.execute("UPDATE tax_period SET taxes = '['")
+    with pytest.raises(UnavailableError, match=r"issued\.db \(Input data was truncated\)"):
+        book.tax_periods()
+
+
+def test_a_folder_that_cannot_be_made_is_named_with_the_cause(tmp_path):
+    (tmp_path / "file").touch()
+    with pytest.raises(UnavailableError, match=r"\(Not a directory\)"):
+        ReceiptBook(tmp_path / "file/receipts").note_start(None, now_us=1)
+
+
+def test_a_writer_locks_the_book_before_it_reads_a_number(tmp_path):
+    database = BookDatabase(tmp_path / "book.db")
+    for _ in range(2):
+        with (
+            database.transaction(may_write=True),
+            closing(sqlite3.connect(tmp_path / "book.db", timeout=0)) as other,
+            pytest.raises(sqlite3.OperationalError, match="locked"),
+        ):
+            other.execute("BEGIN IMMEDIATE")
+
+
+@pytest.mark.parametrize(("error", "raised"), [(OSError, UnavailableError), (KeyError, KeyError)])
+def test_a_book_works_after_its_first_write_has_failed(tmp_path, error, raised):
+    database = BookDatabase(tmp_path / "book.db")
+    with pytest.raises(raised), database.transaction(may_write=True):
+        raise error
+    with database.transaction(may_write=True) as file:
+        assert not file.execute(DOCUMENTS.select()).all()

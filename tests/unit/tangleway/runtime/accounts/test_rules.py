@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from ledger_core import Currency
-from tangleway.negotiation import Service
+from tangleway.negotiation import Element, ElementKind, Schedule, Service, Tariff
 from tangleway.runtime.accounts.rules import (
     PERIOD_NOTE,
     PaidRefund,
@@ -17,7 +17,7 @@ from tangleway.runtime.accounts.rules import (
 )
 from tangleway.runtime.errors import JournalDamagedError
 from tangleway.runtime.journal.journal import MemoryJournal
-from tests.support.records.sold import sold
+from tests.support.records.sold import STARTED_US, sold
 from tests.unit.tangleway.runtime.accounts.samples import COST, charge
 
 MILL = SellerPeriod(since_us=100, name="mill", key=b"s" * 32, network="yard", network_number=7)
@@ -55,7 +55,8 @@ def test_only_a_charge_has_a_stay_and_a_cost_of_energy(service, stay_s, cost):
 
 
 @pytest.mark.parametrize(
-    "change", [{}, {"quantity": 0}, {"paid": 1}, {"billed": 1}, {"state": "unpaid"}]
+    "change",
+    [{}, {"quantity": 0}, {"paid": 1}, {"billed": 1}, {"state": "unpaid"}, {"service": "toll"}],
 )
 def test_a_free_sale_has_delivered_without_a_bill(change):
     free = replace(charge()[0], quantity=1, paid=0, billed=0)
@@ -95,3 +96,21 @@ async def test_only_a_change_begins_a_period():
 def test_a_damaged_period_is_named():
     with pytest.raises(JournalDamagedError, match="restore the journal"):
         SellerAccounts.of({f"{PERIOD_NOTE}0": b"{"})
+
+
+def test_sales_in_another_currency_are_not_current():
+    crowns = replace(RENAMED, since_us=300, currency="NOK")
+    accounts = SellerAccounts([RENAMED, crowns], {}, frozenset())
+    assert [accounts.is_current(at_us) for at_us in (199, 299, 300)] == [False, False, True]
+
+
+def test_another_number_means_the_sites_own_ledger_only_if_it_has_one():
+    accounts = SellerAccounts([MILL], {}, frozenset())
+    assert accounts.origin(100, replace(sold().terms, network=6)).network == "yard"
+
+
+def test_energy_costs_the_price_of_its_time():
+    schedule = Schedule(starts_us=(STARTED_US, STARTED_US + 600 * 10**6), levels=(400, 100))
+    energy = Element(kind=ElementKind.ENERGY, price=400, schedule=schedule)
+    session = sold(tariff=Tariff(elements=(energy,)))
+    assert energy_cost_of(session.terms, session.bill) == 2_500 * 400 + 2_501 * 100

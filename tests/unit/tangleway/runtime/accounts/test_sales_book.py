@@ -2,10 +2,12 @@
 
 import datetime as dt
 from pathlib import Path
+from zoneinfo import ZoneInfo
 
 import pytest
 from msgspec.structs import replace
 
+from ledger_core import using_currency
 from tangleway.negotiation import DialogueState, Element, ElementKind, Role, Service, State, Tariff
 from tangleway.runtime import ManualClock
 from tangleway.runtime.accounts import SalesBook
@@ -13,7 +15,7 @@ from tangleway.runtime.accounts.rules import OPEN_REFUND_NOTE, SellerPeriod, sav
 from tangleway.runtime.journal.journal import Entry, Journal, MemoryJournal
 from tangleway.runtime.journal.sql_journal import SqlJournal
 from tests.support.records.sold import sold
-from tests.unit.tangleway.runtime.accounts.samples import COST, charge
+from tests.unit.tangleway.runtime.accounts.samples import COST, EURO, charge
 
 NOON_US = round(dt.datetime.fromisoformat("2026-07-15T12:00").timestamp() * 1e6)
 """A Wednesday, by the clock on this machine's wall."""
@@ -149,3 +151,47 @@ async def test_sales_in_an_earlier_network_do_not_count():
         await save_period(journal, period)
         await journal.save(charge(at_us=at_us, number=number, credited=30)[0])
     assert (await loaded(journal)).week == (1, COST)
+
+
+@pytest.mark.parametrize(
+    ("change", "week"),
+    [
+        pytest.param({"paid": 0, "billed": 0}, (1, 0), id="free"),
+        pytest.param({"paid": 0}, (0, 0), id="not paid"),
+        pytest.param({"snapshot": b"damaged"}, (1, COST), id="damaged"),
+    ],
+)
+async def test_what_a_saved_sale_counts_for(tmp_path, change, week):
+    journal = await SqlJournal.open(tmp_path / "journal.db")
+    await journal.save(replace(charge(at_us=NOON_US)[0], **change))
+    book = await loaded(journal)
+    await journal.close()
+    assert book.week == week
+
+
+async def test_a_debt_for_an_unknown_or_running_sale_adds_nothing(tmp_path):
+    journal, (entry, _) = MemoryJournal(), charge(at_us=NOON_US)
+    await journal.save(replace(entry, ended=False))
+    await journal.note_all({OPEN_REFUND_NOTE + name: b"1" for name in (entry.dialogue, "gone")})
+    book = await loaded(journal)
+    await book.note_beside_receipt(entry.dialogue)
+    await SalesBook(journal, ManualClock(), receipts=tmp_path).note_beside_receipt("gone")
+    assert (book.week, list(tmp_path.iterdir())) == ((0, 0), [])
+
+
+@pytest.mark.parametrize(("refund", "cents"), [(5_399, 0), (5_400, 1)])
+async def test_a_refund_counts_with_the_cents_by_which_the_receipt_falls(refund, cents):
+    book = await loaded(MemoryJournal())
+    with using_currency(EURO):
+        book.refund_notes(charge(advance=100, credited=100 + refund)[1])
+    assert book.news["refunded"] == (cents * EURO.step,) * 2
+
+
+@pytest.mark.parametrize(("zone", "sales"), [("Europe/Oslo", 0), ("America/Toronto", 1)])
+async def test_a_day_and_a_week_end_at_the_sites_midnight(zone, sales):
+    sunday = dt.datetime(2027, 2, 28, 22, 59, 59, tzinfo=dt.UTC)
+    clock = ManualClock(now_us=int(sunday.timestamp()) * 10**6)
+    book = SalesBook(MemoryJournal(), clock, zone=ZoneInfo(zone))
+    book.add(ended(paid=1))
+    await clock.advance(1)
+    assert book.week == book.news["today"] == (sales, sales)
