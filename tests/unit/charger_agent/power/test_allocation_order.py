@@ -1,0 +1,84 @@
+"""Who gets power first, and who gets the rest. Here, ten watts stand for an ampere."""
+
+import pytest
+
+from charger_agent.power.allocation import PowerClaim, allocate
+from charger_agent.power.wiring import (
+    SharedLimit,
+    SiteLimits,
+)
+
+NOW_S = 7_300
+
+
+def car(limit_a=0, since_s=0, **known):
+    usual = {"most_w": 320, "least_w": 60, "step_w": 10, "has_charged": True}
+    return PowerClaim(limit_w=10 * limit_a, switched_s=NOW_S - since_s, **usual | known)
+
+
+def switched(*, is_on):
+    return car(most_w=160, least_w=160, is_switched_on=is_on)
+
+
+def resting(limit_a=0, since_s=1_000, **known):
+    return car(limit_a, since_s, is_resting=True, **known)
+
+
+def amperes(site_a, cars, **reserved):
+    claims = dict(zip("abc", cars, strict=False))
+    limits = SiteLimits(power=SharedLimit(power_w=10 * site_a, outlets=tuple("abc")))
+    shares_w = allocate(claims, limits, NOW_S, **reserved)
+    return [shares_w[name] / 10 for name in claims]
+
+
+CASES = {
+    "the longest wait ends first": (6, [car(0, 10), car(0, 20)], [0, 6]),
+    "the longest turn ends first": (12, [car(6, 5_000), car(6, 4_000), car()], [0, 6, 6]),
+    "a turn goes on if nobody waits": (10, [car(10, 3_600)], [10]),
+    "a first charge comes first": (6, [car(0, 20), car(has_charged=False)], [0, 6]),
+    "an odd ampere stays": (15, [car(7), car(8)], [7, 8]),
+    "no odd ampere above a wish": (22, [car(9, enough_w=70), car(7), car(7)], [7, 8, 7]),
+    "an odd ampere up to a wish": (15, [car(enough_w=80), car()], [8, 7]),
+    "what nobody wants stays": (30, [car(16, enough_w=80), car(enough_w=90)], [16, 9]),
+    "a rating between two steps": (20, [car(most_w=75), car()], [7.5, 12]),
+    "a car needs all there is": (8, [car(needs_w=80), car(most_w=20)], [8, 0]),
+    "switched on stays on": (20, [car(6, 10), switched(is_on=True)], [0, 16]),
+    "the earlier of two stays on": (20, [switched(is_on=True), switched(is_on=True)], [16, 0]),
+    "on above its share": (24, [car(), switched(is_on=True)], [8, 16]),
+    "off above its share": (30, [switched(is_on=False), car()], [0, 30]),
+    "switched on within its share": (32, [switched(is_on=False), car()], [16, 16]),
+    "the later of two stays off": (
+        40,
+        [switched(is_on=False), switched(is_on=False), car()],
+        [16, 0, 24],
+    ),
+    "a try ends a long turn": (10, [car(10, 4_000), resting()], [0, 10]),
+    "a timer is tried first": (
+        10,
+        [car(10, 4_000), resting(), resting(has_charged=False)],
+        [0, 0, 10],
+    ),
+    "one try at a time": (12, [car(6, 4_000), resting(6, raised_s=NOW_S), resting()], [6, 6, 0]),
+    "a full try is enough": (32, [car(), resting(10, raised_s=NOW_S), resting()], [22, 10, 0]),
+    "a rest stays where it is": (6, [resting(0, 10), resting(6, 10)], [0, 6]),
+}
+
+
+@pytest.mark.parametrize(("site_a", "cars", "expected"), CASES.values(), ids=CASES)
+def test_shares(site_a, cars, expected):
+    assert amperes(site_a, cars) == expected
+
+
+@pytest.mark.parametrize(
+    ("reserved", "expected"),
+    [
+        ({"fixed_w": {"a": 200}}, [16, 12]),
+        ({"fixed_w": {"a": 100}}, [10, 22]),
+        ({"fixed_w": {"a": 140, "c": 100}}, [11, 8]),
+        ({"fallbacks_w": {"c": 100}}, [11, 11]),
+        ({"fallbacks_w": {"a": 100}}, [16, 16]),
+        ({"fallbacks_w": {"a": 200}}, [20, 12]),
+    ],
+)
+def test_two_cars_share_what_is_not_reserved_of_32_a(reserved, expected):
+    assert amperes(32, [car(), car()], **reserved) == expected

@@ -1,0 +1,53 @@
+"""A site's own function says which car gets its power first."""
+
+import math
+from dataclasses import astuple
+from unittest import mock
+
+import pytest
+from structlog.testing import capture_logs
+
+from charger_agent.power.ranks import OwnRanks
+from tests.unit.charger_agent.power.bench import A, PowerBench
+
+RULE = f"{__name__}:rank"
+
+
+def rank(car):
+    return car.delivered_wh
+
+
+async def test_ranks_hold_for_five_minutes():
+    bench = PowerBench(40, sharing=RULE)
+    (await bench.come("a")).meter.add(100)
+    (await bench.come("b")).meter.add(200)
+    await bench.read(8, 32, after_s=(299,))
+    assert (bench.limits_a, bench.power.alerts) == ([8, 32], {})
+    await bench.read(8, 8, after_s=(1, 5))
+    assert bench.limits_a == [32, 8]
+
+
+def test_what_the_function_knows_of_the_cars(monkeypatch):
+    monkeypatch.setitem(globals(), "rank", rule := mock.Mock(side_effect=[(1, 2), (1, 1.5)]))
+    bench = PowerBench()
+    bench.visit("a", began_at_s=40, leaves_at_s=500, demand_w=5_000).meter.add(3_000)
+    bench.visit("b", demand_w=50_000).meter.add(10_001)
+    assert OwnRanks(RULE, None).of(bench.visits, 100) == {"a": 1, "b": 0}
+    assert [astuple(*call.args) for call in rule.call_args_list] == [
+        ("a", 60, 400, 10_000, 3_000, 7_000, 5_000),
+        ("b", 100, math.inf, 10_000, 10_001, 0, 32 * A),
+    ]
+
+
+@pytest.mark.parametrize("answer", [None, (1, math.nan)])
+async def test_cars_share_equally_while_the_function_fails(monkeypatch, answer):
+    monkeypatch.setitem(globals(), "rank", rule := mock.Mock(return_value=answer))
+    bench = PowerBench(sharing=RULE)
+    with capture_logs() as logs:
+        await bench.come("a")
+        await bench.come("b")
+    assert (bench.limits_a, len(logs)) == ([16, 16], 1)
+    assert "a rank must be a number" in bench.power.alerts["sharing"]
+    rule.return_value = 1
+    await bench.read(16, 16, after_s=(300,))
+    assert not bench.power.alerts
