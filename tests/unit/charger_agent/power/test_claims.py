@@ -51,7 +51,7 @@ def test_turns_and_tries_are_timed_by_the_share(before_a, after_a, switched_rais
 
 @pytest.mark.parametrize(
     ("limit_a", "drawn_a", "is_tried_soon", "least_a"),
-    [(6, 6, True, 8), (9, 9, True, 10), (16, 16, True, 6), (16, 3, False, 6), (6, 0, False, 6)],
+    [(6, 6, True, 8), (9, 9, True, 10), (19, 16, True, 6), (16, 3, False, 6), (6, 0, False, 6)],
 )
 def test_a_car_that_stops_and_goes_on_in_a_try(limit_a, drawn_a, is_tried_soon, least_a):
     claim = PowerClaim(most_w=32, least_w=6, limit_w=limit_a, has_charged=True)
@@ -66,14 +66,29 @@ def test_a_car_that_stops_and_goes_on_in_a_try(limit_a, drawn_a, is_tried_soon, 
     assert claim.start_w == least_a
 
 
-@pytest.mark.parametrize(("limit_a", "drawn_a", "hours"), [(7, 4, 3), (19, 16, 1), (6, 5, 1)])
-def test_a_car_whose_charge_has_tapered_off_is_tried_rarely(limit_a, drawn_a, hours):
+@pytest.mark.parametrize(("charges_s", "least_a"), [([269], 8), ([270], 6), ([270, 10], 8)])
+def test_a_pause_after_a_steady_charge_at_6_a_is_the_cars_own(charges_s, least_a):
+    claim = PowerClaim(most_w=32, least_w=6, limit_w=10)
+    for hour, charge_s in enumerate(charges_s, 1):
+        began_s = hour * 3_600
+        claim.grant(6, began_s)
+        claim.observe(6, began_s + charge_s, ampere_w=1)
+        claim.observe(0, began_s + 400, ampere_w=1)
+        claim.grant(10, began_s + 900)
+        claim.observe(10, began_s + 910, ampere_w=1)
+    assert claim.start_w == least_a
+
+
+@pytest.mark.parametrize(
+    ("limit_a", "drawn_a", "due_s"), [(7, 4, 1_170 + 6 * 3_600), (19, 16, 3_600), (6, 5, 3_600)]
+)
+def test_a_car_whose_charge_has_tapered_off_is_tried_rarely(limit_a, drawn_a, due_s):
     claim = PowerClaim(most_w=32, least_w=6, limit_w=limit_a, has_charged=True)
     claim.observe(drawn_a, 0, ampere_w=1)
     claim.observe(0, 300, ampere_w=1)
     claim.grant(0, 300)
-    assert not claim.is_try_due(hours * 3_600 - 1, since_s=1_170)
-    assert claim.is_try_due(hours * 3_600, since_s=1_170)
+    assert not claim.is_try_due(due_s - 1, since_s=1_170)
+    assert claim.is_try_due(due_s, since_s=1_170)
 
 
 @pytest.mark.parametrize(
