@@ -2,7 +2,7 @@
 
 import stat
 import tomllib
-from collections.abc import Mapping, MutableMapping
+from collections.abc import Callable, Mapping, MutableMapping
 from pathlib import Path
 from typing import Any
 
@@ -10,7 +10,7 @@ from tangleway.basics.whole_files import whole_file
 from tangleway.settings.errors import SettingsError
 from tangleway.settings.loading import parse_toml, read_text
 
-__all__ = ["change_settings", "changed_text", "read_text", "replace_text"]
+__all__ = ["change_settings", "changed_strings", "changed_text", "read_text", "replace_text"]
 
 
 def change_settings(path: Path, changes: Mapping[str, object]) -> None:
@@ -45,6 +45,32 @@ def changed_text(text: str, changes: Mapping[str, object], *, name: str | Path) 
     if not is_right:
         raise SettingsError(refusal)
     return changed
+
+
+def changed_strings(text: str, change: Callable[[str], str], *, name: str | Path) -> str:
+    """Return the TOML text of the file `name`, with a function applied to each string value.
+
+    Raises:
+        SettingsError: The text is not TOML.
+    """
+    import tomlkit
+
+    try:
+        document = tomlkit.parse(text)
+    except tomlkit.exceptions.TOMLKitError as error:
+        raise SettingsError(f"{name}: cannot change this file: edit it by hand") from error
+    return document.as_string() if _change_strings(document, change) else text
+
+
+def _change_strings(values: dict[Any, Any] | list[Any], change: Callable[[str], str]) -> bool:
+    """Change the strings of a table or an array at any depth, and return whether any differ."""
+    has_changed = False
+    for key, value in list(values.items() if isinstance(values, dict) else enumerate(values)):
+        if isinstance(value, dict | list):
+            has_changed |= _change_strings(value, change)
+        elif isinstance(value, str) and (changed := change(value)) != value:
+            values[key], has_changed = changed, True
+    return has_changed
 
 
 def replace_text(path: Path, text: str) -> None:

@@ -3,7 +3,7 @@
 import pytest
 
 from tangleway.settings import SettingsError, read_table
-from tangleway.settings.editing import change_settings
+from tangleway.settings.editing import change_settings, changed_strings
 
 
 @pytest.mark.parametrize(
@@ -49,3 +49,18 @@ def test_a_file_that_cannot_be_changed_stays(tmp_path, written, cause):
         change_settings(file, {"c": 1, "a.b": 2})
 
     assert file.read_text() == written
+
+
+@pytest.mark.parametrize(
+    "written",
+    [
+        "# 'old'\nold = @  # 'old'\nkept = 'a'\n",
+        "a.b = @\nc = 0x10\na.d = [1, @]\n",
+        "[[a]]\nb = { c = [{ d = @ }] }\n",
+        "[a.b]\nc = @\n[d]\n[a.e]\nf = @\n",
+    ],
+)
+def test_strings_change_at_any_depth_and_are_quoted_again(written):
+    text = written.replace("@", "'old'")
+    changed = changed_strings(text, lambda value: value.replace("old", "Tom's"), name="a.toml")
+    assert changed == written.replace("@", '"Tom\'s"')
