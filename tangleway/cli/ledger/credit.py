@@ -20,6 +20,7 @@ from tangleway.cli.wallet import commands as wallet
 from tangleway.cli.wallet.finality import NoWait
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
+from tangleway.node.client import successions
 from tangleway.settings import read_key
 from tangleway.wallet import (
     Circulation,
@@ -61,7 +62,17 @@ def credit(
     wallet.check_amount(amount)
     account = account_of(payee, folder, network=network.name)
     payer = read_treasury(folder, treasury)
+    if not is_address(payee.strip(), network=network.name):
+        account = run_with_node(network.node, network.name, partial(_current_key, key=account))
     wallet.pay_and_report(network, payer, account, amount=amount, no_wait=no_wait, json=json)
+
+
+async def _current_key(client: LedgerClient, _teller: Teller, *, key: bytes) -> bytes:
+    """Return a key's latest successor, or the key itself if it was never replaced."""
+    if not (later := await successions(client, key)):
+        return key
+    remark("tangleway: this account's key was replaced, so the credit goes to its successor")
+    return later[-1].key
 
 
 def read_treasury(folder: Path, given: Path | None) -> KeyPair:
