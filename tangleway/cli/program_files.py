@@ -20,6 +20,7 @@ from tangleway.basics.add_ons import load_add_on
 from tangleway.cli import site_folder as site
 from tangleway.cli.network_folder import AGENTS, TREASURY, KnownNetwork, node_in
 from tangleway.cli.site.layout import SiteLayout, whole_site
+from tangleway.cli.watched_site import is_car
 from tangleway.node.operators import INVITATION, SAVED_NETWORK
 from tangleway.node.store import has_ledger
 from tangleway.runtime import BrokerSettings, LedgerSettings, is_journal_missing, marker_of
@@ -149,7 +150,7 @@ def program_of(path: Path) -> OwnedProgram | None:
         return _site_with_ledger(path, _settings_of(path)) if site.is_site_folder(path) else None
 
     keys = read_table(path).keys()
-    if {"card", "sellers"} <= keys:
+    if {"card", "sellers"} <= keys and not is_car(path):
         return _kiosk(path, load(path, _kiosk_settings()))
     if {"genesis_file", "data"} <= keys:
         is_of_site = path.name == site.NODE_SETTINGS and site.is_site_folder(path.parent)

@@ -90,6 +90,25 @@ def contents(folder: Path) -> dict[Path, bytes]:
     return {file: file.read_bytes() for file in folder.rglob("*") if file.is_file()}
 
 
+def test_a_cars_file_does_not_stop_the_backup_of_its_folder(street: Shop) -> None:
+    (street.folder / "car.toml").write_text('card = "anna.toml"\nsellers = []\nto_percent = 80\n')
+    assert "not included: the journal of the car" in street.do("tangleway backup . -o ../b")
+    assert "is a car's file" in refusal(street, "tangleway backup car.toml -o ../c", 2)
+
+
+def test_a_restore_moves_paths_and_keeps_everything_else(street: Shop) -> None:
+    old, new = street.folder, street.folder.parent / "Tom's"
+    text = 'a = "{0}/a"  # was "{1}"\nb = ["{1}2", "mqtt://b?password_file={0}/b"]\n'
+    (old / "notes.toml").write_text(text.format(old, old))
+    (old / "broken.toml").write_bytes(b"a = \r\n")
+    street.do("tangleway backup . -o ../b")
+
+    street.do(f'tangleway restore ../b --to "{new}"')
+
+    assert (new / "notes.toml").read_text() == text.format(new, old)
+    assert (new / "broken.toml").read_bytes() == b"a = \r\n"
+
+
 def test_a_backup_says_what_it_lacks(street: Shop) -> None:
     """A lost key stays in the backup, and comes back from there."""
     key = street.key("square.key")
@@ -211,9 +230,11 @@ def test_an_interrupted_change_of_a_key_loses_nothing(
     )
     street.do(f"tangleway ledger credit street {address_of(old)} 2")
     street.do(re.findall("old key: (.*)", said)[0])
+    street.do(f"tangleway ledger name street {address_of(old)} Square")
+    street.do("tangleway ledger credit street Square 1")  # A name leads to the new key.
     node = KnownNetwork.read(street.folder / "street").node
     show = f"--network street --node {node.endpoint} --node-key {node.key.hex()}"
-    assert street.ask(f"tangleway wallet show --key-file square.key {show}")["balance"] == 7 * TOKEN
+    assert street.ask(f"tangleway wallet show --key-file square.key {show}")["balance"] == 8 * TOKEN
 
 
 def test_a_network_moves_away_from_a_thief_who_was_first(street: Shop) -> None:
