@@ -201,6 +201,7 @@ class ScriptedSite(ScriptedSeller):
         location = None if at_m is None else east(at_m)
         super().__init__(bench, name, "charger", sees_cables=sees_cables, location=location)
         self.cables, self.resting, self.own = {}, set(), None
+        self.served_in = None
 
     @property
     def sold(self):
@@ -225,7 +226,7 @@ class ScriptedSite(ScriptedSeller):
                 return Cause.OTHER_CAR_CAME if fitting else Cause.NO_CABLE
             outlet = min(fitting, key=ages_s.get)
         limits = {"power_w_max": 12_000, "energy_wh_max": energy_wh, "time_s_max": 86_400}
-        deal.change(plugged_in_s=ages_s.get(outlet))
+        deal.change(served_in=self.served_in, plugged_in_s=ages_s.get(outlet))
         return deal.propose(
             outlet, ElementKind.ENERGY, 400_000, amount_max=400 * energy_wh, **limits
         )

@@ -1,11 +1,14 @@
 """When a car ends a charge or changes its cable, and what its owner reads meanwhile."""
 
+import json
+
 import pytest
 
 from ledger_core import TOKEN
 from tangleway.buying import Ending
 from tangleway.negotiation import Cause
 from tests.unit.vehicle_agent.real.bench import purse
+from vehicle_agent.real.charge_visit import NOTE
 
 
 def look(car, seconds):
@@ -168,3 +171,47 @@ def test_only_a_confirmed_cable_may_preheat_after_a_restart(car, mill, sale, is_
     car.say(plugged=1, charging=0)
     car.wait(150)
     assert sale.is_running is is_confirmed
+
+
+@pytest.mark.parametrize("is_proved", [True, False])
+def test_an_earlier_releases_charge_is_checked_unless_it_was_proved(car, mill, sale, is_proved):
+    saved = json.loads(car.do(car.runtime.journal.notes(NOTE))[NOTE])
+    earlier = {"visit": saved["visit"], "limits": saved["limits"], "is_proved": is_proved}
+    car.do(car.runtime.journal.note(NOTE, json.dumps(earlier).encode()))
+    mill.own = None
+    car.start()
+    car.say(plugged=0, charging=0)
+    car.wait(150)
+    assert sale.is_running is is_proved
+
+
+@pytest.mark.parametrize("is_same_car", [True, False])
+def test_a_cable_stays_confirmed_for_the_next_agreement_of_the_same_car(
+    car, mill, sale, is_same_car
+):
+    car.wait(15)
+    sale.end(Ending.INTERRUPTED)
+    mill.own, mill.served_in = None, sale.memory.dialogue if is_same_car else b"another"
+    car.wait(150)
+    assert (len(mill.sales), bool(mill.running)) == (2, is_same_car)
+
+
+@pytest.mark.parametrize(("flows_s", "sold"), [(0, "123"), (15, "12")])
+def test_the_last_try_leaves_an_idle_cable_only_if_nothing_has_flowed(car, mill, flows_s, sold):
+    car.park()
+    mill.plug(*"123")
+    car.plug(mill, "4")
+    look(car, 250)
+    car.wait(25 + flows_s)
+    mill.resting = {"2"}
+    car.wait(360)
+    assert (mill.sold, bool(mill.running)) == ([*sold], True)
+
+
+def test_a_guess_is_still_in_doubt_after_a_restart(car, mill, sale):
+    mill.plug("2", ago_s=5)
+    mill.resting = {"1"}
+    car.start()
+    car.say(charging=0)
+    car.wait(310)
+    assert not sale.is_running

@@ -212,6 +212,46 @@ def test_a_car_waits_for_its_outlet_unless_that_is_taken_dead_or_far(
     assert bool(dock.requests) is searches
 
 
+def test_a_car_that_charges_on_after_its_own_purchase_has_no_other_payer(car, mill):
+    charge(car, mill)
+    mill.unplug("1")
+    car.say(charging=1)
+    car.wait(400)
+    car.say(charging=0, charge=90)
+    car.wait(5)
+    assert car.has_told("Charging", "Paid")
+
+
+@pytest.mark.parametrize(("before_s", "sales"), [(15, 1), (0, 2)])
+def test_an_unplugged_was_false_if_the_charge_has_gone_on(car, mill, before_s, sales):
+    charge(car, mill, 17)
+    car.say(plugged=0)
+    car.say(plugged=1)
+    car.wait(before_s)
+    mill.running.end(Ending.AT_DEVICE)
+    mill.plug("2", ago_s=before_s)
+    car.wait(160)
+    assert len(mill.sales) == sales
+
+
+def test_a_car_without_a_position_waits_for_its_offline_site(car, mill):
+    charge(car, mill)
+    mill.running.end(Ending.INTERRUPTED)
+    mill.refusal = SILENT
+    car.start()
+    car.say(plugged=1)
+    car.wait(5)
+    mill.refusal = None
+    car.wait(15)
+    assert mill.sold == ["1", "1"]
+
+
+def test_an_error_that_is_no_refusal_is_logged_and_ends_no_car(car, mill):
+    car.adverts["twin"] = mill.advert
+    charge(car, mill, 5)
+    assert [event for event, _ in car.log] == ["nothing can be bought"]
+
+
 # For a wish.
 
 
@@ -261,6 +301,29 @@ def test_an_end_in_the_future_blocks_no_charge(car, mill, back_s, sales):
     mill.running.end(Ending.AT_DEVICE)
     car.clock.offset_us = -back_s * 10**6
     car.wait(10)
+    assert len(mill.sales) == sales
+
+
+def test_a_charge_of_its_own_gives_a_wish_its_tries_back(car, mill):
+    car.park(wish=WISH)
+    car.say(plugged=1)
+    for mill.own in (None, "1", None, "1"):
+        mill.plug("1")
+        while not mill.running and car.now_s < HOUR:
+            car.wait(10)
+        car.wait(150)
+        mill.unplug("1")
+        car.wait(5)
+    assert (len(mill.sales), car.agent.budget.has_limit) == (4, True)
+
+
+@pytest.mark.parametrize(("is_same_car", "sales"), [(True, 2), (False, 1)])
+def test_a_late_report_of_charging_fits_only_the_car_that_was_served(car, mill, is_same_car, sales):
+    charge(car, mill, wish=WISH)
+    mill.served_in = mill.running.memory.dialogue if is_same_car else b"another"
+    mill.running.end(Ending.INTERRUPTED)
+    car.say(charging=1)
+    car.wait(15)
     assert len(mill.sales) == sales
 
 
@@ -378,3 +441,27 @@ def test_an_order_for_an_energy_or_a_time_outlasts_a_longer_rest(
     car.wait(15)
     mill.resting = {"1"}
     assert (car.do(call).ending, car.now_s) == (Ending.FULL, 15 + rest_s)
+
+
+@pytest.mark.parametrize("has_driven_off", [True, False])
+def test_an_order_returns_to_no_cable_that_was_left_or_never_confirmed(car, mill, has_driven_off):
+    charge(car, mill, 20 if has_driven_off else 10)
+    car.say(plugged=0)
+    car.drive(10) if has_driven_off else car.wait(1)
+    mill.plug("2")
+    assert car.do(order(car, 50)).latest.terms.place == "2"
+
+
+def test_a_lost_result_is_not_returned_once_its_outlet_is_sold_to_another(car, mill):
+    car.start()
+    car.do(order(car, place="1"))
+    car.start(after_s=600)
+    mill.refusal = Cause.IN_USE
+    with pytest.raises(RefusedError):
+        car.do(order(car, place="1"))
+
+
+def test_an_order_takes_the_cable_that_the_car_has_reported_not_a_newer_one(car, mill):
+    charge(car, mill, 60, sellers=())
+    mill.plug("2")
+    assert car.do(order(car, 50)).latest.terms.place == "1"

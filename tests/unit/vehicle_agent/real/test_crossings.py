@@ -3,6 +3,7 @@
 import pytest
 
 from ledger_core import TOKEN
+from tangleway.buying import Ending
 from tangleway.negotiation import Cause
 from tests.unit.vehicle_agent.real.scripted_sellers import (
     SILENT,
@@ -160,3 +161,17 @@ def test_only_listed_gantries_are_saved(car):
     car.start()
     car.adverts.clear()
     assert [each.public_key for each in car.agent.places.adverts()] == [ring.advert.public_key]
+
+
+@pytest.mark.parametrize(
+    ("refusal", "told"), [(None, ["later: stopped", "Paid"]), (Ending.ENTRY_OPENS, [])]
+)
+def test_a_payment_that_was_not_taken_is_repeated_unless_the_passage_is_free(car, refusal, told):
+    ring = gantry(car)
+    ring.refusal, ring.delivers = refusal, False
+    car.start()
+    see(car, ring)
+    ring.refusal, ring.delivers = None, True
+    car.wait(5)
+    car.start()
+    assert car.has_told(*told)

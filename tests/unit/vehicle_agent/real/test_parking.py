@@ -1,10 +1,12 @@
 """A stay in a car park: its holds, its renewals, and each way out."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from ledger_core import TOKEN, RefusedError, UnavailableError
 from tangleway.buying import Ending
-from tangleway.negotiation import Bill, CarDetails, Cause
+from tangleway.negotiation import Bill, CarDetails, Cause, Phase
 from tangleway.negotiation.messages import NO_BAY
 from tests.unit.vehicle_agent.real.bench import purse
 from tests.unit.vehicle_agent.real.scripted_sellers import (
@@ -230,3 +232,27 @@ def test_a_stay_ends_when_the_car_drives_500_m_from_all_barriers(car, square, to
     assert (car.told(f"Paid {paid}"), square.openings) == (bool(paid), ["entry"])
     car.start()
     assert stay(car).visit.has_begun is not bool(paid)
+
+
+@pytest.mark.parametrize("billed", [{"awaits_ledger": True}, {"final": True, "leaves": True}])
+def test_a_leaving_car_waits_ten_seconds_for_the_ledger(car, square, billed):
+    car.start()
+    enter(car)
+    square.running.change(phase=Phase.CLOSING, **billed)
+    leave(car)
+    assert (car.now_s, stay(car).is_inside) == (10, False)
+
+
+def test_a_stay_that_the_car_park_has_lost_ends_with_a_lost_ticket(car, square):
+    run_into_debt(car, square)
+    square.bay = NO_BAY
+    leave(car)
+    assert car.lines[-1] == "Paid 1.06 tokens for 2 min of parking at square."
+
+
+def test_a_bill_names_its_receipt(car, square):
+    car.start()
+    enter(car)
+    square.running.change(issued=SimpleNamespace(number="S-7"))
+    leave(car)
+    assert car.told("at square (receipt S-7).")

@@ -1,5 +1,8 @@
 """A step at a barrier outlasts its caller, but not the car."""
 
+import gc
+import weakref
+
 import pytest
 
 from ledger_core import RefusedError
@@ -26,3 +29,13 @@ def test_a_gate_is_known_with_or_without_its_key(car):
         car.agent.places.gate(name)
     met = map(car.agent.places.has_met_gate, ("bridge", "ring@cd", "ring@ab", "mill"))
     assert [*met] == [True, True, False, False]
+
+
+def test_a_car_keeps_no_step_that_is_over(car):
+    async def step():
+        return {"a result"}
+
+    car.start()
+    result = weakref.ref(car.do(car.agent.places.complete(step())))
+    gc.collect()
+    assert result() is None

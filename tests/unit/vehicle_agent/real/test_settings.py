@@ -1,9 +1,12 @@
 """What is refused before a car starts."""
 
+from unittest.mock import AsyncMock, Mock
+
 import pytest
 
 from ledger_core import InputError
-from vehicle_agent.real import CarSettings, files_for_car
+from vehicle_agent.drivers import CarDataOptions
+from vehicle_agent.real import CarSettings, RealCar, files_for_car
 
 
 @pytest.mark.parametrize(
@@ -28,3 +31,25 @@ def test_each_open_car_needs_40_files_of_the_raised_limit(monkeypatch):
     for _ in range(2):
         with files_for_car(), files_for_car(), pytest.raises(InputError, match="car number 3"):
             files_for_car().__enter__()
+
+
+@pytest.mark.parametrize(
+    ("data", "has_broker"),
+    [
+        ({"plugged": "p", "charging": "c"}, True),
+        ({"latitude": "y", "longitude": "x"}, True),
+        ({"source": "gpsd"}, False),
+    ],
+)
+def test_only_a_source_with_topics_needs_a_broker(car, monkeypatch, data, has_broker):
+    monkeypatch.setattr("vehicle_agent.real.car.MqttCar", mqtt := Mock())
+    settings = CarSettings(card="", data=CarDataOptions(reports_every_s=600, **data))
+    signals = RealCar(settings, Mock(runtime=car.runtime), tell=print).signals
+    assert (signals is mqtt.return_value, signals.look_interval_s) == (has_broker, 600)
+
+
+@pytest.mark.parametrize(("source", "receivers"), [("gpsd", 1), ("teslamate", 0)])
+def test_gpsd_is_read_only_if_it_is_the_source(car, monkeypatch, source, receivers):
+    monkeypatch.setattr("vehicle_agent.real.car.GpsdReceiver.run", run := AsyncMock())
+    car.start(data=CarDataOptions(source=source))
+    assert run.await_count == receivers
