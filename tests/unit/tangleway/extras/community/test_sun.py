@@ -57,7 +57,7 @@ class Garage:
 
     def __init__(self, file, *, day="2026-07-01", notes=None):
         self._began_us = round(dt.datetime.fromisoformat(f"{day}T06:00Z").timestamp() * 1e6)
-        self._passed_s = self._until_s = 0.0
+        self._passed_s = 0.0
         self.saved = {} if notes is None else notes
         self.site = Site([Outlet(name, power_w_max=7_000) for name in "12"], power_w_max=14_000)
         self.cars, self.visits = [CarLoad(7_000, 14_000, outlet="1")], {}
@@ -75,9 +75,14 @@ class Garage:
             visit = self.visits.setdefault(car.outlet, self._visit_of(car))
             call = Cfp(service=Service.CHARGE, needs=self.needs)
             self._planner.add(visit, call, demand_w=car.power_w)
-        self._until_s = (hour - 8) * HOUR
+        watching = asyncio.create_task(self._planner.rule.watch_sleepers())
+        while self._passed_s < (hour - 8) * HOUR:
+            await asyncio.sleep(0)
+            self._planner.decide()
+            self._passed_s += 15
+        watching.cancel()
         with pytest.raises(asyncio.CancelledError):
-            await self._planner.rule.watch_sleepers()
+            await watching
 
     def _visit_of(self, car):
         limits = Limits(energy_wh_max=car.left_wh, amount_max=10**9)
@@ -107,10 +112,9 @@ class Garage:
         return self._passed_s
 
     async def sleep_story(self, duration_s):
-        self._planner.decide()
-        self._passed_s += duration_s
-        if self._passed_s >= self._until_s:
-            raise asyncio.CancelledError
+        until_s = self._passed_s + duration_s
+        while self._passed_s < until_s:  # noqa: ASYNC110 (each turn of the loop is a tick)
+            await asyncio.sleep(0)
 
     async def notes(self, _prefix):
         return self.saved
