@@ -82,3 +82,9 @@ def test_shares(site_a, cars, expected):
 )
 def test_two_cars_share_what_is_not_reserved_of_32_a(reserved, expected):
     assert amperes(32, [car(), car()], **reserved) == expected
+
+
+@pytest.mark.parametrize(("is_resting", "usable_w"), [(True, [0, 4_140]), (False, [4_139, 4_140])])
+def test_where_any_power_is_possible_a_try_still_needs_4140_w(is_resting, usable_w):
+    claim = PowerClaim(most_w=50_000, is_resting=is_resting)
+    assert [claim.usable_w(power_w) for power_w in (4_139, 4_140)] == usable_w

@@ -88,3 +88,43 @@ def test_five_cars_are_ready_whenever_charging_at_once_manages_that(nights):
             for name in "12345"
         ]
         assert late_cars(cars, ()) or not late_cars(cars, prices), seed
+
+
+@pytest.mark.parametrize(("other_wh", "ends_h"), [(0, 1), (5_500, 1.5), (22_000, 3), (44_000, 4)])
+def test_a_car_starts_early_enough_to_share_and_to_take_turns(other_wh, ends_h):
+    cars = [CarLoad(11_000, 11_000, 12 * HOUR, "1"), CarLoad(11_000, other_wh, 0, "2")]
+    starts_s, _ = plan(cars, range(96, 0, -1), site_w=11_000)
+    assert starts_s == {"1": pytest.approx((12 - 1.1 * ends_h) * HOUR - 600, abs=60)}
+
+
+@pytest.mark.parametrize(
+    ("site_w", "stays_h", "waiting"),
+    [(22_000, 1, "2"), (22_000, 0, "23"), (33_000, 1, "23"), (22_000, 20, "123")],
+)
+def test_no_power_stays_unused_while_a_car_is_short_of_time_and_power(site_w, stays_h, waiting):
+    cars = [
+        CarLoad(11_000, 22_000, stays_h * HOUR, "1"),
+        CarLoad(11_000, 11_000, 20 * HOUR, "2"),
+        CarLoad(11_000, 16_500, 20 * HOUR, "3"),
+    ]
+    assert set(plan(cars, NIGHT, site_w=site_w).starts_s) == set(waiting)
+
+
+@pytest.mark.parametrize(
+    ("hourly", "stays_h", "start_h"),
+    [
+        ([3, math.nan, 2.5], 9, 2),
+        ([-1, -2, -2], 9, 1),
+        ([3, 2, 9, 1], 4, 1),
+        ([3, 2, 9, 1], 4.3, 3),
+    ],
+)
+def test_a_stretch_has_known_prices_and_ends_in_time(hourly, stays_h, start_h):
+    prices = [price for price in hourly for _ in range(4)]
+    starts_s, _ = plan([CarLoad(11_000, 11_000, stays_h * HOUR, "1")], prices, left_s=870)
+    assert starts_s == {"1": start_h * HOUR - 30}
+
+
+def test_a_charging_car_asks_for_its_whole_power_for_two_hours_ahead():
+    _, powers_w = plan([CarLoad(22_000, 90_000, 0, "1")], NIGHT, site_w=11_000)
+    assert powers_w == [22_000] * 8 + [0] * 88

@@ -69,3 +69,20 @@ def test_an_outlet_above_its_half_of_20_kw_is_stopped_if_it_does_harm(
 
     loads_w = {"a": a_kw * 1_000, "b": b_kw * 1_000}
     assert list(harmful_offenders(site, "ab", loads_w, now_s=3_600)) == stopped
+
+
+@pytest.mark.parametrize(
+    ("most_w", "switched", "b_share_w", "stopped"),
+    [
+        pytest.param(20_000, {}, 0, ["a"], id="another car gets nothing"),
+        pytest.param(20_000, {}, 8_000, [], id="only its own car gets nothing"),
+        pytest.param(0, {}, 0, [], id="it has no sale"),
+        pytest.param(20_000, {"a": False}, 0, [], id="it takes no limits"),
+    ],
+)
+def test_an_outlet_without_a_share_that_overloads_nothing(most_w, switched, b_share_w, stopped):
+    site = Site(tuple(Outlet(name, power_w_max=20_000) for name in "ab"), power_w_max=20_000)
+    site.demand("a", most_w)
+    site.demand("b", 20_000)
+    site.claims["a"].most_w, site.claims["b"].limit_w, site.switched = most_w, b_share_w, switched
+    assert list(harmful_offenders(site, "a", {"a": 3_000}, now_s=0)) == stopped

@@ -303,3 +303,53 @@ def test_a_distrusted_outlet_counts_whole_while_it_is_on(is_on, counted_a):
     site.compare("a", 0, is_on=is_on, at_s=0)
     site.limit_watch.distrust("a")
     assert (site.reserved_w("a"), site.limit_watch.switched) == (counted_a * A, {"a": is_on})
+
+
+@pytest.mark.parametrize(("site_a", "reports"), [(20, [{"a": 32 * A}]), (40, [])])
+async def test_only_a_fall_of_the_sites_power_is_checked_without_a_reading(site_a, reports):
+    site = TwoOutlets(Wallbox())
+    await site.give(a=32)
+    site.a.answers.clear()
+    site.plan({"a": 20 * A}, site_power_w=site_a * A)
+    await pass_turns()
+    await site.wait(10)
+    await site.close()
+    assert (site.stuck_reports, site.clock.sleepers) == (reports, 0)
+
+
+async def test_a_limit_counts_while_it_is_on_its_way():
+    site = TwoOutlets(Wallbox(fail_safe=NEVER_EXPIRES))
+    await site.wait(100)
+    site.a.answers.clear()
+    await site.give(a=20)
+    assert not site.compare("a", 20 * A, is_on=True, at_s=100, current_a=20)
+    await site.give(a=10, b=22)
+    assert (site.reserved_w("a"), site.a.told_a, site.b.told_a) == (20 * A, [20], [])
+    site.a.answers.set()
+    await pass_turns(100)
+    assert site.a.told_a == [20, 10]
+
+
+async def test_a_shorter_unanswered_limit_does_not_end_a_longer_one():
+    notes = MemoryNotes()
+    site, restarted = (TwoOutlets(Wallbox(error=SILENT), notes=notes) for _ in range(2))
+    await site.give(a=20)
+    site.set_duration_max("a", 10)
+    await site.renew("a")
+    await restarted.restore_limits()
+    for each in (site, restarted):
+        await each.wait(89)
+        assert each.reserved_w("a") == 20 * A
+
+
+@pytest.mark.parametrize("share_a", [0, 9])
+async def test_used_alone_it_lowers_a_plan_that_leaves_no_room_for_a_fallback(share_a):
+    drivers = {"a": Wallbox(), "b": Wallbox()}
+    sharing = PowerSharing(
+        drivers, clock=ManualClock(), site_power_w=32 * A, valid_for_s=90, fallbacks_w={"a": 10 * A}
+    )
+    for site_a in (32, 16):
+        sharing.plan({"a": share_a * A, "b": 22 * A}, site_power_w=site_a * A)
+        await pass_turns(100)
+    await sharing.close()
+    assert drivers["b"].told_a == [22, 6]

@@ -264,3 +264,43 @@ async def test_an_unsold_wallbox_that_overloads_the_site_is_switched_off():
         await bench.clock.advance(seconds)
         await bench.power.watch_unsold("a", CHARGING)
     assert (bench.a.is_enabled, bench.a.has_news.is_set()) == (False, True)
+
+
+async def test_both_offenders_are_stopped_if_each_overloads_the_site():
+    bench = await two_cars(20)
+    await bench.read(30, 25, after_s=(1,))
+    await bench.clock.advance(45)
+    bench.power.share()
+    await pass_turns()
+    assert (list(bench.power.alerts), bench.limits_a) == (["a", "b"], [0, 0])
+
+
+async def test_the_next_car_inherits_nothing_of_a_silent_sale():
+    bench = await two_cars(24)
+    bench.site.outlets["a"].expect_car(phases=1, power_w=0)
+    bench.power.record_silence("a")
+    for visit in bench.visits:
+        bench.power.release(visit)
+    await pass_turns()
+    car = await bench.come("a")
+    assert (bench.limits_a, car.outlet.wiring.used) == ([24, 0], 3)
+
+
+@pytest.mark.parametrize("how", ["leaves", "falls silent"])
+async def test_an_excess_ends_with_its_meter_values(how):
+    bench = await two_cars()
+    await bench.read(20, 12, after_s=(1,))
+    if how == "leaves":
+        bench.power.release(bench.visits[0])
+    else:
+        bench.power.record_silence("a")
+    await bench.read(None, 12, after_s=(5,))
+    assert bench.limits_a == ([0, 32] if how == "leaves" else [16, 16])
+
+
+async def test_too_much_current_on_one_phase_counts_at_a_site_with_room_for_all():
+    bench = await two_cars(64)
+    bench.a.load = OutletLoad(0, 40 * 230, 0, 40)
+    bench.power.record_draw(bench.visits[0], 40 * 230)
+    await pass_turns()
+    assert bench.limits_a == [32, 24]
