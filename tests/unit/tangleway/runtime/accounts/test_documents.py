@@ -17,15 +17,15 @@ def part(cents, **changes):
 
 @pytest.mark.parametrize(
     ("cents", "lines", "tax"),
-    [(500, [200, 300], 100), (505, [200, 305], 101), (450, [200, 300, -50], 90)],
+    [(500, [120, 80, 300], 100), (505, [120, 80, 305], 101), (450, [120, 80, 300, -50], 90)],
 )
 def test_the_lines_of_a_joined_receipt_add_up(cents, lines, tax):
-    first, last = part(200, place="7"), part(300, place="", started=NOW, ended=NOW)
-    joined = joined_receipt([first, last], taxed("25").taxes, total=cents * CENT)
+    first, last = part(120, place="7"), part(300, place="", started=NOW, ended=NOW)
+    joined = joined_receipt([first, part(80), last], taxed("25").taxes, total=cents * CENT)
 
     assert [each.amount / CENT for each in (*joined.lines, *joined.taxes)] == [*lines, tax]
     assert (joined.place, joined.started, joined.ended) == ("7", first.started, NOW)
-    assert joined.usage.energy_wh == 10_002
+    assert joined.usage.energy_wh == 15_003
 
 
 def test_each_credit_note_has_only_its_own_refund():

@@ -202,6 +202,7 @@ def test_a_book_from_before_series_is_read_unchanged_and_then_continued(tmp_path
     assert book.with_number(1, series="R") == book.tax_periods() == []
     assert book.file.read_bytes() == content
     assert book.issue(draft("cd"), refunded=0, at=NOW)[0].number == 2
+    assert book.with_number(1) == first
 
 
 def test_a_sale_at_midnight_belongs_to_the_new_month_alone(tmp_path):
