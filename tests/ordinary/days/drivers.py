@@ -5,7 +5,7 @@ from contextlib import suppress
 from contextvars import ContextVar
 from unittest.mock import patch
 
-from ledger_core import TOKEN, TanglewayError
+from ledger_core import TOKEN, TanglewayError, UnavailableError
 from tangleway.buying import PurchaseOrder
 from tests.cars.road import AT_M, CAR_M, MONEY, DrivenCar, entry_of
 from tests.ordinary.days.plan import GOAL_PERCENT, POWER_W
@@ -219,7 +219,8 @@ async def stranger_at_outlet(road, stranger):
     road.station.plug_in(stranger.outlet, POWER_W, needs_wh=stranger.needs_wh)
     if stranger.pays_s:
         await wait(stranger.pays_s)
-        await pay_as_guest(road, stranger.outlet, energy_wh=500)
+        with suppress(UnavailableError):  # One who comes in the evening's outage gets no card.
+            await pay_as_guest(road, stranger.outlet, energy_wh=500)
 
 
 async def pay_as_guest(road, outlet, *, energy_wh):
