@@ -37,6 +37,7 @@ CASES = {
     "a turn goes on if nobody waits": (10, [car(10, 3_600)], [10]),
     "a first charge comes first": (6, [car(0, 20), car(has_charged=False)], [0, 6]),
     "an odd ampere stays": (15, [car(7), car(8)], [7, 8]),
+    "no odd watts for an outlet without steps": (15, [car(), car(step_w=1)], [7, 7.5]),
     "no odd ampere above a wish": (22, [car(9, enough_w=70), car(7), car(7)], [7, 8, 7]),
     "an odd ampere up to a wish": (15, [car(enough_w=80), car()], [8, 7]),
     "what nobody wants stays": (30, [car(16, enough_w=80), car(enough_w=90)], [16, 9]),
