@@ -162,7 +162,7 @@ async def test_a_lying_log_is_refused(tmp_path: Path) -> None:
 
 async def test_a_forked_log_is_refused(tmp_path: Path) -> None:
     """A node that shows another history gets no signature; with the true one all goes on."""
-    policy = put_policy(tmp_path, policy_of())
+    policy = put_policy(tmp_path, policy_of(quorum=4))  # Each must have seen the true history.
     data, true = tmp_path / "data", tmp_path / "true"
     async with (
         running_node(tmp_path, policy_file=policy) as site,
