@@ -282,7 +282,7 @@ def play(device, story, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, buy=None
         pricing=pricing,
         budget=18_000_000,
     )
-    with virtual_loop() as loop, ExitStack() as stack:
+    with ExitStack() as stack, virtual_loop() as loop:
         for module, name, value in SELDOM:
             stack.enter_context(mock.patch.object(module, name, value))
         bench = kind(World(tables, loop=loop), device, stack)

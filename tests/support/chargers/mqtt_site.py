@@ -174,7 +174,7 @@ def play(
     }
     buyers = [(f"car-{number}", wanted_wh, leaves_s) for number, leaves_s in enumerate(cars)]
     tables = site_story([outlet], buyers, slice_wh=slice_wh, limit_s=max(limit_s, LIMIT_S))
-    with virtual_loop() as loop, ExitStack() as stack:
+    with ExitStack() as stack, virtual_loop() as loop:
         broker = MemoryBroker()
         for module in MQTT_CLIENTS:
             stack.enter_context(mock.patch(f"{module}.client_of", broker.client_of))
