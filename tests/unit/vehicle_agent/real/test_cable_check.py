@@ -64,6 +64,13 @@ def test_a_confirmed_cable_may_take_5_kwh_and_preheats_only_after_a_rest(pause, 
     assert cable.go_on(5) == NOT_OUR_CAR
 
 
+def test_the_time_between_rare_meter_values_is_no_rest():
+    cable = Cable(step_wh=300)
+    cable.go_on(300, charging=1)
+    cable.go_on(700, charging=0)
+    assert cable.check.may_be_swapped
+
+
 def test_an_unplugged_car_does_not_preheat():
     cable = Cable()
     cable.go_on(60, charging=1)
