@@ -72,10 +72,10 @@ outlets = [{ name = "1", power_w_max = 11000 }, { name = "2", power_w_max = 1100
 """
 
 
-@pytest.fixture(params=VERSIONS)
-def sources(request: pytest.FixtureRequest, tmp_path: Path) -> Path:
-    """Return a folder with the sources of an earlier version."""
-    return released_sources(request.param, tmp_path / "sources")
+@pytest.fixture(scope="module", params=VERSIONS)
+def sources(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return a folder with the sources of an earlier version, which Python compiles only once."""
+    return released_sources(request.param, tmp_path_factory.mktemp("sources"))
 
 
 @asynccontextmanager

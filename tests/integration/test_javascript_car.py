@@ -32,6 +32,7 @@ from tests.integration.whole_site import wait_for
 from tests.support.dialogues import finished_sessions as sessions
 from tests.support.dialogues.cast import NOW_US, SELLER, TERMS
 from tests.support.ledger.operators import POLICY
+from tests.support.processes import forked_process
 from tests.support.processes.foreign_station import foreign_package
 from tests.support.processes.running_command import COMMAND, run_here
 from tests.support.processes.servers import free_port
@@ -65,7 +66,7 @@ def selling(car, verb, settings):
     settings = re.sub(r"127.0.0.1:\d+", lambda _: f"127.0.0.1:{free_port()}", settings)
     (car / "seller.toml").write_text(settings)
     command = [COMMAND, verb, "seller.toml", "--with-ledger", "--data", "data"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as seller:
+    with forked_process.start(command, stdout=subprocess.PIPE, text=True) as seller:
         try:
             assert any('"ready"' in line for line in seller.stdout)
             assert run_here("ledger", "card", "data", "100", "-o", "card.toml").returncode == 0

@@ -22,6 +22,7 @@ from tests.integration.whole_site import owner_in, wait_for
 from tests.released.sites import put_folders_back
 from tests.support.kiosk.localstripe_process import localstripe_running
 from tests.support.kiosk.stripe_checkout import GOOD_CARD, checkout_in_thread
+from tests.support.processes.forked_process import MAY_CUSTOMIZE_LATE
 
 BOOK = "data/kiosk/receipts/issued.db"
 
@@ -60,6 +61,7 @@ def set_clock(tmp_path, monkeypatch):
     real_ns, folder = time.time_ns, tmp_path / "clock"
     folder.mkdir()
     monkeypatch.setenv("PYTHONPATH", str(folder), prepend=os.pathsep)
+    monkeypatch.setenv(MAY_CUSTOMIZE_LATE, "1")
     monkeypatch.setattr(time, "time", lambda: time.time_ns() / 1e9)
 
     def set_to(moment):

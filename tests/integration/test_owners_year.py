@@ -9,12 +9,10 @@ stay of New Year's Eve is dated back in the car park's journal.
 import asyncio
 import csv
 import datetime as dt
-import io
 import shutil
 import sqlite3
 import subprocess
 import sys
-import tarfile
 from contextlib import closing
 from decimal import Decimal
 from pathlib import Path
@@ -27,6 +25,7 @@ from tangleway.kiosk import stored_gaps
 from tangleway.settings import write_key
 from tangleway.wallet import encode_address
 from tests.integration.full_disk import fill
+from tests.integration.whole_site import released_sources
 from tests.support.manual_pages import ROOT
 from tests.support.patience import until
 from tests.support.processes.forked_process import template
@@ -224,13 +223,7 @@ def play_the_year(folder: Path) -> None:
 
 @pytest.mark.slow
 def test_a_year_ends_with_equal_books(tmp_path: Path) -> None:
-    archive = subprocess.run(
-        ["git", "archive", RELEASE], cwd=ROOT, capture_output=True, check=False
-    )
-    if archive.returncode:
-        pytest.skip(f"this copy of the project has no history back to {RELEASE}")
-    with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as packed:
-        packed.extractall(tmp_path / "sources", filter="data")
+    released_sources(RELEASE, tmp_path / "sources")
 
     (tmp_path / "disk").mkdir()
     mounted = ["unshare", "-rm", "sh", "-c", 'mount -t tmpfs -o size=96m tmpfs "$0" && exec "$@"']

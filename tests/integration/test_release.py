@@ -15,7 +15,7 @@ from tests.support.ocpp.socket_point import open_driver, point_at
 from tests.support.patience import until
 from tests.support.processes.fake_station import fake_station
 from tests.support.processes.ocpp_central import central
-from tests.support.processes.running_command import COMMAND
+from tests.support.processes.running_command import run_command
 from tests.support.processes.servers import free_port
 
 VERSIONS = pytest.mark.parametrize(
@@ -72,9 +72,8 @@ def install(station, connector, *, number, purpose, limit_w):
 
 async def release(file, name="CP1"):
     arguments = ("site", "release", name, "--config", str(file), "--json")
-    process = await asyncio.create_subprocess_exec(COMMAND, *arguments, stdout=-1, stderr=-1)
-    printed, remarks = await process.communicate()
-    return process.returncode, json.loads(printed or "{}"), remarks.decode()
+    done = await asyncio.to_thread(run_command, *arguments)
+    return done.returncode, json.loads(done.stdout or "{}"), done.stderr
 
 
 @VERSIONS

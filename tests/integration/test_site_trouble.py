@@ -13,6 +13,7 @@ from websockets.sync.client import connect
 
 from tests.integration.alert_phone import alert_phone
 from tests.integration.whole_site import owner_in, wait_for
+from tests.support.processes.forked_process import MAY_CUSTOMIZE_LATE
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -51,7 +52,7 @@ def owner(tmp_path):
 def machine(tmp_path):
     (tmp_path / "sitecustomize.py").write_text(MACHINE)
     (tmp_path / "free_mb").write_bytes(bytes(9_000))
-    return os.environ | {"PYTHONPATH": str(tmp_path)}
+    return os.environ | {"PYTHONPATH": str(tmp_path), MAY_CUSTOMIZE_LATE: "1"}
 
 
 def until_posted(owner, text):

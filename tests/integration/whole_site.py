@@ -7,10 +7,8 @@ import os
 import re
 import shlex
 import subprocess
-import tarfile
 from contextlib import chdir, contextmanager
 from decimal import Decimal
-from io import BytesIO
 from types import SimpleNamespace
 
 import pytest
@@ -38,8 +36,8 @@ def released_sources(commit, folder):
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True, check=False)
     if archive.returncode:
         pytest.skip(f"this copy of the project has no history back to {commit}")
-    with tarfile.open(fileobj=BytesIO(archive.stdout)) as packed:
-        packed.extractall(folder, filter="data")
+    folder.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x"], input=archive.stdout, cwd=folder, check=True)
     return folder
 
 

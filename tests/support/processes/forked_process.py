@@ -29,6 +29,9 @@ COMMAND = str(Path(sys.executable).with_name("tangleway"))
 
 ENTRY = "tests.support.processes.forked_program"
 
+MAY_CUSTOMIZE_LATE = "TESTS_MAY_CUSTOMIZE_LATE"
+"""Set this variable if `PYTHONPATH` only has a `sitecustomize` that also works after the fork."""
+
 LOADED = (
     "tangleway.cli.command",
     "tangleway.cli.fake",
@@ -213,7 +216,8 @@ def start(words, **options):
 
 def needs_new_python(options):
     """Return whether a process has another user, or other modules, such as a `sitecustomize`."""
-    return "user" in options or "PYTHONPATH" in (options.get("env") or os.environ)
+    variables = options.get("env") or os.environ
+    return "user" in options or ("PYTHONPATH" in variables and MAY_CUSTOMIZE_LATE not in variables)
 
 
 def run(words, *, timeout=None, **options):

@@ -14,7 +14,7 @@ import tangleway.basics.plain_structlog  # noqa: F401 (first, as in each program
 from tangleway.supervision.forking import FORK_SERVER
 from tangleway.supervision.parent_death import tie_to_parent
 from tests.support.processes.forked_parts import forking_parts
-from tests.support.processes.forked_process import COMMAND, ENTRY, Template
+from tests.support.processes.forked_process import COMMAND, ENTRY, MAY_CUSTOMIZE_LATE, Template
 
 
 def main(variables, program, *arguments):
@@ -31,6 +31,10 @@ def main(variables, program, *arguments):
     elif program == str(FORK_SERVER):  # Its channel has come as the standard input.
         arguments = (str(os.dup(0)), *arguments[1:])
         silence(0)
+
+    sys.orig_argv = [sys.executable, program, *arguments]
+    if MAY_CUSTOMIZE_LATE in os.environ:  # Only now, or its parts would get it twice.
+        runpy.run_path(str(Path(sys.path[1], "sitecustomize.py")))
 
     if program == "-m":
         sys.argv, sys.path[0] = list(arguments), str(Path.cwd())
