@@ -45,11 +45,11 @@ test: $(SETUP)  ## run the quick tests: every package, and one whole sale of eac
 
 check: lint manual test second-tier plain  ## run all that decides about a change
 
-# Runs pytest ($1) with options ($2) in four processes, because many tests wait. If only tests in
+# Runs pytest ($1) with options ($2) in five processes, because many tests wait. If only tests in
 # real time have failed, the machine may have been too busy: they are named, and repeated alone.
 REPEATED := .venv/repeated-tests
 define test_and_repeat
-rm -f $(REPEATED); $1 -n 4 $(BY_FILE) --repeat-list=$(REPEATED) $2 || \
+rm -f $(REPEATED); $1 -n 5 $(BY_FILE) --repeat-list=$(REPEATED) $2 || \
 	{ test -s $(REPEATED) && sed 's/^/REPEATED /' $(REPEATED) && $1 --last-failed $2; }
 endef
 
@@ -62,7 +62,7 @@ PLAIN_TESTS := tests/unit/ledger_core \
 	$(addprefix tests/integration/test_,engines.py validators.py)
 
 plain: $(SETUP)
-	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,-r fE $(PLAIN_TESTS))
+	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,-n 2 -r fE $(PLAIN_TESTS))
 
 # The first of the seeds that are played: `make rates SEED=9000` tries other days.
 SEED ?= 10000
