@@ -128,6 +128,8 @@ def play_in_town(story: Callable[[Town], Coroutine[Any, Any, ResultT]]) -> Resul
         finally:
             loop.end()
             asyncio.set_event_loop(None)
+            if loop.failure:  # The loop would only say that it has stopped.
+                raise loop.failure
 
 
 def paid_to(town: Town, name: str) -> int:

@@ -7,20 +7,17 @@ import pytest
 from scenarios.simulation import Plant
 from scenarios.simulation.play import simulate
 from scenarios.story.loading import load_story
+from tests.support.shares import slow_after
 
 SITE, FEEDER = (Path(__file__).with_name(f"{name}.toml") for name in ("site", "feeder"))
 
-MANY = [pytest.param(range(at, at + 10), marks=pytest.mark.slow) for at in range(10, 60, 10)]
-"""Fifty seeds, for a night."""
-
 
 @pytest.mark.parametrize("story", [SITE, FEEDER], ids=lambda path: path.stem)
-@pytest.mark.parametrize("seeds", [range(1, 3), *MANY], ids=lambda seeds: f"from {seeds[0]}")
-def test_limits_hold_in_trouble(story, seeds):
+@pytest.mark.parametrize("seed", slow_after(1, [1, 2, *range(10, 60)]))
+def test_limits_hold_in_trouble(story, seed):
     """Cut links, lost heartbeats, slow devices, killed agents; more seeds by `simulate`."""
-    for seed in seeds:
-        outcome = simulate(load_story(story), seed)
-        assert [(seed, each) for each in outcome.findings if not each.ok] == []
+    outcome = simulate(load_story(story), seed)
+    assert [each for each in outcome.findings if not each.ok] == []
 
 
 @pytest.mark.slow

@@ -23,7 +23,6 @@ from tangleway.negotiation import SellerDialogue, State, exposure, seller
 from tangleway.node.server import Payees
 from tangleway.runtime.ledger.checks import LedgerChecks, SubmissionOutcome
 from tangleway.supervision.events import ProcessDied
-from tests.support.shares import one_in
 from vehicle_agent import Drive
 
 COMPLAINTS = (
@@ -122,8 +121,9 @@ def test_what_must_hold_holds(name: str) -> None:
     assert not failures(outcome.findings), "\n".join(outcome.told)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1])
-@pytest.mark.parametrize("name", one_in(4, COMPLAINTS))
+@pytest.mark.parametrize("name", COMPLAINTS)
 def test_invariants_hold_whenever_it_strikes(name: str, seed: int) -> None:
     """On any seed the books agree, though what the story must show may not come about."""
     story = with_few(story_of(name)) if name == "villains" else story_of(name)

@@ -8,6 +8,7 @@ import pytest
 
 from tangleway.lab.driver_suite.own_driver import find_class
 from tests.support.project import ROOT
+from tests.support.shares import slow_after
 
 EXAMPLE = "serial_charger:SerialCharger"
 """The driver of the guide."""
@@ -52,7 +53,7 @@ def test_the_example_passes_the_suite() -> None:
     )
 
 
-@pytest.mark.parametrize("step_wh", [1, 10, 100])
+@pytest.mark.parametrize("step_wh", slow_after(2, [100, 1, 10]))
 def test_the_web_example_passes_the_suite(tmp_path, step_wh) -> None:
     """Its wallbox cannot end a limit, so it is not tried without a connection."""
     done = run_web_example(tmp_path, f"meter_step_wh = {step_wh}")

@@ -20,7 +20,7 @@ from tests.integration.simulated_failures import failures
 from tests.integration.town_without_till import town_without_till
 from tests.support.patience import PATIENCE_S
 from tests.support.processes.running_command import read_until, run_here, running_command
-from tests.support.shares import one_in
+from tests.support.shares import one_in, slow_after
 
 TROUBLE = TroubleTable(
     over_s=1_200,
@@ -37,7 +37,7 @@ TROUBLE = TroubleTable(
 """Much trouble for a small town."""
 
 SEEDS = range(1, 7)
-"""Seeds of the small town that are played with each change."""
+"""Seeds of the small town."""
 
 CITY_SEEDS = (*range(1, 51), 152)
 """Seeds of `mixed_faults`: the first ones, and one that has found idle time nobody saw coming."""
@@ -93,7 +93,7 @@ def test_a_town_sells_what_it_knows() -> None:
     assert "worth its price" in page_of(outcome.picture)
 
 
-@pytest.mark.parametrize("seed", [1, 4, 5])
+@pytest.mark.parametrize("seed", slow_after(1, [1, 4, 5]))
 def test_channels_hold_in_trouble(seed: int) -> None:
     """Keys go to who pays and open what is said, whoever crashes or is cut off meanwhile."""
     story = load_story(find_story("air_and_bays"))
@@ -122,7 +122,7 @@ def test_a_world_that_has_ended_leaves_memory() -> None:
     assert not [each for each in gc.get_objects() if type(each) is World and each not in earlier]
 
 
-@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("seed", slow_after(3, SEEDS))
 def test_a_town_in_trouble_keeps_its_books(town: Story, seed: int) -> None:
     """Crashes, cuts, storms and wrong clocks cost nobody a token."""
     outcome = simulate(town, seed)
@@ -207,7 +207,7 @@ def test_a_failed_seed_ends_with_six_and_says_how_to_repeat_it(tmp_path: Path) -
 
 def test_a_stopped_hunt_goes_on(tmp_path: Path) -> None:
     """What was played is not played again; a result that is no such thing is replaced."""
-    hunt = ("simulate", "one_charge", "--seeds", "1..4", "--json")
+    hunt = ("simulate", "one_charge", "--seeds", "1..4", "--jobs", "1", "--json")
     whole, target = tmp_path / "whole.json", tmp_path / "seeds.json"
     assert run_here(*hunt, whole).returncode == 0
     document = json.loads(whole.read_text("utf-8"))
@@ -233,7 +233,7 @@ def test_a_hunt_writes_one_document_into_a_pipe(tmp_path: Path) -> None:
     os.mkfifo(pipe)
     descriptor = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)
     try:
-        done = run_here("simulate", "one_charge", "--seeds", "1..2", "--json", pipe)
+        done = run_here("simulate", "one_charge", "--seeds", "1..2", "--jobs", "1", "--json", pipe)
         assert done.returncode == 0, done.stderr
         assert json.loads(os.read(descriptor, 1 << 16))["seeds"] == [1, 2]
     finally:

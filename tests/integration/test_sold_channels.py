@@ -34,6 +34,7 @@ from tests.golden.stranger_channels import Judgement, judge
 from tests.support.patience import until
 from tests.support.processes.node_process import ANN, NODE_PAIR, NodeSite, running_node
 from tests.support.processes.servers import free_port
+from tests.support.shares import slow_after
 
 PRICE = 1_000
 """Of a thousand messages: one base unit each. [base units]"""
@@ -118,7 +119,7 @@ class Town:
         return judge(self.evidence(name).read_text(), word, policy)
 
 
-@pytest.mark.parametrize("count", [1_000, 10_000])
+@pytest.mark.parametrize("count", slow_after(1, [1_000, 10_000]))
 async def test_who_pays_reads(tmp_path: Path, count: int) -> None:
     """Who pays reads all of them, nobody else any, and each cheat is proved to a stranger."""
     heard: dict[str, list[bytes]] = {name: [] for name in (*BUYERS, "frida", "gustav")}

@@ -4,6 +4,7 @@ import pytest
 
 from tangleway.negotiation import CAR_CHANGE_S
 from tests.support.chargers.mqtt_site import play
+from tests.support.shares import slow_after
 
 WANTED_WH = 1_500
 
@@ -48,7 +49,7 @@ async def restart_car(bench):
         await bench.clock.sleep(BETWEEN_S)
 
 
-@pytest.mark.parametrize("kind", ["goe", "openevse", "evcc"])
+@pytest.mark.parametrize("kind", slow_after(2, ["goe", "evcc", "openevse"]))
 @pytest.mark.parametrize(
     "fail",
     [lose_connections, restart_site, restart_site_beside_a_silent_charger, restart_car],

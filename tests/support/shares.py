@@ -1,4 +1,4 @@
-"""Tests with many values: `make test` tries a share of them, `make check` all."""
+"""Tests with many values: `make test` and `make check` can try a share of them."""
 
 from collections.abc import Iterable
 from typing import Any
@@ -13,13 +13,26 @@ def one_in(number: int, values: Iterable[Any]) -> list[Any]:
         number: Of how many.
         values: Plain values, tuples for several arguments, or what `pytest.param` has made.
     """
-    found = []
-    for index, value in enumerate(values):
-        if index % number:
-            param = value if hasattr(value, "marks") else pytest.param(*as_arguments(value))
-            value = param._replace(marks=(*param.marks, pytest.mark.heavy))
-        found.append(value)
-    return found
+    return [
+        marked(value, pytest.mark.heavy) if index % number else value
+        for index, value in enumerate(values)
+    ]
+
+
+def slow_after(count: int, values: Iterable[Any]) -> list[Any]:
+    """Return the values for `parametrize`, of which `make check` tries the first `count`.
+
+    This is for values that show the same thing again, such as further seeds.
+    """
+    return [
+        value if index < count else marked(value, pytest.mark.slow)
+        for index, value in enumerate(values)
+    ]
+
+
+def marked(value: Any, mark: pytest.MarkDecorator) -> Any:
+    param = value if hasattr(value, "marks") else pytest.param(*as_arguments(value))
+    return param._replace(marks=(*param.marks, mark))
 
 
 def as_arguments(value: Any) -> tuple[Any, ...]:

@@ -18,6 +18,7 @@ from tangleway.runtime import (
     end_tasks,
 )
 from tests.support.patience import beside
+from tests.support.shares import slow_after
 from tests.support.town.shopper import shopper
 from tests.support.town.town import GRANT, LEDGER, Town, key_of
 from tests.trading.feeder import PRICE, SPEED, book, feeder, open_feeder
@@ -42,7 +43,7 @@ async def test_a_site_pays_for_what_is_kept() -> None:
     assert 0.95 * 20 * PRICE <= paid <= 20 * PRICE
 
 
-@pytest.mark.parametrize("back_s", [2, 3_600, -3_600])
+@pytest.mark.parametrize("back_s", slow_after(2, [3_600, -3_600, 2]))
 async def test_a_clock_that_is_set_ends_no_booking(
     back_s: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:

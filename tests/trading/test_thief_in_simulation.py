@@ -7,6 +7,7 @@ import pytest
 from scenarios.simulation import Plant
 from scenarios.simulation.play import simulate
 from scenarios.story.loading import load_story
+from tests.support.shares import slow_after
 
 TILL, SITE, DATA = (
     Path(__file__).with_name(f"{name}.toml") for name in ("thief", "site_thief", "data_thief")
@@ -14,7 +15,7 @@ TILL, SITE, DATA = (
 
 
 @pytest.mark.parametrize("story", [TILL, SITE, DATA], ids=lambda story: story.stem)
-@pytest.mark.parametrize("seed", range(1, 4))
+@pytest.mark.parametrize("seed", slow_after(1, range(1, 4)))
 def test_thieves_gain_nothing(story: Path, seed: int) -> None:
     """All that must hold does, in each seed."""
     outcome = simulate(load_story(story), seed)

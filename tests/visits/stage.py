@@ -18,6 +18,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from unittest.mock import patch
+from zlib import crc32
 
 import pytest
 from aiohttp import ClientSession, DummyCookieJar, TCPConnector
@@ -42,6 +43,7 @@ from tests.support.parking.queued_gate import QUEUED_GATE, Lane, QueuedGate
 from tests.support.processes.fake_station import KINDS
 from tests.support.processes.kiosk_at_the_mill import new_card
 from tests.support.processes.servers import free_port
+from tests.support.shares import marked
 from tests.support.town.shopper import shopper
 from tests.support.town.town import Town, key_of
 from tests.visits.driver import Driver
@@ -54,8 +56,21 @@ FRIDAY_18_US = 1_800_036_000 * 10**6
 EURO = Currency("EUR")
 PROTOCOLS = {"ocpp16": "ocpp1.6", "ocpp201": "ocpp2.0.1", "ocpp21": "ocpp2.1"}
 
-ALWAYS_OVER_OCPP21 = ("test_back_end", "test_cards", "test_paying")
-"""Other visits take too long with each frame checked, so over OCPP 2.1 they are marked `slow`."""
+ABOUT_OCPP = ("doctor_power", "late_messages", "outages", "station_reports")
+"""The files whose visits differ between OCPP 1.6 and 2.0.1."""
+
+
+def checked_drivers(story, drivers):
+    """Return the drivers with which `make check` plays a visit; the others are `slow`.
+
+    Cards are tapped in each version. OCPP 2.1 is costly, because each of its frames is checked.
+    Visits that are not about OCPP are spread over the two other versions.
+    """
+    subject = story.__module__.rpartition(".test_")[2]
+    if subject == "cards":
+        return drivers
+    older = [each for each in drivers if each != "ocpp21"]
+    return older if subject in ABOUT_OCPP else [older[crc32(story.__name__.encode()) % len(older)]]
 
 
 def visit(*, usual, drivers=tuple(PROTOCOLS)):
@@ -67,11 +82,8 @@ def visit(*, usual, drivers=tuple(PROTOCOLS)):
     """
 
     def as_test(story):
-        is_long = story.__module__.rpartition(".")[2] not in ALWAYS_OVER_OCPP21
-        versions = [
-            pytest.param(each, marks=pytest.mark.slow) if each == "ocpp21" and is_long else each
-            for each in drivers
-        ]
+        checked = checked_drivers(story, drivers)
+        versions = [each if each in checked else marked(each, pytest.mark.slow) for each in drivers]
 
         @pytest.mark.parametrize("ocpp", versions)
         def test(ocpp, **cases):

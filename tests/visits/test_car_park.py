@@ -8,13 +8,14 @@ import pytest
 
 from ledger_core import TOKEN
 from tangleway.negotiation import Element, ElementKind, Tariff
+from tests.support.shares import slow_after
 from tests.visits import stage
 from tests.visits.virtual_time import HOUR, MINUTE, wait
 
 visit = partial(stage.visit, drivers=["ocpp16"])  # No station takes part.
 
 
-@pytest.mark.parametrize("minutes", [4, 60, 115])
+@pytest.mark.parametrize("minutes", slow_after(2, [4, 115, 60]))
 @visit(usual=4)
 async def test_parks_and_pays_at_the_exit(site, minutes):
     await site.car_park()

@@ -7,9 +7,10 @@ import pytest
 from tests.ordinary.studies.generator import Study
 from tests.ordinary.studies.judge import Judge
 from tests.ordinary.studies.verdicts import play, verdict
+from tests.support.shares import slow_after
 
 
-@pytest.mark.parametrize("seed", range(20))
+@pytest.mark.parametrize("seed", slow_after(12, range(20)))
 def test_a_generated_study_is_right(seed, tmp_path):
     _, faults = verdict(Study(seed).write(tmp_path), seed)
 
@@ -19,6 +20,12 @@ def test_a_generated_study_is_right(seed, tmp_path):
 @pytest.fixture(scope="module")
 def true_study(tmp_path_factory):
     story = Study(1).write(tmp_path_factory.mktemp("study")).story
+    return story, play(story)[0]
+
+
+@pytest.fixture(scope="module")
+def charge_of_two_purchases(tmp_path_factory):
+    story = Study(10200).write(tmp_path_factory.mktemp("study")).story
     return story, play(story)[0]
 
 
@@ -41,3 +48,12 @@ def test_the_judge_notices_a_planted_error(true_study, kind, key, error, cause):
     faults = Judge(story, dataclasses.replace(run, steps=steps)).faults
 
     assert any(each.startswith(cause) for each in faults)
+
+
+@pytest.mark.parametrize(("limit", "causes"), [("6.91", []), ("6.87", ["limit: kept"])])
+def test_each_purchase_of_a_charge_has_its_own_day(charge_of_two_purchases, limit, causes):
+    """The first purchase brings the day to 6.88. The second waits until yesterday's has expired."""
+    story, run = charge_of_two_purchases
+    story["vehicle"][1]["purse"]["daily_spend_max"] = limit
+
+    assert list(Judge(story, run).faults) == causes

@@ -10,9 +10,14 @@ from tangleway.lab.benchmarks.workload import AT_US, Town
 
 
 @pytest.mark.heavy
-def test_every_figure_stands_beside_the_peer() -> None:
+def test_every_figure_stands_beside_the_peer(monkeypatch) -> None:
     """All results are there, positive, and compared with what was measured in the same runs."""
-    results = run(Options(runs=2, is_quick=True), size=32)
+    monkeypatch.setattr("tangleway.lab.benchmarks.validator.SECONDS_QUICK", 0)  # one attempt each
+    steps = []
+    options = Options(runs=2, is_quick=True, progress=lambda *step: steps.append(step))
+    results = run(options, size=32)
+    assert (steps[0], steps[-1]) == ((0, 2, "signing records"), (2, 2, "done"))
+    assert (1, 2, "validator.rules") in steps
     assert [result.name for result in results] == [
         "validator.signed",
         "validator.rules",
@@ -36,17 +41,6 @@ def test_the_readable_rules_alone() -> None:
     assert result.name == "rules.reference"
     assert result.ratio is not None
     assert 0.05 < result.ratio < 20
-
-
-@pytest.mark.heavy
-def test_progress_is_told() -> None:
-    """Whoever waits hears of every step, up to the end."""
-    heard: list[tuple[int, int, str]] = []
-    told = Options(runs=1, is_quick=True, progress=lambda *step: heard.append(step))
-    run(told, size=8)
-    assert heard[0] == (0, 1, "signing records")
-    assert (0, 1, "validator.rules") in heard
-    assert heard[-1] == (1, 1, "done")
 
 
 def test_the_same_town_writes_the_same_bytes() -> None:
