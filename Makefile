@@ -45,16 +45,17 @@ test: $(SETUP)  ## run the quick tests: every package, and one whole sale of eac
 
 check: lint manual test second-tier plain  ## run all that decides about a change
 
-# Runs pytest ($1) with options ($2) in five processes, because many tests wait. If only tests in
-# real time have failed, the machine may have been too busy: they are named, and repeated alone.
+# Runs pytest ($1) with options ($2) in several processes ($3). If only tests in real time have
+# failed, the machine may have been too busy: they are named, and repeated alone.
 REPEATED := .venv/repeated-tests
 define test_and_repeat
-rm -f $(REPEATED); $1 -n 5 $(BY_FILE) --repeat-list=$(REPEATED) $2 || \
+rm -f $(REPEATED); $1 -n $3 $(BY_FILE) --repeat-list=$(REPEATED) $2 || \
 	{ test -s $(REPEATED) && sed 's/^/REPEATED /' $(REPEATED) && $1 --last-failed $2; }
 endef
 
+# More processes than cores, because many tests wait.
 second-tier: $(SETUP)
-	@$(call test_and_repeat,$(BIN)/pytest,--tier second)
+	@$(call test_and_repeat,$(BIN)/pytest,--tier second,5)
 
 # The ledger without the compiled engines, in a temporary environment without the extra `fast`.
 PLAIN_TESTS := tests/unit/ledger_core \
@@ -62,7 +63,7 @@ PLAIN_TESTS := tests/unit/ledger_core \
 	$(addprefix tests/integration/test_,engines.py validators.py)
 
 plain: $(SETUP)
-	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,-n 2 -r fE $(PLAIN_TESTS))
+	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,-r fE $(PLAIN_TESTS),2)
 
 # The first of the seeds that are played: `make rates SEED=9000` tries other days.
 SEED ?= 10000

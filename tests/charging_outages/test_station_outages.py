@@ -45,7 +45,7 @@ class ShortQueue(ChargePoint):
         (ChargePoint, 120, 300),  # The order is used up during the outage.
         (ShortQueue, 280, 1_000),
         (ShortQueue, 3 * 3_600, 1_800),
-        pytest.param(ChargingStation, 3 * 3_600, 1_800, marks=pytest.mark.slow),
+        (ChargingStation, 3 * 3_600, 1_800),
     ],
 )
 def test_a_buyer_gets_all_its_energy_and_pays_the_register(kind, off_s, wanted_wh, monkeypatch):

@@ -9,7 +9,7 @@ from contextlib import ExitStack, asynccontextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import median
-from subprocess import PIPE
+from subprocess import PIPE, Popen
 
 from websockets.asyncio.client import connect
 
@@ -72,7 +72,9 @@ class Street:
         with (self.folder / f"{name}.log").open("w") as errors:
             if module == "tangleway":  # The command needs standard streams of its own.
                 command = [sys.executable, "-m", module, *arguments]
-                process = template().start(command, stdout=PIPE, stderr=errors, text=True)
+                process = await asyncio.to_thread(
+                    Popen, command, stdout=PIPE, stderr=errors, text=True
+                )
             else:
                 process = template().fork(module, *map(str, arguments), errors=errors)
         self.processes.callback(process.communicate, timeout=PATIENCE_S)

@@ -17,7 +17,6 @@ from tangleway.cli.in_use import is_journal_in_use
 from tangleway.runtime import SystemClock
 from tests.integration.whole_site import owner_in, page_commands, released_sources, wait_for
 from tests.support.manual_pages import ROOT
-from tests.support.processes import forked_process
 from tests.support.processes.owners_business import START_KIOSK, START_SITE, new_shop
 from tests.support.processes.running_command import COMMAND, RUN_S, all_gone, run_here
 from tests.support.processes.servers import four_ports
@@ -201,9 +200,7 @@ def test_a_site_takes_its_sales_and_cards_to_a_networks_ledger(owner, tmp_path):
     owner.stop()
 
     command, environment = [COMMAND, "ledger", "run", street], {"TANGLEWAY_ENGINE": "sodium"}
-    with forked_process.start(
-        command, env=os.environ | environment, stdout=subprocess.PIPE
-    ) as node:
+    with subprocess.Popen(command, env=os.environ | environment, stdout=subprocess.PIPE) as node:
         try:
             assert b"node runs" in node.stdout.readline()
             *steps, run = page_commands("operating/network.md", "A site joins a network")

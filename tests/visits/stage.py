@@ -56,25 +56,29 @@ FRIDAY_18_US = 1_800_036_000 * 10**6
 EURO = Currency("EUR")
 PROTOCOLS = {"ocpp16": "ocpp1.6", "ocpp201": "ocpp2.0.1", "ocpp21": "ocpp2.1"}
 
-ABOUT_OCPP = ("doctor_power", "late_messages", "outages", "station_reports")
+ABOUT_OCPP = ("doctor_power", "late_messages", "outages", "small_site", "station_reports")
 """The files whose visits differ between OCPP 1.6 and 2.0.1."""
+
+IN_EACH_VERSION = ("test_cards", "test_plug_in_scan_pay_and_stop_on_the_phone")
+"""The file and the visit that also use OCPP 2.1, which is costly: each of its frames is checked."""
 
 
 def checked_drivers(story, drivers):
     """Return the drivers with which `make check` plays a visit; the others are `slow`.
 
-    Cards are tapped in each version. OCPP 2.1 is costly, because each of its frames is checked.
-    Visits that are not about OCPP are spread over the two other versions.
+    Visits that are not about OCPP are spread over 1.6 and 2.0.1, by their names.
     """
-    subject = story.__module__.rpartition(".test_")[2]
-    if subject == "cards":
-        return drivers
+    file = story.__module__.rpartition(".")[2]
     older = [each for each in drivers if each != "ocpp21"]
-    return older if subject in ABOUT_OCPP else [older[crc32(story.__name__.encode()) % len(older)]]
+    if not older or file in IN_EACH_VERSION or story.__name__ in IN_EACH_VERSION:
+        return drivers
+    if file.removeprefix("test_") in ABOUT_OCPP:
+        return older
+    return [older[crc32(story.__name__.encode()) % len(older)]]
 
 
 def visit(*, usual, drivers=tuple(PROTOCOLS)):
-    """Turn `async def test_…(site, …)` into a test that is played with each OCPP version.
+    """Turn `async def test_…(site, …)` into a test for each OCPP version; see `checked_drivers`.
 
     Args:
         usual: The number of actions that the visit takes elsewhere.

@@ -1,5 +1,6 @@
 """A few generated studies are right, and their judge notices errors."""
 
+import copy
 import dataclasses
 
 import pytest
@@ -50,10 +51,15 @@ def test_the_judge_notices_a_planted_error(true_study, kind, key, error, cause):
     assert any(each.startswith(cause) for each in faults)
 
 
-@pytest.mark.parametrize(("limit", "causes"), [("6.91", []), ("6.87", ["limit: kept"])])
-def test_each_purchase_of_a_charge_has_its_own_day(charge_of_two_purchases, limit, causes):
+@pytest.mark.parametrize(
+    ("limit", "earlier_h", "causes"),
+    [("6.91", 0, []), ("6.87", 0, ["limit: kept"]), ("6.91", 0.8, ["limit: kept"])],
+)
+def test_each_purchase_has_its_own_day(charge_of_two_purchases, limit, earlier_h, causes):
     """The first purchase brings the day to 6.88. The second waits until yesterday's has expired."""
-    story, run = charge_of_two_purchases
+    story, run = copy.deepcopy(charge_of_two_purchases[0]), charge_of_two_purchases[1]
     story["vehicle"][1]["purse"]["daily_spend_max"] = limit
+    sales = [dict(sale) for sale in run.sales]
+    next(sale for sale in sales if sale["kwh"] < 1)["start_h"] -= earlier_h
 
-    assert list(Judge(story, run).faults) == causes
+    assert list(Judge(story, dataclasses.replace(run, sales=sales)).faults) == causes
