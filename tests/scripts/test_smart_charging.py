@@ -22,13 +22,14 @@ def site(name, pricing, *, price="0.40", outlets=1, fees=()):
     }
 
 
-def play(*sites, begins="18:00", cars=1, faults=(), **charge):
+def play(*sites, begins="18:00", cars=1, phases=0, faults=(), **charge):
     car = {
         "name": "car",
         "count": cars,
         "place": "home",
         "funds": "80",
         "charge_percent": 10,
+        "phases": phases,
         "battery": {"capacity_wh": "80 kWh", "curve": CURVE},
         "itinerary": [{"step": "charge", "energy_wh": "22 kWh", "budget": "30", **charge}],
     }
@@ -85,3 +86,18 @@ def test_a_car_takes_the_cheapest_unbroken_stretch_of_a_price_file(tmp_path):
     prices = [max(0, each * 1.19 / 1000 + 0.18) for each in market]
     cheapest = min(sum(prices[at : at + 8]) for at in range(18 * 4, 29 * 4 + 1)) * 11 / 4
     assert sale["paid"] == pytest.approx(cheapest, abs=0.01)
+
+
+@pytest.mark.parametrize(("phases", "start_h", "paid"), [(3, 10, 4.40), (1, 8, 8.80)])
+def test_a_car_with_one_phase_neither_waits_too_long_for_the_sun_nor_pays_less(
+    phases, start_h, paid
+):
+    """On one phase, the charge takes six of its seven hours."""
+    sunny = site("mill", {"waits_percent": 50}) | {
+        "drivers": {"simulated": {"phases": 3}},
+        "sun": {"surplus_w": [11_000 * (10 <= hour < 15) for hour in range(24)]},
+    }
+    (sale,) = play(sunny, begins="08:00", phases=phases, leaves_s="15:00").sales
+    assert (sale["start_h"], sale["kwh"], sale["paid"]) == pytest.approx(
+        (start_h, 22, paid), abs=0.05
+    )

@@ -279,8 +279,11 @@ class SunWaiting:
 
 
 def _as_requested(car: PlannedCar, load: CarLoad) -> CarLoad:
-    """Return a car's load; until it starts, with the power of its request."""
+    """Return a car's load; until it starts, with the power and the phases of its request."""
     if car.has_started:
         return load
-    outlet_w = car.visit.outlet.power_w_max
-    return load._replace(power_w=_requested_w(car.call.needs, outlet_w=outlet_w))
+    needs, outlet = car.call.needs, car.visit.outlet
+    return load._replace(
+        power_w=_requested_w(needs, outlet_w=outlet.power_w_max),
+        left_wh=load.left_wh * outlet.slowdown(needs.power_w_max, phases=outlet.wiring.used),
+    )
