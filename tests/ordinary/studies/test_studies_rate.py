@@ -18,6 +18,17 @@ def test_a_generated_study_is_right(seed, tmp_path):
     assert faults == {}
 
 
+@pytest.mark.parametrize(
+    "seed",
+    [11067, 11210, 11245, 11443],
+    ids=["one phase and sun", "empty battery", "cut by the daily limit", "a rival too slow"],
+)
+def test_a_rare_study_is_right(seed, tmp_path):
+    story = Study(seed).write(tmp_path).story
+
+    assert Judge(story, play(story)[0]).faults == {}
+
+
 @pytest.fixture(scope="module")
 def true_study(tmp_path_factory):
     story = Study(1).write(tmp_path_factory.mktemp("study")).story
