@@ -86,10 +86,14 @@ def unusable_disk(folder: Path) -> str:
     return ""
 
 
-async def disk_problem(folder: Path, journal: NoteStore) -> str:
+async def saved_samples(journal: NoteStore) -> list[DiskSample]:
+    """Return the samples in a journal, oldest first."""
+    return await JournalNotes(journal, SAMPLES_NOTE, list[DiskSample]).get() or []
+
+
+def disk_problem(folder: Path, samples: Sequence[DiskSample]) -> str:
     """Return an alert's text if the disk with an agent's journal is filling up; otherwise ""."""
     free_bytes = shutil.disk_usage(folder).free
-    samples = await JournalNotes(journal, SAMPLES_NOTE, list[DiskSample]).get() or []
     if not _is_low(free_bytes, days := days_left(samples, free_bytes)):
         return ""
     left = f"only {free_bytes // BYTES_PER_MB:,} MB are left"

@@ -7,7 +7,7 @@ from ledger_core import RefusedError, TanglewayError, UnavailableError
 from ledger_core.units import US_PER_S
 from tangleway.basics.heartbeat import has_runner
 from tangleway.basics.town_findings import TownFindings, unreachable_alert
-from tangleway.runtime.disk_watch import disk_problem, unusable_disk
+from tangleway.runtime.disk_watch import DiskSample, disk_problem, saved_samples, unusable_disk
 from tangleway.runtime.runtime import Runtime
 
 CHECK_INTERVAL_S = 5.0
@@ -16,6 +16,9 @@ NODE_INTERVAL_US = 15 * US_PER_S
 """Interval between two questions to a healthy node. A frozen one keeps its connections. [µs]"""
 
 NODE_TIMEOUT_S = 10.0
+
+SAMPLES_INTERVAL_US = 600 * US_PER_S
+"""Interval between two readings of the disk's samples, which get a new one only once a day. [µs]"""
 
 NO_NODE = "the node does not answer: check that it runs, and the network"
 NO_BROKER = (
@@ -36,6 +39,8 @@ class OwnChecks:
         self._findings = TownFindings()
         self._answered_us: dict[str, int] = {}
         self._lacked_broker: dict[str, bool] = {}
+        self._samples: list[DiskSample] = []
+        self._samples_read_us = 0
         if endpoint and runtime.follower is not None and runtime.follower.node:
             runtime.discovery.follow_findings(self._take_findings)
 
@@ -54,11 +59,18 @@ class OwnChecks:
         if (folder := runtime.folder) is not None:
             unusable = "" if has_runner() else unusable_disk(folder)  # A runner reports that.
             with suppress(OSError, TanglewayError):
-                problems["disk"] = unusable or await disk_problem(folder, runtime.journal)
+                problems["disk"] = unusable or disk_problem(folder, await self._disk_samples())
         for on in runtime.on_each_ledger:
             whose = "" if on is runtime else "own "
             self._check_broker(f"{whose}broker", on)
             await self._check_node(f"{whose}ledger", on)
+
+    async def _disk_samples(self) -> list[DiskSample]:
+        now_us = self._runtime.clock.now_us()
+        if abs(now_us - self._samples_read_us) >= SAMPLES_INTERVAL_US:
+            self._samples = await saved_samples(self._runtime.journal)
+            self._samples_read_us = now_us
+        return self._samples
 
     def _check_broker(self, about: str, on: Runtime) -> None:
         """Report a broker that is missing at two checks, so that a start is no fault."""
