@@ -65,6 +65,11 @@ class OwnChecks:
             self._check_broker(f"{whose}broker", on)
             await self._check_node(f"{whose}ledger", on)
 
+    def record_answer(self) -> None:
+        """Record that the node has just answered the agent, so that it need not be asked."""
+        self._runtime.problems["ledger"] = ""
+        self._answered_us["ledger"] = self._runtime.clock.now_us()
+
     async def _disk_samples(self) -> list[DiskSample]:
         now_us = self._runtime.clock.now_us()
         if abs(now_us - self._samples_read_us) >= SAMPLES_INTERVAL_US:

@@ -21,7 +21,8 @@ from vehicle_agent.real.car import RealCar
 from vehicle_agent.real.owner_lines import seller_name
 from vehicle_agent.real.troubles import CarTroubleKind, LowCardError
 
-REPORT_INTERVAL_S = 5.0
+REPORT_INTERVAL_S = 10.0
+"""A third of the time after which a car counts as silent. [s]"""
 
 BALANCE_INTERVAL_S = 10.0
 
@@ -39,6 +40,7 @@ class OwnerReport:
     def __init__(self, car: RealCar, *, title: str) -> None:
         self._car, self._runtime, self._title = car, car.buyer.runtime, title
         self._balance: int | None = None
+        self._checks = OwnChecks(self._runtime)
         self._began_us = self._runtime.clock.now_us()
 
     @asynccontextmanager
@@ -56,7 +58,7 @@ class OwnerReport:
                 await runtime.clock.sleep(REPORT_INTERVAL_S if self._balance is not None else 1)
 
         recipient = Recipient(self._title, settings.notify, settings.notify_after_s)
-        chores = (keep_writing, self._follow_balance, OwnChecks(runtime).run)
+        chores = (keep_writing, self._follow_balance, self._checks.run)
         tasks = [asyncio.create_task(chore()) for chore in chores]
         try:
             async with posting(runtime, recipient, self.faults):
@@ -95,6 +97,7 @@ class OwnerReport:
         with suppress(TanglewayError):  # The node has its own alert.
             account = await self._runtime.questions.account(self._runtime.wallet.public_key)
             self._balance = account.balance + max(held, self._car.budget.unused_holds())
+            self._checks.record_answer()
 
     async def _follow_balance(self) -> None:
         while True:

@@ -55,7 +55,7 @@ def test_the_file_follows_the_balance_until_the_car_stops(car, tmp_path, monkeyp
         async with OwnerReport(car.agent, title="anna").running():
             await car.clock.sleep(25)
 
-    monkeypatch.setattr("vehicle_agent.real.owner_report.OwnChecks", lambda _: AsyncMock())
+    monkeypatch.setattr("vehicle_agent.real.owner_report.OwnChecks.run", AsyncMock())
     car.start(purse=purse(daily_spend_max=30))
     car.runtime.folder, seen = tmp_path, []
     running = car.beside(run())
