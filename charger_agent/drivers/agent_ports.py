@@ -2,7 +2,9 @@
 
 from collections.abc import Callable, Hashable
 from contextlib import AbstractAsyncContextManager
-from typing import Any, Protocol, TypeVar, runtime_checkable
+from typing import Any, Protocol, TypeVar
+
+from tangleway.basics.python_versions import runtime_checkable
 
 _PartT = TypeVar("_PartT")
 

@@ -8,7 +8,7 @@ outage may all get the same time, and with it the outage's lowest price.
 """
 
 import math
-from typing import Protocol, runtime_checkable
+from typing import Protocol
 
 from msgspec.structs import replace
 
@@ -16,6 +16,7 @@ from charger_agent.drivers import ChargerDriver
 from charger_agent.policy import WH_PER_KWH
 from charger_agent.visit import AGE_MAX_S, FLOWS_W, ChargingVisit
 from ledger_core.units import US_PER_S
+from tangleway.basics.python_versions import runtime_checkable
 from tangleway.negotiation import Bill, Reading, Schedule, StopReason
 
 REQUEST_BEFORE_US = US_PER_S

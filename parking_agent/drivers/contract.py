@@ -14,12 +14,13 @@ to `close`. Every driver must follow these rules, which the conformance suite ch
 import random
 from collections.abc import Mapping
 from enum import StrEnum
-from typing import Any, Protocol, runtime_checkable
+from typing import Any, Protocol
 
 import msgspec
 import structlog
 from structlog.typing import FilteringBoundLogger
 
+from tangleway.basics.python_versions import runtime_checkable
 from tangleway.runtime import Capability as Capability, Clock
 
 PULSE_S_MAX = 60.0

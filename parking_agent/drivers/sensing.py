@@ -11,7 +11,7 @@ import asyncio
 import math
 import random
 from collections.abc import Iterable, Mapping
-from typing import Any, Protocol, runtime_checkable
+from typing import Any, Protocol
 
 import msgspec
 import structlog
@@ -19,6 +19,7 @@ from structlog.typing import FilteringBoundLogger
 
 from ledger_core.units import US_PER_S
 from parking_agent.drivers.contract import GateDriver, Position, trouble_of
+from tangleway.basics.python_versions import runtime_checkable
 from tangleway.devices import value_at as value_at
 from tangleway.runtime import Capability, Clock, DriverError, DriverSilentError
 

@@ -5,7 +5,9 @@ with a payment page, such as Mollie, only needs the smaller interface in `bank/p
 """
 
 import datetime as dt
-from typing import NamedTuple, Protocol, runtime_checkable
+from typing import NamedTuple, Protocol
+
+from tangleway.basics.python_versions import runtime_checkable
 
 
 class Payments(Protocol):

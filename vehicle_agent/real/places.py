@@ -8,6 +8,7 @@ import msgspec
 
 from tangleway.basics.locations import Location
 from tangleway.basics.plate_text import plate_checksum
+from tangleway.basics.python_versions import shielded
 from tangleway.buying import PurchaseOrder
 from tangleway.negotiation import CarDetails
 from tangleway.runtime import Advert, end_tasks
@@ -113,7 +114,7 @@ class BarrierPlaces:
         task.add_done_callback(lambda _: task.cancelled() or task.exception())
         task.add_done_callback(lambda _: step.close())  # It may be cancelled before its start.
         self._steps.add(task)
-        return await asyncio.shield(task)
+        return await shielded(task)
 
     async def close(self) -> None:
         """Cancel all steps; the next run continues them."""

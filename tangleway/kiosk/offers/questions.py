@@ -16,6 +16,7 @@ from typing import Any, Generic, TypeVar
 
 from ledger_core import UnavailableError
 from tangleway.basics.limits import KIOSK_KEPT_PRICES, KIOSK_PRICE_QUESTIONS
+from tangleway.basics.python_versions import shielded
 from tangleway.basics.turns import Turns
 from tangleway.kiosk.reasons import Reason
 from tangleway.runtime import Clock, end_tasks, physics_s
@@ -95,7 +96,7 @@ class SharedAnswers(Generic[_QuestionT, _AnswerT]):
             async with turns.turn(client):
                 asking = self._known_answer(question) or self._start_request(question, ask)
                 await asyncio.wait({asking})
-        return await asyncio.shield(asking)
+        return await shielded(asking)
 
     def forget(self, question: _QuestionT) -> None:
         """Forget the answer to a question, if there is one, because it may have changed."""

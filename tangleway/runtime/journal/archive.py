@@ -9,10 +9,11 @@ row, and the dialogue's other rows are deleted.
 
 import zlib
 from collections.abc import Sequence
-from typing import Protocol, Self, runtime_checkable
+from typing import Protocol, Self
 
 import msgspec
 
+from tangleway.basics.python_versions import runtime_checkable
 from tangleway.negotiation import Bill, Performative, pack_bill, unpack_bill, with_bill
 from tangleway.runtime.journal.journal import (
     Entry,

@@ -6,12 +6,13 @@ are already being served can still pay and leave, because their sessions then us
 """
 
 import contextlib
-from typing import Protocol, runtime_checkable
+from typing import Protocol
 
 from structlog.typing import FilteringBoundLogger
 
 from ledger_core import CLOCK_SKEW_MAX_US, TanglewayError
 from ledger_core.units import US_PER_S
+from tangleway.basics.python_versions import runtime_checkable
 from tangleway.runtime.clock import Clock
 from tangleway.runtime.ledger.port import LedgerPort
 

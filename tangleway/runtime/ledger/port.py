@@ -5,9 +5,10 @@ Every request ends: with an answer, or with an `UnavailableError`. Agents ask th
 """
 
 from collections.abc import Sequence
-from typing import Protocol, runtime_checkable
+from typing import Protocol
 
 from ledger_core import Hold, Receipt, Records, Verdict
+from tangleway.basics.python_versions import runtime_checkable
 
 
 class AnswerLike(Protocol):

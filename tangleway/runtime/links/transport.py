@@ -11,9 +11,10 @@ Every transport gives these guarantees, which one test suite checks for all:
 
 import re
 from collections.abc import Callable, Iterable
-from typing import Protocol, Self, runtime_checkable
+from typing import Protocol, Self
 
 from ledger_core import KeyPair
+from tangleway.basics.python_versions import runtime_checkable
 from tangleway.runtime.errors import EndpointError, FrameTooLargeError
 
 FRAME_SIZE_MAX = 64 * 1024

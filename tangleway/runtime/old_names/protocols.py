@@ -2,8 +2,9 @@
 
 import types
 from functools import cache
-from typing import Protocol, runtime_checkable
+from typing import Protocol
 
+from tangleway.basics.python_versions import runtime_checkable
 from tangleway.negotiation import Cfp, Counter, DialogueState, Reading, State, StopReason, Terms
 
 

@@ -1,0 +1,21 @@
+"""An agent's unexpected exception is reported before the checks that fail because of it."""
+
+import pytest
+
+import tangleway as tw
+from ledger_core import CheckFailedError
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize(
+    "function",
+    [
+        pytest.param("tangleway.runtime.ledger.wallet.is_node_offline", id="ends the agent"),
+        pytest.param("charger_agent.ChargingTrade.deliver", id="is caught and logged"),
+    ],
+)
+def test_the_exception_comes_first(function, monkeypatch):
+    monkeypatch.setattr(function, lambda *_: 1 / 0)
+    cause = r"^no_agent_failed: \S+ raised ZeroDivisionError.* \(test_agent_errors.py:\d+\); "
+    with pytest.raises(CheckFailedError, match=cause):
+        tw.simulate("one_charge")

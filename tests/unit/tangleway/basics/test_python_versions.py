@@ -1,0 +1,34 @@
+import asyncio
+from types import SimpleNamespace
+
+import pytest
+
+from tangleway.basics.python_versions import shielded
+from tangleway.runtime.ledger.port import LinkedLedger
+
+
+class Wrapper:
+    def __init__(self, **members):
+        self._inner = SimpleNamespace(**members)
+
+    def __getattr__(self, name):
+        return getattr(self._inner, name)
+
+
+def test_a_wrapper_has_the_abilities_of_what_it_wraps():
+    assert isinstance(Wrapper(trouble=""), LinkedLedger)
+    assert not isinstance(Wrapper(), LinkedLedger)
+
+
+async def test_work_outlasts_its_caller_and_its_handled_error_is_not_reported():
+    loop, reported = asyncio.get_running_loop(), []
+    loop.set_exception_handler(lambda _, context: reported.append(context))
+    work = loop.create_future()
+    with pytest.raises(TimeoutError):
+        async with asyncio.timeout(0):
+            await shielded(work)
+
+    loop.call_soon(work.set_exception, ValueError("late"))
+    with pytest.raises(ValueError, match="late"):
+        await shielded(work)
+    assert not reported
