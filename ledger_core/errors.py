@@ -113,6 +113,7 @@ class EngineMissingError(EngineError):
 
     def __init__(self, cause: ImportError | str, advice: str = "install the extra [fast]") -> None:
         super().__init__(f"Compiled engines cannot be loaded ({cause}): {advice}")
+        self.cause = cause
 
 
 class GenesisError(InputError):

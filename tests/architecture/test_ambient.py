@@ -28,6 +28,7 @@ IN_AGENTS = [
 """The extras' modules that run inside these packages' agents."""
 
 ALLOWED = {
+    "ledger_core/engines/compiled_code.py": "the cache deletes compiled code by its age",
     "tangleway/extras/till/purse.py": "`sleep(0)` only lets other tasks run",
     "tangleway/runtime/clock.py": "the clock itself",
     "tangleway/runtime/runtime.py": "secret ids are the default, and simulations pass their own",

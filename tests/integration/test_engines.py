@@ -21,7 +21,7 @@ def compiled() -> None:
         check_machine()
     except EngineError as error:
         pytest.skip(str(error))
-    subprocess.run([sys.executable, "-m", "tangleway.node.process.compiled_code"], check=True)
+    subprocess.run([sys.executable, "-m", "ledger_core.engines.compiled_code"], check=True)
 
 
 def engine_line(site: NodeSite) -> dict[str, str]:

@@ -68,7 +68,7 @@ def test_four_operators(tmp_path: Path) -> None:
 
     The auditor verifies signatures by other code than all others, and comes to the same.
     """
-    run([sys.executable, "-m", "tangleway.node.process.compiled_code"], check=True)
+    run([sys.executable, "-m", "ledger_core.engines.compiled_code"], check=True)
     result, said = played("four_operators", tmp_path, code=0)
     assert {name for name in OPERATORS if has_lanes(name, tmp_path / "run")} == {"auditor"}
     checks = {row["name"]: row for row in result["invariants"]}

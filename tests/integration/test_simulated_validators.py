@@ -13,6 +13,7 @@ import numpy.typing as npt
 import pytest
 
 from ledger_core import Bytes, EngineError
+from ledger_core.engines.compiled_code import find_folder, name_to_numba
 from ledger_core.engines.lanes import open_lanes
 from ledger_core.signatures import VERIFYING, Verify, verify_by_sodium
 from scenarios import find_story, load_story
@@ -21,7 +22,6 @@ from scenarios.simulation.client import NODE
 from scenarios.simulation.trouble import Trouble
 from scenarios.simulation.world import World
 from scenarios.story.document import Must, Story, TroubleTable
-from tangleway.node.process.compiled_code import find_folder, name_to_numba
 from tangleway.runtime import ReceiptNote, ReceiptState
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 from tangleway.runtime.sessions.payment_collector import PaymentCollector
@@ -71,7 +71,7 @@ def test_four_operators_hold_in_simulation() -> None:
 
 def test_engines_agree_in_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
     """Node and validators verify by turns in lanes and with libsodium, and sign the same trees."""
-    run([sys.executable, "-m", "tangleway.node.process.compiled_code"], check=False)
+    run([sys.executable, "-m", "ledger_core.engines.compiled_code"], check=False)
     try:
         name_to_numba(find_folder())
         lanes = open_lanes(on_disagreement=pytest.fail, recheck_every=8, table_bytes=4 << 20)

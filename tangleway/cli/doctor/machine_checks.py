@@ -106,7 +106,10 @@ def check_processor() -> MachineFinding:
         choices = list(reported)
     cores = f"{os.cpu_count()} cores"
     if not choices:
-        text = "libsodium verifies signatures until the first node has compiled its own code"
+        text = (
+            "libsodium verifies signatures until the first node or large batch has compiled the"
+            " vector engine, which is installed"
+        )
         return MachineFinding(f"{cores}; {text}")
     [choice] = choices
     how = "by the vector engine, several at a time" if choice.name == "lanes" else "by libsodium"

@@ -12,7 +12,6 @@ the extra `fast`, no compiled code is used at all.
 """
 
 import subprocess
-import sys
 import threading
 from collections.abc import Callable
 from typing import Self
@@ -27,7 +26,13 @@ from ledger_core import (
     use_engine,
     use_judging,
 )
-from tangleway.node.process.compiled_code import WATCH, find_folder, is_compiled, name_to_numba
+from ledger_core.engines.compiled_code import (
+    find_folder,
+    is_compiled,
+    name_to_numba,
+    start_compiler,
+)
+from tangleway.basics.command_name import install_advice
 
 
 class EngineStart:
@@ -127,8 +132,11 @@ class EngineStart:
                 return use_engine("sodium")
             name_to_numba(folder)
             use_judging("kernels")
+        except EngineMissingError as error:
+            advised = EngineMissingError(error.cause, install_advice("fast"))
+            return EngineChoice("sodium", str(advised))
         except (EngineError, ImportError) as error:
-            if self._name == "lanes" and not isinstance(error, EngineMissingError):
+            if self._name == "lanes":
                 raise EngineError(str(error)) from error
             return EngineChoice("sodium", str(error))
 
@@ -145,10 +153,7 @@ class EngineStart:
 
     def _compile(self) -> None:
         """Compile in another process: a thread would hold the GIL."""
-        command = [sys.executable, "-m", "tangleway.node.process.compiled_code", WATCH]
-        with subprocess.Popen(  # noqa: S603 (this Python, and a module of this package)
-            command, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE
-        ) as compiler:
+        with start_compiler(is_watched=True) as compiler:
             self._compiler = compiler
             if self._closing.is_set():
                 compiler.terminate()

@@ -10,8 +10,8 @@ from importlib.util import find_spec
 import pytest
 
 from ledger_core import EngineError
+from ledger_core.engines.compiled_code import find_folder, name_to_numba
 from ledger_core.validator import Judging
-from tangleway.node.process.compiled_code import find_folder, name_to_numba
 
 HAS_NUMBA = find_spec("numba") is not None
 

@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 from ledger_core import EngineError, use_engine, use_judging
-from tangleway.node.process.compiled_code import find_folder, is_compiled, name_to_numba
+from ledger_core.engines.compiled_code import find_folder, is_compiled, name_to_numba
 
 with suppress(EngineError):
     if is_compiled(folder := find_folder()):

@@ -7,15 +7,15 @@ import sys
 import pytest
 
 from ledger_core import EngineError
+from ledger_core.engines.compiled_code import find_folder, name_to_numba
 from ledger_core.engines.lanes.support import check_machine
-from tangleway.node.process.compiled_code import find_folder, name_to_numba
 from tests.support.ledger.compiled_kernels import HAS_NUMBA, compiled_kernels
 
 collect_ignore_glob = [] if HAS_NUMBA else ["test_*.py"]
 """These modules import kernels, which import Numba."""
 
 COMPILE = """
-from tangleway.node.process.compiled_code import compile_everything, find_folder
+from ledger_core.engines.compiled_code import compile_everything, find_folder
 compile_everything(find_folder())
 """
 

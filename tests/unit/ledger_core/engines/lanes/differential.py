@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterator
 from random import Random
 
-from tangleway.node.process.compiled_code import compile_everything, find_folder, name_to_numba
+from ledger_core.engines.compiled_code import compile_everything, find_folder, name_to_numba
 from tests.unit.ledger_core.engines.lanes.cases import (
     Case,
     arrays,

@@ -15,7 +15,7 @@ CHECKED = {**os.environ, "NUMBA_BOUNDSCHECK": "1"}
 OUTSIDE = """
 import sys
 import numpy as np
-from tangleway.node.process.compiled_code import compile_everything, find_folder, name_to_numba
+from ledger_core.engines.compiled_code import compile_everything, find_folder, name_to_numba
 folder = find_folder()
 compile_everything(folder)
 name_to_numba(folder)

@@ -20,12 +20,12 @@ from ledger_core import (
     use_engine,
     verify_batch,
 )
+from ledger_core.engines import compiled_code
 from tangleway.node.audit import inspection
 from tangleway.node.audit.inspection import Inspector, engine_for
 from tangleway.node.audit.snapshots import InspectionStart
 from tangleway.node.errors import DivergedError, SnapshotDamagedError
 from tangleway.node.log import LogEntry, Stored
-from tangleway.node.process import compiled_code
 from tests.support.node.stored_town import Town, lived
 from tests.support.node.street import ANN, BEN, START_US, id_of, pay
 

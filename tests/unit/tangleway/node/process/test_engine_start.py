@@ -9,7 +9,8 @@ import pytest
 from structlog.testing import capture_logs
 
 from ledger_core import EngineChoice, EngineError, EngineName, engine_in_use
-from tangleway.node.process import choosing_engine, compiled_code, engine_start
+from ledger_core.engines import compiled_code
+from tangleway.node.process import choosing_engine, engine_start
 from tangleway.node.process.engine_start import EngineStart
 from tangleway.node.settings import SignatureSettings
 from tests.support.ledger.compiled_kernels import needs_numba

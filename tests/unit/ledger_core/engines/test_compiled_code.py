@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from ledger_core import EngineError
-from tangleway.node.process import compiled_code
-from tangleway.node.process.compiled_code import (
+from ledger_core.engines import compiled_code
+from ledger_core.engines.compiled_code import (
     CONSTANTS,
     FORGOTTEN_AFTER_S,
     WATCH,
@@ -142,7 +142,7 @@ def test_what_is_long_unused_is_removed(tmp_path: Path) -> None:
 
 def test_the_compiler_ends_with_who_wanted_it(tmp_path: Path) -> None:
     """A node that is killed can not stop its compiler, but closes its end of a pipe."""
-    command = [sys.executable, "-m", "tangleway.node.process.compiled_code", WATCH]
+    command = [sys.executable, "-m", "ledger_core.engines.compiled_code", WATCH]
     environment = {**os.environ, "XDG_CACHE_HOME": str(tmp_path)}
     with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE) as compiler:
         assert compiler.stdin is not None

@@ -5,29 +5,31 @@ process that loads it. So the folder is private to the user, below ``$XDG_CACHE_
 (usually ``~/.cache/tangleway``), and is not used at all if others could write to it.
 
 Numba detects changes in a function's own file, but not in files that the function uses, and finds
-compiled code only if its source has not moved. So the folder's name is a digest of all sources and
-their place, the versions and the processor's features: if one of them changes, there is a new
-folder.
+compiled code only if its source was neither moved nor installed again. So the folder's name is a
+digest of all sources with their place and time, the versions and the processor's features: if one
+of them changes, there is a new folder.
+
+This is the only module of `ledger_core` that uses files, processes or the clock.
 """
 
-import fcntl
 import hashlib
 import os
 import shutil
 import signal
 import stat
+import subprocess
 import sys
 import threading
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from importlib import metadata, resources
 from importlib.resources.abc import Traversable
 from pathlib import Path
 from typing import Any
 
-from ledger_core import EngineError, EngineMissingError, use_engine, use_judging
-from tangleway.basics.command_name import install_advice
+from ledger_core.engine_choice import use_engine, use_judging
+from ledger_core.errors import EngineError, EngineMissingError
 
 PRIVATE = 0o700
 """File mode of folders with compiled code: only the user has access."""
@@ -78,10 +80,14 @@ def find_folder(base: Path | None = None) -> Path:
     """
     parent = (base or _cache_home()) / "tangleway" / "lanes"
     folder = parent / _dependency_digest()
+    if os.name != "posix":
+        raise EngineError("Compiled code cannot be cached on this system: use Linux for speed.")
     try:
-        folder.mkdir(mode=PRIVATE, parents=True, exist_ok=True)
+        for path in (*reversed(folder.parents), folder):
+            path.mkdir(mode=PRIVATE, exist_ok=True)
         _check_private(folder.resolve())
-        _delete_unused_versions(folder)
+        with suppress(OSError):  # A complete cache also works if it is read-only.
+            _delete_unused_versions(folder)
     except OSError as error:
         raise EngineError(
             f"{folder} cannot be created for compiled code ({error.strerror}): point "
@@ -103,12 +109,77 @@ def name_to_numba(folder: Path) -> None:
     settings.CACHE_DIR = str(folder)
 
 
+@contextmanager
+def using_cache(folder: Path) -> Iterator[None]:
+    """Use a cache for the kernels that a `with` block imports, but not for a program's own."""
+    from numba.core import config
+
+    settings: Any = config
+    before = settings.CACHE_DIR
+    name_to_numba(folder)
+    try:
+        yield
+    finally:
+        settings.CACHE_DIR = before
+
+
+def start_compiler(*, is_watched: bool) -> subprocess.Popen[bytes]:
+    """Start a process that fills the cache.
+
+    Args:
+        is_watched: Whether it ends with its standard input, and reports errors through a pipe.
+            Otherwise it is silent, and outlives the caller.
+    """
+    stream = subprocess.PIPE if is_watched else subprocess.DEVNULL
+    # It must compile the caller's copy of this package, not one in the current folder.
+    return subprocess.Popen(  # noqa: S603 (this Python, and this module)
+        [sys.executable, "-P", "-m", __name__, *([WATCH] if is_watched else [])],
+        env=os.environ | {"PYTHONPATH": os.pathsep.join(map(str, sys.path))},
+        stdin=stream,
+        stdout=subprocess.DEVNULL,
+        stderr=stream,
+        start_new_session=not is_watched,
+    )
+
+
+class BackgroundCompiler:
+    """Fills the cache if necessary, in a process that may outlive this one.
+
+    Raises:
+        EngineError: Numba is missing, or there is no safe folder for the cache.
+    """
+
+    def __init__(self) -> None:
+        self.folder = find_folder()
+        self._waiting = threading.Thread()
+        # A frozen program's `sys.executable` would start that program again.
+        if not is_compiled(self.folder) and not hasattr(sys, "frozen"):
+            process = start_compiler(is_watched=False)
+            self._waiting = threading.Thread(target=process.wait, name="compiler", daemon=True)
+            self._waiting.start()
+
+    def is_ready(self) -> bool:
+        """Return whether the cache is complete.
+
+        Raises:
+            EngineError: The compiler has ended without completing it.
+        """
+        has_ended = not self._waiting.is_alive()
+        if has_ended and not is_compiled(self.folder):
+            raise EngineError(
+                f"The faster engines could not be compiled: run `python -m {__name__}` to see why."
+            )
+        return is_compiled(self.folder)
+
+
 def compile_everything(folder: Path) -> None:
     """Compile all kernels into a folder. If another process is already doing so, wait for it.
 
     Raises:
         EngineError: The kernels cannot run on this machine, or fail their self-test.
     """
+    import fcntl  # Windows lacks it.
+
     with (folder / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not is_compiled(folder):
@@ -159,11 +230,12 @@ def _dependency_digest() -> str:
         try:
             digest.update(f"{package} {metadata.version(package)} ".encode())
         except metadata.PackageNotFoundError as error:
-            missing = f"{package} is not installed"
-            raise EngineMissingError(missing, install_advice("fast")) from error
+            raise EngineMissingError(f"{package} is not installed") from error
     digest.update(str(resources.files("ledger_core")).encode())
     for source in _sources():
         digest.update(source.name.encode() + b"\0" + source.read_bytes())
+        if isinstance(source, Path):
+            digest.update(str(source.stat().st_mtime_ns).encode())
     return digest.hexdigest()[:32]
 
 
@@ -195,6 +267,8 @@ def _check_private(folder: Path) -> None:
     for path in (folder, *folder.parents):
         facts = path.lstat()
         writable = facts.st_mode & (stat.S_IWGRP | stat.S_IWOTH)
+        if writable == stat.S_IWGRP and path != folder and _is_own_group(facts.st_gid):
+            writable = 0
         is_open = bool(writable) and (path == folder or not facts.st_mode & stat.S_ISVTX)
         is_foreign = facts.st_uid not in trusted_users or (
             path == folder and facts.st_uid != os.geteuid()
@@ -205,6 +279,18 @@ def _check_private(folder: Path) -> None:
                 f" write to {path}: point XDG_CACHE_HOME to a folder of your own, or choose the"
                 " engine 'sodium'."
             )
+
+
+def _is_own_group(group_id: int) -> bool:
+    """Return whether a group is the user's private one; on Ubuntu, it may write to `~/.cache`."""
+    import grp  # Windows lacks both.
+    import pwd
+
+    try:
+        user, group = pwd.getpwuid(os.geteuid()), grp.getgrgid(group_id)
+    except KeyError:
+        return False
+    return user.pw_gid == group_id != 0 and {group.gr_name, *group.gr_mem} == {user.pw_name}
 
 
 def _delete_unused_versions(folder: Path) -> None:

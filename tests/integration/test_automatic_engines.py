@@ -1,0 +1,74 @@
+"""A script that applies large batches gets the compiled engines without asking, and never waits."""
+
+import json
+import os
+import subprocess
+import sys
+
+import pytest
+
+from ledger_core.engines.compiled_code import find_folder, start_compiler
+from tests.support.ledger.compiled_kernels import needs_numba
+
+pytestmark = needs_numba
+
+SCRIPT = """
+import json, sys
+import numpy as np
+import ledger_core as lc
+{before}
+car, site = lc.KeyPair.generate(), lc.KeyPair.generate()
+ledger = lc.Ledger(lc.genesis(car, network=1, target=car.public_key, amount=50, issued_at=0))
+fields = dict(target=site.public_key, amount=1, network=1, parents=(ledger.genesis_id,) * 2)
+some = [lc.transfer(car, sequence=n, issued_at=0, valid_for=60, **fields) for n in range(64)]
+data = bytearray(np.stack(some).tobytes() * ({size} // 64))
+data[-10] ^= 1
+verdicts = ledger.apply(lc.parse_records(bytes(data)), at=1).tolist()
+cache = sys.modules["numba"].config.CACHE_DIR if "numba" in sys.modules else None
+print(json.dumps([lc.judging_in_use(), cache, lc.engine_in_use().reason, verdicts]))
+"""
+
+
+def run_script(before="", size=8_192):
+    """Return the batch engine, Numba's cache (None if not loaded), a reason and the verdicts."""
+    command = [sys.executable, "-W", "error", "-c", SCRIPT.format(before=before, size=size)]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+    return json.loads(done.stdout)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def full_cache():
+    assert start_compiler(is_watched=False).wait() == 0
+
+
+def test_a_large_batch_gets_the_same_verdicts_from_the_cache_and_leaves_numba_as_it_was():
+    forbid_compiling = "import numba.core.compiler as c; c.compile_extra = None"
+    engine, cache, _, verdicts = run_script(forbid_compiling)
+    assert (engine, cache) == ("kernels", os.environ.get("NUMBA_CACHE_DIR", ""))
+    assert run_script("lc.use_engine('sodium')") == ["numpy", None, "It was chosen.", verdicts]
+    assert len(set(verdicts)) > 3
+
+
+@pytest.mark.parametrize(("before", "size"), [("", 4_096), ("lc.use_judging('numpy')", 8_192)])
+def test_a_small_job_or_a_choice_does_not_load_numba(before, size):
+    assert run_script(before, size)[:2] == ["numpy", None]
+
+
+def test_an_unusable_cache_leaves_the_plain_engines(monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", os.devnull)
+    engine, cache, reason, _ = run_script()
+    assert (engine, cache) == ("numpy", None)
+    assert "point XDG_CACHE_HOME" in reason
+
+
+def test_the_first_run_starts_the_compiler_and_ends_before_it(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    lock = find_folder() / "lock"
+    os.mkfifo(lock)  # The compiler waits here until this test opens the other end.
+    engine, cache, reason, _ = run_script()
+    assert (engine, cache) == ("numpy", None)
+    assert "being compiled" in reason
+
+    lock.with_name("compiled").touch()
+    assert lock.read_text() == ""
