@@ -8,6 +8,7 @@ import datetime as dt
 from typing import NamedTuple, Protocol
 
 from tangleway.basics.python_versions import runtime_checkable
+from tangleway.negotiation.messages import MINIMUM_CHARGE_WH
 
 
 class Payments(Protocol):
@@ -136,6 +137,8 @@ class ChargeWish(NamedTuple):
     ready_by: dt.time
     energy_wh: int = 0
     """0 if unknown. [Wh]"""
+    minimum_wh: int = MINIMUM_CHARGE_WH
+    """The energy that the car gets at once, in case it leaves earlier. [Wh]"""
 
 
 @runtime_checkable

@@ -30,7 +30,7 @@ def together(**habits):
 
 QUICK = {
     "it pauses": Night([agent(22, 23, 8, rests=(2, 3))]),
-    "it wakes slowly": Night([agent(25.5, 28.2, 8, ready=28.1, wakes_s=120)]),
+    "it wakes slowly": Night([agent(25.5, 28.2, 8, ready=28.1, minimum_kwh=0, wakes_s=120)]),
     "it preheats quietly": Night([agent(30, 31, 4, heats=True, heat_is_charge=False)]),
     "it comes in an outage": Night([agent(18, 18.8, 5)], [Outage(17.99, "network", 3, (1,))]),
     "it comes in a restart": Night([agent(18, 18.8, 5)], [Outage(17.99, "restart", 2)]),
@@ -53,7 +53,7 @@ LONG = {
     "three timers": Night(
         [agent(22.7 + n / 47, 23.3, 2, outlet=n, timer=23 + n / 900) for n in (1, 2, 3)], site_a=48
     ),
-    "ready": Night([agent(25.5, 29.1, 4, ready=29)]),
+    "ready": Night([agent(25.5, 29.1, 4, ready=29, minimum_kwh=0)]),
     "ready, slow": Night([agent(24, 29.1, 8, ready=29, every_s=1_800)]),
     "ready, slow, own outlet": Night(
         [agent(24, 29.1, 8, ready=29, every_s=1_800, has_own_outlet=True)]

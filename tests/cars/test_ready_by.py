@@ -8,21 +8,28 @@ from tangleway.negotiation import HourPrice
 from tests.cars.road import AT_M, KWH_PRICE, trip
 from tests.visits.virtual_time import HOUR, MINUTE, now, wait
 
+BY_ITSELF = {
+    "without a minimum charge": {"minimum_wh": 0},
+    "if its minimum charge is too expensive": {"kwh_price_max": f"{0.55 * KWH_PRICE:.2f}"},
+}
+
 
 @pytest.mark.heavy
 @trip
-@pytest.mark.parametrize("how", ["by itself", "by a call", "at a named outlet"])
+@pytest.mark.parametrize("how", [*BY_ITSELF, "by a call", "at a named outlet"])
 async def test_a_car_waits_for_the_cheap_hours_in_one_agreement(road, how):
     await wait(45 * MINUTE)  # The day begins at 18:00.
     await road.site(follows_clock=True, hours=(HourPrice(from_hour=19, until_hour=6, percent=50),))
     ready = dt.datetime.fromtimestamp(road.clock.now_us() / 1e6 + 12 * HOUR, dt.UTC).astimezone()
-    settings = {"ready_by": f"{ready:%H:%M}"} if how == "by itself" else {"sellers": []}
+    settings = (
+        {"ready_by": f"{ready:%H:%M}", **BY_ITSELF[how]} if how in BY_ITSELF else {"sellers": []}
+    )
     anna = await road.car(**settings)
     anna.at_m = AT_M["mill"]
     await wait(2)
     anna.plug(2)
     outlet = "2" if how == "at a named outlet" else ""
-    if how != "by itself":
+    if how not in BY_ITSELF:
         road.beside(anna.agent.charge("mill", energy="2 kWh", outlet=outlet, ready_by=ready))
 
     await wait(HOUR - now())

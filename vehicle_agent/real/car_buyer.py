@@ -169,6 +169,9 @@ class CarBuyer(CardBuyer):
     async def _within_limit(self, offer: PricedOffer) -> PricedOffer:
         if (budget := self._budget) is None or _is_way_out(offer):
             return await super()._within_limit(offer)
+        if _is_minimum_too_expensive(offer, budget):
+            await self.decline(offer, "the whole charge waits for a lower price")
+            offer = await self.price(msgspec.structs.replace(offer.order, minimum_wh=0))
         try:
             at_most = _allowed_for(offer, budget)
         except OverLimitError:
@@ -236,6 +239,15 @@ class CarBuyer(CardBuyer):
 def _is_way_out(offer: PricedOffer) -> bool:
     """Return whether an offer is only for what a car in a car park owes already."""
     return offer.is_from_inside and (offer.order.time_s is None or offer.terms.is_paid_later)
+
+
+def _is_minimum_too_expensive(offer: PricedOffer, budget: CarBudget) -> bool:
+    """Return whether a minimum charge, which cannot wait, would exceed `kwh_price_max`."""
+    if not offer.order.minimum_wh or budget.kwh_price_max is None:
+        return False
+    at_once = msgspec.structs.replace(offer.order, energy_wh=offer.order.minimum_wh, ready_by_us=0)
+    tariff = dataclasses.replace(offer, order=at_once).planned_terms.tariff
+    return tariff.price(ElementKind.ENERGY) > budget.kwh_price_max
 
 
 def _allowed_for(offer: PricedOffer, budget: CarBudget) -> int:

@@ -9,11 +9,12 @@ from collections.abc import Sequence
 USUAL_ORDER = ("name", "badge", "group", "limit")
 """The columns of a file whose heading is missing, or is not understood."""
 
-WISH_FIELDS = ("ready by", "kwh", "own outlet")
+WISH_FIELDS = ("ready by", "kwh", "minimum kwh", "own outlet")
 """Further columns, which are only found by their headings."""
 
 WORDS = {
     "ready by": r"^(ready|fertig|bereit|prête?|klaar|klar|list[oa]|pront[oa]|gotow[ey])(by)?\b",
+    "minimum kwh": r"^minimum kwh$",
     "kwh": r"^(energ(y|ie|[ií]a|i) (in )?)?\W?kwh\W?$",
     "own outlet": r"\bown.?outlet|eigener ladepunkt|eigen laadpunt",
     "limit": "l[ií]mi[e]?t|budget|budżet|plafond|presupuesto",

@@ -154,7 +154,7 @@ def _wishes(rows: Mapping[str, Mapping[str, str]], problems: list[str]) -> dict[
     wishes: dict[str, ChargeWish] = {}
     for row, cells in rows.items():
         try:
-            wish = read_wish(cells["ready by"], cells["kwh"])
+            wish = read_wish(cells["ready by"], cells["kwh"], cells["minimum kwh"])
         except InputError as error:
             problems.append(f"{row}: {error}")
             continue

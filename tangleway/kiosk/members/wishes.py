@@ -1,4 +1,4 @@
-"""Reads a member's wish, a time and an energy, from cells as people and spreadsheets write them."""
+"""Reads a member's departure time and energies from cells as people write them."""
 
 import datetime as dt
 import re
@@ -14,13 +14,16 @@ ENERGY = re.compile(r"(\d{1,3}(?:[.,]\d+)?) ?(?:kwh)?", re.ASCII)
 HALF_DAY_H = 12
 
 
-def read_wish(ready_by: str, kwh: str) -> ChargeWish | None:
-    """Return the wish in two cells; None without a time.
+def read_wish(ready_by: str, kwh: str, minimum_kwh: str = "") -> ChargeWish | None:
+    """Return a member's departure time and energies; None without a time.
 
     Raises:
         InputError: A cell cannot be read.
     """
-    return ChargeWish(_time(ready_by), _energy_wh(kwh) if kwh else 0) if ready_by else None
+    if not ready_by:
+        return None
+    wish = ChargeWish(_time(ready_by), _energy_wh(kwh) if kwh else 0)
+    return wish._replace(minimum_wh=_energy_wh(minimum_kwh)) if minimum_kwh else wish
 
 
 def _time(cell: str) -> dt.time:

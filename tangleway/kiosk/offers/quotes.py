@@ -61,6 +61,8 @@ class ShownPrice(msgspec.Struct, frozen=True, kw_only=True):
     Unix epoch]"""
     expected_wh: int = 0
     """The energy that the visitor expects to need by then; 0 if unknown. [Wh]"""
+    minimum_wh: int = 0
+    """A member's minimum charge, which does not wait for low prices. [Wh]"""
     accepts_ready_by: bool = True
     """False if the site's owner has switched that choice off."""
     time_zone: str = ""

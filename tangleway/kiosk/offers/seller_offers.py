@@ -360,6 +360,7 @@ class SellerOffers:
                     energy_wh=energy_wh,
                     priced_at_us=quote.shown_us,
                     ready_by_us=quote.ready_by_us,
+                    minimum_wh=quote.minimum_wh,
                     car=CarDetails(expected_wh=quote.expected_wh) if quote.expected_wh else None,
                     may_rest=True,
                 )
