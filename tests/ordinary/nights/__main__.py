@@ -23,7 +23,8 @@ def totals_of(night, outcomes):
     for stay, outcome in outcomes.items():
         totals["apart" if is_counted_apart(night, stay, outcome) else "stays"] += 1
         totals["preheating"] += outcome.has_preheated
-        if stay.payer == "member" and stay.named_kwh and not stay.timer:
+        is_overnight = stay.comes < 24 < stay.ready <= stay.leaves
+        if stay.payer == "member" and is_overnight and not stay.timer:
             totals["members"] += 1
             totals["paid"] += worth(night, outcome.cable)
             totals["at once"] += outcome.kwh * fair[stay].cost / fair[stay].kwh
@@ -49,7 +50,7 @@ def show_rates(totals, found):
     served, saved = totals["stays"] - counts["short battery"], totals["at once"] - totals["paid"]
     say(f"\nstays served: {served} of {totals['stays']} ({served / (totals['stays'] or 1):.1%})")
     say(f"visitors refused during an outage, counted apart: {totals['apart']}")
-    say(f"{totals['members']} members with a wish save {saved / (totals['at once'] or 1):.1%}")
+    say(f"{totals['members']} overnight members save {saved / (totals['at once'] or 1):.1%}")
     say(f"preheated: {totals['preheating'] - counts['no preheating']} of {totals['preheating']}")
     for cause in dict.fromkeys(("overload", "wrong bill", "unfair fee", *counts)):
         say(f"{cause}: {counts[cause]}")
@@ -64,11 +65,14 @@ def main():
     parser.add_argument("count", type=int)
     parser.add_argument("--verbose", action="store_true", help="show each stay and its currents")
     parser.add_argument("--exact", action="store_true", help="use the product's intervals (slow)")
+    parser.add_argument("--minimum", type=float, metavar="KWH", help="set every minimum charge")
     options = parser.parse_args()
 
     totals, found = Counter(), []
     for seed in range(options.first_seed, options.first_seed + options.count):
         night, began_s = generated_night(seed), time.process_time()
+        for stay in night.stays:
+            stay.minimum_kwh = options.minimum
         try:
             with redirect_stdout(io.StringIO()):
                 outcomes = play(night, is_exact=options.exact)

@@ -52,6 +52,8 @@ def _settings(stay, seller):
     }
     if stay.ready:
         settings["ready_by"] = time_of_day(stay.ready)
+    if stay.minimum_kwh is not None:
+        settings["minimum_wh"] = f"{stay.minimum_kwh} kWh"
     if stay.has_own_outlet:
         settings["outlets"] = {seller: str(stay.outlet)}
     return settings

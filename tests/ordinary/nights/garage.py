@@ -288,11 +288,12 @@ def _write_files(night, folder):
         rows.append(f"{begins:%Y-%m-%d %H:%M},{night.market(hour)}")
     (folder / "prices.csv").write_text("\n".join(rows) + "\n")
 
-    rows = ["name,badge,ready by,kWh,own outlet"]
+    rows = ["name,badge,ready by,kWh,minimum kWh,own outlet"]
     for stay in (each for each in night.stays if each.payer == "member"):
         wish = f"{time_of_day(stay.ready) if stay.ready else ''},{stay.named_kwh or ''}"
+        minimum = "" if stay.minimum_kwh is None else stay.minimum_kwh
         own = stay.outlet if stay.has_own_outlet else ""
-        rows.append(f"Flat {stay.outlet},{badge_of(stay.outlet)},{wish},{own}")
+        rows.append(f"Flat {stay.outlet},{badge_of(stay.outlet)},{wish},{minimum},{own}")
     (folder / "members.csv").write_text("\n".join(rows) + "\n")
 
     text = Path(f"examples/{night.driver}/charger.toml").read_text()

@@ -8,6 +8,8 @@ from dataclasses import KW_ONLY, dataclass
 from random import Random
 from typing import NamedTuple
 
+from tests.ordinary.nights.shares import drawn_session
+
 HABITS = {
     "a resident comes": 0.65,
     "a visitor comes": 0.45,
@@ -56,6 +58,8 @@ class Stay:
     # The driver.
     ready: float = 0
     named_kwh: int = 0
+    minimum_kwh: float | None = None
+    """The minimum charge of a member or an agent; None for the product's default."""
     has_own_outlet: bool = False
     """Whether the outlet is in the member's row, or in the agent's settings."""
     taps_s: float | None = 8
@@ -83,6 +87,11 @@ class Stay:
     has_wish: bool = False
     """Whether its agent has a `[wish]` for its outlet."""
     daily_limit: str = "40"
+
+    @property
+    def needed(self):
+        """The hour at which the car must have its energy."""
+        return min(self.ready or self.leaves, self.leaves)
 
 
 class Outage(NamedTuple):
@@ -159,21 +168,24 @@ def arrives_in_outage(stay, outages):
 
 
 def _stay(dice, outlet, payer):
-    comes, morning = min(23.5, max(16, dice.gauss(19, 2))), dice.choice([30, 31, 31, 32])
-    kwh = round(min(50, max(4, dice.lognormvariate(math.log(15), 0.6))), 1)
-    stay = Stay(outlet, payer, comes, morning + dice.uniform(0.05, 0.6), kwh)
+    stay = Stay(outlet, payer, *drawn_session(dice))
+    morning = dice.choice([30, 31, 31, 32])  # A standing time, whenever the car really leaves.
+    morning -= 24 * math.floor((morning - stay.comes) / 24)
     _add_car(dice, stay)
     if payer == "agent":
         stay.ready, stay.every_s = morning, 60
-    elif payer == "visitor" and dice.says("a visitor names a time"):
-        stay.ready = morning
+    elif (
+        payer == "visitor" and stay.leaves > stay.comes + 2 and dice.says("a visitor names a time")
+    ):
+        stay.ready = math.floor(min(stay.leaves, stay.comes + 23))  # The page offers whole hours.
         if dice.says("such a visitor names the energy, rounded up to 20 kWh"):
             stay.named_kwh = math.ceil(stay.kwh / 20) * 20
     elif payer == "member":
         untimed = "a member without a timer names a time and 20 kWh"
         if dice.says("a member with a timer does so" if stay.timer else untimed):
             stay.ready, stay.named_kwh = morning, 20
-        stay.taps_s = -10 if dice.says("a member taps before plugging in") else dice.uniform(3, 40)
+        taps_first = dice.says("a member taps before plugging in")
+        stay.taps_s = dice.uniform(3, 40) * (-1 if taps_first else 1)
         stay.has_own_outlet = dice.says("a member has an own outlet")
         if stay.has_own_outlet and not dice.says("a member taps at an own outlet"):
             stay.taps_s = None
@@ -184,7 +196,8 @@ def _add_car(dice, stay):
     if dice.says("a car has one phase"):
         stay.phases, stay.amperes, stay.kwh = 1, dice.choice([16, 32]), min(25, stay.kwh)
     whose = "a member's car" if stay.payer == "member" else "another car"
-    if dice.says(f"{whose} has a timer") and (timer := dice.randint(22, 25)) > stay.comes:
+    timer = dice.randint(22, 25)
+    if dice.says(f"{whose} has a timer") and stay.comes < timer < stay.leaves - 1:
         stay.timer = timer
     if dice.says("a car needs 8 A"):
         stay.least_a = 8

@@ -31,6 +31,8 @@ def outcome(kwh=11, amperes=16, then_offered_a=16, idle_h=1):
         (replace(outcome(), paid=outcome().paid + 0.06), ["wrong bill"]),
         (replace(outcome(), paid=outcome().paid - 0.06), ["wrong bill"]),
         (replace(outcome(), billed_kwh=11.3), ["wrong bill"]),
+        (replace(outcome(idle_h=0), paid=11 * NIGHT.price(22)), ["missing fee"]),
+        (replace(outcome(), alerts={"its meter shows nothing"}), ["false alert"]),
         (replace(outcome(), is_open=True), ["wrong bill"]),
         (replace(outcome(), has_preheated=True), ["no preheating"]),
         (replace(outcome(kwh=1), is_refused=True), ["short battery"]),
@@ -38,3 +40,10 @@ def outcome(kwh=11, amperes=16, then_offered_a=16, idle_h=1):
 )
 def test_a_planted_error_is_found(planted, causes):
     assert [each.cause for each in failures(NIGHT, {STAY: planted})] == causes
+
+
+@pytest.mark.parametrize(("kwh", "causes"), [(10, []), (8.9, ["short battery"])])
+def test_a_member_who_leaves_early_is_owed_the_minimum_charge(kwh, causes):
+    stay = replace(STAY, kwh=20, ready=31)
+    found = failures(Night([stay]), {stay: outcome(kwh=kwh, idle_h=0.25)})
+    assert [each.cause for each in found] == causes

@@ -12,6 +12,7 @@ from tests.ordinary.nights.plan import Night, Outage, Stay, generated_night
 from tests.visits.virtual_time import wait
 
 OWN = {"has_own_outlet": True, "taps_s": None}
+WAITS = {"minimum_kwh": 0}
 DROP = Outage(17.99, "network", 3, (1,))
 
 
@@ -65,6 +66,7 @@ NIGHTS = {
     "preheating among five full cars": Night(
         [Stay(n, "member", 29.8 + n / 50, 30.9, 1.1, heats=n == 5) for n in range(1, 6)]
     ),
+    "an afternoon at home": alone("member", 13, 18, 8, ready=31, named_kwh=20, **OWN),
     "generated": generated_night(3),
 }
 
@@ -83,22 +85,36 @@ def test_a_visitor_whom_the_page_refuses_during_an_outage_pays_nothing():
 
 @pytest.mark.parametrize(("payer", "habits"), [("visitor", {}), ("member", {}), ("member", OWN)])
 def test_a_named_energy_finds_the_cheapest_hour_and_limits_nothing(payer, habits):
-    night = alone(payer, 24.5, 30.1, 13, ready=30, named_kwh=10, wakes_s=200, **habits)
+    night = alone(payer, 24.5, 30.1, 13, ready=30, named_kwh=10, wakes_s=200, **WAITS, **habits)
     outcome = played_rightly(night)
     assert start_of(outcome) == pytest.approx(min(range(25, 29), key=night.price), abs=0.1)
     assert (round(outcome.kwh), outcome.alerts) == (13, set())
 
 
+@pytest.mark.parametrize(
+    ("payer", "habits", "kwh"),
+    [
+        ("member", OWN, 10),
+        ("member", {"minimum_kwh": 4, "outages": [Outage(18.2, "restart", 1)]}, 4),
+        ("agent", {"minimum_kwh": 4, "every_s": 60}, 4),
+        ("visitor", {}, 0),
+    ],
+)
+def test_a_standing_time_waits_only_after_the_minimum_charge(payer, habits, kwh):
+    (outcome,) = play(alone(payer, 18, 19.4, 20, ready=31, named_kwh=20, **habits)).values()
+    assert kwh <= outcome.kwh < kwh + 1.5  # This stage's meters report each five minutes.
+
+
 @pytest.mark.parametrize(("outlets", "early_h"), [(1, 1 / 6), (2, 1)])
 def test_a_car_is_ready_an_hour_early_only_where_power_can_be_short(outlets, early_h):
-    stay = Stay(1, "member", 20.1, 23.7, 11, ready=23.6, named_kwh=11)  # Prices fall until then.
+    stay = Stay(1, "member", 20.1, 23.7, 11, ready=23.6, named_kwh=11, **WAITS)  # Prices fall.
     outcome = played_rightly(Night([stay], outlets=outlets, site_a=16))
     assert start_of(outcome) == pytest.approx(stay.ready - early_h - 1.1, abs=0.1)
 
 
 @pytest.mark.parametrize(("is_accepted", "idle_h"), [(True, 0.5), (False, 1.75)])
 def test_the_idle_fee_begins_at_an_accepted_ready_by(is_accepted, idle_h):
-    stay = Stay(1, "member", 21.5, 23.5, 2, ready=23, named_kwh=2)
+    stay = Stay(1, "member", 21.5, 23.5, 2, ready=23, named_kwh=2, **WAITS)
     restart = [Outage(22.7, "restart", 1)]
     outcome = played_rightly(Night([stay], restart, fee=6, accepts_ready_by=is_accepted))
     assert idle_h - 0.2 < outcome.billed_idle_h < idle_h + 0.02  # A restart loses some minutes.
@@ -145,7 +161,7 @@ def test_a_station_may_report_charging_while_it_wakes_its_car(monkeypatch):
         return "Charging" if usual(connector) == "SuspendedEV" else usual(connector)
 
     monkeypatch.setattr(FakeConnector, "activity", activity)
-    night = alone("member", 21.75, 22.15, 3, ready=23.2, named_kwh=10, wakes_s=240)
+    night = alone("member", 21.75, 22.15, 3, ready=23.2, named_kwh=10, wakes_s=240, **WAITS)
     (outcome,) = play(night, is_exact=True).values()
     assert start_of(outcome) > 22
     assert outcome.kwh > 0.5, outcome.lines
@@ -157,7 +173,7 @@ def test_a_tap_stops_an_own_outlet_for_good_and_the_next_one_charges_at_once():
             await garage.until(hour)
             garage.bays[1].station.tap(1, badge_of(1))
 
-    night = alone("member", 18, 18.7, 3, ready=31, named_kwh=20, **OWN)
+    night = alone("member", 18, 18.7, 3, ready=31, named_kwh=20, **WAITS, **OWN)
     assert start_of(played_rightly(night, beside=tap_twice)) == pytest.approx(18.3, abs=0.02)
 
 
