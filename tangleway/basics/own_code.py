@@ -1,4 +1,8 @@
-"""Users' own functions, which settings name as `module:name`: prices, bids, steps, ranks."""
+"""Loads users' own functions and classes, and reports their failures.
+
+Settings name them as `module:name`; a script's objects get such a name from `lent_name`. Callers
+pass each failure to `report_failure`, which stops a simulation and words a real agent's alert.
+"""
 
 import importlib
 import itertools
@@ -8,8 +12,10 @@ import traceback
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
+from types import FunctionType, MethodType
 
 from ledger_core import InputError
 
@@ -17,6 +23,16 @@ _LENT: dict[str, object] = {}
 """Objects of the running program that have a name for a while, see `lent_name`."""
 
 _NUMBERS = itertools.count(1)
+
+_LIBRARY_PACKAGES = sys.stdlib_module_names | {
+    "charger_agent",
+    "ledger_core",
+    "parking_agent",
+    "scenarios",
+    "tangleway",
+    "vehicle_agent",
+}
+"""The packages to skip when searching a traceback for the user's line."""
 
 _LISTENER: ContextVar[Callable[["OwnFunctionError"], None] | None] = ContextVar(
     "listener", default=None
@@ -82,11 +98,26 @@ def lent_name(value: object, *, module: str = "script") -> Iterator[str]:
         del _LENT[name]
 
 
+def name_in_messages(function: object) -> str:
+    """Return the name of a function, class or instance; a lambda is named by its line."""
+    if isinstance(function, partial):
+        return name_in_messages(function.func)
+    if isinstance(function, MethodType):
+        return f"{type(function.__self__).__name__}.{function.__name__}"
+    if isinstance(function, FunctionType) and function.__name__ == "<lambda>":
+        code = function.__code__
+        return f"the lambda in line {code.co_firstlineno} of {Path(code.co_filename).name}"
+    return getattr(function, "__name__", type(function).__name__)
+
+
 def report_failure(subject: str, error: Exception) -> OwnFunctionError:
     """Return the error for a function that has failed, and pass it to the listener, if any."""
-    frames = traceback.extract_tb(error.__traceback__)
-    frames[:] = [frame for frame in frames if frame.filename != frames[0].filename]  # The caller's.
-    where = f" in {Path(frames[0].filename).name}, line {frames[0].lineno}" if frames else ""
+    own_lines = (
+        f" in {Path(frame.f_code.co_filename).name}, line {line}"
+        for frame, line in traceback.walk_tb(error.__traceback__)
+        if frame.f_globals.get("__name__", "").partition(".")[0] not in _LIBRARY_PACKAGES
+    )
+    where = next(own_lines, "")
     failure = OwnFunctionError(f"{subject} failed with {error!r}{where}: correct the function")
     failure.__cause__ = error
     if listener := _LISTENER.get():

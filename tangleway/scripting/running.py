@@ -10,10 +10,11 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+import cloudpickle  # type: ignore[import-untyped]  # it has no types
+
 from ledger_core import CheckFailedError, InputError, UnavailableError
 from scenarios.story.loading import check_live
-from tangleway.basics.command_name import install_advice
-from tangleway.basics.own_code import lent_name
+from tangleway.basics.own_code import lent_name, name_in_messages
 from tangleway.scripting.story_tables import checked_story, warn_script
 from tangleway.settings import dump
 
@@ -36,7 +37,7 @@ def run(
 ) -> None:
     """Play a story with real processes in the dashboard, like `tangleway run`.
 
-    A table with functions needs the extra `live`. Each process gets its own copy of them.
+    Each process gets its own copy of the table's functions and sellers.
 
     Args:
         story: A story's name, file or table. The table is not changed.
@@ -80,19 +81,15 @@ def run(
 
 def _module_with(functions: Mapping[str, object]) -> str:
     """Return the source of a module that has copies of these functions, by their names."""
-    try:
-        import cloudpickle  # type: ignore[import-untyped]  # it has no types
-    except ImportError as error:
-        raise InputError(
-            f"a live story with functions needs cloudpickle: {install_advice('live')}"
-        ) from error
-    try:
-        pickled = cloudpickle.dumps(functions)
-    except Exception as error:
-        raise InputError(
-            f"a function of the story cannot be copied to other processes ({error}): let it open"
-            " its files and connections itself"
-        ) from error
+    for function in functions.values():
+        try:
+            cloudpickle.dumps(function)
+        except Exception as error:
+            raise InputError(
+                f"{name_in_messages(function)} cannot be copied to other processes ({error}): let"
+                " it open its files and connections itself"
+            ) from error
+    pickled = cloudpickle.dumps(functions)  # Together, so that they share their global variables.
     # The functions may use modules that only the script finds, such as those beside it.
     folders = [str(Path(each).absolute()) for each in sys.path]
     return (
