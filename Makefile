@@ -21,8 +21,8 @@ unexport VIRTUAL_ENV PYTHONPATH PYTHONHOME
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test check second-tier plain lint manual pictures rates format translations \
-	audit clean python
+.PHONY: help setup demo test check second-tier plain installed lint manual pictures rates format \
+	translations audit clean python
 
 help:  ## say what there is to make
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "make %-12s %s\n", $$1, $$2}' Makefile
@@ -64,6 +64,16 @@ PLAIN_TESTS := tests/unit/ledger_core \
 
 plain: $(SETUP)
 	@$(call test_and_repeat,$(UV) run --isolated --frozen pytest,-r fE $(PLAIN_TESTS),2)
+
+# Tests what users get: `make installed OTHER_PYTHON=python3.14`. The wheel and the quick tests each
+# get a temporary environment.
+OTHER_PYTHON ?= $(PYTHON)
+
+installed: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel and the quick tests on OTHER_PYTHON
+	@rm -rf build/wheel && $(UV) build --quiet --wheel --out-dir build/wheel
+	@$(OTHER_PYTHON) tests/installed/readme.py build/wheel/*.whl
+	@$(UV) run --quiet --isolated --frozen --extra fast --python $(OTHER_PYTHON) \
+		pytest -n 2 $(BY_FILE) --tier first
 
 # The first of the seeds that are played: `make rates SEED=9000` tries other days.
 SEED ?= 10000

@@ -19,6 +19,7 @@ from scenarios.story.document import Must, Story, TroubleTable
 from tests.integration.simulated_failures import failures
 from tests.integration.town_without_till import town_without_till
 from tests.support.patience import PATIENCE_S
+from tests.support.processes.process_watch import watch_process
 from tests.support.processes.running_command import read_until, run_here, running_command
 from tests.support.shares import one_in, slow_after
 
@@ -263,7 +264,7 @@ def test_a_worker_ends_with_who_has_started_it() -> None:
     with subprocess.Popen([sys.executable, "-c", starts_one], stdout=subprocess.PIPE) as process:
         assert process.stdout is not None
         worker = int(process.stdout.readline())
-        ended = os.pidfd_open(worker)
+        ended = watch_process(worker)
         process.kill()
     with os.fdopen(ended):
         assert select.select([ended], [], [], PATIENCE_S)[0]

@@ -8,7 +8,10 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Literal
 
-from tangleway.lab.benchmarks.report import AVX2, AVX512, IFMA, Result
+from tangleway.lab.benchmarks.report import AVX2, AVX512, IFMA, Machine, Result
+
+INTEL_IFMA = f"Intel's {IFMA}"
+"""Intel's processors gain less from these instructions than AMD's."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,9 +33,24 @@ class RatioLimit:
 
 
 PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
-    "signatures.cached": {IFMA: RatioLimit(20), AVX512: RatioLimit(12), AVX2: RatioLimit(12)},
-    "signatures.new": {IFMA: RatioLimit(10), AVX512: RatioLimit(5), AVX2: RatioLimit(4.2)},
-    "node.throughput": {IFMA: RatioLimit(8), AVX512: RatioLimit(5), AVX2: RatioLimit(5)},
+    "signatures.cached": {
+        IFMA: RatioLimit(20),
+        INTEL_IFMA: RatioLimit(15),
+        AVX512: RatioLimit(12),
+        AVX2: RatioLimit(12),
+    },
+    "signatures.new": {
+        IFMA: RatioLimit(10),
+        INTEL_IFMA: RatioLimit(6.5),
+        AVX512: RatioLimit(5),
+        AVX2: RatioLimit(4.2),
+    },
+    "node.throughput": {
+        IFMA: RatioLimit(8),
+        INTEL_IFMA: RatioLimit(6),
+        AVX512: RatioLimit(5),
+        AVX2: RatioLimit(5),
+    },
     "node.singly": RatioLimit(3.3),
     "site.processor_s": RatioLimit(3, "at most"),
     "site.syncs": RatioLimit(1, "at most"),
@@ -98,13 +116,24 @@ MEANINGS: Mapping[str, str] = {
 }
 """The results that the page shows, in its order."""
 
+EXTRAS: Mapping[str, tuple[str, ...]] = {
+    "fast": (
+        *("signatures.cached", "signatures.new", "validator.", "node.", "growth.", "verify."),
+        *("restart.", "reconnect.", "peers.node_on_postgresql"),
+    ),
+    "kiosk": ("site.",),
+    "postgres": ("peers.node_on_postgresql",),
+}
+"""The results that need each extra, by the start of their names."""
 
-def limit_of(result: Result, vectors: str) -> RatioLimit | None:
-    """Return the limit for a result, on a processor with these vector instructions.
+
+def limit_of(result: Result, machine: Machine) -> RatioLimit | None:
+    """Return the limit for a result on a machine.
 
     There is none if nothing is promised for this processor, or the reference is not installed.
     """
     promise = PROMISES.get(result.name)
     if promise is None or result.ratio is None:
         return None
+    vectors = INTEL_IFMA if machine.vectors == IFMA and "Intel" in machine.cpu else machine.vectors
     return promise if isinstance(promise, RatioLimit) else promise.get(vectors)

@@ -30,7 +30,14 @@ def one_core() -> Iterator[None]:
 
 @contextmanager
 def chosen_engine(name: EngineName) -> Iterator[str]:
-    """Use a signature engine during a `with` block; yield its name.
+    """Use a signature engine during a `with` block; yield its name."""
+    with engine_choice(name):
+        yield engine_in_use().name
+
+
+@contextmanager
+def engine_choice(name: EngineName) -> Iterator[EngineChoice]:
+    """Use a signature engine during a `with` block; yield which one runs, and why.
 
     Args:
         name: The engine, or ``auto``.
@@ -45,7 +52,7 @@ def chosen_engine(name: EngineName) -> Iterator[str]:
             start.wait()
             if name == "lanes" and engine_in_use().name != name:
                 raise EngineError(choices[0].reason)
-            yield engine_in_use().name
+            yield choices[0]
     finally:
         use_engine(before)
         use_judging(judging_before)

@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable
 from datetime import UTC, datetime
 from importlib import import_module
+from pathlib import Path
 from typing import Any, NamedTuple
 
 CARS_PER_SITE = 50
@@ -80,15 +81,21 @@ def with_acn(sites: list[list[WorkplaceStay]]) -> float:
     return energy_kwh
 
 
+def _peak_mb() -> float:
+    """Return this process's peak memory. On Linux, `ru_maxrss` includes the parent's peak."""
+    if sys.platform == "darwin":
+        return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1e6
+    status = Path("/proc/self/status").read_text("utf-8")
+    return int(status.partition("VmHWM:")[2].split()[0]) * 1_024 / 1e6
+
+
 def cost_of(simulate: Callable[[list[list[WorkplaceStay]]], float], cars: int) -> dict[str, float]:
     """Return processor time, memory and energy of a day; a first small one loads the modules."""
     simulate(random_sites(1))
     began_s = time.process_time()
     energy_kwh = simulate(random_sites(cars))
     processor_s = time.process_time() - began_s
-    units_per_mb = 1e6 if sys.platform == "darwin" else 1e6 / 1_024
-    resident_mb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / units_per_mb
-    return {"processor_s": processor_s, "resident_mb": resident_mb, "energy_kwh": energy_kwh}
+    return {"processor_s": processor_s, "resident_mb": _peak_mb(), "energy_kwh": energy_kwh}
 
 
 if __name__ == "__main__":

@@ -14,6 +14,7 @@ from tangleway.cli import command
 from tests.support.patience import PATIENCE_S
 from tests.support.processes import forked_process
 from tests.support.processes.forked_process import COMMAND, ForkedProcess
+from tests.support.processes.process_watch import watch_process
 
 END_S = PATIENCE_S
 """How long a process that should be gone may take to go. [s]"""
@@ -83,7 +84,7 @@ def all_gone(process_ids: list[int]) -> Iterator[None]:
     They are watched by descriptors that the kernel keeps apart, so a number that is given to a
     new process does not mislead.
     """
-    watches = {os.pidfd_open(number): number for number in process_ids}
+    watches = {watch_process(number): number for number in process_ids}
     try:
         yield
         poll = select.poll()

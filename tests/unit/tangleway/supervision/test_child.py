@@ -18,6 +18,7 @@ from tangleway.supervision.child import (
     shorten_log,
 )
 from tests.support.patience import PATIENCE_S
+from tests.support.processes.process_watch import watch_process
 
 READY = 'print(\'{"event": "ready", "name": "anna"}\')'
 """Python that gives one agent's word."""
@@ -107,7 +108,7 @@ async def test_child_dies_with_its_parent(tmp_path: Path) -> None:
     assert parent.stdout is not None
     assert await parent.stdout.readline() == b"started\n"
     child_id = int(Path(f"/proc/{parent.pid}/task/{parent.pid}/children").read_text())
-    watch = os.pidfd_open(child_id)
+    watch = watch_process(child_id)
     parent.kill()
     await parent.wait()
     gone = asyncio.Event()

@@ -48,6 +48,7 @@ def test_every_figure_has_its_row() -> None:
     [
         (times("node.throughput", 6.4), {}, "≥ 5x: kept"),
         (times("node.throughput", 6.4), {"vectors": "AVX-512 IFMA"}, "≥ 8x: no, 25.0% off"),
+        (times("node.throughput", 6.4), {"vectors": "AVX-512 IFMA", "cpu": "Intel"}, "≥ 6x: kept"),
         (times("node.throughput", 1), {"vectors": ""}, "nothing for this processor"),
         (times("site.processor_s", 2.5), {"vectors": ""}, "≤ 3x: kept"),
         (times("site.processor_s", 6), {}, "≤ 3x: no, 2 times off"),

@@ -1,0 +1,116 @@
+"""Installs the wheel as the README says, and runs the README's commands and all example scripts.
+
+`python tests/installed/readme.py WHEEL` uses the Python that runs it, and needs only the standard
+library. Everything happens in a temporary folder, so nothing can come from the checkout.
+"""
+
+import os
+import pty
+import re
+import select
+import shlex
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import ExitStack, chdir, contextmanager
+from pathlib import Path
+
+README = (Path(__file__).resolve().parents[2] / "README.md").read_text("utf-8")
+
+TIMEOUT_S = 600
+
+RUN_UNTIL_STOPPED = {
+    "tangleway site run": "is open",
+    "tangleway dashboard": "kW",
+}
+"""Commands that keep running, and a text that each shows once it works."""
+
+
+def run(command):
+    """Run a shell command, and return its output; end this program if it fails."""
+    began_s = time.monotonic()
+    done = subprocess.run(
+        command, shell=True, capture_output=True, text=True, timeout=TIMEOUT_S, check=False
+    )
+    sys.stderr.write(f"{time.monotonic() - began_s:5.1f} s  {command}\n")
+    if done.returncode or re.search(r"Traceback|Warning:", done.stderr):
+        sys.exit(f"{done.stdout}{done.stderr}\nfailed with exit code {done.returncode}: {command}")
+    return done.stdout
+
+
+@contextmanager
+def running(command, shows=""):
+    """Run a command in a terminal during a `with` block, which begins when it shows a text."""
+    ours, theirs = pty.openpty()
+    words = shlex.split(command, comments=True)
+    with subprocess.Popen(words, stdin=theirs, stdout=theirs, stderr=theirs) as process:
+        shown, end_s = b"", time.monotonic() + TIMEOUT_S
+        try:
+            while shows.encode() not in shown:
+                if process.poll() is not None or time.monotonic() > end_s:
+                    sys.exit(f"{shown.decode(errors='replace')}\nfailed: {command}")
+                shown += read(ours)
+            sys.stderr.write(f"started  {command}\n")
+            yield
+        finally:
+            process.terminate()
+            while process.poll() is None and time.monotonic() < end_s + TIMEOUT_S:
+                read(ours)
+            process.kill()
+
+
+def read(terminal):
+    return os.read(terminal, 65_536) if select.select([terminal], [], [], 0.2)[0] else b""
+
+
+def install(wheel, folder):
+    extras = re.search(r"^pip install '\.(\[.*])'", README, re.MULTILINE)[1]
+    run(shlex.join([sys.executable, "-m", "venv", "env"]))
+    for name in ("CI", "PYTHONPATH", "VIRTUAL_ENV"):
+        os.environ.pop(name, None)
+    os.environ.update(
+        PATH=f"{folder}/env/bin:{os.environ['PATH']}",
+        XDG_STATE_HOME=f"{folder}/state",
+        TERM="xterm-256color",
+    )
+    run(shlex.join(["pip", "install", "--quiet", f"{wheel}{extras}"]))
+
+
+def follow_readme(programs):
+    """Run each block of commands, and leave those that keep running in `programs`."""
+    for block in re.findall(r"```console\n(tangleway .*?)```", README, re.DOTALL):
+        if not any(command in block for command in RUN_UNTIL_STOPPED):
+            sys.stdout.write(run("set -e; " + block.strip()))
+            continue
+        for line in block.splitlines():
+            shows = [text for start, text in RUN_UNTIL_STOPPED.items() if line.startswith(start)]
+            if shows:
+                programs.enter_context(running(line, *shows))
+            else:
+                run(line)
+
+
+def trade_a_car_wash():
+    """Run the two example scripts that need a network; they use that of the README's site."""
+    run("tangleway ledger card mill/data 1 -o foam.toml")
+    run("tangleway ledger card mill/data 20 -o anna.toml")
+    with running("python town/car_wash.py"):
+        run("python town/buy_wash.py")
+    return {"car_wash.py", "buy_wash.py"}
+
+
+def main(wheel):
+    with tempfile.TemporaryDirectory() as folder, chdir(folder):
+        install(wheel, folder)
+        run("tangleway demo")
+        with ExitStack() as programs:
+            follow_readme(programs)
+            traded = trade_a_car_wash()
+        for script in sorted(Path("town").glob("*.py")):
+            if script.name not in traded and f"\npython {script.name}" not in README:
+                run(f"cd town && python {script.name}")
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]).resolve())
