@@ -13,6 +13,7 @@ if __name__ == "__main__":
     parser.add_argument("story", type=Path)
     parser.add_argument("--trace")
     parser.add_argument("--picture", action="store_true")
+    parser.add_argument("--progress", action="store_true")
     parser.add_argument("--times", type=int, default=1)
     parser.add_argument("--parent", type=int)
     arguments = parser.parse_args()
@@ -23,4 +24,5 @@ if __name__ == "__main__":
         arguments.trace,
         is_pictured=arguments.picture,
         times=arguments.times,
+        progress=arguments.progress,
     )

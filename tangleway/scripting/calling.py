@@ -1,9 +1,11 @@
 """What a library owes the program that calls it: no output, and no claim on its event loop."""
 
 import asyncio
-from collections.abc import Callable, Coroutine
+import signal
+import threading
+from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 
 from tangleway.basics.quiet_log import log_quietly as log_quietly
@@ -30,6 +32,31 @@ def beside_any_loop(work: Callable[[], ResultT], *, stop: Callable[[], object]) 
                 stop()
                 raise
     return work()
+
+
+@contextmanager
+def orderly_interrupt(stop: Callable[[], object]) -> Iterator[None]:
+    """Make Ctrl+C call `stop`, and raise `KeyboardInterrupt` only after the `with` block.
+
+    An interrupt in the middle of an event loop leaves tasks behind that print tracebacks of their
+    own. A second Ctrl+C interrupts at once, in case a user's function hangs.
+    """
+    is_main = threading.current_thread() is threading.main_thread()
+    if not is_main or signal.getsignal(signal.SIGINT) is not signal.default_int_handler:
+        yield
+        return
+
+    def interrupt(*_: object) -> None:
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        stop()
+
+    signal.signal(signal.SIGINT, interrupt)
+    try:
+        yield
+    finally:
+        is_interrupted = signal.signal(signal.SIGINT, signal.default_int_handler) is not interrupt
+    if is_interrupted:
+        raise KeyboardInterrupt
 
 
 def run_blocking(work: Coroutine[Any, Any, ResultT]) -> ResultT:

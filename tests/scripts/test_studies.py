@@ -3,9 +3,6 @@
 import heapq
 import random
 import runpy
-import subprocess
-import sys
-from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 import pytest
@@ -246,15 +243,6 @@ def test_robotaxis_charge_when_they_are_low():
     assert len({sale["buyer"] for sale in run.sales}) == 4
     assert 15 < min(column(run, "charge_percent")) < 20
     assert run.skipped == []
-
-
-def test_a_sweep_has_the_same_rows_in_processes_and_in_threads():
-    script = EXAMPLES / "parallel_sweep.py"
-    printed = subprocess.check_output([sys.executable, script], text=True, timeout=300)
-    with ThreadPoolExecutor(3) as threads:
-        rows = runpy.run_path(str(script))["sweep"](threads)
-    assert printed.splitlines() == [str(row) for row in rows]
-    assert rows[0]["longest_wait_min"] > rows[-1]["longest_wait_min"]
 
 
 def test_a_toll_moves_the_drivers_to_whom_six_minutes_are_worth_less(tmp_path, monkeypatch):

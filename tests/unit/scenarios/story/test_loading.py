@@ -121,7 +121,7 @@ SPOILT = [
     ('ends = ["home", "mill"]', 'ends = ["home", "sea"]', r"'sea', which is not on the map"),
     ('name = "anna"', 'name = "charger"', r"2 agents have the name 'charger': give each its own"),
     ('name = "anna"', 'name = "ledger"', r"cannot have the name 'ledger'; taken: ledger, logs"),
-    ('name = "anna"', 'name = "anna"\ncount = 3000', r"vehicle\[0\].count: must be"),
+    ('name = "anna"', 'name = "anna"\ncount = 0', r"vehicle\[0\].count: must be"),
     ('name = "anna"', 'name = "anna"\npolicy = "rich"', r"vehicle\[0\].policy: .*rich.*cheapest"),
     (
         'name = "anna"',
