@@ -6,6 +6,8 @@ from urllib.parse import parse_qsl, unquote, urlsplit
 
 _PLACEHOLDER = re.compile(r"\{(date|today|tomorrow|after_tomorrow)(?::([^{}]+))?}")
 
+_OTHER_AUCTION = re.compile(r"\.position=[2-9]|contract_MarketAgreement\.type=A07", re.IGNORECASE)
+
 TOKEN_PART = 8
 """A word counts as secret if it shares so many characters in a row with the address."""
 
@@ -33,6 +35,8 @@ class FeedAddress:
         self._parts = urlsplit(plain)
         self.host = self._parts.hostname or ""
         """The only part of the address that may be shown."""
+        self.chooses_auction = _OTHER_AUCTION.search(template) is not None
+        """Whether the owner asks ENTSO-E for a secondary auction on purpose."""
 
     def urls(self, now: dt.datetime) -> list[str]:
         """Return the address to fetch; with `{date}`, that of today and that of tomorrow."""

@@ -34,6 +34,7 @@ class KnownPrices:
         self._version = 0
         self._versions: dict[int, tuple[float, dict[int, float]]] = {0: (-math.inf, {})}
         """By number: since when each version is known, and its prices. [story s]"""
+        self._secondary: set[int] = set()  # The times with prices of a secondary auction.
         self._notes: tuple[str, ...] = ()
         self._problem = self._doubt = ""
         self._is_outdated = False  # Whether the latest delivery had only past prices.
@@ -73,6 +74,11 @@ class KnownPrices:
         return self._versions[self._version][1]
 
     @property
+    def confirmed(self) -> Mapping[int, float]:
+        """The same without those of a secondary auction."""
+        return {at_s: price for at_s, price in self.latest.items() if at_s not in self._secondary}
+
+    @property
     def alert(self) -> str:
         """What is wrong with the prices, and what the owner can do; empty if all is well."""
         is_missing = math.isnan(self.price(self._quarters.now(), self.refresh()))
@@ -81,11 +87,17 @@ class KnownPrices:
             return f"{self._name} cannot be read, so {holds}: {self._problem}"
         if is_missing or self._is_outdated:
             return f"{self._name} has no price for this hour, so {holds}: {self.advice}"
+        if self._now().timestamp() in self._secondary:
+            return (
+                f"{self._name} has only a secondary auction for this hour, so that is billed:"
+                " compare them with your supplier's"
+            )
         return self._doubt and f"{self._name} {self._doubt}"
 
     def start_with(self, saved: Mapping[int, float]) -> None:
         """Fill gaps with the prices from before a restart, and make that the oldest version."""
-        prices = {**saved, **self.latest}
+        prices = {**self.latest, **saved, **self.confirmed}
+        self._secondary -= saved.keys()
         self._version += 1
         self._versions = {self._version: (-math.inf, prices)}
 
@@ -100,13 +112,20 @@ class KnownPrices:
                 self._log.warning(message, file=self._name, reason=note)
         self._notes, self._doubt = delivery.notes, delivery.doubt
         self._is_outdated = max(delivery.by_start_s, default=0) < self._now().timestamp()
-        if delivery.by_start_s.items() <= self.latest.items():
+
+        new, since_s = delivery.by_start_s, self._now().timestamp() - PAST_KEPT_S
+        self._secondary = {at_s for at_s in self._secondary if at_s >= since_s}
+        if delivery.is_secondary:
+            new = {at_s: new[at_s] for at_s in new.keys() - self.confirmed.keys()}
+            self._secondary |= new.keys()
+        else:
+            self._secondary -= new.keys()
+        if new.items() <= self.latest.items():
             return
 
-        since_s = self._now().timestamp() - PAST_KEPT_S
         kept = {start_s: price for start_s, price in self.latest.items() if start_s >= since_s}
         self._version += 1
-        self._versions[self._version] = (self._quarters.now_s(), kept | delivery.by_start_s)
+        self._versions[self._version] = (self._quarters.now_s(), kept | new)
         self._versions.pop(self._version - VERSIONS_KEPT, None)
         self.changed.set()
 

@@ -55,7 +55,7 @@ class SavedPrices:
             await self._prices.changed.wait()
             self._prices.changed.clear()
             try:
-                await self._journal.transact(partial(self._replace, self._prices.latest))
+                await self._journal.transact(partial(self._replace, self._prices.confirmed))
             except TanglewayError as error:
                 log.warning("cannot save the energy prices", reason=str(error))
 
@@ -70,4 +70,5 @@ class SavedPrices:
             for start_s, price in sorted(prices.items())[:QUARTERS_SAVED]
         ]
         file.execute(_PRICES.delete())
-        file.execute(_PRICES.insert(), rows)
+        if rows:
+            file.execute(_PRICES.insert(), rows)

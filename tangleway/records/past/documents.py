@@ -67,7 +67,8 @@ def document_table(text: str, count_columns: Callable[[Sequence[str]], int]) -> 
         raise PastFileError("the JSON contains no list of objects")
 
     rows = [dict(_flatten(record)) for record in _without_replaced_cdrs(records)]
-    header = list(dict.fromkeys(itertools.chain.from_iterable(rows)))
+    nulls = [name for name in records[0] if all(each.get(name) is None for each in records)]
+    header = list(dict.fromkeys(itertools.chain(*rows, nulls)))
     return TextTable(
         header,
         lambda: ([row.get(name, "") for name in header] for row in rows),

@@ -11,6 +11,7 @@ from datetime import datetime, timedelta
 from html.parser import HTMLParser
 
 from tangleway.records.errors import PastFileError
+from tangleway.records.past.series import SECONDARY
 from tangleway.records.past.times import duration_s
 
 ROWS = frozenset({"tr", "row"})
@@ -35,7 +36,9 @@ def markup_text(text: str) -> str:
     with suppress(AssertionError):  # The library raises this for a damaged declaration.
         reader.feed(text)
         reader.close()
-    rows = reader.rows + reader.auctions[min(reader.auctions, default=(False, False))]
+    # If a time has prices in several resolutions, the first one counts, so the finest comes first.
+    by_step = reader.auctions[min(reader.auctions, default=(False, False))]
+    rows = reader.rows + [row for step_s in sorted(by_step) for row in by_step[step_s]]
     if not any(rows):
         raise PastFileError(
             "this is XML or a web page without a table: save it as CSV, JSON or a workbook"
@@ -51,8 +54,10 @@ class _Reader(HTMLParser):
     def __init__(self) -> None:
         super().__init__()
         self.rows: list[list[str]] = []
-        self.auctions: defaultdict[tuple[bool, bool], list[list[str]]] = defaultdict(list)
-        """The rows with prices, by the rank of their auction. Only the lowest rank is used."""
+        self.auctions: defaultdict[tuple[bool, bool], dict[int, list[list[str]]]] = defaultdict(
+            dict
+        )
+        """The rows with prices, by their auction's rank and resolution. The lowest rank is used."""
         self._is_cell = False
         self._texts: dict[str, str] = {}
         """The latest text of each element."""
@@ -102,10 +107,10 @@ class _Reader(HTMLParser):
             return
         if not self.rows:
             unit = f"{texts.get('currency_unit.name')}/{texts.get('price_measure_unit.name')}"
-            self.rows.append(["start", f"price ({unit})"])
+            self.rows.append(["start", f"price ({unit})", "auction"])
         rank = texts.get(CONTRACT, "") not in {"", DAY_AHEAD}, texts.get(SEQUENCE, "") > "1"
-        price = ""
+        rows, price = self.auctions[rank].setdefault(step_s, []), ""
         for position in range(min(int(length_s // step_s), POINTS_MAX)):
             price = points.get(position + 1, price)
             at = begins + timedelta(seconds=position * step_s)
-            self.auctions[rank].append([at.isoformat(), price])
+            rows.append([at.isoformat(), price, SECONDARY if any(rank) else ""])

@@ -32,6 +32,14 @@ TIME_COLUMN = WantedColumn(
     is_needed=False,
 )
 
+END_COLUMN = WantedColumn(
+    name="end",
+    about="the time until which a price applies",
+    words="end, *ende, until, =to, =bis, =fin, hasta, =tot, slut, =til, =till, =do, stop",
+    holds=is_time,
+    is_needed=False,
+)
+
 PRICE_COLUMNS = (
     TIME_COLUMN,
     WantedColumn(

@@ -1,5 +1,6 @@
 """Extracts one series of prices from a table with several, or with one day in each row."""
 
+import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
@@ -23,6 +24,10 @@ DATE_PARTS = tuple(
     )
 )
 """Names of columns for the parts of a date."""
+
+SECONDARY = "secondary auction"
+_SECONDARY_NAME = re.compile(rf"{SECONDARY}|(sequence )+[2-9]", re.IGNORECASE)
+"""Matches the cells that mark a price as not being from the main day-ahead auction."""
 
 StartTimes = Sequence[int | None]
 """The time of each row."""
@@ -113,7 +118,7 @@ def one_series(
 
     # If several columns could name the series, the one with the fewest different values does.
     _, column, values = min(candidates)
-    chosen = wanted or values[0]
+    chosen = wanted or min(values, key=names_secondary_auction)
     others = ", ".join(repr(value) for value in values if value != chosen)
     note = (
         f"column {sheet.header[column]!r} has several series of prices; using {chosen!r}, not"
@@ -124,6 +129,11 @@ def one_series(
         return (row for row in sheet.rows() if len(row) > column and row[column].strip() == chosen)
 
     return sheet.with_rows(rows), "" if wanted else note
+
+
+def names_secondary_auction(cell: str) -> bool:
+    """Return whether a cell names an auction such as EXAA's, which is ENTSO-E's sequence 2."""
+    return _SECONDARY_NAME.fullmatch(cell.strip()) is not None
 
 
 def _series_names(sheet: TextTable, column: int, start_times: StartTimes) -> list[str]:

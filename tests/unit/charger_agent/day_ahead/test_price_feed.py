@@ -11,8 +11,9 @@ from urllib.parse import quote
 import pytest
 import structlog
 
+from charger_agent.day_ahead import price_feed
+from charger_agent.day_ahead.error_pages import stated_error
 from charger_agent.day_ahead.feed_address import FeedAddress
-from tangleway.devices import http_client
 from tangleway.runtime import ManualClock, SqlJournal
 from tests.support.project import ROOT
 from tests.unit.charger_agent.day_ahead import layouts
@@ -62,7 +63,7 @@ class FedSite(PricedSite):
         self._pauses_s = asyncio.Queue()
 
         async def noted_sleep(seconds):
-            if seconds > 60:  # Shorter ones are time limits.
+            if seconds > 120:  # Shorter ones are time limits.
                 self._pauses_s.put_nowait(seconds)
             await ManualClock.sleep(self.clock, seconds)
 
@@ -89,6 +90,10 @@ FAILURES = {
     "too large": (answer("0" * 2_000_001), "more than 2,000,000 bytes"),
     "no HTTP": (f"what is {PATH}\r\n", "damaged"),
     "repeats the request": (answer(f"time,bad key {KEY}\nnever,x\n"), "bad key ***"),
+    "has no data": (answer("<Doc><Reason><text>No data</text></Reason></Doc>"), "'No data'"),
+    "explains": (answer(f'{{"detail": "No {KEY} here"}}', "404 No"), "404 with 'No *** here'"),
+    "explains with 200": (answer('{"errors": [{"message": "Expired"}]}'), "'Expired'"),
+    "is maintained": (answer("<html><title>Back soon</title>", "503 Busy"), "'Back soon'"),
     "redirects forever": (answer(status=f"302 Found\r\nLocation: {PATH}"), "answers 302"),
 }
 
@@ -100,7 +105,7 @@ async def test_a_failure_keeps_the_prices_and_the_secret(server, monkeypatch, na
         async with FedSite(prices_url=server.url + PATH).running() as site:
             assert (site.alert, site.pause_s) == ("", 3600)
             with monkeypatch.context() as patch:
-                patch.setattr(http_client, "ANSWER_S", 0.1 if bad is None else 10)
+                patch.setattr(price_feed, "FETCH_TIMEOUT_S", 0.1 if bad is None else 10)
                 server.usual = bad
                 await site.next_fetch()
             site.check()
@@ -127,6 +132,45 @@ async def test_a_feed_of_single_days_has_until_the_evening_for_tomorrow(server):
         await site.next_fetch()
         site.check()
         assert not site.alert
+
+
+async def test_any_address_raises_an_alert_if_tomorrow_is_missing_in_the_evening(server):
+    good, server.usual = server.usual, answer(layouts.plain(DAY, 1))
+    async with FedSite(prices_url=server.url).running() as site:
+        await site.next_fetch()
+        assert not site.alert
+        await site.next_fetch()
+        assert "for tomorrow from 00:00, so the list price" in site.alert
+
+        server.usual = good
+        await site.next_fetch()
+        assert not site.alert
+
+
+async def test_an_owner_may_ask_for_the_secondary_auction(server):
+    server.usual = answer(layouts.entsoe_xml(DAY, [("A01", 2)]))
+    url = f"{server.url}/?classificationSequence_AttributeInstanceComponent.position=2"
+    async with FedSite(prices_url=url).running() as site:
+        site.check(market(plus=0.009))
+        assert not site.alert
+
+
+@pytest.mark.parametrize(
+    ("header", "pause_s"),
+    [("900", 900), ("Fri, 15 Jan 2027 15:20:00 GMT", 1200), ("soon", 300), ("9" * 400, 3600)],
+)
+async def test_retry_after_is_respected(server, header, pause_s):
+    server.usual = answer(status=f"429 Slow down\r\nRetry-After: {header}")
+    async with FedSite(prices_url=server.url).running() as site:
+        assert site.pause_s == pause_s
+
+
+def test_any_error_page_gives_one_line():
+    chance = Random(1)
+    pieces = [*'{}[]<>":,\n\x1b\xff', '{"error":', '"a\\n"', "<text>", "&#27;", "null"]
+    for _ in range(3000):
+        content = "".join(chance.choices(pieces, k=chance.randrange(7))).encode("latin-1")
+        assert stated_error(content, has_failed=chance.random() < 0.5).isprintable()
 
 
 async def test_prices_survive_a_restart_but_no_change_of_their_unit(server, tmp_path):

@@ -1,6 +1,7 @@
 """Files in the layouts of public feeds give the right prices, or an alert that names the remedy."""
 
 import datetime as dt
+import json
 
 import pytest
 
@@ -18,6 +19,7 @@ def site_with(tmp_path):
     """Return a function that gives a new site some versions of its file in turn."""
 
     def site_with(*versions, **keys):
+        (tmp_path / "prices").unlink(missing_ok=True)
         site = PricedSite(prices_file=str(tmp_path / "prices"), **keys)
         for text in versions:
             (tmp_path / "new").write_text(text, "utf-8")
@@ -119,3 +121,43 @@ async def test_new_prices_replace_only_their_times(site_with):
     whole = layouts.plain(DAY)
     site_with(whole, whole.partition("2027-01-15 19:00")[0]).check()
     site_with(layouts.awattar(DAY), layouts.plain(DAY, 1), layouts.plain(NEXT_DAY, 1)).check()
+
+
+@pytest.mark.parametrize("other", [("A01", 2), ("A07", 1)])
+async def test_a_secondary_auction_only_fills_gaps(site_with, other):
+    main, secondary = layouts.entsoe_xml(DAY), layouts.entsoe_xml(DAY, [other])
+    for versions in ((main, secondary), (secondary, main)):
+        site = site_with(*versions)
+        site.check()
+        assert not site.alert
+
+    site = site_with(secondary)
+    site.check(market(plus=0.009))
+    assert "secondary auction" in site.alert
+
+
+@pytest.mark.parametrize(
+    "rates",
+    [
+        [(-9, 8, 28), (8, 13, 8.5), (13, 32, 28)],
+        [(0, 0.5, 28), (5, 15, 8.5)],
+        [(-4000, -900, 25), (-900, None, 28)],
+        [(-900, None, 28)],
+    ],
+    ids=["night rate", "gaps", "open end", "fixed"],
+)
+@pytest.mark.parametrize("written", [layouts.utc, lambda t: layouts.local(t, "%Y-%m-%d %H:%M")])
+async def test_a_rate_lasts_until_its_stated_end(site_with, rates, written):
+    """A rate is its start and end in hours from now, and its price. The clocks change tonight."""
+    now_s = layouts.times(AUTUMN)[64]
+    rates = [(now_s + a * 3600, b and now_s + b * 3600, cents) for a, b, cents in rates]
+    rows = [
+        {"value": cents, "valid_from": written(a), "valid_to": b and written(b)}
+        for a, b, cents in reversed(rates)
+    ]
+
+    def true(at_s):
+        found = (cents for a, b, cents in rates if a <= at_s and (b is None or at_s < b))
+        return next((cents / 100 + 0.18 for cents in found), posted(at_s))
+
+    site_with(json.dumps({"results": rows}), day=AUTUMN, prices_unit="ct/kWh").check(true)
