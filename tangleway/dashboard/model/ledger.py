@@ -60,6 +60,8 @@ class ShownLedger(msgspec.Struct, kw_only=True):
     """How many validators must agree; 0 if there are none."""
     validators: dict[str, Validator] = {}
     """The validators by name."""
+    silent_validators: tuple[str, ...] = ()
+    """The validators that no longer answer the node."""
     ordered_by: str = ""
     """Name of the node's operator; empty if it is unknown."""
     metrics: MetricsTold | None = None

@@ -92,6 +92,7 @@ def apply_signers(model: Model, signed: CheckpointSigned) -> None:
         ledger.watched_from = max(0, model.tangle.final_size - 1)
     names = (plain(name, NAME_LENGTH_MAX) for name in signed.names)
     ledger.record_signers(names, signed.size, signed.at_us)
+    ledger.silent_validators = tuple(plain(name, NAME_LENGTH_MAX) for name in signed.silent)
 
 
 def date_unsigned_records(model: Model) -> None:

@@ -224,6 +224,8 @@ class Finality:
     """The latest final checkpoint with its signatures, empty if there is none yet."""
     start_id: bytes = b""
     """A random number that the node has drawn at its start; earlier versions have none."""
+    silent: tuple[str, ...] = ()
+    """The validators from which the node has had no signature for 20 s."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -366,4 +366,5 @@ def finality(state: CheckpointState, frames: list[bytes]) -> Finality:
         note=frames[0],
         final_note=frames[1],
         start_id=state.start_id,
+        silent=state.silent,
     )

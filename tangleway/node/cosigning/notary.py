@@ -58,6 +58,9 @@ HEARTBEAT_EVERY_S = 2.0
 """If nothing else happens, the latest checkpoint is published again at this interval. So validators
 that were offline can sign it, and clients notice when the node is offline. [s]"""
 
+SILENT_AFTER_S = 10 * HEARTBEAT_EVERY_S
+"""Validators answer each repeated checkpoint. One that sends nothing for so long is silent. [s]"""
+
 PENDING_MAX = 256
 """Maximum number of checkpoints that wait for a quorum: enough for 25 s on a busy node. A validator
 that is further behind cannot sign them in time."""
@@ -147,6 +150,7 @@ class Notary:
         """The number of records in the largest checkpoint that each validator has signed, by its
         name."""
         self._started_s = clock() // US_PER_S
+        self._heard_s: dict[str, int] = {}  # When each validator's latest signature arrived.
         self.sizes_since_start: dict[str, int] = {}
         """The number of records in the largest checkpoint that each validator has signed since this
         start of the node. Older signatures do not count, because anybody could send copies of
@@ -166,6 +170,13 @@ class Notary:
     def final(self) -> Pending | None:
         """The latest checkpoint with a quorum."""
         return self._final
+
+    @property
+    def silent_names(self) -> tuple[str, ...]:
+        """The validators that have stopped submitting their signatures."""
+        since_s = self._clock() // US_PER_S - SILENT_AFTER_S
+        names = (key.name for key in self.policy.validators)
+        return tuple(each for each in names if self._heard_s.get(each, self._started_s) < since_s)
 
     @property
     def is_successor(self) -> bool:
@@ -235,6 +246,8 @@ class Notary:
         if checkpoint.root != self._tree.root_at(checkpoint.size):
             names = ", ".join(signature.name for signature in signatures)
             raise OtherTreeError(names, size=checkpoint.size)
+        self._heard_s |= {each.name: self._clock() // US_PER_S for each in signatures}
+
         pending = self._pending.get(checkpoint.size)
         if self._final is not None and self._final.size == checkpoint.size:
             pending = self._final

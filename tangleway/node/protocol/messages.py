@@ -130,6 +130,8 @@ class CheckpointState(Header, frozen=True, kw_only=True, tag="checkpoint"):
     """The number of validators whose signatures are needed, according to the node's policy."""
     start_id: bytes = b""
     """A random number that the node has drawn at its start; earlier versions have none."""
+    silent: tuple[str, ...] = ()
+    """The validators from which the node has had no signature for 20 s."""
 
 
 class LogPart(Header, frozen=True, kw_only=True, tag="log"):

@@ -1,5 +1,6 @@
 """Alerts are posted once they have lasted, and so is their end."""
 
+from itertools import pairwise
 from types import SimpleNamespace
 
 import pytest
@@ -7,9 +8,8 @@ import structlog
 from structlog.testing import capture_logs
 
 from charger_agent.staff import posts_in, site_notifier
-from ledger_core import UnavailableError
 from tangleway.basics.alerts import Alert
-from tangleway.devices import HttpClient
+from tangleway.devices import HttpAnswer, HttpClient
 
 ADDRESS = "https://joe:p%40ss@ntfy.example/topic"
 
@@ -19,7 +19,7 @@ class Bench:
 
     def __init__(self):
         self.now_s, self.faults, self.posts, self.is_failing = 1, {}, [], False
-        self.events = []
+        self.events, self.tries_s, self.failure = [], [], HttpAnswer(503)
         self.restart()
 
     def restart(self):
@@ -32,10 +32,14 @@ class Bench:
         self.faults.clear()
 
     def receive(self, url, *, headers, body):
+        self.tries_s.append(self.now_s)
         if self.is_failing:
-            raise UnavailableError(f"{url} answers 503")
+            if isinstance(self.failure, OSError):
+                raise self.failure
+            return self.failure
         self.posts.append(body.decode())
         self.url, self.headers = url, headers
+        return HttpAnswer(200)
 
     def fail(self, name, text):
         self.faults[name] = Alert(about=name, problem=text, at_us=self.now_s * 10**6)
@@ -49,7 +53,7 @@ class Bench:
 @pytest.fixture
 def bench(monkeypatch):
     found = Bench()
-    monkeypatch.setattr(HttpClient, "read", found.receive)
+    monkeypatch.setattr(HttpClient, "request", found.receive)
     return found
 
 
@@ -145,3 +149,24 @@ async def test_a_post_that_is_too_long_counts_the_rest(bench):
     *named, rest = post.splitlines()
     assert rest == f"and {1_000 - len(named)} more: see tangleway status"
     assert len(post) < 4_096
+
+
+@pytest.mark.parametrize(
+    ("failure", "pauses_s"),
+    [
+        (HttpAnswer(403), [30, 60, 120, 240, 480, 960, 1800, 1800]),
+        (HttpAnswer(429, retry_after_s=2400), [2400, 2400]),
+        (ConnectionRefusedError(), [30, 60, *[120] * 6]),
+    ],
+)
+async def test_pauses_grow_after_failed_posts_until_one_succeeds(bench, failure, pauses_s):
+    bench.failure = failure
+    for name in "12":
+        bench.is_failing, bench.tries_s = True, []
+        bench.fail(name, "too hot")
+        await bench.wait(6000)
+        assert [later - earlier for earlier, later in pairwise(bench.tries_s)][:8] == pauses_s
+
+        bench.is_failing = False
+        await bench.wait(pauses_s[-1])
+        assert bench.posts[-1] == f"outlet {name}: too hot"

@@ -66,8 +66,8 @@ def report(second, agent, **fields):
     return ReportRead(at_us=at(second), agent=agent, report=LocalReport(at_us=at(second), **fields))
 
 
-def signed(second, size, *names):
-    return CheckpointSigned(at_us=at(second), size=size, names=names)
+def signed(second, size, *names, silent=()):
+    return CheckpointSigned(at_us=at(second), size=size, names=names, silent=silent)
 
 
 SIGNED = [
@@ -136,6 +136,24 @@ CASES = {
     "a signature beyond the quorum": (None, [*FINAL, signed(11, 2, *ALL)], 99, []),
     "a slow validator": (None, FINAL, 29, []),
     "a dead validator": (None, FINAL, 31, ["unsigned college"]),
+    "dead in a quiet town": (
+        None,
+        [*SIGNED, signed(30, 1, *ALL, silent=ALL[:1])],
+        31,
+        ["unsigned city"],
+    ),
+    "no quorum in a quiet town": (
+        None,
+        [*SIGNED, signed(30, 1, *ALL, silent=ALL[:2])],
+        31,
+        ["unsigned city", "unsigned college", "unsigned ledger"],
+    ),
+    "back in a quiet town": (
+        None,
+        [*SIGNED, signed(30, 1, *ALL, silent=ALL), signed(40, 1, *ALL)],
+        41,
+        [],
+    ),
     "it is back": (None, [*FINAL, signed(50, 2, *ALL)], 51, []),
     "no quorum": (
         None,
@@ -259,3 +277,15 @@ def test_a_broker_with_a_new_password_is_not_called_silent():
 
     (alert,) = (each for each in present_alerts(model) if each.subject == "broker")
     assert alert.problem.startswith("refuses the password")
+
+
+@pytest.mark.parametrize("quorum", [0, 2])
+def test_a_dead_node_keeps_its_reason_and_points_to_a_possible_takeover(quorum):
+    reason = "the handshake fails: check that node_key is right"
+    lost = SourceDown(at_us=at(2), source="ledger", reason=reason)
+    model = watched(ledger_state(0, quorum=quorum), to=1)
+    take(model, lost)
+
+    (alert,) = present_alerts(model)
+    assert reason in alert.problem
+    assert ("ledger take-over" in alert.problem) == bool(quorum)

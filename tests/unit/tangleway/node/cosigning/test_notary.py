@@ -336,3 +336,15 @@ def test_a_ruined_store_is_named(tmp_path: Path, content: bytes) -> None:
     (tmp_path / "checkpoints.sqlite").write_bytes(content + b"x")
     with pytest.raises(CheckpointDamagedError, match=r"checkpoints\.sqlite"):
         CheckpointStore(tmp_path / "checkpoints.sqlite").read(CheckpointRole.SIGNED)
+
+
+async def test_a_validator_is_silent_once_it_stops_repeating_its_signature(tmp_path: Path) -> None:
+    async with open_notary(tmp_path) as bench:
+        note = bench.notary.latest.note
+        assert not bench.notary.silent_names
+        for name in NAMES:
+            bench.notary.add_cosignatures(by(name, note))
+
+        bench.clock.now_us += 21 * MICROSECONDS
+        bench.notary.add_cosignatures(by("city", note))
+        assert set(bench.notary.silent_names) == NAMES.keys() - {"city"}
