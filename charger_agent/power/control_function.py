@@ -1,0 +1,88 @@
+"""What a user's `control` function gets, and what it may return. Sites and replays share this."""
+
+import math
+import reprlib
+from collections.abc import Callable, Container, Mapping
+from dataclasses import dataclass
+from typing import SupportsFloat
+
+from charger_agent.power.ranks import ChargingCar
+
+LOOKS_LIKE_KW = 100
+"""If no answer is higher than this or a car's power in kW, the answers are probably in kW."""
+
+KILOWATTS = "the control function has only allowed a few watts: return watts, not kilowatts"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SiteState:
+    """The state of a charging site, as a `control` function gets it."""
+
+    hour: float
+    """The local time of day, from 0 to 24."""
+    time_s: float
+    """A clock that never jumps. In a simulation or replay, it starts at the first midnight. [s]"""
+    next_call_s: float
+    """The time until the next regular call. [s]"""
+    limit_w: int
+    """The power that all outlets together may draw now. [W]"""
+    prices: tuple[float, ...]
+    """The list price of a kWh in each quarter hour of two days, starting with the current one."""
+    cars: tuple[ChargingCar, ...]
+    """The cars that still need energy, in the order of their arrival; never empty."""
+
+
+class ControlFunction:
+    """A user's function whose answers are checked.
+
+    Args:
+        outlets: The names of the site's outlets.
+    """
+
+    def __init__(self, function: Callable[[SiteState], object], outlets: Container[str]) -> None:
+        self._function, self._outlets = function, outlets
+        self._has_used_watts = False
+        self.warning = ""
+        """A probable mistake in all answers so far; empty if there is none."""
+
+    def ask(self, site: SiteState) -> dict[str, int] | Exception:
+        """Return the highest watts by outlet, or the error of the function or of its answer.
+
+        The error is not raised, because asyncio cannot pass a `StopIteration` out of a thread.
+        """
+        try:
+            caps_w = self._checked(self._function(site), site)
+        except Exception as error:  # noqa: BLE001 (others wrote the function)
+            return error
+        except SystemExit as error:
+            return RuntimeError("control must not exit").with_traceback(error.__traceback__)
+
+        if not self._has_used_watts and (highest_w := max(caps_w.values(), default=0)):
+            cars_kw = (math.ceil(car.power_w_max / 1_000) for car in site.cars)
+            self._has_used_watts = highest_w > max(LOOKS_LIKE_KW, *cars_kw)
+            self.warning = "" if self._has_used_watts else KILOWATTS
+        return caps_w
+
+    def _checked(self, answer: object, site: SiteState) -> dict[str, int]:
+        if not isinstance(answer, Mapping):
+            raise TypeError(
+                f"control returned {reprlib.repr(answer)}: return a dict of watts by outlet, such"
+                f" as {{{site.cars[0].outlet!r}: 7400}}"
+            )
+        caps_w = {}
+        numbers = (float, int, SupportsFloat)  # The protocol alone is slow.
+        for outlet, given in answer.items():
+            if outlet not in self._outlets:
+                raise ValueError(
+                    f"control named the unknown outlet {reprlib.repr(outlet)}: use car.outlet,"
+                    f" such as {site.cars[0].outlet!r}"
+                )
+            power_w = float(given) if isinstance(given, numbers) else math.nan
+            if not power_w > -1:  # Solvers return tiny negative numbers for 0.
+                raise ValueError(
+                    f"control returned {reprlib.repr(given)} for outlet {outlet!r}: return a number"
+                    " of watts, 0 or more"
+                )
+            if power_w < math.inf:
+                caps_w[outlet] = round(power_w) if power_w > 0 else 0
+        return caps_w
