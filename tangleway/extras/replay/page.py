@@ -17,7 +17,7 @@ from tangleway.extras.replay.balance import (
     verdict,
 )
 from tangleway.extras.replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite, WayOutcome
-from tangleway.extras.replay.summary import missed_percent
+from tangleway.extras.replay.summary import ESTIMATED, missed_percent
 from tangleway.extras.replay.ways import ALONE, AT_ONCE, BOOKED, FAIR, PlayedPast
 
 GUARD = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'"
@@ -35,7 +35,7 @@ td small{display:inline-block;width:24ch;line-height:1.35}.plots{margin-top:28px
 """
 
 ABOUT = {
-    AT_ONCE: "Each car charges at full power as soon as it is plugged in. This is what happened.",
+    AT_ONCE: "Each car charges at full power as soon as it is plugged in.",
     FAIR: "The same, but all cars share the power of the connection.",
     ALONE: "Each car uses the cheapest hours of its stay, whatever other cars do.",
     BOOKED: "Each car books capacity in the cheapest hours that are not full.",
@@ -120,7 +120,8 @@ def _strategies_table(played: PlayedPast) -> str:
     )
     return (
         f'<div class="wide"><table><tr><th>Strategy</th>{titles}</tr>{rows}</table></div>'
-        f"<p>Strategies that exceed the limit at any time need a connection of more than"
+        f"<p>{ESTIMATED}</p>"
+        "<p>Strategies that exceed the limit at any time need a connection of more than"
         f" {played.site.limit_w / W_PER_KW:g} kW.</p>"
     )
 
@@ -148,7 +149,7 @@ def _number_cells(cells: Iterable[str]) -> str:
 
 
 def _busiest_week_figure(played: PlayedPast) -> str:
-    """Draw each strategy's load in the week in which the past load was highest."""
+    """Draw each strategy's load in the week in which charging at once has its peak."""
     site, once = played.site, played.outcomes[AT_ONCE].quarters_wh
     busiest = max(range(len(once)), key=once.__getitem__)
     midnight = busiest - site.shown_quarter(busiest) % QUARTERS_A_DAY
@@ -163,7 +164,7 @@ def _busiest_week_figure(played: PlayedPast) -> str:
     }
 
     title = f"The week around {_day_text(site, busiest)}, load in kW"
-    caption = "The highest load of the past is in the middle. Each value covers a quarter hour."
+    caption = "The highest estimated load is in the middle. Each value covers a quarter hour."
     return _figure_html(title, caption, _load_chart(title, axis, loads, limit_w=site.limit_w))
 
 

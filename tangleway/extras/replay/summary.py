@@ -23,6 +23,12 @@ WH_PER_KWH = 1000
 W_PER_KW = 1000
 PERCENT = 100
 
+ESTIMATED = (
+    "All loads are estimates, not measurements: the replay assumes that each car can take its"
+    " outlet's full power until it has its energy. Real peaks are often lower, above all at DC"
+    " stations."
+)
+
 WIDTH = 96
 """Maximum width of a line; most terminals show at least this. [characters]"""
 
@@ -39,7 +45,7 @@ def summary_lines(played: PlayedPast) -> list[str]:
         rows = [(*row, *cells) for row, cells in zip(rows, money, strict=True)]
     sentences = [
         line
-        for sentence in (verdict(played), peaks_verdict(played))
+        for sentence in (verdict(played), peaks_verdict(played), ESTIMATED)
         for line in wrap(sentence, WIDTH)
     ]
     return [*table_lines(rows, numbers=rows[0][1:]), "", *sentences]
@@ -58,6 +64,7 @@ def summary_document(played: PlayedPast) -> dict[str, Any]:
         "limit_w": played.site.limit_w,
         "currency": played.prices.currency,
         "paid_currency": past.currency or played.prices.currency,
+        "loads_are_estimates": True,
         "best_way": best_strategy(played),
         "ways": [
             {
