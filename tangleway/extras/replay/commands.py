@@ -21,9 +21,9 @@ from tangleway.extras.replay import (
     with_tariff,
     write_replay,
 )
+from tangleway.extras.replay.file_options import table_options
+from tangleway.extras.replay.inputs import file_text
 from tangleway.records.past import (
-    COLUMN_NAMES,
-    DateOrder,
     EnergyPrices,
     OpenQuestions,
     PastSessions,
@@ -33,7 +33,6 @@ from tangleway.records.past import (
     priced,
     read_prices,
     read_sessions,
-    table_text,
 )
 from tangleway.settings import UNITS, quantity
 
@@ -172,17 +171,7 @@ def _table_options(columns: list[str] | None, dates: str | None, decimal: str) -
     if wrong := next((each for each in columns or () if "=" not in each), None):
         raise InputError(f"--column {wrong} has no column name: write --column start={wrong}")
     column_names = {what: name for what, _, name in (each.partition("=") for each in columns or ())}
-    if unknown := next((what for what in column_names if what not in COLUMN_NAMES), None):
-        raise InputError(f"--column {unknown}= is unknown: choose one of {', '.join(COLUMN_NAMES)}")
-    if dates not in {None, *DateOrder}:
-        raise InputError(f"--dates {dates} is unknown: choose one of {', '.join(DateOrder)}")
-    if decimal not in {"", ".", ","}:
-        raise InputError(f"--decimal {decimal} is unknown: choose . or ,")
-    return TableOptions(
-        columns=column_names,
-        dates=None if dates is None else DateOrder(dates),
-        decimal=decimal,
-    )
+    return table_options(column_names, dates, decimal)
 
 
 def _read_sessions_and_prices(
@@ -194,7 +183,7 @@ def _read_sessions_and_prices(
         InputError: A file cannot be read or is ambiguous; the message names everything that is
             unclear in both files.
     """
-    text, price_text = _read_table(file), _read_table(prices)
+    text, price_text = file_text(file), file_text(prices)
     questions = OpenQuestions()
     past = questions.try_to(lambda: read_sessions(text, options), where=file.name)
     is_zoned = bool(zone) or (past is not None and past.is_zoned)
@@ -211,14 +200,6 @@ def _read_sessions_and_prices(
 def _parse_price(text: str) -> float:
     """Return a price from an option."""
     return provisional_amount(text.replace(",", ".")) / TOKEN
-
-
-def _read_table(file: Path) -> str:
-    """Return a file's content."""
-    try:
-        return table_text(file.read_bytes(), name=str(file))
-    except OSError as error:
-        raise InputError(f"cannot read {file}: {error.strerror}") from error
 
 
 def _parse_power_w(text: str, option: str) -> int:
