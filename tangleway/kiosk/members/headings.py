@@ -12,10 +12,17 @@ USUAL_ORDER = ("name", "badge", "group", "limit")
 WISH_FIELDS = ("ready by", "kwh", "minimum kwh", "own outlet")
 """Further columns, which are only found by their headings."""
 
+ENERGY_WORDS = r"kwh|[eé]nerg(y|ie|[ií]a|i)"
+
 WORDS = {
-    "ready by": r"^(ready|fertig|bereit|prête?|klaar|klar|list[oa]|pront[oa]|gotow[ey])(by)?\b",
-    "minimum kwh": r"^minimum kwh$",
-    "kwh": r"^(energ(y|ie|[ií]a|i) (in )?)?\W?kwh\W?$",
+    "ready by": r"^(ready|fertig|bereit|prête?|klaar|klar|list[oa]|pront[oa]|gotow[ey])(by)?\b"
+    r"|^(?!.*dat[eu])(usual |time of |heure de |hora de |ora di |godzina )?"
+    r"(departure|d[eé]parts?\b|leav(es?|ing)\b|abfahrt|vertrek|avre[i]?s[ae]|salida|partenza"
+    r"|(od|wy)jazd)",
+    "minimum kwh": rf"^(({ENERGY_WORDS}|charge|carga|carica)\W*)?(m[ií]n(im\w+|dest)?)\W*"
+    rf"({ENERGY_WORDS}|charge|ladung|lading)?\W*(in )?(kwh)?\W*$",
+    "kwh": r"^((usual|requested|required|needed|expected) |(need|bedarf|lademenge)\W+)?"
+    rf"\W?({ENERGY_WORDS})( ?(need(ed)?|required|demand|bedarf|menge|behov))?\W*(in )?(kwh)?\W*$",
     "own outlet": r"\bown.?outlet|eigener ladepunkt|eigen laadpunt",
     "limit": "l[ií]mi[e]?t|budget|budżet|plafond|presupuesto",
     "group": "group|grup|groep",
@@ -29,7 +36,7 @@ WORDS = {
 }
 """The order matters: "Group name" and "Member card" are no names."""
 
-OTHER_LIMIT = re.compile(r"kwh|da(y|ily)|week|year|annual|tages|woche|jahr")
+OTHER_LIMIT = re.compile(r"kwh|energ\w* ?limit$|da(y|ily)|week|year|annual|tages|woche|jahr")
 """Matches the heading of a limit that is not money for a month."""
 
 BADGE_LIKE = re.compile(r"(VID:)?([0-9A-F][: ]?){7,}", re.IGNORECASE)
@@ -73,6 +80,7 @@ def column_places(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> dict
 
     used = {place for each in places.values() for place in each}
     used |= {at for at, title in enumerate(titles) if at not in with_ids and NUMBER.search(title)}
+    used |= {at for at, title in enumerate(titles) if re.search(ENERGY_WORDS, title)}
     free = [each for each in range(len(USUAL_ORDER) + len(used)) if each not in used]
     ids = [at for at, title in enumerate(titles) if at in with_ids and not UNRELATED.search(title)]
     if names and ids and ids[0] != free[0]:  # The columns are not in the usual order.

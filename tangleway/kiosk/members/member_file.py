@@ -21,6 +21,7 @@ from structlog.typing import FilteringBoundLogger
 from ledger_core import Currency, InputError
 from tangleway.kiosk.members.badges import other_notations, plain_badge
 from tangleway.kiosk.members.headings import (
+    ENERGY_WORDS,
     UNRELATED,
     USUAL_ORDER,
     WISH_FIELDS,
@@ -42,6 +43,19 @@ NAME_LENGTH_MAX = 100
 
 GROUP_LIKE = re.compile(r"[^\W\d][\w -]*|\d+ ?%")
 """Matches a cell that could stand for a price group."""
+
+TIME_LIKE = re.compile(r"\d\d?:\d\d(:\d\d)?( ?[ap]m)?", re.IGNORECASE)
+
+ADVICE = {
+    "limit": 'nobody has a limit: name it "limit" if it is money for a month, or add an empty'
+    ' column "limit"',
+    "group": 'nobody has a group: name it "group", or add an empty column "group"',
+    "ready by": 'all cars charge at once: name it "ready by" if it is the departure time, or add an'
+    ' empty column "ready by"',
+    "kwh": 'it has no effect: name it "kWh" if it is the energy that a car usually needs, or add an'
+    ' empty column "kWh"',
+}
+"""What to do about an unknown column, by the missing field that it resembles."""
 
 ROUNDED_NUMBER = re.compile(r"\d([.,]\d+)?E\+\d+", re.IGNORECASE)
 """Matches what a spreadsheet makes of a long id without letters."""
@@ -216,7 +230,7 @@ def _joined(row: Sequence[str], places: Sequence[int]) -> str:
 def _unread_columns(
     heading: Sequence[str], rows: Sequence[Sequence[str]], currency: Currency
 ) -> Iterator[str]:
-    """Yield a sentence for each unknown column that could hold the missing limits or groups."""
+    """Yield a sentence for each unknown column that could hold a missing field."""
     places = column_places(heading, rows)
     used = {place for each in places.values() for place in each}
     for place in range(max(map(len, rows), default=0)):
@@ -224,15 +238,19 @@ def _unread_columns(
         if place in used or UNRELATED.search(title.lower()):
             continue
         fields = {_field_like(cell, currency) for cell in {_joined(row, [place]) for row in rows}}
+        lacks_energy = "ready by" in places and "kwh" not in places
+        if "limit" in fields and (lacks_energy or re.search(ENERGY_WORDS, title.lower())):
+            fields = {"kwh"}
         if field := max(fields - places.keys(), default=""):
-            yield (
-                f"column {title or place + 1!r} is not understood, so nobody has a {field}: name it"
-                f' "{field}", or add an empty column "{field}"'
-            )
+            yield f"column {title or place + 1!r} is not understood, so {ADVICE[field]}"
 
 
 def _field_like(cell: str, currency: Currency) -> str:
-    """Return whether a cell looks like a "limit" or a "group"; empty for neither."""
+    """Return the key of `ADVICE` that a cell looks like; empty for none."""
+    if TIME_LIKE.fullmatch(cell):
+        return "ready by"
+    if cell.lower().endswith("kwh"):
+        return "kwh"
     with suppress(InputError):
         return "" if _limit(cell, currency) is None else "limit"
     return "group" if GROUP_LIKE.fullmatch(cell) else ""

@@ -78,7 +78,11 @@ def test_a_bad_row_is_named_and_the_others_work(row, problem):
         ("Sparte;Limit", "staff;", "column 'Sparte' is not understood, so nobody has a group"),
         ("", "50", "column 3 is not understood, so nobody has a limit"),
         ("Max 2027", "50", "column 'Max 2027' is not understood, so nobody has a limit"),
-        ("Limit kWh", "50", "column 'Limit kWh' is not understood, so nobody has a limit"),
+        ("Limit kWh", "50", "column 'Limit kWh' is not understood, so it has no effect"),
+        ("Energy limit", "50", "column 'Energy limit' is not understood, so it has no effect"),
+        ("Ready;Amount", "7:00;20", "column 'Amount' is not understood, so it has no effect"),
+        ("Off", "07:00", "column 'Off' is not understood, so all cars charge at once"),
+        ("Department;Group;Departure date", "Sales;;2027-01-31", ""),
         ("Discount", "50%", "column 'Discount' is not understood, so nobody has a group"),
         ("Desk;Limit", "7;", ""),
         ("Contact;Phone;City;Empty", "anna@club.example;012345;Ulm;", ""),
@@ -133,7 +137,7 @@ def test_badges_are_found_among_other_numbers(text):
 def test_a_wish_and_an_own_outlet_are_read(heading, cells):
     found = read_members(f"name;badge;{heading}\nAnna;04AABB01;{cells}\nAnna;04AABB02", EURO)
 
-    assert found.wishes == {"Anna": (dt.time(7), 20_500)}
+    assert found.wishes == {"Anna": (dt.time(7), 20_500, 10_000)}
     assert (found.own_outlets, found.problems) == ({"left": "Anna"}, ())
 
 
@@ -142,7 +146,7 @@ def test_any_time_is_read_in_its_usual_notations():
         time = dt.time(*divmod(minute, 60))
         for notation in ("%H:%M", "%H:%M:%S", "%I:%M %p", "%H.%M", "%Hh%M"):
             found = read_members(f"name;badge;ready by\nAnna;04AABB01;{time:{notation}}", EURO)
-            assert found.wishes == {"Anna": (time, 0)}
+            assert found.wishes == {"Anna": (time, 0, 10_000)}
 
 
 @pytest.mark.parametrize(
@@ -159,7 +163,7 @@ def test_a_member_with_a_bad_wish_or_outlet_still_charges(row, problem, outlets)
     found = read_members(f"name;badge;ready by;kWh;own outlet\nAnna;04AABB01;7;;1\n{row}", EURO)
 
     assert [each[: len(problem)] for each in found.problems] == [problem]
-    assert (found.wishes, found.own_outlets) == ({"Anna": (dt.time(7), 0)}, outlets)
+    assert (found.wishes, found.own_outlets) == ({"Anna": (dt.time(7), 0, 10_000)}, outlets)
     assert found.with_badge("04FFEE11")
 
 
@@ -231,3 +235,22 @@ async def test_charges_share_a_limit_that_counts_the_months_of_the_bill(tmp_path
     finally:
         await journal.close()
     assert members_by_dialogue(tmp_path / "journal.db") == dict.fromkeys("abd", "Anna")
+
+
+@pytest.mark.parametrize(
+    "heading",
+    [
+        "ready by;kWh;minimum kWh",
+        "Departure;Energy;Minimum",
+        "departure_time;Requested energy (kWh);Minimum charge [kWh]",
+        "Leaves at;kWh needed;Min. kWh",
+        "Abfahrtszeit;Energiebedarf in kWh;Mindestladung",
+        "Heure de départ;Énergie;Charge minimale",
+    ],
+)
+def test_usual_headings_name_the_departure_time_and_the_energies(heading):
+    rows = "Anna;04AABB01;07:00;20;\nTom;04AABB02;07:00;;0\nEva;04AABB03;07:00;;7,5"
+    found = read_members(f"Name;Badge;{heading}\n{rows}", EURO)
+
+    energies_wh = [(each.energy_wh, each.minimum_wh) for each in found.wishes.values()]
+    assert (energies_wh, found.problems) == ([(20_000, 10_000), (0, 0), (0, 7_500)], ())
