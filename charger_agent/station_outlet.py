@@ -11,6 +11,9 @@ STEP_DOWN_S = 1_800.0
 """Where power can be short, a station lowers a limit to 6 A unless it is renewed within this time.
 So a dead station does not keep its share all night. [story s]"""
 
+STATION_BUSY = "its station is serving another connector: wait until that car has left"
+"""Why an outlet cannot be sold although nothing is broken. It raises no alert."""
+
 
 class OutletLoad(NamedTuple):
     """The latest values of an outlet's meter, with or without a sale."""
@@ -44,6 +47,10 @@ class StationOutlet(Protocol):
 
     @property
     def has_guest(self) -> bool: ...
+
+    @property
+    def unused_tap_us(self) -> int:
+        """When the station accepted a card that has not started yet; else 0. [µs since 1970]"""
 
     @property
     def limits_guests(self) -> bool:

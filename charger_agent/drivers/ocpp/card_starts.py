@@ -183,6 +183,12 @@ class CardStarts:
         valid = {key: at_us for key, at_us in self._accepted_until_us.items() if now_us < at_us}
         self._accepted_until_us = valid | {token.casefold(): now_us + ACCEPTED_US}
 
+    @property
+    def unused_tap_us(self) -> int:
+        """When an id was last accepted that has not started yet; 0 for none. [µs since 1970]"""
+        until_us = max(self._accepted_until_us.values(), default=0)
+        return until_us - ACCEPTED_US if self._clock.now_us() < until_us else 0
+
     def accepts(self, token: str) -> bool:
         """Return whether the kiosk has just accepted an id, or its transaction is held."""
         token = token.casefold()

@@ -1,0 +1,32 @@
+"""The status of an EVSE follows from those of its plugs."""
+
+import pytest
+
+from charger_agent.drivers.ocpp.plugs import EvsePlugs
+
+
+def report(plugs, plug, status, *, is_in_use=False):
+    message = {"connectorId": plug, "connectorStatus": status}
+    return plugs.receive_status(message, is_in_use=is_in_use)
+
+
+@pytest.mark.parametrize(
+    ("reports", "status"),
+    [
+        ([(2, "Available"), (1, "Faulted")], "Available"),
+        ([(2, "Occupied"), (1, "Available")], "Occupied"),
+        ([(1, "Faulted"), (2, "Unavailable")], "Faulted"),
+        ([(2, "Occupied"), (1, "Occupied"), (2, "Available")], "Available"),
+    ],
+)
+def test_the_best_plug_decides_while_idle(reports, status):
+    plugs = EvsePlugs()
+    assert [report(plugs, *each) for each in reports][-1] == status
+
+
+def test_a_plug_that_breaks_ends_its_own_charge_and_leaves_the_other_for_sale():
+    plugs = EvsePlugs()
+    report(plugs, 1, "Available")
+    report(plugs, 2, "Occupied")
+    assert report(plugs, 2, "Faulted", is_in_use=True) == "Faulted"
+    assert plugs.release() == "Available"
