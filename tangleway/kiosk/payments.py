@@ -150,3 +150,6 @@ class WishingPayments(Payments, Protocol):
 
     def wish_of(self, payer: str) -> ChargeWish | None:
         """Return a payer's wish; None to charge at once."""
+
+    def owns_outlet(self, payer: str, seller: str, outlet: str) -> bool:
+        """Return whether an outlet is a payer's own, where the car may be idle for weeks."""

@@ -114,6 +114,12 @@ class OnAccountPayments:
             return None
         return self.members.content().wishes.get(payer.removeprefix(MEMBER_PAYER))
 
+    def owns_outlet(self, payer: str, seller: str, outlet: str) -> bool:
+        """See `WishingPayments`."""
+        owners = self.members.content().own_outlets
+        names = (outlet.casefold(), f"{seller}/{outlet}".casefold())
+        return any(MEMBER_PAYER + owners[each] == payer for each in names if each in owners)
+
     def group_named(self, name: str) -> str:
         """Return the sites' price group with a name in any letter case; empty if there is none."""
         groups = [group for each in self.site_groups.values() for group in each]

@@ -38,7 +38,10 @@ NIGHTS = {
     "own outlet, restart": alone(
         "member", 18, 18.5, 3, outages=[Outage(17.99, "restart", 2)], **OWN
     ),
-    "own outlet, early tap": alone("member", 18, 18.4, 3, has_own_outlet=True, taps_s=-10),
+    "a timer for Monday": alone("member", 18, 77, 15, timer=75, **OWN),
+    "a tap, and preheating a day later": alone(
+        "member", 18, 44, 2, heats=True, has_own_outlet=True, taps_s=-20, driver="ocpp201"
+    ),
     "own outlet, late tap": alone("member", 18, 18.4, 3, has_own_outlet=True, taps_s=60),
     "own outlet, twice": Night([Stay(1, "member", at, at + 0.3, 2, **OWN) for at in (18, 18.31)]),
     "network down all night": alone(
@@ -74,6 +77,12 @@ NIGHTS = {
 @pytest.mark.parametrize("name", NIGHTS)
 def test_every_car_is_full_at_a_fair_price(name):
     played_rightly(NIGHTS[name])
+
+
+@pytest.mark.parametrize(("driver", "taps_s"), [("ocpp16", -20), ("ocpp16", -90), ("ocpp201", -20)])
+def test_a_member_may_tap_before_plugging_in_at_an_own_outlet(driver, taps_s):
+    night = alone("member", 17, 17.1, 8, has_own_outlet=True, taps_s=taps_s, driver=driver)
+    assert played_rightly(night, is_exact=True).kwh > 0.8
 
 
 def test_a_visitor_whom_the_page_refuses_during_an_outage_pays_nothing():
