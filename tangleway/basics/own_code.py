@@ -9,7 +9,7 @@ import itertools
 import os
 import sys
 import traceback
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import partial
@@ -37,6 +37,11 @@ _LIBRARY_PACKAGES = sys.stdlib_module_names | {
 _LISTENER: ContextVar[Callable[["OwnFunctionError"], None] | None] = ContextVar(
     "listener", default=None
 )
+
+AlertListener = Callable[[str, Mapping[str, str]], None]
+"""Receives an agent's name, and its new alerts by subject."""
+
+_ALERT_LISTENER: ContextVar[AlertListener | None] = ContextVar("alert listener", default=None)
 
 
 class OwnFunctionError(InputError):
@@ -133,3 +138,19 @@ def failures_to(listener: Callable[[OwnFunctionError], None]) -> Iterator[None]:
         yield
     finally:
         _LISTENER.reset(token)
+
+
+def report_alert(agent: str, subject: str, text: str) -> None:
+    """Pass an alert about a user's code to the script or simulation that runs it, if any."""
+    if listener := _ALERT_LISTENER.get():
+        listener(agent, {subject: text})
+
+
+@contextmanager
+def alerts_to(listener: AlertListener) -> Iterator[None]:
+    """Receive the alerts of `report_alert` during a `with` block."""
+    token = _ALERT_LISTENER.set(listener)
+    try:
+        yield
+    finally:
+        _ALERT_LISTENER.reset(token)

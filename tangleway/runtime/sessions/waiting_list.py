@@ -63,6 +63,9 @@ class WaitingList:
     def __len__(self) -> int:
         return len(self._waiters)
 
+    def __contains__(self, buyer: bytes) -> bool:
+        return buyer in self._waiters
+
     def is_kept_for_others(self, call: Cfp, terms: Terms) -> bool:
         """Return whether all free places are for cars that have waited longer than a buyer."""
         if not self._may_wait(call, terms.buyer) or self._has_car(terms):

@@ -1,0 +1,435 @@
+"""Runs a user's `Seller`: reserves its stock and places, and saves its state with each sale."""
+
+import asyncio
+import copy
+import datetime as dt
+import inspect
+import math
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+import msgspec
+
+from ledger_core.units import S_PER_DAY, US_PER_S
+from tangleway.basics.own_code import report_alert, report_failure
+from tangleway.negotiation import (
+    OFFER_S,
+    Cause,
+    Cfp,
+    Counter,
+    DialogueState,
+    Element,
+    ElementKind,
+    Propose,
+    Refusal,
+    Service,
+    State,
+    Tariff,
+    Terms,
+)
+from tangleway.negotiation.messages import unseal_own
+from tangleway.pricing.bidding import (
+    PricesSoFar,
+    ask_for_price,
+    checked_refusal,
+    unit_price,
+    with_unit_price,
+)
+from tangleway.pricing.own_seller import Seller, check_attributes, copy_of, misspelt_names, state_of
+from tangleway.pricing.price_request import PriceRequest
+from tangleway.pricing.seller_state import pack, unpack
+from tangleway.runtime import (
+    ARRIVAL_MAX_S,
+    UTC,
+    DriverRefusedError,
+    JournalNotes,
+    PlaceState,
+    Runtime,
+    SellerSessions,
+    ServicePlace,
+    clock_us,
+    physics_s,
+    place_time,
+    right_clock,
+    sell,
+)
+from tangleway.runtime.sessions.session import DEVICE_S
+from tangleway.runtime.sessions.shop import ItemSale, Shop
+from tangleway.wallet import encode_address
+
+DELIVERIES_KEPT = 1_000
+"""So many of the latest deliveries are remembered, so that a restart does not repeat them."""
+
+BUSY = Refusal("other customers are being served", Cause.IN_USE)
+SOLD_OUT = Refusal("sold out")
+CHANGED = Refusal("another sale has changed the offer: ask again", Cause.ASK_AGAIN)
+FAILED = Refusal("the seller can make no offer now")
+
+TOO_SLOW = f"deliver took over {DEVICE_S:g} s, so its buyer was refunded: let it return sooner"
+TAKEN_TWICE = "deliver lowers stock, but each sale already does that: remove that line"
+
+
+class _Saved(msgspec.Struct, kw_only=True):
+    state: dict[str, Any] = {}
+    """The attributes that have ever changed, packed. `stock` includes reserved items."""
+    initial: dict[str, str] = {}
+    """What the code had set them to, as text, to notice later edits."""
+    delivered: dict[bytes, int] = {}
+    """When the service of each of the latest sales ends. Simulated time would not do: outside a
+    scenario, it restarts with the process. [µs since the Unix epoch]"""
+
+
+class _Accepted(NamedTuple):
+    """The negotiation behind an agreement."""
+
+    memory: DialogueState
+    quoted_price: int
+    quoted_at_us: int
+
+
+class OwnShop(Shop):
+    """The shop of a `Seller`.
+
+    `deliver` works on a copy of the seller, whose attributes count once they are saved. So a
+    delivery that fails, takes too long or is interrupted by a crash leaves no trace in the state.
+    """
+
+    has_places = True
+
+    def __init__(
+        self, runtime: Runtime, seller: Seller, *, first_day: dt.date | None = None
+    ) -> None:
+        super().__init__(runtime, item=seller.item, price=0, deliver=self._deliver_once)
+        self._seller = seller
+        self._initial = copy.deepcopy(state_of(seller))
+        self._first_day = first_day
+        self._notes = JournalNotes(runtime.journal, "seller/state/", _Saved, is_binary=True)
+        self._saved = _Saved()
+        self._sessions: SellerSessions | None = None
+        self._places = [ServicePlace(str(number)) for number in range(seller.capacity)]
+        self._accepted: dict[bytes, _Accepted] = {}
+        self._reserved: dict[bytes, Terms] = {}
+        self._delivering = asyncio.Lock()
+        self._changed_at_us = 0  # The time of the latest reservation or delivery.
+        self._lowest_price = 0
+
+    async def run(self, position_m: tuple[float, float]) -> None:
+        def remember(sessions: SellerSessions) -> None:
+            self._sessions = sessions
+
+        await sell(
+            self._runtime,
+            self,
+            service=Service.ITEM,
+            position_m=position_m,
+            details={"item": self._item, "queues": True},
+            on_start=remember,
+        )
+
+    @property
+    def status(self) -> dict[str, object]:
+        stock, now_s = self._seller.stock, self._runtime.clock.story_s()
+        return super().status | {
+            "stock": None if stock is None else int(stock) - len(self._reserved),
+            "capacity": len(self._places),
+            "serving": sum(each.until_s > now_s for each in self._places if each.dialogue),
+            "queue": self._sessions.queue_length if self._sessions else 0,
+        }
+
+    @property
+    def queued_places(self) -> Iterable[ServicePlace]:
+        return self._places
+
+    @property
+    def queue_balance_min(self) -> int:
+        """The lowest price that the shop has offered since its start. [base units]"""
+        return self._lowest_price or 1
+
+    async def open(self) -> None:
+        for name, warning in misspelt_names(self._seller).items():
+            self._alert(name, warning)
+        self._saved = saved = await self._notes.get(self._item) or _Saved()
+        self._restore_state(saved)
+        self._record_change()
+        now_us = self._runtime.clock.now_us()
+        in_service = [dialogue for dialogue, ends_us in saved.delivered.items() if ends_us > now_us]
+        for place, dialogue in zip(self._places, reversed(in_service), strict=False):
+            self._keep_for_service(place, dialogue)
+
+    def _restore_state(self, saved: _Saved) -> None:
+        vars(self._seller).update({name: unpack(each) for name, each in saved.state.items()})
+        if saved.state:
+            self._runtime.log.info(
+                "saved attributes replace those in the seller's code", names=sorted(saved.state)
+            )
+        for name, before in saved.initial.items():
+            if name in self._initial and repr(self._initial[name]) != before:
+                advice = f"{name} was edited, but its saved value applies: change it in a method"
+                report_alert(self._runtime.settings.name, name, advice)
+
+    def _keep_for_service(self, place: ServicePlace, dialogue: bytes) -> None:
+        clock = self._runtime.clock
+        left_s = (self._saved.delivered[dialogue] - clock.now_us()) / US_PER_S * clock.speed
+        place.reserve(dialogue, until_s=clock.story_s() + min(left_s, S_PER_DAY))
+
+    # Offers.
+
+    def offer_or_refuse(
+        self, memory: DialogueState, call: Cfp, counter: Counter | None
+    ) -> Terms | Refusal:
+        if refusal := self._other_item(call):
+            return refusal
+        if self._deadlines(call).arrives_in_s > ARRIVAL_MAX_S:
+            return Refusal("nothing can be reserved for so long")
+        # `revise_counter` has put the seller's own answer into the counter-offer.
+        price = unit_price(counter.tariff, Service.ITEM) if counter else self._quote(memory, call)
+        if isinstance(price, Refusal):
+            return price
+        self._lowest_price = min(price, self._lowest_price or price)
+        return self._terms(memory, call, price, service_s=math.ceil(self._seller.service_s))
+
+    def revise_counter(
+        self, memory: DialogueState, counter: Counter, frames: Sequence[bytes]
+    ) -> Counter | Refusal:
+        """Replace a buyer's price by the seller's answer; after a failure, by its last price."""
+        assert memory.call is not None, "a counter-offer follows a call"
+        assert memory.terms is not None, "a counter-offer follows an offer"
+        if self._delivering.locked():
+            return BUSY
+        request, name = self._request(memory, memory.call), self._runtime.settings.name
+        prices = PricesSoFar.of(Service.ITEM, frames, counter)
+        price = self._call(
+            "negotiate",
+            lambda seller: prices.concede(
+                seller.negotiate, request, seller=name, dialogue=memory.dialogue
+            ),
+            otherwise=prices.asks[-1],
+        )
+        if isinstance(price, Refusal):
+            return price
+        floor = math.ceil(prices.asks[0] * self._seller.floor_percent / 100)
+        price = min(prices.asks[-1], max(price, floor))
+        return Counter(tariff=with_unit_price(memory.terms.tariff, Service.ITEM, price))
+
+    def _quote(self, memory: DialogueState, call: Cfp) -> int | Refusal:
+        if self._delivering.locked() or self._free_place() is None:
+            return BUSY
+        request = self._request(memory, call)
+        price = self._call(
+            "quote", lambda seller: ask_for_price(seller.quote, request), otherwise=FAILED
+        )
+        return price if isinstance(price, Refusal) or self._has_stock else SOLD_OUT
+
+    def _call(
+        self, name: str, ask: Callable[[Seller], int | Refusal], *, otherwise: int | Refusal
+    ) -> int | Refusal:
+        """Call a method of the seller, which sees only the stock that is not reserved."""
+        seller, reserved = self._seller, len(self._reserved)
+        before = dict(vars(seller))
+        _add_stock(seller, -reserved)
+        try:
+            answer = ask(seller)
+            self._check(seller)
+        except Exception as error:  # noqa: BLE001 (a mistake in the user's code ends no other sale)
+            vars(seller).update(before)
+            self._report(name, error)
+            return otherwise
+        _add_stock(seller, reserved)
+        self._faults.pop(name, None)
+        return answer
+
+    def _check(self, seller: Seller) -> None:
+        check_attributes(seller)
+        if (seller.item, seller.capacity) != (self._item, len(self._places)):
+            raise ValueError("item and capacity cannot change while the seller runs")
+
+    def _report(self, name: str, error: Exception) -> None:
+        failure = str(report_failure(f"{type(self._seller).__name__}.{name}", error))
+        if name not in self._faults:  # Anybody can repeat a request.
+            self._runtime.log.exception("a method of the seller failed", method=name)
+            self._alert(name, failure)
+
+    def _alert(self, subject: str, text: str) -> None:
+        self._faults[subject] = text
+        report_alert(self._runtime.settings.name, subject, text)
+
+    def _request(self, memory: DialogueState, call: Cfp) -> PriceRequest:
+        taken = sum(place.state is not PlaceState.FREE for place in self._places)
+        return PriceRequest(
+            address=encode_address(memory.partner, network=self._runtime.settings.network),
+            group=None,
+            service=Service.ITEM,
+            place=self._item,
+            tariff=Tariff(elements=(Element(kind=ElementKind.FLAT, price=0),)),
+            needs=call.needs,
+            occupancy=taken / len(self._places),
+            time=self._local_time(),
+        )
+
+    def _local_time(self) -> dt.datetime:
+        clock = self._runtime.clock
+        at_us = clock_us(self._runtime.settings.clock, now_us=clock.now_us())
+        time = place_time(UTC, at_s=clock.story_s(), at_us=at_us, first_day=self._first_day)
+        return time if at_us is None else time.astimezone()
+
+    # Reservations.
+
+    def record_acceptance(self, memory: DialogueState, frames: Sequence[bytes]) -> None:
+        """Remember an agreement's first offer, to compare it with the price at its reservation."""
+        for envelope in map(unseal_own, frames):
+            if isinstance(envelope.body, Propose):
+                price = unit_price(envelope.body.terms.tariff, Service.ITEM)
+                at_us = envelope.reply_by_us - OFFER_S * US_PER_S
+                self._accepted[memory.dialogue] = _Accepted(memory, price, at_us)
+                return
+
+    def reserve_or_refuse(self, terms: Terms) -> Refusal | None:
+        if terms.dialogue in self._reserved or terms.dialogue in self._saved.delivered:
+            return None
+        if refusal := self._why_outdated(terms):
+            return refusal
+        if not self._has_stock:
+            return SOLD_OUT
+        if (place := self._free_place()) is None:
+            return BUSY
+        place.reserve(terms.dialogue, until_s=math.inf)  # The dialogue has its own deadline.
+        self._reserved[terms.dialogue] = terms
+        self._record_change()
+        return None
+
+    def _why_outdated(self, terms: Terms) -> Refusal | None:
+        """Withdraw an offer if a sale since then has raised the price, or has taken the item."""
+        accepted = self._accepted.get(terms.dialogue)
+        if accepted is None:  # The shop has restarted, and keeps its earlier agreements.
+            return None
+        if accepted.quoted_at_us > self._changed_at_us and not self._delivering.locked():
+            return None
+        assert accepted.memory.call is not None, "an acceptance follows a call"
+        price = self._quote(accepted.memory, accepted.memory.call)
+        if isinstance(price, Refusal):
+            return price
+        return CHANGED if price > accepted.quoted_price else None
+
+    def _record_change(self) -> None:
+        self._changed_at_us = right_clock(self._runtime.clock, self._runtime.clock_offset).now_us()
+
+    async def arrived(self, memory: DialogueState) -> None:
+        """Reserve an item for a buyer that had no reservation, before its payment is taken."""
+        assert memory.terms is not None, "a buyer arrives after an agreement"
+        if refusal := self.reserve_or_refuse(memory.terms):
+            raise DriverRefusedError(refusal.coded_reason)
+
+    def restore(self, memory: DialogueState) -> None:
+        if memory.terms is not None and memory.is_confirmed and not memory.jammed:
+            self.reserve_or_refuse(memory.terms)
+
+    async def free(self, terms: Terms, state: State) -> None:
+        self._reserved.pop(terms.dialogue, None)
+        self._accepted.pop(terms.dialogue, None)
+        if terms.dialogue not in self._saved.delivered:
+            for place in self._places:
+                place.release(terms.dialogue)
+
+    @property
+    def _has_stock(self) -> bool:
+        return self._seller.stock is None or self._seller.stock > len(self._reserved)
+
+    def _free_place(self) -> ServicePlace | None:
+        for place in self._places:
+            place.expire(self._runtime.clock.story_s())
+        return next((place for place in self._places if place.state is PlaceState.FREE), None)
+
+    # Deliveries.
+
+    async def deliver(self, terms: Terms, demand_w: int) -> None:
+        address = encode_address(terms.buyer, network=self._runtime.settings.network)
+        sale = replace(self._sale(terms), address=address, time=self._local_time())
+        began_s = physics_s(self._runtime.clock)
+        try:
+            await self._deliver_once(sale)
+        except asyncio.CancelledError:
+            if physics_s(self._runtime.clock) - began_s > DEVICE_S - 1:  # Else the shop stops.
+                self._alert("deliver", TOO_SLOW)
+            raise
+
+    async def _deliver_once(self, sale: ItemSale) -> None:
+        dialogue, clock = bytes.fromhex(sale.id), self._runtime.clock
+        async with self._delivering:
+            if dialogue in self._saved.delivered:  # It was saved just before a crash.
+                return
+            if dialogue not in self._reserved:
+                raise DriverRefusedError(SOLD_OUT.reason)
+            seller, state = await self._deliver_on_copy(sale)
+
+            service_s = self._reserved[dialogue].limits.time_s_max
+            ends_us = clock.now_us() + round(service_s / clock.speed * US_PER_S)
+            saved = _Saved(
+                state=state,
+                initial={name: repr(self._initial.get(name)) for name in state},
+                delivered=dict(
+                    [*self._saved.delivered.items(), (dialogue, ends_us)][-DELIVERIES_KEPT:]
+                ),
+            )
+            await self._notes.set(self._item, saved)
+
+            self._saved, self._seller.__dict__ = saved, vars(seller)
+            del self._reserved[dialogue]
+            self._record_change()
+            self._delivered_count += 1
+            self._faults.pop("deliver", None)
+        for place in self._places:
+            if place.dialogue == dialogue:
+                self._keep_for_service(place, dialogue)
+
+    async def _deliver_on_copy(self, sale: ItemSale) -> tuple[Seller, dict[str, object]]:
+        """Call `deliver` on a copy of the seller, and return that copy and its packed changes.
+
+        Raises:
+            DriverRefusedError: The seller has refused or failed, so its buyer is refunded.
+        """
+        try:
+            seller, reserved = copy_of(self._seller), len(self._reserved)
+            _add_stock(seller, -reserved)
+            stock = seller.stock
+            if inspect.isawaitable(answer := await asyncio.to_thread(seller.deliver, sale)):
+                answer = await answer
+            if isinstance(answer, Refusal):
+                checked_refusal(answer, source="deliver")
+            else:
+                self._check_stock_taken_once(stock, seller.stock)
+                self._check(seller)
+                _add_stock(seller, reserved - 1)
+                return seller, self._packed_changes(seller)
+        except Exception as error:
+            self._report("deliver", error)
+            raise DriverRefusedError("the delivery has failed") from error
+        raise DriverRefusedError(answer.reason)
+
+    def _check_stock_taken_once(self, before: int | None, after: int | None) -> None:
+        if before is not None and after == before - 1:
+            if not before:
+                raise ValueError(TAKEN_TWICE)
+            self._alert("stock", TAKEN_TWICE)
+
+    def _packed_changes(self, seller: Seller) -> dict[str, object]:
+        changes = {}
+        for name, value in state_of(seller).items():
+            if (
+                name in self._saved.state
+                or name not in self._initial
+                or self._initial[name] != value
+            ):
+                try:
+                    changes[name] = pack(value)
+                except TypeError as error:
+                    raise ValueError(
+                        f"{name} would not survive a restart, because {error}: use numbers,"
+                        f" strings, times, lists, tuples and dictionaries, or call it _{name}"
+                    ) from None
+        return changes
+
+
+def _add_stock(seller: Seller, count: int) -> None:
+    if seller.stock is not None:
+        seller.stock += count
