@@ -156,6 +156,38 @@ def test_a_crash_of_both_sides_costs_one_price_and_delivers(stack):
     assert balance("anna.toml") == 22
 
 
+OWN_SELLER = """
+import os, pathlib, signal, sys, tangleway as tw
+
+class Swap(tw.Seller):
+    item = "pack"
+    stock = int(sys.argv[1])
+    price = 5
+
+    def deliver(self, sale):
+        self.price += 1
+        if self.stock == 0 and not pathlib.Path("crashed").exists():
+            pathlib.Path("crashed").touch()
+            os.kill(os.getpid(), signal.SIGKILL)
+
+tw.sell(Swap, name="depot", card="foam.toml")
+"""
+
+
+def test_a_sellers_state_changes_once_for_each_sale_despite_a_crash(stack):
+    seller = start(stack, sys.executable, "-c", OWN_SELLER, 2)
+    assert tw.buy("depot", at_most="20", card="anna.toml").paid == 5
+    buyer = start(stack, sys.executable, "-c", BUYER)
+    seller.wait()
+
+    edited = start(stack, sys.executable, "-c", OWN_SELLER, 9, stderr=subprocess.STDOUT)
+    read_until(edited, "stock was edited, but its saved value applies")
+    assert float(buyer.stdout.read()) == 6
+    with pytest.raises(RefusedError, match="sold out"):
+        tw.buy("depot", at_most="20", card="anna.toml")
+    assert balance("anna.toml") == 19
+
+
 async def test_one_event_loop_sells_and_buys(stack):
     sales = []
 

@@ -227,12 +227,23 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         elif "bays_total" in fields:
             total, out = (int(number(fields.get(key))) for key in ("bays_total", "bays_out"))
             self._update_places(total, taken=len(bays), out=out, nouns="bays")
+        elif "capacity" in fields:
+            self._update_shop(fields)
         elif self.role in SELLERS and SELLERS[self.role].paid_at_once:
             counts = [int(number(value)) for key, value in fields.items() if key not in _TIMES]
             self.passages = sum(counts)
             self.places_out = int(fields.get("gate") == "faulted")
             passed = count(self.passages, SELLERS[self.role].noun)
             self.doing = "out of service" if self.places_out else passed
+
+    def _update_shop(self, fields: Mapping[str, Any]) -> None:
+        """Update the stock and the queue of a user's own seller."""
+        self.places, self.places_taken, self.passages, stock, queue = (
+            int(number(fields.get(key)))
+            for key in ("capacity", "serving", "passed", "stock", "queue")
+        )
+        items = f"{self.passages} sold" if fields.get("stock") is None else f"{stock} in stock"
+        self.doing = f"{items}, {queue} waiting"
 
     def _update_places(self, total: int, *, taken: int, out: int, nouns: str) -> None:
         """Update the numbers of a seller's outlets or bays, and its activity.
