@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from enum import StrEnum
 from pathlib import Path
 
-from sqlalchemy import URL, NullPool, create_engine
+from sqlalchemy import URL, NullPool, create_engine, inspect
 from sqlalchemy.exc import DBAPIError
 from sqlalchemy.orm import registry
 from sqlmodel import Field, Session, SQLModel, select
@@ -49,6 +49,23 @@ class NamedAccount(_Row, table=True):
     member can advertise any name, so nothing is paid to those."""
 
 
+class KeyCheck(_Row, table=True):
+    """What the treasurer knows about a key's replacement, which a pruning node forgets."""
+
+    __tablename__ = "key_check"
+
+    key: bytes = Field(primary_key=True)
+    successor: bytes | None = None
+    is_card: bool | None = None
+    """Whether `ledger card` made the key; None if an earlier release named it."""
+    confirmed_us: int = 0
+    """When the treasurer last typed its address to name it. [µs since 1970]"""
+    genesis_id: bytes = b""
+    """The ledger to which `checked_sequence` applies."""
+    checked_sequence: int = 0
+    """No transaction of the key with a lower number announces a successor."""
+
+
 def is_address(text: str, *, network: str) -> bool:
     """Return whether a text is meant as an address, even a mistyped one, and not as a name."""
     is_word = text.isascii() and " " not in text and "@" not in text
@@ -79,8 +96,22 @@ class AccountNames:
     def all(self) -> dict[bytes, NamedAccount]:
         if not self._file.exists():
             return {}
+        with self._session(writes=False) as session:
+            has_table = inspect(session.connection()).has_table("account")
+            rows = session.exec(select(NamedAccount)) if has_table else ()
+            return {each.key: each for each in rows}
+
+    def key_checks(self) -> dict[bytes, KeyCheck]:
+        if not self._file.exists():
+            return {}
+        with self._session(writes=False) as session:
+            has_table = inspect(session.connection()).has_table("key_check")
+            rows = session.exec(select(KeyCheck)) if has_table else ()
+            return {each.key: each for each in rows}
+
+    def save_check(self, check: KeyCheck) -> None:
         with self._session() as session:
-            return {each.key: each for each in session.exec(select(NamedAccount))}
+            session.merge(check)
 
     def key_of(self, name: str) -> bytes:
         """Return the account to which the treasurer has given a name, in any case of letters."""
@@ -99,7 +130,8 @@ class AccountNames:
             if (other := session.exec(same).first()) and other.key != key:
                 raise InputError(
                     f"another account has the name {other.name!r}: top that one up with tangleway"
-                    f" ledger credit, or choose a name like {name + ' 2'!r}"
+                    f" ledger credit, or choose a name like {name + ' 2'!r}; if its card is lost,"
+                    " first rename it with tangleway ledger name"
                 )
             earlier = session.get(NamedAccount, key)
             chosen = kind or (earlier.kind if earlier else AccountKind.HOLDER)
@@ -120,12 +152,13 @@ class AccountNames:
                 session.delete(account)
 
     @contextmanager
-    def _session(self) -> Iterator[Session]:
+    def _session(self, *, writes: bool = True) -> Iterator[Session]:
         engine = create_engine(URL.create("sqlite", database=str(self._file)), poolclass=NullPool)
         try:
             with private_files(), Session(engine, expire_on_commit=False) as session:
                 session.connection().exec_driver_sql("PRAGMA secure_delete = ON")
-                _Row.metadata.create_all(session.connection())
+                if writes:
+                    _Row.metadata.create_all(session.connection())
                 yield session
                 session.commit()
         except DBAPIError as error:

@@ -21,7 +21,7 @@ from ledger_core import (
 from tangleway.basics.private_files import write_new_private
 from tangleway.buying import PrepaidCard, write_card
 from tangleway.cli.addresses import check_broker_address
-from tangleway.cli.ledger.account_names import AccountNames, checked_name
+from tangleway.cli.ledger.account_names import AccountNames, KeyCheck, checked_name
 from tangleway.cli.ledger.credit import NetworkFolder, read_treasury
 from tangleway.cli.lines import remark, say, say_json
 from tangleway.cli.network_currency import adopt_currency, provisional_amount
@@ -187,6 +187,7 @@ class _CardSale:
         if self.holder is not None:
             AccountNames(self.folder).give(self.key.public_key, self.holder)
             undo.callback(AccountNames(self.folder).forget, self.key.public_key)
+            AccountNames(self.folder).save_check(KeyCheck(key=self.key.public_key, is_card=True))
 
 
 def new_card(

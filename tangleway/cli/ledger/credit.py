@@ -1,5 +1,7 @@
 """The verbs `ledger credit` and `ledger supply`: issue prepaid credit, count all tokens."""
 
+import shlex
+import sys
 from functools import partial
 from pathlib import Path
 from typing import Annotated
@@ -7,11 +9,12 @@ from typing import Annotated
 import typer
 from typer import Argument, Option
 
-from ledger_core import InputError, KeyPair, format_money
+from ledger_core import TOKEN, AmountError, InputError, KeyPair, RefusedError, format_money
 from tangleway.buying import read_card
 from tangleway.cli.ledger.account_names import AccountNames, is_address
+from tangleway.cli.ledger.current_keys import CurrentKey, CurrentKeys
 from tangleway.cli.lines import remark, say, say_json
-from tangleway.cli.network_currency import adopt_currency
+from tangleway.cli.network_currency import adopt_currency, provisional_amount
 from tangleway.cli.network_folder import TREASURY
 from tangleway.cli.options import Json
 from tangleway.cli.owners_network import network_at, site_at
@@ -20,7 +23,6 @@ from tangleway.cli.wallet import commands as wallet
 from tangleway.cli.wallet.finality import NoWait
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
-from tangleway.node.client import successions
 from tangleway.settings import read_key
 from tangleway.wallet import (
     Circulation,
@@ -38,6 +40,9 @@ AccountText = Annotated[
     str, Argument(metavar="ADDRESS", help="The account's address, or the name of its holder.")
 ]
 
+CONFIRM_ABOVE = 1_000 * TOKEN
+"""A larger top-up may lack its decimal point, and only its holder can return it. [base units]"""
+
 verbs = typer.Typer(rich_markup_mode=None)
 
 
@@ -50,29 +55,58 @@ def credit(
     treasury: Annotated[
         Path | None, Option(metavar="FILE", help="The treasury's key; default: DIR/treasury.key.")
     ] = None,
+    yes: Annotated[bool, Option("--yes", help="Do not ask before a large amount.")] = False,
     no_wait: NoWait = False,
     json: Json = False,
 ) -> None:
     """Issue prepaid credit from the network's treasury.
 
+    At a terminal, it asks before issuing more than 1,000.
     If the network's validators do not sign it within seconds, the exit code is 3.
     """
     network, folder = network_at(folder)
     adopt_currency(network.currency)
+    if amount.strip().lower() == wallet.ALL:
+        raise AmountError("'all' would give away the whole treasury: give an amount like 20")
     wallet.check_amount(amount)
     account = account_of(payee, folder, network=network.name)
     payer = read_treasury(folder, treasury)
     if not is_address(payee.strip(), network=network.name):
-        account = run_with_node(network.node, network.name, partial(_current_key, key=account))
+        find = partial(_current_key, key=account, folder=folder)
+        current = run_with_node(network.node, network.name, find)
+        if not current.is_certain:
+            address = encode_address(current.key, network=network.name)
+            raise RefusedError(_uncertain_key_text(payee, folder, address=address))
+        if current.key != account:
+            remark(
+                "tangleway: this account's key was replaced, so the credit goes to its successor"
+            )
+        account = current.key
+    if not yes and sys.stdin is not None and sys.stdin.isatty():
+        _confirm_if_large(provisional_amount(amount), payee)
     wallet.pay_and_report(network, payer, account, amount=amount, no_wait=no_wait, json=json)
 
 
-async def _current_key(client: LedgerClient, _teller: Teller, *, key: bytes) -> bytes:
-    """Return a key's latest successor, or the key itself if it was never replaced."""
-    if not (later := await successions(client, key)):
-        return key
-    remark("tangleway: this account's key was replaced, so the credit goes to its successor")
-    return later[-1].key
+async def _current_key(
+    client: LedgerClient, _teller: Teller, *, key: bytes, folder: Path
+) -> CurrentKey:
+    return await CurrentKeys(client, AccountNames(folder)).of(key)
+
+
+def _uncertain_key_text(name: str, folder: Path, *, address: str) -> str:
+    command = ["tangleway", "ledger", "name", str(folder)]
+    return (
+        f"the node has pruned transactions that may have replaced the key of {name} ({address}):"
+        f" ask its owner for the current address, run {shlex.join([*command, name, '--forget'])}"
+        f" and {shlex.join([*command, 'ADDRESS', name])}, then try again"
+    )
+
+
+def _confirm_if_large(amount: int, payee: str) -> None:
+    if amount > CONFIRM_ABOVE:
+        remark(f"Issue {format_money(amount)} to {payee}? You cannot take it back. [y/N] ", end="")
+        if sys.stdin.readline().strip().lower() not in {"y", "yes"}:
+            raise RefusedError("no credit was issued: check the amount, and run the command again")
 
 
 def read_treasury(folder: Path, given: Path | None) -> KeyPair:

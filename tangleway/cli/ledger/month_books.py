@@ -13,7 +13,7 @@ from ledger_core import ZERO, Kind, Records, RefusedError, Snapshot, record_ids
 from tangleway.node.client import successor_channel
 
 REFERENCE_DIGITS = 12
-"""Digits of a cash-out's id that seller and treasurer write into the bank transfer."""
+"""Digits of a cash-out's or top-up's id that are its reference for the bank transfer."""
 
 PRUNED = (
     "the node has pruned records of this month: ask for a later month, or use a node that was"
@@ -40,7 +40,9 @@ DEBITS = frozenset({BookColumn.SPENDING, BookColumn.CASH_OUTS})
 """The columns whose amounts lower a balance."""
 
 
-class CashOut(NamedTuple):
+class BankPayment(NamedTuple):
+    """A top-up or a cash-out, which has a counterpart in the treasurer's bank account."""
+
     at_us: int
     account: bytes
     amount: int
@@ -85,7 +87,8 @@ class MonthBooks:
         self.sellers = set(sellers)
         self.holders: set[bytes] = set()
         """The accounts that have ever got credit."""
-        self.cash_outs: list[CashOut] = []
+        self.cash_outs: list[BankPayment] = []
+        self.top_ups: list[BankPayment] = []
 
         for row in snapshot.accounts if snapshot else ():
             if (key := row["key"].tobytes()) not in self._treasuries:
@@ -118,7 +121,7 @@ class MonthBooks:
                 case Kind.RELEASE | Kind.RECLAIM:
                     self._payees.pop(target, None)
                 case Kind.DATA if target == successor_channel(issuer):
-                    self._add_successor(issuer, digest)
+                    self.add_successor(issuer, digest)
 
     def accounts(self) -> dict[bytes, Counter[BookColumn]]:
         """Return each account's sums. A replaced key counts with its successor. [base units]"""
@@ -136,7 +139,7 @@ class MonthBooks:
             key = self._successors[key]
         return key
 
-    def _add_successor(self, key: bytes, successor: bytes) -> None:
+    def add_successor(self, key: bytes, successor: bytes) -> None:
         if key in self._treasuries:
             self._treasuries.remove(key)  # As in `ledger supply`, it is an ordinary account now.
         elif successor not in self._treasuries and self.current_key(successor) != key:
@@ -163,13 +166,11 @@ class MonthBooks:
         if payment.payer in self._treasuries:
             payees = BookColumn.CREDIT
             self.holders.add(payment.payee)
+            if payment.payee not in self._treasuries:
+                self.top_ups += self._if_in_month(payment, payment.payee)
         elif payment.payee in self._treasuries:
             payers = BookColumn.CASH_OUTS
-            if payment.at_us in self._month_us:
-                reference = payment.id.hex()[:REFERENCE_DIGITS]
-                self.cash_outs.append(
-                    CashOut(payment.at_us, payment.payer, payment.amount, reference)
-                )
+            self.cash_outs += self._if_in_month(payment, payment.payer)
 
         is_earlier = payment.at_us < self._month_us.start
         is_in_snapshot = payment.position < self._snapshot_size
@@ -181,3 +182,9 @@ class MonthBooks:
                 self._sums[key][BookColumn.OPENING] += change if is_earlier else -change
             if payment.at_us in self._month_us:
                 self._sums[key][column] += -change if column in DEBITS else change
+
+    def _if_in_month(self, payment: _Payment, account: bytes) -> list[BankPayment]:
+        if payment.at_us not in self._month_us:
+            return []
+        reference = payment.id.hex()[:REFERENCE_DIGITS]
+        return [BankPayment(payment.at_us, account, payment.amount, reference)]

@@ -6,10 +6,17 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError
-from tangleway.cli.ledger.account_names import AccountKind, AccountNames, checked_name
+from tangleway.cli.ledger.account_names import (
+    AccountKind,
+    AccountNames,
+    KeyCheck,
+    checked_name,
+    is_address,
+)
 from tangleway.cli.ledger.credit import AccountText, NetworkFolder, account_of
 from tangleway.cli.lines import say
 from tangleway.cli.owners_network import network_at
+from tangleway.runtime import SystemClock
 from tangleway.wallet import encode_address
 
 verbs = typer.Typer(rich_markup_mode=None)
@@ -39,4 +46,8 @@ def name(
     else:
         owner = checked_name(new_name, network=network.name)
         names.give(key, owner, AccountKind.SELLER if seller else None)
+        if is_address(account.strip(), network=network.name):
+            check = names.key_checks().get(key) or KeyCheck(key=key, is_card=False)
+            check.confirmed_us = SystemClock().now_us()
+            names.save_check(check)
         say(f"{address} belongs to {owner}")

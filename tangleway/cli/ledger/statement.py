@@ -15,6 +15,7 @@ from typer import Option
 from ledger_core import InputError, Policy, RefusedError, TanglewayError, log_key, parse_records
 from tangleway.cli.ledger.account_names import AccountKind, AccountNames
 from tangleway.cli.ledger.credit import NetworkFolder
+from tangleway.cli.ledger.current_keys import CurrentKeys
 from tangleway.cli.ledger.month_books import PRUNED, MonthBooks
 from tangleway.cli.ledger.statement_tables import Statement
 from tangleway.cli.lines import remark, say, say_json
@@ -55,6 +56,9 @@ def statement(
     time_zone: Annotated[
         str, Option(metavar="ZONE", help="Where the month begins; default: this machine's zone.")
     ] = "",
+    top_ups: Annotated[
+        bool, Option("--top-ups", help="List each top-up with its reference; in CSV, only those.")
+    ] = False,
     output: TableFile = PRINTED,
     form: TableForm = None,
     json: Json = False,
@@ -85,11 +89,12 @@ def statement(
     if json:
         say_json({"schema": "tangleway.ledger.statement/1", **result.facts()}, indent=2)
     elif (form or format_of(output)) is TableFormat.XLSX:
-        write_sheets([result.accounts_table(), result.cash_outs_table()], output)
+        sheets = [result.accounts_table(), result.cash_outs_table()]
+        write_sheets([*sheets, result.top_ups_table()] if top_ups else sheets, output)
     elif form or output != PRINTED:
-        write_table(result.accounts_table(), output, form)
+        write_table(result.top_ups_table() if top_ups else result.accounts_table(), output, form)
     else:
-        say(*result.lines())
+        say(*result.lines(with_top_ups=top_ups))
     if output != PRINTED:
         say(f"wrote {output}")
 
@@ -126,6 +131,9 @@ async def _read_books(
 
     treasuries = await treasury_keys(client, folder)
     books = MonthBooks(month_us, treasuries=treasuries, snapshot=snapshot, sellers=sellers)
+    for key, successor in (await CurrentKeys(client, AccountNames(folder)).successors()).items():
+        if info.first and key not in treasuries:
+            books.add_successor(key, successor)
     position, unsigned = info.first, 0
     while position < max(end, info.size) and (batches := await client.log(position)):
         for batch in batches:

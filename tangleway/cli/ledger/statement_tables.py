@@ -9,7 +9,7 @@ from ledger_core import TOKEN, currency_in_use
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.cli.ledger.account_names import AccountKind, NamedAccount
-from tangleway.cli.ledger.month_books import BookColumn, CashOut, MonthBooks
+from tangleway.cli.ledger.month_books import BankPayment, BookColumn, MonthBooks
 from tangleway.cli.sold_sessions import Days
 from tangleway.wallet import encode_address
 
@@ -28,6 +28,9 @@ class _Row(NamedTuple):
     @property
     def label(self) -> str:
         return self.name or f"…{self.address[-ADDRESS_END:]}"
+
+
+_Payments = list[tuple[BankPayment, _Row]]
 
 
 class Statement:
@@ -60,11 +63,12 @@ class Statement:
 
         self._rows = sorted(rows.values(), key=_rank)
         self._rows += [others] if any(others.sums.values()) else []
-        self._cash_outs: list[tuple[CashOut, _Row]] = [
+        self._cash_outs = [
             (each, rows[books.current_key(each.account)]) for each in books.cash_outs
         ]
+        self._top_ups = [(each, rows[books.current_key(each.account)]) for each in books.top_ups]
 
-    def lines(self) -> Iterator[str]:
+    def lines(self, *, with_top_ups: bool = False) -> Iterator[str]:
         """Yield the statement for a terminal, rounded to cents."""
         money = currency_in_use()
         yield f"{self._network}, {self._days.first:%Y-%m}, in {money.code or 'tokens'}"
@@ -75,21 +79,25 @@ class Statement:
         ]
         yield from table_lines([("name", "kind", *HEADINGS), *rows], numbers=HEADINGS)
 
-        cash_outs = [
+        yield from self._payment_lines("cash-out of", self._cash_outs)
+        if with_top_ups:
+            yield from self._payment_lines("top-up for", self._top_ups) or ("", "no top-ups")
+        if not all(row.name for row in self._rows):
+            yield ""
+            yield "To name an account, take its address from --format csv, and run `ledger name`."
+
+    def _payment_lines(self, title: str, payments: _Payments) -> list[str]:
+        rows = [
             (
                 row.label,
                 f"{self._days.local(each.at_us):%Y-%m-%d %H:%M}",
                 _rounded(each.amount),
                 each.reference,
             )
-            for each, row in self._cash_outs
+            for each, row in payments
         ]
-        if cash_outs:
-            head = ("cash-out of", "time", "amount", "reference")
-            yield from ("", *table_lines([head, *cash_outs], numbers={"amount"}))
-        if not all(row.name for row in self._rows):
-            yield ""
-            yield "To name an account, take its address from --format csv, and run `ledger name`."
+        head = (title, "time", "amount", "reference")
+        return ["", *table_lines([head, *rows], numbers={"amount"})] if rows else []
 
     def accounts_table(self) -> SalesTable:
         """Return a row for each account and the total, with exact amounts, so that all add up."""
@@ -108,12 +116,18 @@ class Statement:
         return SalesTable(f"{self._days.first:%Y-%m}", head, rows, has_cents=True)
 
     def cash_outs_table(self) -> SalesTable:
+        return self._payments_table("cash-outs", self._cash_outs)
+
+    def top_ups_table(self) -> SalesTable:
+        return self._payments_table("top-ups", self._top_ups)
+
+    def _payments_table(self, title: str, payments: _Payments) -> SalesTable:
         rows = []
-        for each, row in self._cash_outs:
+        for each, row in payments:
             time = self._days.local(each.at_us).replace(microsecond=0, tzinfo=None)
             rows.append((row.name, time, _exact(each.amount), each.reference, row.address))
         head = ("name", "time", "amount", "reference", "address")
-        return SalesTable("cash-outs", head, rows, has_cents=True)
+        return SalesTable(title, head, rows, has_cents=True)
 
     def facts(self) -> dict[str, object]:
         """Return the statement for JSON, with amounts in base units."""
@@ -126,17 +140,19 @@ class Statement:
                 for row in self._rows
             ],
             "total": _sums(self._total),
-            "cash_outs": [
-                {
-                    "name": row.name,
-                    "address": row.address,
-                    "at_us": each.at_us,
-                    "amount": each.amount,
-                    "reference": each.reference,
-                }
-                for each, row in self._cash_outs
-            ],
+            "cash_outs": [_payment_facts(*each) for each in self._cash_outs],
+            "top_ups": [_payment_facts(*each) for each in self._top_ups],
         }
+
+
+def _payment_facts(payment: BankPayment, row: _Row) -> dict[str, object]:
+    return {
+        "name": row.name,
+        "address": row.address,
+        "at_us": payment.at_us,
+        "amount": payment.amount,
+        "reference": payment.reference,
+    }
 
 
 def _rank(row: _Row) -> tuple[bool, bool, str, str]:

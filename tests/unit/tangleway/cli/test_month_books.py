@@ -65,6 +65,7 @@ def test_a_month_has_the_same_sums_however_much_was_pruned(first, known):
         NEW_MILL.public_key: [30, 0, 193, 0, 2, 100, 125],
     }
     assert [(each.at_us, each.amount) for each in books.cash_outs] == [(199, 100)]
+    assert [(each.at_us, each.amount) for each in books.top_ups] == [(120, 50)]
 
 
 def test_a_settlement_whose_payee_was_pruned_is_not_guessed():
