@@ -50,6 +50,8 @@ class FinishedSession(msgspec.Struct, frozen=True, kw_only=True):
     """The reason for the end of the session."""
     signed: tuple[SignedValue, ...] = ()
     """Values signed by the meter itself, oldest first."""
+    crossed_us: int = 0
+    """For a toll that was paid afterwards: when the car crossed. [µs since 1970]"""
 
     @classmethod
     def of(
@@ -105,6 +107,7 @@ class FinishedSession(msgspec.Struct, frozen=True, kw_only=True):
             transactions=(bytes(record_ids(paid.record.reshape(1))[0].tobytes()).hex(),),
             closed_at_us=chunks[-1].end.at_us if chunks else int(paid.record["issued_at"]),
             signed=receipt.signed_meter or (),
+            crossed_us=0 if chunks else receipt.crossed_us,
         )
 
     def without_returned_advance(self) -> Self:
@@ -124,12 +127,13 @@ class FinishedSession(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def started_at_us(self) -> int:
         """Start of the delivery. [µs since 1970]"""
-        return self.bill.chunks[0].start.at_us if self.bill.chunks else self.closed_at_us
+        return self.bill.chunks[0].start.at_us if self.bill.chunks else self.ended_at_us
 
     @property
     def ended_at_us(self) -> int:
         """End of the delivery. [µs since 1970]"""
-        return self.bill.chunks[-1].end.at_us if self.bill.chunks else self.closed_at_us
+        chunks = self.bill.chunks
+        return chunks[-1].end.at_us if chunks else self.crossed_us or self.closed_at_us
 
 
 def _paid_toll(receipt: SessionReceipt) -> PaidSession | None:

@@ -240,7 +240,7 @@ RELEASED_EVENTS = {
         "the station does not take all up again"
     ),
     "the station did not accept or answer a request": ("the station does not go along"),
-    ("the gate stays closed until the toll is on the ledger, because this payer is not trusted"): (
+    "the node has not confirmed a toll, and its payer is not trusted": (
         "a toll is not taken on trust"
     ),
     "the station refuses to stop a transaction": ("the end is refused"),

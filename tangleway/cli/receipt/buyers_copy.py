@@ -13,6 +13,7 @@ from tangleway.records import (
     included_taxes,
     sales_receipt,
 )
+from tangleway.records.sales_receipts import receipt_date
 from tangleway.runtime.accounts import SaleDocument, split_number
 
 
@@ -47,7 +48,7 @@ def buyers_copy(session: FinishedSession, issued: IssuedReceipt, money: Currency
             note=issued.note,
             taxes=included_taxes(content.total, taxes, money),
         ),
-        dated=content.ended,
+        dated=receipt_date(session, seller),
         series=series,
         running_number=number,
     )

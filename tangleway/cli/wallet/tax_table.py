@@ -40,11 +40,16 @@ class CarPurchase:
 
     @property
     def time(self) -> datetime:
-        """When the purchase has ended, in this machine's time zone."""
-        entry, latest = self.entry, self.memory.latest
-        # After a crash, the journal learns of the end only at the next start.
-        at_us = min(latest.at_us, entry.changed_at_us) if latest else entry.changed_at_us
-        return datetime.fromtimestamp(max(at_us, entry.opened_at_us) // US_PER_S, UTC).astimezone()
+        """When the purchase ended, or the car crossed, in this machine's time zone."""
+        entry, memory = self.entry, self.memory
+        if memory.transfer and memory.call and memory.started:
+            signed_us = memory.started.at_us
+            at_us = min(memory.call.needs.arrival_us or signed_us, signed_us)
+        else:
+            # After a crash, the journal learns of the end only at the next start.
+            read_us = memory.latest.at_us if memory.latest else entry.changed_at_us
+            at_us = max(min(read_us, entry.changed_at_us), entry.opened_at_us)
+        return datetime.fromtimestamp(at_us // US_PER_S, UTC).astimezone()
 
     @property
     def vat(self) -> int | None:

@@ -107,7 +107,8 @@ def _sale_paid_at_once(receipt: SessionReceipt, terms: Terms) -> BookedSale:
     record = parse_records(ledger.record)[0]
     if record["kind"] != Kind.TRANSFER or not ledger.binds_terms(terms.encode()):
         raise ReceiptError("the receipt proves no payment for its terms")
-    return _proved_sale(terms, ended_us=int(record["issued_at"]), paid=int(record["amount"]))
+    sale = _proved_sale(terms, ended_us=int(record["issued_at"]), paid=int(record["amount"]))
+    return sale._replace(began_us=receipt.crossed_us or sale.began_us)
 
 
 def _proved_sale(terms: Terms, *, ended_us: int, paid: int) -> BookedSale:

@@ -18,6 +18,7 @@ from ledger_core.units import US_PER_S
 from tangleway.negotiation import DialogueState, Service, unearned
 from tangleway.negotiation.messages import IssuedReceipt
 from tangleway.records import FinishedSession, RecordSettings, sales_receipt
+from tangleway.records.sales_receipts import receipt_date
 from tangleway.runtime.accounts import (
     ACCOUNT_NOTES,
     ReceiptBook,
@@ -175,6 +176,7 @@ class AccountReceipts:
                 bill=sale.agreed_bill,
                 paid=paid,
                 closed_at_us=ended_us,
+                crossed_us=sale.crossed_us,
             )
         may_be_parked = sale.service is Service.PARK and not sale.has_left
         return None if may_be_parked or key not in self._unissued else await self._issue(key)
@@ -203,7 +205,7 @@ class AccountReceipts:
                 sale=last.dialogue.hex(),
                 sessions=tuple(each.dialogue.hex() for each in sessions),
                 content=replace(content, seller=content.seller or name),
-                dated=content.ended,
+                dated=receipt_date(last, seller) if last.crossed_us else content.ended,
             )
         )
         del self._unissued[key]
