@@ -18,9 +18,9 @@ from scenarios.simulation.world import World
 from scenarios.story.document import Must, Story, TroubleTable
 from tests.integration.simulated_failures import failures
 from tests.integration.town_without_till import town_without_till
-from tests.support.patience import PATIENCE_S
+from tests.support.patience import PATIENCE_S, until
 from tests.support.processes.process_watch import watch_process
-from tests.support.processes.running_command import read_until, run_here, running_command
+from tests.support.processes.running_command import run_here, running_command
 from tests.support.shares import one_in, slow_after
 
 TROUBLE = TroubleTable(
@@ -242,13 +242,12 @@ def test_a_hunt_writes_one_document_into_a_pipe(tmp_path: Path) -> None:
     assert pipe.is_fifo()
 
 
-def test_a_hunt_that_is_killed_leaves_what_it_has(tmp_path: Path) -> None:
+async def test_a_hunt_that_is_killed_leaves_what_it_has(tmp_path: Path) -> None:
     """Its result says that it is not done, and which seeds are."""
     target = tmp_path / "seeds.json"
     hunt = ("simulate", "one_charge", "--seeds", "1..5000", "--json", str(target))
-    with running_command(*hunt) as process:
-        for _ in range(2):  # it writes as often as it tells
-            read_until(process, " of 5000 seeds")
+    with running_command(*hunt):
+        await until(lambda: target.exists() and target.stat().st_size > 0, "a saved result")
     left = json.loads(target.read_text("utf-8"))
     assert not left["ok"]
     assert 0 < len(left["digests"]) < 5000
