@@ -5,6 +5,7 @@ Amounts are never floats: text is read and written digit by digit.
 
 import re
 
+from ledger_core.arguments import as_integer
 from ledger_core.errors import AmountError
 
 TOKEN = 1_000_000
@@ -36,6 +37,10 @@ def parse_amount(text: str) -> int:
     >>> parse_amount("1.25")
     1250000
     """
+    if not isinstance(text, str):
+        raise AmountError(
+            f'An amount must be text, not {type(text).__name__}: write it like "1.25".'
+        )
     match = _AMOUNT.fullmatch(text.strip())
     if match is None:
         raise AmountError(
@@ -61,6 +66,7 @@ def format_amount(amount: int) -> str:
     >>> format_amount(1_250_000), format_amount(3_000_000), format_amount(-1)
     ('1.25', '3', '-0.000001')
     """
+    amount = as_integer(amount, "amount", AmountError)
     whole, fraction = divmod(abs(amount), TOKEN)
     sign = "-" if amount < 0 else ""
     decimals = f"{fraction:0{DECIMALS}d}".rstrip("0")

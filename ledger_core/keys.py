@@ -12,6 +12,7 @@ from typing import Self, TypeAlias
 from nacl import bindings
 from nacl.exceptions import BadSignatureError, CryptoError
 
+from ledger_core.arguments import as_bytes, as_id
 from ledger_core.errors import BatchError, KeyFormatError
 
 KEY_SIZE = 32
@@ -197,7 +198,7 @@ def curve_public_key(public_key: bytes) -> bytes:
         return _curve_form(bytes(public_key))
     except CryptoError as error:
         raise KeyFormatError(
-            f"{public_key.hex()} is not an Ed25519 public key: ask its owner for the right one."
+            f"{bytes(public_key).hex()} is not an Ed25519 public key: ask its owner for the right one."
         ) from error
 
 
@@ -220,6 +221,7 @@ def accounts_of_curve_key(curve_key: bytes) -> tuple[bytes, ...]:
 
 
 def _check_size(key: bytes, name: str) -> None:
+    key = bytes(key) if isinstance(key, list | tuple) else as_id(key, name, KeyFormatError)
     if len(key) != KEY_SIZE:
         raise KeyFormatError(
             f"A {name} must have {KEY_SIZE} bytes, not {len(key)}: copy all of it."
@@ -270,6 +272,9 @@ def verify_signature(public_key: bytes, message: bytes, signature: bytes) -> boo
     >>> verify_signature(pair.public_key, b"hello", pair.sign(b"hello"))
     True
     """
+    public_key = as_id(public_key, "public key", BatchError)
+    message = as_bytes(message, "message", BatchError)
+    signature = as_bytes(signature, "signature", BatchError)
     if len(public_key) != KEY_SIZE or len(signature) != SIGNATURE_SIZE:
         raise BatchError(
             f"Expected a key of {KEY_SIZE} and a signature of {SIGNATURE_SIZE} bytes, not of "

@@ -3,6 +3,9 @@
 from enum import IntEnum
 from hashlib import sha256
 
+from ledger_core.arguments import as_bytes
+from ledger_core.errors import MalformedRecordError
+
 VERSION = 1
 """The only version of the format."""
 
@@ -53,5 +56,9 @@ def id_of_record(record: bytes) -> bytes:
     >>> id_of_record(bytes(256)).hex()[:16]
     '6c934d0cdf9dba94'
     """
-    assert len(record) == RECORD_SIZE, "records are whole"
+    record = as_bytes(record, "record", MalformedRecordError)
+    if len(record) != RECORD_SIZE:
+        raise MalformedRecordError(
+            f"A record has {RECORD_SIZE} bytes, not {len(record)}: use record_ids for a batch."
+        )
     return sha256(b"\x00" + record).digest()

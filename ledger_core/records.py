@@ -6,12 +6,13 @@ computed by hashlib or, if chosen (`ledger_core.use_judging`), by compiled kerne
 result.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from hashlib import sha256
 
 import numpy as np
 import numpy.typing as npt
 
+from ledger_core.arguments import as_bytes, as_id
 from ledger_core.errors import BatchError, MalformedRecordError
 from ledger_core.record_form import (
     ID_SIZE,
@@ -41,6 +42,7 @@ __all__ = [
     "hash_by_hashlib",
     "hash_pairs_by_hashlib",
     "id_of_record",
+    "id_rows",
     "parse_records",
     "record_ids",
     "record_rows",
@@ -147,7 +149,10 @@ def parse_records(data: bytes | bytearray | memoryview) -> Records:
     >>> parse_records(bytes(512)).shape
     (2,)
     """
-    size = memoryview(data).nbytes
+    try:
+        size = memoryview(data).nbytes
+    except TypeError:
+        return parse_records(as_bytes(data, "data", MalformedRecordError))
     if size % RECORD_SIZE:
         raise MalformedRecordError(
             f"{size} bytes are not a whole number of records: "
@@ -181,12 +186,36 @@ def flat_records(records: Records) -> Records:
     Raises:
         BatchError: When the array does not have the dtype `RECORD`.
     """
-    array = np.asarray(records)
+    array = _joined(records) if isinstance(records, list | tuple) else np.asarray(records)
     if array.dtype != RECORD:
         raise BatchError(
             f"Expected records with dtype RECORD, not {array.dtype}: parse them first."
         )
     return np.ascontiguousarray(array).reshape(-1)
+
+
+def _joined(parts: Sequence[Records]) -> Records:
+    """Join single records and batches; NumPy would compare their fields for each of them."""
+    joined = bytearray().join(
+        (part if getattr(part, "dtype", None) is RECORD else flat_records(part)).tobytes()
+        for part in parts
+    )
+    return np.frombuffer(joined, dtype=RECORD)
+
+
+def id_rows(ids: Bytes | Sequence[bytes]) -> Bytes:
+    """Return a list of ids or keys as an array of shape (n, 32); an array stays as it is.
+
+    Raises:
+        BatchError: When the value is neither.
+    """
+    if isinstance(ids, np.ndarray):
+        return ids
+    if isinstance(ids, list | tuple):
+        rows = [as_id(each, "id", BatchError) for each in ids]
+        if all(len(row) == ID_SIZE for row in rows):
+            return np.frombuffer(b"".join(rows), np.uint8).reshape(-1, ID_SIZE)
+    raise BatchError(f"Expected ids of {ID_SIZE} bytes: pass a list, or the result of record_ids.")
 
 
 def signed_parts(records: Records) -> Bytes:

@@ -12,6 +12,7 @@ import struct
 
 import numpy as np
 
+from ledger_core.arguments import as_id, as_integer
 from ledger_core.errors import RecordFieldError
 from ledger_core.keys import KeyPair
 from ledger_core.records import ID_SIZE, RECORD, SIGNED_SIZE, VERSION, ZERO, Kind, Records
@@ -43,6 +44,8 @@ def _create_signed(
     Raises:
         RecordFieldError: When a value does not fit into its field.
     """
+    if not hasattr(key_pair, "sign"):
+        raise RecordFieldError(f"The signer must be a KeyPair, not {type(key_pair).__name__}.")
     for name, value, bits in (
         ("network", network, 16),
         ("valid_for", valid_for, 32),
@@ -50,33 +53,43 @@ def _create_signed(
         ("sequence", sequence, 64),
         ("issued_at", issued_at, 64),
     ):
-        if not 0 <= value < 1 << bits:
+        if not 0 <= as_integer(value, name, RecordFieldError) < 1 << bits:
             raise RecordFieldError(f"{name} is {value}, but must be from 0 to {(1 << bits) - 1}.")
 
-    names = ("first parent", "second parent", "target", "digest")
-    for name, content in zip(names, (*parents, target, digest), strict=True):
-        if len(content) != ID_SIZE:
-            raise RecordFieldError(
-                f"The {name} has {len(content)} bytes, but must have {ID_SIZE}: copy all of them."
-            )
+    try:
+        first, second = parents
+    except (TypeError, ValueError):
+        raise RecordFieldError(
+            "parents must be two ids: the same one may be given twice."
+        ) from None
 
     signed = _SIGNED.pack(
         VERSION,
         kind,
         network,
         valid_for,
-        *parents,
+        _id_field(first, "first parent"),
+        _id_field(second, "second parent"),
         key_pair.public_key,
-        target,
+        _id_field(target, "target"),
         amount,
         sequence,
         issued_at,
-        digest,
+        _id_field(digest, "digest"),
     )
 
     # A bytearray, so that the caller gets a writable array.
     buffer = bytearray(signed + key_pair.sign(signed))
     return np.frombuffer(buffer, dtype=RECORD).reshape(())
+
+
+def _id_field(value: object, name: str) -> bytes:
+    content = as_id(value, name, RecordFieldError)
+    if len(content) != ID_SIZE:
+        raise RecordFieldError(
+            f"The {name} has {len(content)} bytes, but must have {ID_SIZE}: copy all of them."
+        )
+    return content
 
 
 def genesis(
@@ -282,7 +295,7 @@ def settle(
         Kind.SETTLE,
         network=network,
         parents=parents,
-        target=hold_id,
+        target=_id_field(hold_id, "hold_id"),
         amount=amount,
         sequence=number,
         issued_at=issued_at,
@@ -321,7 +334,7 @@ def release(
         Kind.RELEASE,
         network=network,
         parents=parents,
-        target=hold_id,
+        target=_id_field(hold_id, "hold_id"),
         issued_at=issued_at,
         valid_for=valid_for,
     )
@@ -349,7 +362,7 @@ def reclaim(
         Kind.RECLAIM,
         network=network,
         parents=parents,
-        target=hold_id,
+        target=_id_field(hold_id, "hold_id"),
         issued_at=issued_at,
         valid_for=valid_for,
     )

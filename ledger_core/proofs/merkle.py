@@ -14,7 +14,7 @@ import numpy as np
 from ledger_core.errors import BatchError, DamagedFrontierError
 from ledger_core.limits import SIZE_MAX
 from ledger_core.record_form import EMPTY_ROOT, HASH_SIZE
-from ledger_core.records import HASHING, NODE_PREFIX, Bytes
+from ledger_core.records import HASHING, NODE_PREFIX, Bytes, id_rows
 
 __all__ = ["EMPTY_ROOT", "HASH_SIZE", "NODE_PREFIX", "Frontier", "node_hash"]
 
@@ -75,6 +75,7 @@ class Frontier:
         >>> [len(level) for level in tree.append(np.zeros((7, 32), np.uint8))]
         [7, 3, 1]
         """
+        ids = id_rows(ids)
         if ids.dtype != np.uint8 or ids.ndim != 2 or ids.shape[1] != HASH_SIZE:
             raise BatchError(
                 f"Expected ids as uint8 of shape (n, {HASH_SIZE}), not {ids.dtype} of "

@@ -7,6 +7,7 @@ subtrees, which are read from storage; verifying one needs only the roots.
 
 from collections.abc import Callable, Sequence
 
+from ledger_core.arguments import as_id, as_integer
 from ledger_core.errors import ConsistencyError, InclusionError, TreeSizeError
 from ledger_core.proofs.merkle import HASH_SIZE, node_hash
 
@@ -31,7 +32,7 @@ def root_at(size: int, read: ReadSubtree) -> bytes:
     """
     if size < 1:
         raise TreeSizeError(f"A tree of {size} leaves has no subtrees: ask for one leaf or more.")
-    return _range_hash(0, size, read)
+    return _range_hash(0, as_integer(size, "size"), read)
 
 
 def inclusion_proof(index: int, size: int, read: ReadSubtree) -> list[bytes]:
@@ -52,6 +53,7 @@ def inclusion_proof(index: int, size: int, read: ReadSubtree) -> list[bytes]:
     >>> [hash[:2].hex() for hash in inclusion_proof(0, 3, read)]
     ['0001', '0002']
     """
+    index, size = as_integer(index, "index"), as_integer(size, "size")
     if not 0 <= index < size:
         raise TreeSizeError(f"A tree of {size} leaves has no leaf {index}: take a larger tree.")
     path: list[bytes] = []
@@ -84,6 +86,7 @@ def consistency_proof(old_size: int, new_size: int, read: ReadSubtree) -> list[b
     >>> consistency_proof(3, 3, lambda level, index: bytes(32))
     []
     """
+    old_size, new_size = as_integer(old_size, "old_size"), as_integer(new_size, "new_size")
     if not 0 <= old_size <= new_size:
         raise TreeSizeError(
             f"The old tree has {old_size} leaves, the new one only {new_size}: swap the sizes."
@@ -121,6 +124,8 @@ def verify_inclusion(
 
     >>> verify_inclusion(bytes(32), index=0, size=1, path=[], root=bytes(32))
     """
+    leaf, root = as_id(leaf, "leaf"), as_id(root, "root")
+    index, size = as_integer(index, "index"), as_integer(size, "size")
     if not 0 <= index < size:
         raise InclusionError(f"The tree has {size} leaves, so none at position {index}.")
     if len(leaf) != HASH_SIZE or len(path) != _path_length(index, size):
@@ -130,7 +135,7 @@ def verify_inclusion(
         )
     # The indexes of the current node and of the last node on its level; odd means a right child.
     node, last, computed = index, size - 1, leaf
-    for neighbour in path:
+    for neighbour in (as_id(each, "hash") for each in path):
         while node == last and not node & 1:
             # The last node of a level has no neighbour and is moved up unchanged.
             node, last = node >> 1, last >> 1
@@ -158,13 +163,17 @@ def verify_consistency(
 
     >>> verify_consistency([], old_size=1, new_size=1, old_root=bytes(32), new_root=bytes(32))
     """
+    old_root, new_root = (
+        as_id(old_root, "old_root") if old_size else b"",
+        as_id(new_root, "new_root"),
+    )
     if not 0 <= old_size <= new_size:
         raise ConsistencyError(f"The tree shrank from {old_size} to {new_size} leaves.")
     if old_size in (0, new_size):
         if path or (old_size and old_root != new_root):
             raise ConsistencyError(f"There are two different trees of {new_size} leaves.")
         return
-    hashes = list(path)
+    hashes = [as_id(each, "hash") for each in path]
     if old_size & (old_size - 1) == 0:
         # If the smaller tree is one complete subtree, the proof begins with its root, which is
         # omitted.
@@ -187,7 +196,7 @@ def _range_hash(start: int, stop: int, read: ReadSubtree) -> bytes:
     while start < stop:
         level = (stop - start).bit_length() - 1
         assert start % (1 << level) == 0
-        peaks.append(read(level, start >> level))
+        peaks.append(as_id(read(level, start >> level), "hash"))
         start += 1 << level
     root = peaks.pop()
     while peaks:
