@@ -57,6 +57,16 @@ def _commands_with_broker(device: str, name: str, port: int) -> tuple[str, ...]:
 
 
 EXAMPLES = {
+    "one_charge": Example(
+        "whole charge in one file, with the real protocol and ledger",
+        (),
+        "Run this command there:\n\n  python one_charge.py",
+    ),
+    "ledger": Example(
+        "script that uses ledger_core as a library",
+        (),
+        "Run this command there:\n\n  python payments.py",
+    ),
     "ocpp16": Example(
         "charging site for OCPP 1.6J stations",
         (SITE, "tangleway fake ocpp16 --name CP1", _charge_command("site-ocpp16")),

@@ -104,6 +104,8 @@ def main(wheel):
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
         install(wheel, folder)
         run("tangleway demo")
+        run("tangleway example one_charge && python one_charge/one_charge.py")
+        run("tangleway example ledger && python ledger/payments.py")
         with ExitStack() as programs:
             follow_readme(programs)
             traded = trade_a_car_wash()

@@ -3,8 +3,10 @@
 import inspect
 import re
 from dataclasses import fields, is_dataclass
+from operator import attrgetter
 from typing import Any
 
+import ledger_core
 import tangleway
 from tests.documentation.reference.texts import SECTION, about, field_texts, page, prose, table
 from tests.support.manual_pages import COLUMNS_MAX
@@ -19,6 +21,15 @@ ENTRY = re.compile(r"^    (\w+): (.*(?:\n     .*)*)", re.MULTILINE)
 
 HEADS = {"Args": ("argument", "meaning"), "Raises": ("error", "when")}
 
+LEDGER_NAMES = """
+    KeyPair KeyPair.generate KeyPair.from_seed KeyPair.public_key parse_amount format_amount format_price
+    genesis transfer hold settle release reclaim Kind parse_records id_of_record record_ids
+    Ledger Ledger.apply Ledger.balance Ledger.next_sequence Ledger.hold Ledger.position
+    Ledger.genesis_id Ledger.size Verdict engine_in_use InputError InclusionError
+    Frontier Frontier.append Frontier.root inclusion_proof verify_inclusion
+"""
+"""The names that the guide to `ledger_core` and the examples use."""
+
 
 def python() -> str:
     """Return the page."""
@@ -29,7 +40,19 @@ def python() -> str:
         *(_function(each) for each in things if inspect.isfunction(each)),
         "## Classes",
         *(_class(each) for each in things if inspect.isclass(each)),
+        "## `ledger_core`",
+        "[The guide](../concepts/ledger-core.md) explains these names, and `help()` has details.",
+        table(("name", "meaning"), map(_ledger_row, LEDGER_NAMES.split())),
     )
+
+
+def _ledger_row(name: str) -> tuple[str, str]:
+    thing = attrgetter(name)(ledger_core)
+    if inspect.isroutine(thing):
+        arguments = inspect.signature(thing).parameters.values()
+        bare = [each.replace(annotation=each.empty) for each in arguments if each.name != "self"]
+        name += str(inspect.Signature(bare)).replace(repr(bytes(32)), "bytes(32)")
+    return f"`{name}`", inspect.getdoc(thing).splitlines()[0]
 
 
 def _short(annotation: object) -> str:
