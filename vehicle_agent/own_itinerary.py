@@ -12,7 +12,9 @@ from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE
 from tangleway.basics.own_code import import_function, report_failure
 from tangleway.runtime import Clock
 from tangleway.settings import from_table
-from tangleway.settings.computed import day_s, plain_values
+from tangleway.settings.bare_numbers import leaves, unit_warnings
+from tangleway.settings.computed import plain_values
+from tangleway.settings.times import day_s
 from vehicle_agent.car import Car
 from vehicle_agent.needs import TIME_KEYS, Drive, Step, delayed
 from vehicle_agent.settings import VehicleSettings
@@ -118,4 +120,8 @@ class OwnItinerary:
         ).itinerary
         if isinstance(step, Drive):
             self._car.roads.position_m(step.to)  # An unknown place is the function's mistake.
+        written = dict(leaves(plain_values(answer, rounds=False), "itinerary"))
+        written.pop("itinerary.depart_s", None)  # It is computed from `time_s`, which starts at 0.
+        for warning in unit_warnings(written, {}):
+            self._car.alerts[warning.partition(":")[0]] = warning
         return delayed(step, starts_s)

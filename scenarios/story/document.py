@@ -34,10 +34,11 @@ from scenarios.story.trust_tables import VALIDATORS_MAX, FaultTable, PolicyTable
 from tangleway.negotiation import Service, State
 from tangleway.runtime import Name
 from tangleway.settings import MONEY, CurrencyCode
+from tangleway.settings.times import day_s
 from vehicle_agent import Place, Road
 
-DAY_TIME = re.compile(r"([01]\d|2[0-3]):([0-5]\d)")
-"""A time of day, `07:30`."""
+DAY_TIME = re.compile(r"([01]\d|2[0-3]):([0-5]\d)(?::[0-5]\d)?")
+"""A time of day, `07:30` or `07:30:15`."""
 
 BEGINS_AT = "08:00"
 """The usual time of day at which a story begins."""
@@ -190,7 +191,7 @@ class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
 
     Times count from the beginning of the story. `starts_s`, `depart_s`, `by_s`, `leaves_s` and
     `at_s` may also be a time of day, such as `"07:30"`: its next occurrence after the departure
-    before it.
+    before it. They may also be an ISO date and time, with or without a zone.
 
     What a driver decides counts in story time, while the network's delays and timeouts are real. At
     a `speed` of 600, a second of them is ten minutes of the story, and a search for a seller that
@@ -211,8 +212,9 @@ class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     speed: Annotated[float, msgspec.Meta(gt=0, le=100_000)] = 60.0
     """How much faster than real time the story runs: at 60, a minute passes in a second."""
     begins_at: str = BEGINS_AT
-    """When the story begins: `07:30`, or with a date, `2026-06-01 07:30`. Without a date, it is
-    Monday, 1 January 2024. Without a time, it is early enough for the first departure."""
+    """When the scenario begins: `07:30`, `2026-06-01 07:30` or `2026-06-01T07:30:00+02:00`. Without
+    a date here or in an itinerary, it is Monday, 1 January 2024. Without a time, it is early enough
+    for the first departure."""
     time_limit_s: Annotated[float, msgspec.Meta(gt=0, le=TIME_LIMIT_MAX_S)] = 0.0
     """A run that takes longer is stopped, and fails. By default, it may last until a story day
     after the last time in an itinerary, and ten real minutes more. [real s]"""
@@ -296,8 +298,7 @@ class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     @property
     def begins_s(self) -> int:
         """Time of day at the story's beginning, in seconds since midnight. [story s]"""
-        hours, minutes = self.begins_at.rpartition(" ")[2].split(":")
-        return int(hours) * 3600 + int(minutes) * 60
+        return day_s(self.begins_at.rpartition(" ")[2]) or 0
 
 
 # At run time, `Story` is replaced by a subclass with one more key for each of `OTHER_TABLES`.

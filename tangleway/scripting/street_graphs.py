@@ -2,20 +2,30 @@
 
 import math
 import re
+import warnings
+from collections import Counter
 from collections.abc import Hashable, Iterator, Mapping
-from statistics import fmean
+from statistics import fmean, median
 from typing import Any, NamedTuple
 
 from ledger_core import InputError
+from tangleway.scripting.speed_limits import speed_kmh, speed_values
 from vehicle_agent.road import KMH_PER_M_PER_S
 from vehicle_agent.road_map import SPEED_KMH_MAX, SPEED_KMH_MIN, USUAL_SPEED_KMH, Position
 
 M_PER_DEGREE = 111_195
 """The length of a degree on a sphere with the earth's mean radius, as in OSMnx. [m]"""
 
-KMH_PER_MPH = 1.609344
+MERCATOR_RADIUS_M = 6_378_137
 
-_SPEED = re.compile(r"(\d+(?:\.\d+)?) ?(mph)?")
+STRETCH_MIN, STRETCH_MAX = 1.02, 20
+"""If straight lines are so many times longer than their roads, the projection stretches them or is
+in feet. With a still larger factor, it is the lengths that have another unit."""
+
+WORDS_SHOWN = 5
+"""Maximum number of unknown speed limits that a warning quotes."""
+
+_IN_MERCATOR = re.compile(r"^(epsg:)?(3857|3395|900913)$|pseudo.mercator|proj=webmerc")
 _IN_DEGREES = re.compile(r"epsg:(4326|4258|4269)\b|longlat|latlong|crs84|^(4326|wgs ?84)$")
 
 Positions = dict[Hashable, Position]
@@ -33,8 +43,8 @@ class _Street(NamedTuple):
 def streets(graph: Any) -> dict[str, list[dict[str, Any]]]:  # noqa: ANN401 (of other packages)
     """Return a story's `place` and `road` for a street graph: `simulate(streets(graph) | story)`.
 
-    Each junction becomes a place with its id as the name. One-way streets and speeds are kept, and
-    degrees become metres. A road that is shorter than the straight line is lengthened to it.
+    Each junction becomes a place with its id as the name. Lengths, speeds and one-way streets are
+    kept, and positions become metres. Speed limits that cannot be read give one `UserWarning`.
 
     Args:
         graph: A graph of OSMnx or NetworkX, or a net of sumolib. Nodes need `x` and `y`, `lon` and
@@ -48,10 +58,17 @@ def streets(graph: Any) -> dict[str, list[dict[str, Any]]]:  # noqa: ANN401 (of 
         ends = (end for each in found for end in (each.source, each.target))
         positions = {end: graph.getNode(end).getCoord()[:2] for end in ends}
     elif hasattr(graph, "is_directed"):
-        found = list(_networkx_streets(graph))
+        unknown = Counter[str]()
+        found = list(_networkx_streets(graph, unknown))
         positions = {node: _position(node, data) for node, data in graph.nodes(data=True)}
-        if positions and _is_in_degrees(graph, positions, found):
-            positions = _projected(positions)
+        positions = _in_metres(graph, positions, found) if found else {}
+        if unknown:
+            words = ", ".join(repr(word) for word, _ in unknown.most_common(WORDS_SHOWN))
+            warnings.warn(
+                f"maxspeed cannot be read on {unknown.total()} of {len(found)} roads ({words}), so"
+                f" cars drive {USUAL_SPEED_KMH} km/h there: give these edges a speed_kph",
+                stacklevel=2,
+            )
     else:
         raise InputError(
             f"streets() cannot read a {type(graph).__name__}: give it a graph of OSMnx or NetworkX,"
@@ -71,11 +88,10 @@ def streets(graph: Any) -> dict[str, list[dict[str, Any]]]:  # noqa: ANN401 (of 
 
 
 def _road(street: _Street, positions: Positions) -> dict[str, Any]:
-    # SUMO's lanes end at the edge of a junction, but a car also drives across that.
     straight_m = math.dist(positions[street.source], positions[street.target])
     return {
         "ends": [str(street.source), str(street.target)],
-        "length_m": max(street.length_m, straight_m),
+        "length_m": street.length_m or straight_m,
         "speed_limit_kmh": min(max(round(street.speed_kmh), SPEED_KMH_MIN), SPEED_KMH_MAX),
         "one_way": street.one_way,
     }
@@ -85,21 +101,27 @@ def _sumo_streets(net: Any) -> Iterator[_Street]:  # noqa: ANN401
     for edge in net.getEdges(withInternal=False):
         if lanes := [lane for lane in edge.getLanes() if lane.allows("passenger")]:
             source, target = edge.getFromNode().getID(), edge.getToNode().getID()
-            speed_kmh = max(lane.getSpeed() for lane in lanes) * KMH_PER_M_PER_S
-            yield _Street(source, target, edge.getLength(), speed_kmh, one_way=True)
+            limit_kmh = max(lane.getSpeed() for lane in lanes) * KMH_PER_M_PER_S
+            # SUMO's lanes end at the edge of a junction, but a car also drives across that.
+            straight_m = math.dist(*(net.getNode(end).getCoord()[:2] for end in (source, target)))
+            length_m = max(edge.getLength(), straight_m)
+            yield _Street(source, target, length_m, limit_kmh, one_way=True)
 
 
-def _networkx_streets(graph: Any) -> Iterator[_Street]:  # noqa: ANN401
+def _networkx_streets(graph: Any, unknown: Counter[str]) -> Iterator[_Street]:  # noqa: ANN401
     for source, target, edge in graph.edges(data=True):
-        length_m = _number(edge.get("length")) or 0.0
-        yield _Street(source, target, length_m, _speed_kmh(edge), graph.is_directed())
+        length_m = max(0.0, _number(edge.get("length")) or 0.0)
+        yield _Street(source, target, length_m, _speed_kmh(edge, unknown), graph.is_directed())
 
 
-def _speed_kmh(edge: Mapping[str, object]) -> float:
-    """Return an edge's speed. One that joins several ways has a list: that gives its mean."""
+def _speed_kmh(edge: Mapping[str, object], unknown: Counter[str]) -> float:
+    """Return the mean of an edge's speed limits. If none can be read, count it as `unknown`."""
     for key in ("speed_kph", "maxspeed"):
-        if found := _SPEED.findall(str(edge.get(key))):
-            return fmean(float(number) * (KMH_PER_MPH if mph else 1) for number, mph in found)
+        values = speed_values(edge[key]) if key in edge else []
+        if known := [each for each in map(speed_kmh, values) if each is not None]:
+            return fmean(known)
+    if values:
+        unknown[values[0]] += 1
     return USUAL_SPEED_KMH
 
 
@@ -117,6 +139,31 @@ def _position(node: Hashable, data: Mapping[str, Any]) -> Position:
             case [float(x), float(y), *_]:
                 return (x, y)
     raise InputError(f"junction {node!r} has no position: give each node the numbers x and y")
+
+
+def _in_metres(graph: Any, positions: Positions, found: list[_Street]) -> Positions:  # noqa: ANN401
+    """Return positions whose distances are true, because cars search sellers within a radius."""
+    if _is_in_degrees(graph, positions, found):
+        return _projected(positions)
+    if not (crs := graph.graph.get("crs")):
+        return positions
+    if _IN_MERCATOR.search(str(crs).lower()):
+        return _projected({node: _from_mercator(*each) for node, each in positions.items()})
+
+    stretches = [
+        math.dist(positions[each.source], positions[each.target]) / each.length_m
+        for each in found
+        if each.length_m
+    ]
+    if not STRETCH_MIN < (stretch := median(stretches or [1])) < STRETCH_MAX:
+        axes = getattr(crs, "axis_info", None)  # A CRS of pyproj knows its unit.
+        stretch = 1 / axes[0].unit_conversion_factor if axes else 1
+    return {node: (x / stretch, y / stretch) for node, (x, y) in positions.items()}
+
+
+def _from_mercator(x_m: float, y_m: float) -> Position:
+    latitude = math.asin(math.tanh(y_m / MERCATOR_RADIUS_M))
+    return math.degrees(x_m / MERCATOR_RADIUS_M), math.degrees(latitude)
 
 
 def _is_in_degrees(graph: Any, positions: Positions, found: list[_Street]) -> bool:  # noqa: ANN401

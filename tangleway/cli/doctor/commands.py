@@ -16,12 +16,12 @@ from ledger_core import InputError
 from tangleway.cli.addresses import check_broker_address
 from tangleway.cli.doctor import environment_checks as place_checks, machine_checks
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
+from tangleway.cli.doctor.settings_checks import settings_warnings
 from tangleway.cli.lazy_verbs import lazy_group
 from tangleway.cli.lines import say, say_json
 from tangleway.cli.options import Json
 from tangleway.cli.wallet.commands import usual_keystore
 from tangleway.dashboard import state_folder
-from tangleway.settings import doubts
 
 SCHEMA = "tangleway.doctor/1"
 """Name of the document that `--json` prints."""
@@ -99,7 +99,9 @@ def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
         yield MachineFinding(name="site", standing=CheckStatus.FAILED, text=str(error))
         return
     yield MachineFinding(name="site", standing=CheckStatus.OK, text=f"{site.layout.file} is valid")
-    sellers = (doubt for seller in site.sellers for doubt in doubts(seller))
+    sellers = (
+        doubt for seller in site.sellers for doubt in settings_warnings(seller, site.layout.file)
+    )
     page = reach_problem(site.kiosk) if site.kiosk else ""
     for doubt in filter(None, [*sellers, *site.doubts(), page]):
         yield MachineFinding(name="site", standing=CheckStatus.WARNING, text=doubt)
