@@ -124,6 +124,14 @@ RELEASED_EVENTS = {
         "station refused: its OCPP version is not supported; choose 1.6J or 2.0.1 in the station"
     ),
     "station refused: wrong password": ("a wrong password"),
+    "station refused: it sends no login; set its security profile and password": (
+        "a wrong password"
+    ),
+    "station refused: its login is not valid HTTP Basic; check its security profile": (
+        "a wrong password"
+    ),
+    "station refused: wrong user name; it must be the station's identity": ("a wrong password"),
+    "station refused: it sends no password; enter that of password_file": ("a wrong password"),
     "stopped sending settings to the station": ("no more keys are changed"),
     "telemetry is too large and was not sent": ("telemetry is too large and was not told"),
     "the agreed energy has been delivered": ("all that was agreed has flowed"),

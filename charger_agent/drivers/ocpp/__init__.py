@@ -12,8 +12,9 @@ A charge passes through these modules, from the site's calls to the socket:
 - `payloads`: what the fields and meter values of a message mean;
 - `wire`: frames, and calls in both directions.
 
-Before a sale: `options` (the settings), `listener` (the server, its access control and TLS),
-`provisioning` (the set-up after a boot), `learned_quirks` (how a station differs from others).
+Before a sale: `options` (the settings), `listener` (the server and its access control),
+`handshakes` and `certificate` (TLS), `provisioning` (the set-up after a boot), `learned_quirks`
+(how a station differs from others).
 
 Beside it: `card_starts` and `kiosk_link` (cards and cars that the kiosk knows), `takeover` (after a
 restart of the agent), `unsold_transactions`, `second_starts`, `csms_proxy` (the operator's own back

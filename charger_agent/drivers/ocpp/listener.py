@@ -14,24 +14,24 @@ import base64
 import binascii
 import contextlib
 import hmac
-import logging
 import socket
-import ssl
-import sys
 from collections.abc import Sequence
+from functools import partial
 from http import HTTPStatus
-from typing import Any, Protocol
+from typing import Protocol, cast
 from urllib.parse import unquote, urlsplit
 from weakref import WeakKeyDictionary
 
 from structlog.typing import FilteringBoundLogger
 from websockets.asyncio.connection import Connection
 from websockets.asyncio.server import Server, ServerConnection, serve
-from websockets.exceptions import ConnectionClosed, WebSocketException
+from websockets.exceptions import ConnectionClosed
 from websockets.http11 import Request, Response
 from websockets.typing import Subprotocol
 
 from charger_agent.drivers.agent_ports import DriverClock
+from charger_agent.drivers.ocpp.certificate import ServerCertificate
+from charger_agent.drivers.ocpp.handshakes import HANDSHAKE_S, HandshakeLog, StationConnection
 from charger_agent.drivers.ocpp.payloads import DIALECTS, Dialect
 from charger_agent.drivers.ocpp.wire import FRAME_SIZE_MAX, UNWANTED, StationLink, WireClosedError
 from ledger_core.units import US_PER_S
@@ -44,7 +44,7 @@ from tangleway.basics.connections import (
 )
 from tangleway.basics.limits import STATION_HANDSHAKES
 from tangleway.basics.sparse_log import SparseLog
-from tangleway.runtime import EndpointInUseError, UnknownDriverError
+from tangleway.runtime import EndpointInUseError, UnknownDriverError, end_tasks
 
 PING_S = 20.0
 """The interval between two WebSocket pings, which detect half-open connections. [real s]"""
@@ -56,13 +56,6 @@ offline, unless a different message arrives. [real s]"""
 SILENT_S = 900.0
 """Some stations never answer pings. Such a station counts as offline if it sends nothing for this
 long, three heartbeats. [real s]"""
-
-RSA_CIPHER_SUITES = "AES128-GCM-SHA256:AES256-GCM-SHA384"
-"""Cipher suites with plain RSA: some stations support only these, so a central system accepts them
-(security whitepaper and 2.0.1, A00.FR.317 and 318). Python does not enable them by default."""
-
-HANDSHAKE_S = 10.0
-"""The time limit for a handshake. [real s]"""
 
 STILL_HERE_S = 3.0
 """If a second station connects with the identity of a connected one, the first must answer a ping
@@ -81,24 +74,6 @@ the same code."""
 
 FRAMES_WAITING_MAX = 16
 """Maximum number of frames of one connection that are read in advance."""
-
-
-class _HandshakeLog(logging.LoggerAdapter[logging.Logger]):
-    """The log of the WebSocket library. A failed handshake is one sentence, not an error."""
-
-    def __init__(self, refusals: SparseLog) -> None:
-        super().__init__(logging.getLogger("charger_agent.stations"))
-        self._refusals = refusals
-
-    def log(self, level: int, msg: object, *args: object, **options: Any) -> None:  # noqa: ANN401  (as in `logging`)
-        error = sys.exception() if options.get("exc_info") else None
-        if isinstance(error, WebSocketException | OSError | EOFError):
-            self._refusals.write(self._warn, "a handshake failed", reason=error)
-        else:
-            super().log(level, msg, *args, **options)
-
-    def _warn(self, event: str, *, reason: object, left_out: int = 0) -> None:
-        self.warning("%s: %s%s", event, reason, f" ({left_out} more left out)" if left_out else "")
 
 
 class ExpectedStation(Protocol):
@@ -125,7 +100,7 @@ class StationListener:
         url: `ws://host:port/path`, or `wss://` with a certificate; port 0 selects a free one.
         clock: The real-time clock.
         log: The agent's log.
-        tls: The TLS context; None for `ws`.
+        tls: The certificate; None for `ws`.
     """
 
     def __init__(
@@ -134,12 +109,13 @@ class StationListener:
         *,
         clock: DriverClock,
         log: FilteringBoundLogger,
-        tls: ssl.SSLContext | None = None,
+        tls: ServerCertificate | None = None,
     ) -> None:
         self._address = urlsplit(url)
         self._clock = clock
         self._log = log
         self._tls = tls
+        self._tls_handshakes: dict[asyncio.Task[None], asyncio.Transport] = {}
         self._stations: dict[str, ExpectedStation] = {}
         self._servers: list[Server] = []  # one for each address of the host
         self._strangers = StrangersLimit(min(STATION_HANDSHAKES.most, allowed_files() // 8))
@@ -160,6 +136,11 @@ class StationListener:
     def identities(self) -> tuple[str, ...]:
         """The identities of the stations that may connect."""
         return tuple(sorted(self._stations))
+
+    def faults(self) -> dict[str, str]:
+        """Return an alert if the certificate expires soon, or its new files cannot be loaded."""
+        alert = self._tls.alert(self._clock.now_us()) if self._tls else ""
+        return {"certificate": alert} if alert else {}
 
     async def join(self, station: ExpectedStation) -> None:
         """Accept connections from a station. The first call starts the server.
@@ -188,6 +169,9 @@ class StationListener:
             servers, self._servers = self._servers, []
             for server in servers:
                 server.close()
+            for transport in self._tls_handshakes.values():
+                transport.abort()
+            await end_tasks(*self._tls_handshakes)
             for server in servers:
                 await server.wait_closed()
 
@@ -201,19 +185,23 @@ class StationListener:
             ) from error
 
     async def _start_server(self, listening: socket.socket) -> Server:
+        log = HandshakeLog(self._refusals)
+        connection = partial(
+            StationConnection, certificate=self._tls, log=log, starting=self._tls_handshakes
+        )
         server = await serve(
             self._serve,
             sock=listening,
             backlog=ACCEPTED_AT_ONCE,
             process_request=self._process_request,
             select_subprotocol=self._select_version,
-            ssl=self._tls,
+            create_connection=cast("type[ServerConnection]", connection),
             max_size=FRAME_SIZE_MAX,
             max_queue=FRAMES_WAITING_MAX,
             open_timeout=HANDSHAKE_S,
             ping_interval=None,  # `Socket.watch` does this, and also notices other messages.
             server_header=None,
-            logger=_HandshakeLog(self._refusals),
+            logger=log,
         )
         lengthen_queue(server.server)
         return server
@@ -277,10 +265,10 @@ class StationListener:
             )
             return connection.respond(HTTPStatus.NOT_FOUND, "There is no such station here.\n")
 
-        if station.passwords and not _has_valid_login(request, station):
+        if station.passwords and (problem := _login_problem(request, station)):
             self._refusals.write(
                 self._log.warning,
-                "station refused: wrong password",
+                problem,
                 station=station.identity,
                 peer=where,
             )
@@ -419,30 +407,6 @@ class Socket:
         await self._connection.close(code, reason)
 
 
-def server_tls(certificate: str, key: str) -> ssl.SSLContext:
-    """Return the TLS context for connections of security profile 2.
-
-    Args:
-        certificate: The file with the certificate and its chain.
-        key: The file with its key.
-
-    Raises:
-        UnknownDriverError: The files cannot be read.
-    """
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.minimum_version = ssl.TLSVersion.TLSv1_2
-    usual = ":".join(str(each["name"]) for each in context.get_ciphers())
-    context.set_ciphers(f"{usual}:{RSA_CIPHER_SUITES}")
-    try:
-        # A key with a password is refused, since nobody is there to type it.
-        context.load_cert_chain(certificate, key, password="")
-    except (OSError, ssl.SSLError) as error:
-        raise UnknownDriverError(
-            "ocpp", reason=f"cannot use certificate and key: {error}", known=()
-        ) from error
-    return context
-
-
 def good_passwords(password: str) -> tuple[bytes, ...]:
     """Return the forms in which a station may send its password; none if it has no password.
 
@@ -457,16 +421,28 @@ def good_passwords(password: str) -> tuple[bytes, ...]:
         return (password.encode(),)
 
 
-def _has_valid_login(request: Request, station: ExpectedStation) -> bool:
-    """Return whether a request contains the station's identity and password (HTTP Basic)."""
-    scheme, _, coded = request.headers.get("Authorization", "").partition(" ")
+def _login_problem(request: Request, station: ExpectedStation) -> str:
+    """Return the log line for a request without the station's HTTP Basic login; else nothing.
+
+    The line quotes nothing, since installers also type passwords into the wrong field.
+    """
+    header = next(iter(request.headers.get_all("Authorization")), "")
+    if not header:
+        return "station refused: it sends no login; set its security profile and password"
+    scheme, _, coded = header.partition(" ")
     try:
-        user, _, password = base64.b64decode(coded.strip(), validate=True).partition(b":")
+        user, colon, password = base64.b64decode(coded.strip(), validate=True).partition(b":")
     except (binascii.Error, ValueError):
-        return False
-    is_user = hmac.compare_digest(user.lower(), station.identity.lower().encode())
+        user = colon = password = b""
+
+    if scheme.lower() != "basic" or not colon:
+        return "station refused: its login is not valid HTTP Basic; check its security profile"
+    if not hmac.compare_digest(user.lower(), station.identity.lower().encode()):
+        return "station refused: wrong user name; it must be the station's identity"
+    if not password:
+        return "station refused: it sends no password; enter that of password_file"
     matches = [hmac.compare_digest(password, good) for good in station.passwords]
-    return scheme.lower() == "basic" and is_user and any(matches)
+    return "" if any(matches) else "station refused: wrong password"
 
 
 def _offered_names(request: Request | None) -> list[str]:

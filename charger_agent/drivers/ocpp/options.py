@@ -1,12 +1,12 @@
 """The settings of a station and its connectors."""
 
-import ssl
 from collections.abc import Mapping
 from typing import Annotated, Any, Literal
 
 import msgspec
+from structlog.typing import FilteringBoundLogger
 
-from charger_agent.drivers.ocpp.listener import server_tls
+from charger_agent.drivers.ocpp.certificate import ServerCertificate
 from tangleway.runtime import UnknownDriverError, driver_options
 from tangleway.settings import SettingsError, read_password
 
@@ -110,11 +110,11 @@ class OcppOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fiel
         file = self.forward_password_file
         return _read_secret(file) if file else self.forward_password
 
-    def tls(self) -> ssl.SSLContext | None:
-        """Return the TLS context, or None for `ws`."""
+    def tls(self, log: FilteringBoundLogger) -> ServerCertificate | None:
+        """Return the certificate, or None for `ws`."""
         if not self.certificate:
             return None
-        return server_tls(self.certificate, self.certificate_key or self.certificate)
+        return ServerCertificate(self.certificate, self.certificate_key or self.certificate, log)
 
 
 def _read_secret(file: str) -> str:
