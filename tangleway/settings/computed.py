@@ -28,6 +28,7 @@ def plain_values(
     """
     if hasattr(value, "dtype") and type(value).__module__ == "numpy" and value.dtype.kind in "mM":
         value = value.astype(f"{value.dtype.kind}8[us]")  # Nanoseconds would become integers.
+        value = "NaT" if value.tolist() is None else value
     if hasattr(value, "tolist"):
         value = value.tolist()
     if isinstance(value, Mapping):

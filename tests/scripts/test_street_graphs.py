@@ -24,17 +24,46 @@ def street(
         (street(), "one_way", True),
         (street(nx.Graph), "one_way", False),
         (street(length="620.5"), "length_m", 620.5),
-        (street(length=450), "length_m", 500),
+        (street(length=450), "length_m", 450),
         (street(ends=[{"pos": (0, 0)}, {"pos": (30, 40)}]), "length_m", 50),
         (street(maxspeed="25 mph"), "speed_limit_kmh", 40),
         (street(maxspeed=["30", "60"]), "speed_limit_kmh", 45),
         (street(maxspeed="DE:urban"), "speed_limit_kmh", 50),
+        (street(maxspeed="DE:rural"), "speed_limit_kmh", 100),
+        (street(maxspeed="none"), "speed_limit_kmh", 130),
+        (street(maxspeed="GB:zone20"), "speed_limit_kmh", 32),
+        (street(maxspeed="['RU:urban', '80', 'signals']"), "speed_limit_kmh", 70),
+        (street(maxspeed=None), "speed_limit_kmh", 50),
         (street(maxspeed="30", speed_kph=70.2), "speed_limit_kmh", 70),
         (street(maxspeed="3", speed_kph=math.nan), "speed_limit_kmh", 5),
     ],
 )
 def test_an_edge_becomes_a_road(graph, key, expected):
     assert tw.streets(graph)["road"][0][key] == expected
+
+
+def test_unknown_speed_limits_give_one_warning():
+    graph = street(maxspeed="signals")
+    graph.add_edges_from([(1, 0, {"maxspeed": "XX:rural"}), (1, 0, {"maxspeed": math.nan})])
+
+    with pytest.warns(UserWarning, match="2 of 3 roads .'signals', 'XX:rural'") as caught:
+        tw.streets(graph)
+
+    assert [each.filename for each in caught] == [__file__]
+
+
+@pytest.mark.parametrize(
+    ("crs", "span", "length"),
+    [("EPSG:3857", 2000, 1000), ("EPSG:3857", 2000, None), ("EPSG:2263", 3281, 1000)],
+    ids=["Mercator at 60 degrees north", "Mercator without lengths", "feet"],
+)
+def test_a_projection_stretches_neither_roads_nor_positions(crs, span, length):
+    ends = [{"x": 0, "y": 8_399_738}, {"x": span, "y": 8_399_738}]
+
+    town = tw.streets(street(ends=ends, crs=crs, length=length))
+
+    assert town["road"][0]["length_m"] == pytest.approx(1000, abs=2)
+    assert town["place"][1]["position_m"] == pytest.approx([1000, 0], abs=2)
 
 
 @pytest.mark.parametrize("crs", ["epsg:4326", None])
