@@ -1,6 +1,7 @@
 from .desk import StaffDesk as StaffDesk
 from .events import latest_events as latest_events, read_stored as read_stored
 from .messages import (
+    QUARTER_US as QUARTER_US,
     STARTED as STARTED,
     OutletCondition as OutletCondition,
     OutletView as OutletView,
@@ -8,6 +9,8 @@ from .messages import (
     SiteCommand as SiteCommand,
     SiteEvent as SiteEvent,
     SiteEventKind as SiteEventKind,
+    SiteHistory as SiteHistory,
+    SiteQuarter as SiteQuarter,
     SiteReply as SiteReply,
     SiteView as SiteView,
     ask_site as ask_site,

@@ -9,6 +9,7 @@ from pathlib import Path
 import msgspec
 
 from charger_agent.staff.events import events_of_receipt
+from charger_agent.staff.history import history
 from charger_agent.staff.messages import (
     SiteCommand,
     SiteEvent,
@@ -59,6 +60,7 @@ class StaffDesk:
         self._monitor = SiteMonitor(site)
         self._questions: dict[str, Handler] = {
             "show": partial(show, monitor=self._monitor),
+            "history": partial(history, log=self._monitor.quarters),
             "messages": messages,
         }
 
@@ -91,6 +93,7 @@ class StaffDesk:
         """Show, stop and record the sales of a site that has begun to sell."""
         self._site.sessions = sessions
         sessions.on_end = self._monitor.sale_ended
+        sessions.report_failed_negotiations_to(self._monitor.negotiation_failed)
 
     async def answer(self, question: bytes, user: int) -> bytes:
         """Return the reply to a command from the account with the number `user`."""

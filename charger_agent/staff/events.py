@@ -175,6 +175,20 @@ def events_of_period(file: Connection, since_us: int, until_us: int) -> list[Sit
     return last_of_each(file, SiteEventKind.STATE, before_us=since_us) + _select(file, wanted)
 
 
+def events_since(
+    file: Connection, kind: SiteEventKind, *, since_us: int, count: int
+) -> list[SiteEvent]:
+    """Return the latest events of a kind since a time, oldest first."""
+    return _select(file, and_(EVENTS.c.kind == kind, EVENTS.c.at_us >= since_us), count)
+
+
+def revenue_between(file: Connection, since_us: int, until_us: int) -> int:
+    """Return the sum of the sales that ended in a period. [base units]"""
+    row = EVENTS.c
+    is_within = and_(row.kind == SiteEventKind.SALE, row.at_us >= since_us, row.at_us < until_us)
+    return int(file.execute(select(func.sum(row.cost)).where(is_within)).scalar() or 0)
+
+
 def _select(
     file: Connection, wanted: ColumnElement[bool], count: int | None = None
 ) -> list[SiteEvent]:

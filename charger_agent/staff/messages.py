@@ -1,5 +1,6 @@
 """The commands and replies on a charging site's operator socket, one line of JSON each."""
 
+import datetime as dt
 import os
 from enum import StrEnum
 from pathlib import Path
@@ -8,8 +9,11 @@ from typing import Any
 import msgspec
 
 from ledger_core import Currency
+from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.basics.staff_link import SeenBadge
 from tangleway.runtime import PeerUnreachableError, ask_agent
+
+QUARTER_US = 15 * S_PER_MINUTE * US_PER_S
 
 TEXT_LENGTH_MAX = 500
 """Maximum length of each text in a command, because commands are stored. [characters]"""
@@ -104,6 +108,14 @@ class OutletView(msgspec.Struct, frozen=True, kw_only=True):
     """The number of the running sale's receipt."""
     last_receipt: str = ""
     """The number of the receipt of the latest sale that has ended."""
+    failure: str = ""
+    """The code of the plugged-in car's last attempt, if that has failed."""
+    starts_at_us: int = 0
+    """The planned start of a waiting car; 0 if there is none. [µs since 1970]"""
+    ready_by_us: int = 0
+    """The car's departure time; 0 if it has none. [µs since 1970]"""
+    expected_wh: int = 0
+    """The requested energy; 0 if it is unknown. [Wh]"""
 
 
 class SiteEventKind(StrEnum):
@@ -146,7 +158,7 @@ class SiteEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     target: str = ""
     """What a command names, or what an alert is about."""
     reason: str = ""
-    """The reason that was given for a command."""
+    """The reason that was given for a command, or how a sale ended in words for staff."""
     receipt: str = ""
     """A sale's id, hexadecimal; its first digits are the receipt's number."""
     energy_wh: int = 0
@@ -183,10 +195,18 @@ class SiteView(msgspec.Struct, frozen=True, kw_only=True):
     power_w: int = 0
     capacity_w: int = 0
     """The power that the site may draw now. [W]"""
+    building_w: int | None = None
+    """The building's own load; None without a working meter. [W]"""
+    limit_w: int | None = None
+    """The most that cars and building may draw together. [W]"""
+    limit_source: str = ""
+    """What sets that limit: `connection`, `operator`, `booked`, or a silent `meter`."""
     kwh_price: int | None = None
     """The public price of a kWh now, without a surcharge for load. [base units]"""
     sold_today: int = 0
     """Today's sales, less today's refunds. [base units]"""
+    sales_today: int | None = None
+    """The number of today's sales."""
     is_kiosk_up: bool | None = None
     """None if the site knows no kiosk."""
     outlets: tuple[OutletView, ...] = ()
@@ -202,6 +222,51 @@ class SiteView(msgspec.Struct, frozen=True, kw_only=True):
         """The price now, such as `0.42 €/kWh`; empty if it is unknown."""
         currency = Currency(self.currency or None)
         return "" if self.kwh_price is None else currency.format_price(self.kwh_price, per="/kWh")
+
+
+class SiteQuarter(msgspec.Struct, kw_only=True):
+    """A quarter hour in which the site was running."""
+
+    start_us: int
+    """[µs since 1970]"""
+    observed_s: float = 0.0
+    """How long the site was running."""
+    cars_wh: float = 0.0
+    """The metered energy. Energy from a downtime counts when the site learns of it."""
+    cars_w: float = 0.0
+    """The outlets' mean power."""
+    building_w: float | None = None
+    """The building's mean load; None without a working meter."""
+    limit_w: int = 0
+    """The lowest `SiteView.limit_w`."""
+    limit_source: str = ""
+    kwh_price: int = 0
+    """[base units]"""
+    running_wh: int = 0
+    """The energy of unfinished sales that was counted by the end, so that it counts only once."""
+
+
+class SiteHistory(msgspec.Struct, frozen=True, kw_only=True):
+    """The facts in the reply to `history`. Money is in base units."""
+
+    as_of_us: int
+    """[µs since 1970]"""
+    quarters: tuple[SiteQuarter, ...] = ()
+    """The last 24 hours, oldest first."""
+    coming_prices: tuple[int, ...] = ()
+    """The price of a kWh in each quarter hour, starting with the current one."""
+    planned_w: tuple[int, ...] = ()
+    """The cars' planned power in the same quarter hours; empty unless a car is waiting."""
+    energy_today_wh: int = 0
+    peak_today_w: int = 0
+    """The highest mean power of cars and building in one of today's quarter hours."""
+    first_tries: int = 0
+    """Today's attempts, except those that repeat a failed one."""
+    started_at_first_try: int = 0
+    revenue: dict[dt.date, int] = {}
+    """The sales of each of the last seven days, before refunds."""
+    sales: tuple[SiteEvent, ...] = ()
+    """Today's sales, oldest first."""
 
 
 def site_socket(journal: Path, name: str) -> Path:

@@ -1,8 +1,12 @@
 """Works out an outlet's state for staff, from its device, its sale and the kiosk's purchases."""
 
+import datetime as dt
+
 from charger_agent.site import Outlet
 from charger_agent.staff.messages import OutletCondition, OutletView
 from charger_agent.staff.running_site import RunningSite
+from charger_agent.visit import ChargingVisit
+from ledger_core.units import US_PER_S
 from tangleway.basics.staff_link import KioskPurchase
 from tangleway.negotiation import DialogueState
 from tangleway.negotiation.exposure import running_cost
@@ -53,6 +57,7 @@ def _view(
         is_purchase = purchase and not purchase.dialogues and site.is_kiosks(sale)
         who = purchase.who if purchase and is_purchase else payer_of(site, sale)
 
+    planner, visit = site.trade.planner, site.trade.overview.visit_at(outlet.name)
     return OutletView(
         name=outlet.name,
         station=station.identity if station else "",
@@ -65,6 +70,9 @@ def _view(
         who=who,
         why=why.removeprefix(f"outlet {outlet.name!r}: "),
         receipt=sale.dialogue.hex()[:RECEIPT_NUMBER_DIGITS] if sale else "",
+        starts_at_us=planner.waits_until_us(visit) if visit else 0,
+        ready_by_us=visit.ready_by_us if visit else 0,
+        expected_wh=planner.expected_wh(visit) if visit else 0,
     )
 
 
@@ -100,7 +108,7 @@ def _unsold_state(
         usual = "paid; the charge is starting" if has_cable else "paid; no cable is in"
         return OutletCondition.WAITING, purchase.why or usual
     if has_cable:
-        return OutletCondition.PLUGGED, "a cable is in, and nobody pays"
+        return OutletCondition.PLUGGED, "waiting for a badge or payment"
     return OutletCondition.FREE, ""
 
 
@@ -125,6 +133,18 @@ def _why_no_share(site: RunningSite, name: str) -> str:
     return NO_TURN
 
 
+def _why_deferred(site: RunningSite, visit: ChargingVisit) -> str:
+    """Return when a car that the planner has deferred will start."""
+
+    def time_of_day(at_us: int) -> str:
+        return f"{dt.datetime.fromtimestamp(at_us // US_PER_S, site.zone):%H:%M}"
+
+    ready = f", ready by {time_of_day(visit.ready_by_us)}" if visit.ready_by_us else ""
+    if starts_at_us := site.trade.planner.waits_until_us(visit):
+        return f"starts at {time_of_day(starts_at_us)} (low price){ready}"
+    return f"waiting for sun or cheaper hours{ready}"
+
+
 def _sold_state(
     site: RunningSite, outlet: Outlet, sale: DialogueState, *, power_w: int
 ) -> tuple[OutletCondition, str]:
@@ -145,7 +165,7 @@ def _sold_state(
     elif site.trade.delivery_state(sale.terms).is_empty:
         why = "paid; no cable is in"
     elif outlet.name in site.trade.site.waiting:
-        why = "the car waits for sun or cheaper hours"
+        why = _why_deferred(site, visit)
     elif site.trade.power.waits_for_turn(visit):
         why = _why_no_share(site, outlet.name)
     elif delivered_wh(sale) and (visit.is_on or not visit.obstacle):

@@ -120,11 +120,7 @@ def _outlet_report(
     )
 
     attempts = [each for each in events if each.kind is SiteEventKind.ATTEMPT]
-    first_tries = [
-        each
-        for before, each in zip([None, *attempts], attempts, strict=False)
-        if before is None or before.code == STARTED or each.at_us > before.at_us + RETRY_WITHIN_US
-    ]
+    first_tries = first_tries_of(attempts)
     return OutletReport(
         outlet=name,
         known_s=round((until_us - times_us[0]) / US_PER_S),
@@ -134,6 +130,17 @@ def _outlet_report(
         first_tries=len(first_tries),
         started_at_first_try=sum(each.code == STARTED for each in first_tries),
     )
+
+
+def first_tries_of(attempts: Iterable[SiteEvent]) -> list[SiteEvent]:
+    """Return the attempts that do not repeat a failed one at the same outlet."""
+    previous: dict[str, SiteEvent] = {}
+    first_tries = []
+    for each in attempts:
+        before, previous[each.outlet] = previous.get(each.outlet), each
+        if before is None or before.code == STARTED or each.at_us > before.at_us + RETRY_WITHIN_US:
+            first_tries.append(each)
+    return first_tries
 
 
 def _reasons(attempts: Iterable[SiteEvent]) -> tuple[FailureReason, ...]:

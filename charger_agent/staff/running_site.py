@@ -1,5 +1,6 @@
 """The parts of a running charging site on which the staff's commands act."""
 
+import datetime as dt
 from collections.abc import Iterator
 
 from charger_agent.sale.trade import ChargingTrade
@@ -13,6 +14,7 @@ from charger_agent.staff.station_controls import stations_of
 from ledger_core import InputError, UnavailableError
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import EarlyPorts, Runtime, SellerSessions, SqlJournal
+from tangleway.runtime.accounts import chosen_zone, zone_named
 
 NAMES_LISTED_MAX = 12
 """Maximum number of outlets or stations that an error lists."""
@@ -34,6 +36,7 @@ class RunningSite:
         """None until the ledger's node has answered."""
         self.sessions: SellerSessions | None = None
         """None until the site sells."""
+        self.journal = ports.journal
         self.events = EventLog(ports.journal)
         self.kiosk = KioskWatch(settings, ports.clock)
         self.notifier = site_notifier(
@@ -48,6 +51,11 @@ class RunningSite:
         """Whether the node, the kiosk or a device has yet to report for the first time."""
         are_checked = all(map(self.trade.overview.is_checked, self.trade.site.outlets))
         return self.sessions is None or self.kiosk.is_awaited or not are_checked
+
+    @property
+    def zone(self) -> dt.tzinfo | None:
+        """The time zone of the receipts; None for the machine's."""
+        return zone_named(self.kiosk.report.time_zone or chosen_zone(self.settings))
 
     @property
     def sales(self) -> Iterator[DialogueState]:

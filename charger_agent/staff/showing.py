@@ -8,6 +8,7 @@ import msgspec
 from charger_agent.staff.events import events_of_receipt, latest_events
 from charger_agent.staff.messages import SiteCommand, SiteEvent, SiteReply, SiteView
 from charger_agent.staff.monitor import SiteMonitor
+from charger_agent.staff.quarters import site_limit
 from charger_agent.staff.running_site import RunningSite
 from ledger_core import InputError, currency_in_use
 from tangleway.records import RECEIPT_NUMBER_DIGITS
@@ -39,14 +40,19 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         query = partial(latest_events, count=EVENTS_SHOWN, outlet=target, station=station)
         events = await site.events.read(query)
 
+    limit, (sales_today, sold_today) = site_limit(site), _sales_today(site)
     view = SiteView(
         name=site.settings.name,
         as_of_us=site.ports.clock.now_us(),
         currency=currency_in_use().code or "",
         power_w=sum(site.trade.power.powers_w.values()),
         capacity_w=site.trade.site.capacity_w,
+        building_w=site.trade.power.building_w,
+        limit_w=limit.power_w,
+        limit_source=str(limit.source),
         kwh_price=site.trade.overview.coming_prices.present_price(),
-        sold_today=_sold_today(site),
+        sold_today=sold_today,
+        sales_today=sales_today,
         is_kiosk_up=site.kiosk.is_up,
         outlets=tuple(outlets),
         alerts=tuple(monitor.alerts),
@@ -62,11 +68,11 @@ def may_be_receipt(text: str) -> bool:
     return len(text) >= RECEIPT_DIGITS_MIN and set(text) <= set(hexdigits)
 
 
-def _sold_today(site: RunningSite) -> int:
-    """Return today's sales, less today's refunds. [base units]"""
+def _sales_today(site: RunningSite) -> tuple[int, int]:
+    """Return the number of today's sales, and their sum less today's refunds. [base units]"""
     match site.runtime.sales.news if site.runtime else None:
-        case {"today": (_, int() as sold), "refunded": (int() as refunded, _)}:
-            return sold - refunded
-        case {"today": (_, int() as sold)}:
-            return sold
-    return 0
+        case {"today": (int() as count, int() as sold), "refunded": (int() as refunded, _)}:
+            return count, sold - refunded
+        case {"today": (int() as count, int() as sold)}:
+            return count, sold
+    return 0, 0

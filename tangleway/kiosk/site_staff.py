@@ -1,5 +1,6 @@
 """Answers a charging site's requests for its staff: who pays where, free charges, and stops."""
 
+import math
 import secrets
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
@@ -69,6 +70,13 @@ class _ReadId(msgspec.Struct, frozen=True, kw_only=True):
     seller: str
     outlets: tuple[str, ...] = ()
     station: tuple[str, ...] = ()
+    plugged_before_s: dict[str, int] = {}
+
+    @property
+    def likely_outlet(self) -> str:
+        """The outlet of the unpaid car that was plugged in last; else the station's first."""
+        outlets = sorted(self.outlets, key=lambda each: self.plugged_before_s.get(each, math.inf))
+        return next(iter((*outlets, *self.station)), "")
 
 
 @asynccontextmanager
@@ -266,7 +274,7 @@ class SiteStaffDesk:
             code, error = "monthly_limit", "the member's monthly limit is reached"
         attempt = KioskPurchase(
             id=secrets.token_hex(NUMBER_SIZE),
-            outlet=next(iter((*read.outlets, *read.station)), ""),
+            outlet=read.likely_outlet,
             who=member.removeprefix(MEMBER_PAYER) or ("linked badge" if payers else ""),
             began_us=self._kiosk.now_us(),
             code=code,

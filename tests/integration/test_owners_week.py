@@ -18,7 +18,7 @@ def it_does_not_start(site, code):
     site.at("CP1", "repair 2")
 
     site.at("CP1", "plug 1")
-    assert site.until_outlet("1", state="plugged")["why"] == "a cable is in, and nobody pays"
+    assert site.until_outlet("1", state="plugged")["why"] == "waiting for a badge or payment"
 
     site.pay("3", code)
     assert site.until_outlet("3", why="paid; no cable is in")["who"].startswith("card ")

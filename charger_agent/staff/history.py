@@ -1,0 +1,67 @@
+"""The command `history`: a site's last 24 hours, its plan, and today's figures."""
+
+import datetime as dt
+from functools import partial
+from itertools import pairwise
+
+import msgspec
+from sqlalchemy import Connection
+
+from charger_agent.staff.events import events_since, revenue_between
+from charger_agent.staff.messages import (
+    QUARTER_US,
+    STARTED,
+    SiteCommand,
+    SiteEventKind,
+    SiteHistory,
+    SiteReply,
+)
+from charger_agent.staff.quarters import QuarterLog
+from charger_agent.staff.report import first_tries_of
+from charger_agent.staff.running_site import RunningSite
+from ledger_core.units import US_PER_DAY, US_PER_S
+
+QUARTERS_AHEAD = 52
+"""Twelve hours, and one more to fill a chart's last column."""
+
+REVENUE_DAYS = 7
+
+SALES_LISTED_MAX, ATTEMPTS_COUNTED_MAX = 1_000, 5_000
+"""Maximum number of today's sales in a reply, and of attempts in its success rate."""
+
+
+async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> SiteReply:
+    """Return a `SiteHistory`."""
+    now_us, zone = site.ports.clock.now_us(), site.zone
+    today = dt.datetime.fromtimestamp(now_us // US_PER_S, zone).date()
+    days = [today + dt.timedelta(days=offset) for offset in range(1 - REVENUE_DAYS, 2)]
+    starts_us = [
+        round(dt.datetime.combine(day, dt.time(), zone).timestamp()) * US_PER_S for day in days
+    ]
+    midnight_us = starts_us[-2]
+
+    def daily_revenue(file: Connection) -> dict[dt.date, int]:
+        periods = zip(days, pairwise(starts_us), strict=False)
+        return {day: revenue_between(file, *period) for day, period in periods}
+
+    quarters = await log.since(min(midnight_us, now_us - US_PER_DAY - QUARTER_US))
+    todays = [each for each in quarters if each.start_us >= midnight_us]
+    read, since_midnight = site.events.read, partial(events_since, since_us=midnight_us)
+    sales = await read(partial(since_midnight, kind=SiteEventKind.SALE, count=SALES_LISTED_MAX))
+    first_tries = first_tries_of(
+        await read(partial(since_midnight, kind=SiteEventKind.ATTEMPT, count=ATTEMPTS_COUNTED_MAX))
+    )
+
+    facts = SiteHistory(
+        as_of_us=now_us,
+        quarters=tuple(quarters),
+        coming_prices=tuple(site.trade.overview.coming_prices.quarter_prices()[:QUARTERS_AHEAD]),
+        planned_w=tuple(site.trade.planner.planned_powers_w()[:QUARTERS_AHEAD]),
+        energy_today_wh=round(sum(each.cars_wh for each in todays)),
+        peak_today_w=round(max((it.cars_w + (it.building_w or 0) for it in todays), default=0)),
+        first_tries=len(first_tries),
+        started_at_first_try=sum(each.code == STARTED for each in first_tries),
+        revenue=await read(daily_revenue),
+        sales=tuple(sales),
+    )
+    return SiteReply(text=site.settings.name, facts=msgspec.to_builtins(facts))

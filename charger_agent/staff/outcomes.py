@@ -1,0 +1,97 @@
+"""Explains why a plugged-in car has no sale: its last failed attempt, or how its sale ended."""
+
+import re
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from charger_agent.staff.messages import (
+    STARTED,
+    OutletCondition,
+    OutletView,
+    SiteEvent,
+    SiteEventKind,
+)
+from ledger_core.units import US_PER_S
+from tangleway.basics.staff_link import KioskPurchase, SeenBadge
+from tangleway.basics.visible_text import visible
+from tangleway.negotiation import DialogueState, State, StopReason
+
+TAP_BEFORE_CABLE_US = 60 * US_PER_S
+"""An attempt this long before a cable is plugged in still belongs to that car. [µs]"""
+
+LOW_BALANCE, UNKNOWN_BADGE = "low_balance", "unknown_badge"
+
+FAILURE_TEXTS = {
+    "monthly_limit": "refused: monthly limit reached",
+    UNKNOWN_BADGE: "refused: unknown badge",
+    "badge_refused": "refused: {}",
+    LOW_BALANCE: "not started: the buyer's balance is too low",
+    State.REFUSED: "refused: {}",
+    State.REJECTED: "offer declined: {}",
+}
+"""The text in an outlet's row, by the code of a failed attempt; `{}` is its recorded reason."""
+
+# A rejection has no code, so the reasons that Tangleway's own buyers give are matched as text.
+_ONLY_A_QUOTE = re.compile(r"only (asks|asked|compares)|asks only|reads first|plugged in elsewhere")
+_LACKS_MONEY = re.compile(r"top up|card is empty|too little money")
+
+
+class OutletOutcomes:
+    """Follows a site's events, and keeps the latest outcome for the car at each outlet."""
+
+    def __init__(self) -> None:
+        self._latest: dict[str, SiteEvent] = {}
+        self._empty: set[str] = set()
+        self._counts_from_us: dict[str, int] = {}
+        """For each outlet, the time before which events belong to earlier cars."""
+
+    def add(self, event: SiteEvent) -> None:
+        """Process an event. Attempts may arrive late, because the kiosk reports at intervals."""
+        name = event.outlet
+        match event.kind:
+            case SiteEventKind.STATE if event.code == OutletCondition.FREE:
+                self._empty.add(name)
+                self._latest.pop(name, None)
+                self._counts_from_us[name] = event.at_us
+            case SiteEventKind.STATE if name in self._empty:
+                self._empty.remove(name)
+                arrived_us = event.at_us - TAP_BEFORE_CABLE_US
+                self._counts_from_us[name] = max(self._counts_from_us[name], arrived_us)
+            case SiteEventKind.SALE if name not in self._empty:
+                self._latest[name] = event
+            case SiteEventKind.ATTEMPT if event.at_us >= self._latest.get(name, event).at_us:
+                self._latest[name] = event
+
+    def explained(self, view: OutletView, unknown_badges: Sequence[SeenBadge]) -> OutletView:
+        """Return an outlet with its latest outcome. Do not store it: it may contain a badge."""
+        event = self._latest.get(view.name)
+        if view.state is not OutletCondition.PLUGGED or event is None or event.code == STARTED:
+            return view
+        if event.at_us < self._counts_from_us.get(view.name, 0):
+            return view
+        if event.kind is SiteEventKind.SALE:
+            return replace(view, who=event.who, why=visible(event.reason or event.text))
+
+        why = FAILURE_TEXTS.get(event.code, "not started: {}").format(event.text or event.code)
+        if event.code == UNKNOWN_BADGE:
+            why += next((f" {it.badge}" for it in unknown_badges if it.at_us == event.at_us), "")
+        return replace(view, who=event.who, why=visible(why), failure=event.code)
+
+
+def failure_code(negotiation: DialogueState) -> str:
+    """Return why a negotiation ended without a sale; empty if the buyer only wanted a quote."""
+    if negotiation.state is not State.REJECTED:
+        return str(State.REFUSED)
+    if _LACKS_MONEY.search(negotiation.reason):
+        return LOW_BALANCE
+    return "" if _ONLY_A_QUOTE.search(negotiation.reason) else str(State.REJECTED)
+
+
+def ending_text(sale: DialogueState, purchase: KioskPurchase | None) -> str:
+    """Return how a sale ended, for staff."""
+    if purchase is not None and purchase.why and not purchase.is_running:
+        return f"ended: {purchase.why}"
+    if sale.stopped is StopReason.BUYER and purchase is None:
+        return "stopped by the buyer"
+    return f"ended: {sale.reason or sale.state}"

@@ -1,0 +1,85 @@
+"""A garage whose site also answers the staff's commands, for the dashboard's tests and pictures."""
+
+import asyncio
+from dataclasses import replace
+from unittest.mock import patch
+
+import msgspec
+
+from charger_agent import ChargerSettings
+from charger_agent.agent import ChargerDeviceHost
+from charger_agent.staff import SiteCommand, SiteReply, SiteView, site_socket
+from tangleway.buying import CardBuyer, PurchaseOrder
+from tangleway.runtime import EarlyPorts, SqlJournal
+from tangleway.runtime.links import ask_agent_async
+from tests.ordinary.nights.garage import Garage, Outcome
+from tests.visits.stage import EURO, _play
+from tests.visits.virtual_time import SkippingLoop
+
+RARER = {
+    "charger_agent.staff.monitor.CHECK_INTERVAL_S": 30,
+    "charger_agent.staff.monitor.RUN_SAVED_US": 900 * 10**6,
+    "charger_agent.staff.monitor.RUNNER_INTERVAL_S": 3_600,
+    "charger_agent.staff.kiosk_watch.REPORT_INTERVAL_S": 60,
+}
+
+
+def watch(night, observer, **settings):
+    """Play a night until `observer(garage)` returns, and return its result.
+
+    Args:
+        settings: Further tables of the site's settings.
+    """
+    results = []
+
+    async def story(site):
+        for name, value in RARER.items():
+            site.stack.enter_context(patch(name, value))
+        garage = StaffedGarage(site, night, settings)
+        await garage.open()
+        site.beside(garage.play())
+        results.append(await observer(garage))
+
+    with asyncio.Runner(loop_factory=SkippingLoop) as runner:
+        runner.run(_play(story, night.driver))
+    return results[0]
+
+
+class StaffedGarage(Garage):
+    def __init__(self, site, night, settings):
+        super().__init__(site, night, {stay: Outcome() for stay in night.stays}, is_exact=False)
+        types = {each.name: each.type for each in msgspec.structs.fields(ChargerSettings)}
+        self._more = {name: msgspec.convert(each, types[name]) for name, each in settings.items()}
+        self._file = site.folder / "staff.db"
+
+    async def sell(self):
+        pricing = msgspec.structs.replace(self._settings.pricing, time_zone="Etc/UTC")
+        settings = msgspec.structs.replace(
+            self._settings, journal=str(self._file), pricing=pricing, **self._more
+        )
+        host, journal = ChargerDeviceHost(settings), await SqlJournal.open(self._file)
+        try:
+            async with self.site.town.runtime(settings, "charger") as runtime:
+                shared = {name: getattr(runtime, name) for name in ("clock", "random", "log")}
+                async with host.open(EarlyPorts(runtime.key_pair, journal=journal, **shared)):
+                    self.seller = host.agent(replace(runtime, currency=EURO))
+                    await self.seller.run()
+        finally:
+            await journal.close()
+
+    async def ask(self, verb="show", kind=SiteView):
+        """Return the facts in the site's reply to a command."""
+        question = msgspec.json.encode(SiteCommand(verb=verb))
+        answer = await ask_agent_async(
+            site_socket(self._file, self.site.name), question, within_s=9
+        )
+        return msgspec.convert(msgspec.json.decode(answer, type=SiteReply).facts, kind)
+
+    async def buy(self, name, outlet, *, for_s=0, **order):
+        """Let the card `name` pay at an outlet, and stop its charge after some time."""
+        order = PurchaseOrder(seller=self.site.name, place=str(outlet), energy_wh=10_000, **order)
+        async with self.buyer(CardBuyer, name) as buyer:
+            purchase = await buyer.buy(await buyer.ask(order))
+            await asyncio.sleep(for_s)
+            await purchase.stop("the driver leaves")
+            await purchase.result()
