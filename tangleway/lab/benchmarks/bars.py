@@ -57,6 +57,8 @@ PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
     "site.written_mb": RatioLimit(4, "at most"),
     "study.day_s": RatioLimit(2, "at most"),
     "study.stays_s": RatioLimit(5, "at most"),
+    "study.replay": RatioLimit(4),
+    "study.replay_large": RatioLimit(4),
     "study.large_s": RatioLimit(12, "at most"),
 }
 """The limit of each promised result, or its limits by vector instructions."""
@@ -93,6 +95,8 @@ MEANINGS: Mapping[str, str] = {
     "study.large_s": "a simulated day of 1,000 cars: processor time",
     "study.large_mb": "a simulated day of 1,000 cars: resident memory",
     "study.stays_s": "ten simulated stays of eight hours: processor time",
+    "study.replay": "`tw.replay` with a control function: a month of 100 cars a day",
+    "study.replay_large": "the same: three days of 1,000 cars, unrounded times, with `step_s`",
     "channels.five_p99_ms": "data channel: 5,000 messages/s to 5 readers, p99",
     "channels.many_p99_ms": "100 messages/s to 200 readers, of which 20 decode at once, p99",
     "growth.rate_ratio": "rate at 5 million records ÷ at 100,000",

@@ -1,4 +1,4 @@
-"""The benchmark of a study: the processor time of a simulated day at workplaces.
+"""The benchmark of a study: the processor time of simulated and replayed days at workplaces.
 
 The reference is ACN-Sim, which shares power but neither negotiates nor pays. It is measured if
 `acnportal` is installed here, or for the Python that `ACN_PYTHON` names.
@@ -10,16 +10,18 @@ import os
 import subprocess
 import sys
 import time
+from collections.abc import Iterator
 from importlib import import_module
 from importlib.util import find_spec
 
 from ledger_core import CheckFailedError, UnavailableError
-from tangleway.lab.benchmarks import workplace_day
+from tangleway.lab.benchmarks import replay_days, workplace_day
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 
 CARS, CARS_QUICK = 100, 3
 STAYS, STAYS_QUICK = 10, 1
+REPLAY_DAYS = 30
 LARGER = 10
 """The large town has so many times the cars."""
 
@@ -31,7 +33,8 @@ def run(options: Options) -> list[Result]:
     """Simulate a small and a large town, each in a process of its own.
 
     Returns:
-        ``study.day_s``, ``study.large_s``, ``study.large_mb`` and ``study.stays_s``.
+        ``study.day_s``, ``study.large_s``, ``study.large_mb``, ``study.stays_s``,
+        ``study.replay`` and ``study.replay_large``.
     """
     cars = CARS_QUICK if options.is_quick else CARS
     acn_python = os.environ.get("ACN_PYTHON") or (sys.executable if find_spec("acnportal") else "")
@@ -51,7 +54,31 @@ def run(options: Options) -> list[Result]:
         summarize("study.large_s", large_s, unit="s", peer_name=small, peer_figures=day_s),
         summarize("study.large_mb", [each["resident_mb"] for each in large], unit="MB"),
         _stays(options),
+        *_replays(options, cars, acn_python),
     ]
+
+
+def _replays(options: Options, cars: int, acn_python: str) -> Iterator[Result]:
+    """Compare `tw.replay` with ACN-Sim, on the same sessions and with the same function."""
+    cases = {
+        "study.replay": (cars, REPLAY_DAYS, "rounded"),
+        "study.replay_large": (LARGER * cars, REPLAY_DAYS // LARGER, "unrounded"),
+    }
+    for name, work in cases.items():
+        rates, acn_rates = [], []
+        for _ in range(options.runs):
+            ours = _output(sys.executable, replay_days.__file__, "tangleway", *work)
+            rates.append(ours["rate"])
+            if acn_python:
+                theirs = _output(acn_python, replay_days.__file__, "acn", *work)
+                acn_rates.append(theirs["rate"])
+                if not math.isclose(ours["energy_kwh"], theirs["energy_kwh"], rel_tol=0.01):
+                    raise CheckFailedError(
+                        f"the replay delivered {ours['energy_kwh']:.0f} kWh, but ACN-Sim"
+                        f" {theirs['energy_kwh']:.0f} kWh"
+                    )
+        peer = "ACN-Sim, same function" if acn_python else None
+        yield summarize(name, rates, unit="sessions/s", peer_name=peer, peer_figures=acn_rates)
 
 
 def _stays(options: Options) -> Result:
@@ -88,9 +115,9 @@ def _office_day_s(cars: int, step: dict[str, str]) -> float:
     return time.process_time() - began_s
 
 
-def _cost(python: str, simulator: str, cars: int) -> dict[str, float]:
-    """Return the cost of a day on which the cars have got their energy."""
-    command = [python, "-P", workplace_day.__file__, simulator, str(cars)]
+def _output(python: str, program: str, simulator: str, *work: object) -> dict[str, float]:
+    """Run a program in a process of its own, and return its figures."""
+    command = [python, "-P", program, simulator, *map(str, work)]
     try:
         done = subprocess.run(  # noqa: S603 (our own program)
             command, capture_output=True, text=True, check=True, timeout=DAY_TIMEOUT_S
@@ -100,8 +127,12 @@ def _cost(python: str, simulator: str, cars: int) -> dict[str, float]:
         raise UnavailableError(
             f"{python} cannot simulate with {simulator} ({reason}): check its packages"
         ) from error
+    return dict(json.loads(done.stdout))
 
-    cost: dict[str, float] = json.loads(done.stdout)
+
+def _cost(python: str, simulator: str, cars: int) -> dict[str, float]:
+    """Return the cost of a day on which the cars have got their energy."""
+    cost = _output(python, workplace_day.__file__, simulator, cars)
     wanted_wh = sum(stay.energy_wh for site in workplace_day.random_sites(cars) for stay in site)
     if not math.isclose(1_000 * cost["energy_kwh"], wanted_wh, rel_tol=0.01):
         raise CheckFailedError(
