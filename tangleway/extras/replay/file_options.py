@@ -15,9 +15,9 @@ def table_options(columns: Mapping[str, str], dates: str | None, decimal: str) -
     """
     if unknown := next((what for what in columns if what not in COLUMN_NAMES), None):
         raise InputError(f"--column {unknown}= is unknown: choose one of {', '.join(COLUMN_NAMES)}")
-    if dates not in {None, *DateOrder}:
+    if dates not in (None, *DateOrder):
         raise InputError(f"--dates {dates} is unknown: choose one of {', '.join(DateOrder)}")
-    if decimal not in {"", ".", ","}:
+    if decimal not in ("", ".", ","):
         raise InputError(f"--decimal {decimal} is unknown: choose . or ,")
     return TableOptions(
         columns=dict(columns), dates=None if dates is None else DateOrder(dates), decimal=decimal

@@ -107,3 +107,10 @@ def test_prices_of_another_year(files: Path, capsys: pytest.CaptureFixture[str])
     (files / "prices.csv").write_text(prices().replace("2026", "2024"))
     assert replay(files) == 2
     assert "from 2024-02-05 to 2024-02-07" in capsys.readouterr().err
+
+
+def test_loads_are_called_estimates(files: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert replay(files) == 0
+    for text in (capsys.readouterr().out, (files / "page.html").read_text()):
+        assert "All loads are estimates" in text
+        assert "what happened" not in text
