@@ -5,6 +5,8 @@
     backup/
       backup.json    the manifest: when, from where, which programs and items
       files/         the items, as they lie below the *root*: the folder that contains them all
+        .state/      cars' data from the user's state folder, if that is outside the root
+        .shm/        files from shared memory, likewise
 
 A journal in `files` is a single SQLite file, and a ledger is a data directory.
 """
@@ -22,7 +24,7 @@ import msgspec
 from ledger_core import DamagedError, InputError, UnavailableError
 from ledger_core.units import US_PER_S
 from tangleway.basics.whole_files import whole_file
-from tangleway.cli.program_files import MANIFEST, Item, OwnedProgram
+from tangleway.cli.program_files import CARD_FOLDERS, MANIFEST, SHARED_MEMORY, Item, OwnedProgram
 from tangleway.cli.site_folder import journal_changed_ns
 
 FILES = "files"
@@ -41,25 +43,50 @@ class BackupManifest(msgspec.Struct, frozen=True, kw_only=True):
     programs: tuple[OwnedProgram, ...]
     items: tuple[Item, ...]
     """The items that the backup has."""
+    state: str = ""
+    """The user's state folder, in which cars keep their data."""
 
     def __post_init__(self) -> None:
         """Refuse paths that would lead out of the folder of a restore."""
         items = [*self.items, *(item for each in self.programs for item in each.items)]
         labels = [path for each in self.programs for path in (each.settings_file, each.site_folder)]
         for path in map(Path, [*(item.path for item in items), *filter(None, labels)]):
-            if ".." in path.parts or not path.is_relative_to(self.root):
+            may_be_outside = is_card_data(path, self.state) or Path(SHARED_MEMORY) in path.parents
+            if ".." in path.parts or not (may_be_outside or path.is_relative_to(self.root)):
                 raise ValueError(f"{path} is not below {self.root}")
         if not Path(self.root).is_absolute() or Path(self.root) in {Path(i.path) for i in items}:
             raise ValueError(f"{self.root} cannot be the folder of its items")
 
     def place(self, path: str | Path, folder: Path) -> Path:
         """Return where a path lies if another folder replaces the root."""
-        return folder / Path(path).relative_to(self.root)
+        path = Path(path)
+        if path.is_relative_to(self.root):
+            return folder / path.relative_to(self.root)
+        if is_card_data(path, self.state):
+            return folder / ".state" / path.relative_to(self.state)
+        return folder / ".shm" / path.relative_to(SHARED_MEMORY)
+
+    def moved(self, path: str | Path, *, root: Path, state: Path) -> Path:
+        """Return where programs need an item if the root or the state folder is another one."""
+        path, has_same_root = Path(path), root == Path(self.root)
+        if is_card_data(path, self.state) and not (has_same_root and path.is_relative_to(root)):
+            return state / path.relative_to(self.state)
+        return path if has_same_root else self.place(path, root)
 
     @property
     def made_at(self) -> str:
         """The time of the backup, for people."""
         return f"{datetime.fromtimestamp(self.made_at_us // US_PER_S, UTC):%Y-%m-%d %H:%M:%S} UTC"
+
+
+def is_card_data(path: Path, state: str | Path) -> bool:
+    """Return whether a path belongs to a card's folder in a user's state folder."""
+    return bool(state) and any(Path(state, kind) in path.parents for kind in CARD_FOLDERS)
+
+
+def shown_path(path: str | Path, root: str | Path) -> Path:
+    """Return a path relative to a folder; unchanged if it is outside."""
+    return Path(path).relative_to(root) if Path(path).is_relative_to(root) else Path(path)
 
 
 def read_manifest(backup: Path) -> BackupManifest:

@@ -4,6 +4,7 @@ Each argument is one line. Text from a device, car or file can neither end a lin
 """
 
 import json
+import shlex
 import sys
 
 from tangleway.basics.visible_text import visible, visible_json
@@ -25,6 +26,11 @@ def remark(*lines: str, end: str = "\n") -> None:
         end: What follows the last line.
     """
     print("\n".join(map(visible, lines)), end=end, file=sys.stderr, flush=True)
+
+
+def command_line(*words: object) -> str:
+    """Return a command of Tangleway that can be pasted into a shell."""
+    return shlex.join(["tangleway", *map(str, words)])
 
 
 def say_encoded(document: bytes) -> None:

@@ -11,9 +11,11 @@ from typing import NamedTuple
 import msgspec
 
 from ledger_core import InputError, TanglewayError
+from tangleway.cli.lines import command_line
 from tangleway.cli.network_currency import JOURNAL_FILES
 from tangleway.cli.site.layout import SiteLayout, site_file_at, whole_site
 from tangleway.cli.site_folder import JOURNAL, RECEIPTS, SELLER_KEYS, seller_key, site_folder
+from tangleway.runtime import JournalReader
 from tangleway.settings import FilePath, load, read_key
 
 
@@ -28,6 +30,8 @@ class SellerFile(msgspec.Struct, frozen=True, kw_only=True):
     pricing: dict[str, object] = {}
     outlets: object = None
     bays: object = None
+    card: object = None
+    """Only cars and kiosks have one."""
 
     @property
     def time_zone(self) -> str:
@@ -37,7 +41,7 @@ class SellerFile(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def role(self) -> str:
         """The seller's role on the broker; empty if the settings do not show it."""
-        return "charger" if self.outlets else "car_park" if self.bays else ""
+        return "charger" if self.outlets and not self.card else "car_park" if self.bays else ""
 
 
 class SalesFiles(NamedTuple):
@@ -83,12 +87,26 @@ def sales_files(path: Path) -> list[SalesFiles]:
 
     found = [each for each in found if each.journal.is_file() or each.receipts.is_dir()]
     if not found and layout is not None:
-        raise InputError(f"{layout.folder} has never run: start it with tangleway site run")
+        raise InputError(
+            f"{layout.folder} has never run: start it with {command_line('site', 'run', path)}"
+        )
     if not found:
         raise InputError(
             f"{path} has no journal: name an agent's or run's folder, or the journal itself"
         )
     return found
+
+
+def has_other_sales(folder: Path, settings_file: Path) -> bool:
+    """Return whether a folder has journals of sales to which a settings file does not lead."""
+    own = set[Path]()
+    with suppress(InputError):
+        own = {each.journal.resolve() for each in sales_files(settings_file)}
+    for file in {each.resolve() for each in folder.rglob(JOURNAL_FILES) if each.is_file()} - own:
+        with JournalReader(file) as journal:
+            if not own or journal.seller() is not None:
+                return True
+    return False
 
 
 def own_sellers(path: Path) -> list[SellerFile]:

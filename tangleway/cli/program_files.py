@@ -1,7 +1,7 @@
 """Finds the programs behind settings files and folders, and the files that each one needs.
 
-A *program* is a seller, another agent, a kiosk, a node or a validator. A seller that runs with
-`--with-ledger` is one program together with its node, and so is a whole site with all its parts.
+A *program* is a seller, a car, a card's holder, a kiosk, a node, a validator or a treasurer.
+A seller that runs with `--with-ledger` is one program together with its node, and so is a site.
 Each file or folder of a program is an *item*. All paths are absolute.
 """
 
@@ -11,16 +11,16 @@ from collections.abc import Iterable, Iterator
 from contextlib import nullcontext, suppress
 from enum import StrEnum
 from pathlib import Path
-from typing import Any, Protocol
 
 import msgspec
 
 from ledger_core import InputError, TanglewayError
-from tangleway.basics.add_ons import load_add_on
+from tangleway.buying import read_card
 from tangleway.cli import site_folder as site
-from tangleway.cli.network_folder import AGENTS, TREASURY, KnownNetwork, node_in
+from tangleway.cli.network_folder import AGENTS, NAMES, TREASURY, KnownNetwork, node_in
+from tangleway.cli.settings_files import kind_of
 from tangleway.cli.site.layout import SiteLayout, whole_site
-from tangleway.cli.watched_site import is_car
+from tangleway.cli.watched_site import card_in, is_car
 from tangleway.node.operators import INVITATION, SAVED_NETWORK
 from tangleway.node.store import has_ledger
 from tangleway.runtime import BrokerSettings, LedgerSettings, is_journal_missing, marker_of
@@ -38,11 +38,17 @@ OWNERS_FILES = re.compile(
 )
 """Matches the names of the files that are copied from a folder even if no settings name them."""
 
-FILE_SETTING = re.compile(r"(?!customers_file$)((.*_)?file|card|records|logo|certificate)")
+FILE_SETTING = re.compile(r"(?!customers_file$)((.*_)?file|card|records|logo|certificate.*)")
 """Matches the settings whose files must exist."""
 
 DEVICE_FOLDERS = ("/dev/", "/proc/", "/sys/")
 """Folders whose files belong to the machine, even if settings name them."""
+
+SHARED_MEMORY = "/dev/shm"  # noqa: S108 (nothing is created there but the owner's own files)
+"""The exception among them: owners keep secrets there."""
+
+CARD_FOLDERS = ("cards", "sellers")
+"""The parts of the user's state folder that have a folder for each card."""
 
 
 class ItemKind(StrEnum):
@@ -73,7 +79,7 @@ class OwnedProgram(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     """A program, with its items and what is needed to find a running copy of it."""
 
     verb: str = ""
-    """The command that starts it; empty for an agent that has no ledger of its own."""
+    """The command that starts it, `card` or `treasury`; empty for an agent on a shared ledger."""
     settings_file: str = ""
     """Empty for a site folder whose settings are unknown."""
     site_folder: str = ""
@@ -129,12 +135,13 @@ class _NodeFiles(msgspec.Struct, frozen=True, kw_only=True):
     bind: str = ""
 
 
-class _KioskSettings(Protocol):
+class _KioskFiles(msgspec.Struct, frozen=True, kw_only=True):
     """The settings of a kiosk that a backup needs."""
 
-    data: str
-    members: str
-    origin: str
+    card: FilePath
+    data: FilePath = "kiosk-data"
+    members: FilePath = "members.csv"
+    address: str = ""
 
 
 def program_of(path: Path) -> OwnedProgram | None:
@@ -149,14 +156,18 @@ def program_of(path: Path) -> OwnedProgram | None:
     if path.is_dir():
         return _site_with_ledger(path, _settings_of(path)) if site.is_site_folder(path) else None
 
-    keys = read_table(path).keys()
-    if {"card", "sellers"} <= keys and not is_car(path):
-        return _kiosk(path, load(path, _kiosk_settings()))
-    if {"genesis_file", "data"} <= keys:
+    keys, kind = read_table(path).keys(), kind_of(path)
+    if path.name == INVITATION:
+        return _treasury(path.parent)
+    if kind == "kiosk":
+        return _kiosk(path, load(path, _KioskFiles, is_part=True))
+    if kind == "card" or is_car(path):
+        return _card_holder(path, verb=kind)
+    if kind in {"node", "validator"}:
         is_of_site = path.name == site.NODE_SETTINGS and site.is_site_folder(path.parent)
         if is_of_site:
             return program_of(path.parent)
-        return _node(path, verb="validator" if "node" in keys else "node")
+        return _node(path, verb=kind)
     if {"name", "network", "ledger"} <= keys:
         folder = site.site_folder(path)
         if folder is not None:
@@ -175,9 +186,13 @@ def search(folder: Path, *, depth: int = DEPTH_MAX) -> Iterator[OwnedProgram | I
         return
     yield from _owners_files(folder)
     for path in (folder, *sorted(folder.glob("*.toml"))):
-        is_readable = path.is_dir() or _is_toml(path)
-        if is_readable and (program := program_of(path)) is not None and _has_run(program):
-            yield program
+        if not (path.is_dir() or _is_toml(path)):
+            continue
+        # A backup reports an unreadable card, and goes on.
+        has_card = path.is_file() and (is_car(path) or kind_of(path) == "card")
+        with suppress(InputError) if has_card else nullcontext():
+            if (program := program_of(path)) is not None and _has_run(program):
+                yield program
 
     for inner in sorted(folder.iterdir()) if depth else ():
         is_plain = inner.is_dir() and not inner.is_symlink() and not inner.name.startswith(".")
@@ -187,6 +202,8 @@ def search(folder: Path, *, depth: int = DEPTH_MAX) -> Iterator[OwnedProgram | I
 
 def _has_run(program: OwnedProgram) -> bool:
     """Return whether a program has been started, even if a part of its data is lost."""
+    if program.verb == "treasury":
+        return True
     data = (ItemKind.JOURNAL, ItemKind.LEDGER, ItemKind.RECEIPTS)
     if any(item.exists() for item in program.items if item.kind in data):
         return True
@@ -218,7 +235,7 @@ def _whole_site(layout: SiteLayout) -> OwnedProgram:
     others = [*_existing([file.with_name("members.csv")])]
     if "car_park" in layout.sellers:
         others += _agent(file, layout.load("car_park", _AgentFiles, is_part=True)).items
-    kiosk = layout.load("kiosk", _kiosk_settings()) if "kiosk" in layout.table else None
+    kiosk = layout.load("kiosk", _KioskFiles, is_part=True) if "kiosk" in layout.table else None
     if kiosk is not None:
         others += [*_kiosk(file, kiosk).items, Item(str(_normal(kiosk.card)))]
     for folder in (layout.kiosk_data, layout.car_park_data):
@@ -230,7 +247,7 @@ def _whole_site(layout: SiteLayout) -> OwnedProgram:
 
     items = unique([*program.items, *others])
     return msgspec.structs.replace(
-        program, verb="site", items=items, page=kiosk.origin if kiosk else ""
+        program, verb="site", items=items, page=kiosk.address if kiosk else ""
     )
 
 
@@ -309,12 +326,32 @@ def _agent(file: Path, agent: _AgentFiles) -> OwnedProgram:
     )
 
 
-def _kiosk_settings() -> type[Any]:
-    settings_type: type[Any] = load_add_on("kiosk", "settings").KioskSettings
-    return settings_type
+def _card_holder(file: Path, *, verb: str) -> OwnedProgram:
+    """Return a car, or the scripts that use a card. Their data is in the user's state folder."""
+    from tangleway.scripting.checkout import folder_of
+
+    card = read_card(file) if verb == "card" else card_in(file)
+    folders = [folder_of(card, kind) for kind in CARD_FOLDERS]
+    used = [each for each in folders if (each / site.JOURNAL).exists()]
+    items = [*_settings_items(file)]
+    for folder in used or folders[:1]:
+        items += [Item(str(folder / site.JOURNAL), ItemKind.JOURNAL)]
+        items += _receipts(folder / site.RECEIPTS)
+        items += _owners_files(folder) if folder.is_dir() else ()
+    return OwnedProgram(verb=verb, settings_file=str(file), items=unique(items))
 
 
-def _kiosk(file: Path, settings: _KioskSettings) -> OwnedProgram:
+def _treasury(folder: Path) -> OwnedProgram | None:
+    """Return a treasurer's own folder; None for other folders with an invitation."""
+    keys = [*_key_items(folder / TREASURY)] if (folder / TREASURY).exists() else []
+    has_ledger_files = site.is_site_folder(folder) or any(folder.glob(f"*/{site.NODE_SETTINGS}"))
+    if has_ledger_files or not (keys or (folder / NAMES).exists()):
+        return None
+    items = unique([*keys, *_owners_files(folder)])
+    return OwnedProgram(verb="treasury", settings_file=str(folder / INVITATION), items=items)
+
+
+def _kiosk(file: Path, settings: _KioskFiles) -> OwnedProgram:
     folder = _normal(settings.data)
     items = [
         Item(str(folder / "kiosk.key"), ItemKind.KEY),
@@ -324,7 +361,7 @@ def _kiosk(file: Path, settings: _KioskSettings) -> OwnedProgram:
         *_existing([_normal(settings.members)]),
     ]
     return OwnedProgram(
-        verb="kiosk", settings_file=str(file), items=unique(items), page=settings.origin
+        verb="kiosk", settings_file=str(file), items=unique(items), page=settings.address
     )
 
 
@@ -362,7 +399,7 @@ def _settings_items(file: Path, *, unused: str = "") -> Iterator[Item]:
     yield from _existing([site.folder_note(file), file.with_name("records.toml")])
     for setting, text in _texts(read_table(file)):
         path = _normal(file.parent / os.path.expanduser(text))  # noqa: PTH111 (never raises)
-        if str(path).startswith(DEVICE_FOLDERS):
+        if str(path).startswith(DEVICE_FOLDERS) and not path.is_relative_to(SHARED_MEMORY):
             continue
         if setting != unused and FILE_SETTING.fullmatch(setting):
             yield Item(str(path))

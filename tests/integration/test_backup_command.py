@@ -6,6 +6,7 @@ import json
 import re
 import shutil
 import sqlite3
+import tempfile
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -14,8 +15,10 @@ import pytest
 
 from ledger_core import TOKEN, KeyPair, data
 from scenarios import Grant, fund
+from tangleway.buying import read_card
 from tangleway.cli import key as key_verbs
 from tangleway.cli.network_folder import KnownNetwork
+from tangleway.cli.program_files import SHARED_MEMORY
 from tangleway.node import LedgerClient, read_policy, write_policy
 from tangleway.node.client import successor_channel
 from tangleway.runtime import (
@@ -26,6 +29,7 @@ from tangleway.runtime import (
     embedded_broker,
     open_runtime,
 )
+from tangleway.scripting.checkout import folder_of
 from tangleway.settings import load, read_key, write_key
 from tangleway.wallet import encode_address
 from tests.support.processes.owners_business import Shop, new_shop
@@ -93,7 +97,61 @@ def contents(folder: Path) -> dict[Path, bytes]:
 def test_a_cars_file_does_not_stop_the_backup_of_its_folder(street: Shop) -> None:
     (street.folder / "car.toml").write_text('card = "anna.toml"\nsellers = []\nto_percent = 80\n')
     assert "not included: the journal of the car" in street.do("tangleway backup . -o ../b")
-    assert "is a car's file" in refusal(street, "tangleway backup car.toml -o ../c", 2)
+    assert "anna.toml" in refusal(street, "tangleway backup car.toml -o ../c", 2)
+
+
+def test_a_treasurer_and_a_car_come_back_on_another_machine(street, tmp_path, monkeypatch):
+    desk, cars = street.folder / "desk", street.folder / "cars"
+    for folder in (desk, cars):
+        folder.mkdir()
+    for name in ("invitation.toml", "treasury.key"):
+        shutil.copy(street.folder / "street" / name, desk)
+    street.start(START_NODE)
+    street.do("tangleway ledger card desk 20 -o cars/anna.toml --name Anna")
+    (cars / "van.toml").write_text('card = "anna.toml"\noutlets = {}\ndata.source = "gpsd"\n')
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    folder_of(card := read_card(cars / "anna.toml")).mkdir(parents=True)
+    asyncio.run(start_journal(folder_of(card) / "journal.db"))
+    for _ in range(2):
+        assert "not included" not in street.do("tangleway backup desk cars -o ../b")
+
+    (desk / "names.db").unlink()
+    street.do(refusal(street, "tangleway backup desk cars -o ../b", 6).partition(", run ")[2])
+    assert (desk / "names.db").exists()
+
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "new-state"))
+    said = street.do("tangleway restore ../b --to ../new")
+    assert f"tangleway vehicle {tmp_path}/new/cars/van.toml" in said
+    assert (folder_of(card) / "journal.db").exists()
+    street.do("tangleway ledger credit ../new/desk Anna 1")
+    street.do("tangleway backup ../new -o ../b")
+
+
+def test_a_password_in_shared_memory_is_copied_into_an_existing_backup(street: Shop) -> None:
+    settings, new = street.folder / "square.toml", street.folder.parent / "new"
+    street.do("tangleway backup square.toml -o ../b")
+    with tempfile.TemporaryDirectory(dir=SHARED_MEMORY) as memory:
+        secret = Path(shutil.move(street.folder / "secret", memory))
+        settings.write_text(settings.read_text().replace(f"{street.folder}/secret", str(secret)))
+        street.do("tangleway backup square.toml -o ../b")
+        secret.unlink()
+        street.do("tangleway restore ../b")
+        assert secret.read_text() == "sesame"
+
+    street.do("tangleway restore ../b --to ../new")
+    (moved,) = re.findall('password_file=(.*)"', (new / "square.toml").read_text())
+    assert Path(moved).read_text() == "sesame"
+
+
+def test_the_suggested_backup_includes_a_kiosk_without_an_address(street: Shop) -> None:
+    (street.folder / "kiosk.toml").write_text('card = "secret"\nsellers = ["square"]\n')
+    (data := street.folder / "kiosk-data").mkdir()
+    write_key(data / "kiosk.key", KeyPair.generate())
+    asyncio.run(start_journal(data / "journal.db"))
+
+    (command,) = re.findall(", run (.*)", street.do("tangleway backup square.toml -o '../my b'"))
+
+    assert "copied   kiosk-data/journal.db" in street.do(command)
 
 
 def test_a_restore_moves_paths_and_keeps_everything_else(street: Shop) -> None:
@@ -171,7 +229,7 @@ def test_the_unit_copies_everything_and_a_newer_ledger_is_not_given_up(street: S
     assert "later records in its ledger: 1" in refusal(street, restore, 4)
     assert not new.exists()
 
-    street.do(f"{restore} --older")
+    assert f"tangleway ledger run {new}/street\n" in street.do(f"{restore} --older")
     street.folder = new
     assert (new / "square.toml").read_text().count(f"{new}/") == 2
     assert (new / "secret").read_text() == "sesame"
