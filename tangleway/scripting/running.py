@@ -10,11 +10,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-import cloudpickle  # type: ignore[import-untyped]  # it has no types
-
 from ledger_core import CheckFailedError, InputError, UnavailableError
 from scenarios.story.loading import check_live
 from tangleway.basics.own_code import lent_name, name_in_messages
+from tangleway.scripting.copying import pickled_with_code
 from tangleway.scripting.story_tables import checked_story, warn_script
 from tangleway.settings import dump
 
@@ -83,13 +82,13 @@ def _module_with(functions: Mapping[str, object]) -> str:
     """Return the source of a module that has copies of these functions, by their names."""
     for function in functions.values():
         try:
-            cloudpickle.dumps(function)
+            pickled_with_code(function)
         except Exception as error:
             raise InputError(
                 f"{name_in_messages(function)} cannot be copied to other processes ({error}): let"
                 " it open its files and connections itself"
             ) from error
-    pickled = cloudpickle.dumps(functions)  # Together, so that they share their global variables.
+    pickled = pickled_with_code(functions)  # Together, so that they share their global variables.
     # The functions may use modules that only the script finds, such as those beside it.
     folders = [str(Path(each).absolute()) for each in sys.path]
     return (

@@ -7,10 +7,9 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
-import cloudpickle
-
 from ledger_core import InputError
 from tangleway.basics.progress_bars import hidden_progress
+from tangleway.scripting.copying import pickled_with_code
 from tangleway.scripting.simulating import ONE_AT_A_TIME, Row, simulate
 
 
@@ -44,7 +43,7 @@ def packed(value: object) -> bytes:
         InputError: The value cannot be copied.
     """
     try:
-        return bytes(cloudpickle.dumps(value))
+        return pickled_with_code(value)
     except Exception as error:
         raise InputError(
             f"a function or value of the sweep cannot be copied ({error}): open files and"
