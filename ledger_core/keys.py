@@ -198,7 +198,8 @@ def curve_public_key(public_key: bytes) -> bytes:
         return _curve_form(bytes(public_key))
     except CryptoError as error:
         raise KeyFormatError(
-            f"{bytes(public_key).hex()} is not an Ed25519 public key: ask its owner for the right one."
+            f"{bytes(public_key).hex()} is not an Ed25519 public key: ask its owner for the"
+            " right one."
         ) from error
 
 

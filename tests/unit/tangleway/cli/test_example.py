@@ -43,4 +43,4 @@ def test_all_examples_are_listed(capsys: pytest.CaptureFixture[str]) -> None:
     folders = {path.name for path in examples_folder().iterdir() if path.is_dir()}
     assert folders == {each.folder or name for name, each in EXAMPLES.items()}
     assert run_command(["example", "ocpp17"]) == 2
-    assert "choose one of ocpp16" in capsys.readouterr().err
+    assert "choose one of one_charge, ledger, ocpp16" in capsys.readouterr().err
