@@ -19,10 +19,10 @@ from scenarios.story.member_tables import (
     ControlRoomTable,
     FeederTable,
     ReaderTable,
-    Seller,
     SensorTable,
     StationTable,
     StoryKiosk,
+    StorySeller,
     StrangerTable,
     TillTable,
     TollGateTable,
@@ -284,9 +284,9 @@ class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
         """Whether an observer reads the broker, to identify cars that publish no telemetry."""
         return bool(self.till) and any(table.telemetry is False for table in self.vehicle)
 
-    def sellers(self, program: AgentProgram) -> tuple[Seller, ...]:
+    def sellers(self, program: AgentProgram) -> tuple[StorySeller, ...]:
         """Return the story's tables of those sellers that run a certain program."""
-        tables: tuple[Seller, ...] = getattr(self, program.name)
+        tables: tuple[StorySeller, ...] = getattr(self, program.name)
         return tables
 
     @property

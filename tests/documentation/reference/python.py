@@ -87,7 +87,11 @@ def _function(function: Any) -> str:
 
 def _class(cls: type) -> str:
     texts = field_texts(cls)
-    types = {each.name: each.type for each in fields(cls)} if is_dataclass(cls) else {}
+    types = (
+        {each.name: each.type for each in fields(cls)}
+        if is_dataclass(cls)
+        else inspect.get_annotations(cls)
+    )
     rows = [(name, _short(types.get(name, int)), text) for name, text in texts.items()]
     for name, member in vars(cls).items():
         if inspect.isfunction(function := getattr(member, "fget", member)):

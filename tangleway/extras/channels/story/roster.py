@@ -3,8 +3,8 @@
 from scenarios.story.demo_keys import demo_key
 from scenarios.story.document import Story
 from scenarios.story.member_tables import (
-    Seller,
     StoryReader,
+    StorySeller,
 )
 from scenarios.story.programs import program_of
 from scenarios.story.roster import Agent, new_agent, seller_agent
@@ -14,7 +14,7 @@ SENSOR = program_of("tangleway.extras.channels.story.sensor")
 READER = program_of("tangleway.extras.channels.story.reader")
 
 
-def sensor_agent(story: Story, table: Seller) -> Agent:
+def sensor_agent(story: Story, table: StorySeller) -> Agent:
     return seller_agent(story, SENSOR, table)
 
 

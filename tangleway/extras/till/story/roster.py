@@ -2,7 +2,7 @@
 
 from scenarios.story.document import Story
 from scenarios.story.member_tables import (
-    Seller,
+    StorySeller,
 )
 from scenarios.story.programs import program_of
 from scenarios.story.roster import Agent, seller_agent
@@ -10,5 +10,5 @@ from scenarios.story.roster import Agent, seller_agent
 TILL = program_of("tangleway.extras.till.__main__")
 
 
-def till_agent(story: Story, table: Seller) -> Agent:
+def till_agent(story: Story, table: StorySeller) -> Agent:
     return seller_agent(story, TILL, table)
