@@ -154,8 +154,9 @@ def _sold_state(
     visit = site.trade.overview.visit_at(outlet.name)
     if visit is not None and visit.trouble is not None:
         return _down_state(site, outlet), visit.trouble.sentence
+    note = site.trade.control.note(outlet.name) if site.trade.control else ""
     if power_w > 0:
-        return OutletCondition.CHARGING, "closes after this sale" if outlet.is_closed else ""
+        return OutletCondition.CHARGING, "closes after this sale" if outlet.is_closed else note
 
     if sale.paused and sale.vouched:
         is_kiosk = site.trade.is_own_kiosk(sale.partner)
@@ -165,7 +166,7 @@ def _sold_state(
     elif site.trade.delivery_state(sale.terms).is_empty:
         why = "paid; no cable is in"
     elif outlet.name in site.trade.site.waiting:
-        why = _why_deferred(site, visit)
+        why = note or _why_deferred(site, visit)
     elif site.trade.power.waits_for_turn(visit):
         why = _why_no_share(site, outlet.name)
     elif delivered_wh(sale) and (visit.is_on or not visit.obstacle):
