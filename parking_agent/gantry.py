@@ -10,20 +10,38 @@ from pathlib import Path
 
 import msgspec
 
-from ledger_core import InputError
+from ledger_core import InputError, RefusedError
 from ledger_core.units import US_PER_S
 from parking_agent.drivers import GateDriver, SensorSetup, load_camera
+from parking_agent.past_prices import PastPrices
 from parking_agent.plate_matching import PlateMatching
 from parking_agent.plates import Plate
+from parking_agent.policy import TollPricing
 from parking_agent.settings import FREE_FLOW, TollSettings
+from parking_agent.sold_crossings import SoldCrossings
 from parking_agent.toll_trade import TollTrade
+from parking_agent.uncollected_tolls import UncollectedTolls
 from parking_agent.unpaid_passages import KEPT_US, PaidPassage, UnpaidPassages
-from tangleway.negotiation import Cfp, DialogueState, Needs, Opening, Refusal, Service, Terms
-from tangleway.runtime import DevicePorts, end_tasks
+from tangleway.negotiation import (
+    Cause,
+    Cfp,
+    Counter,
+    DialogueState,
+    Needs,
+    Opening,
+    Refusal,
+    Service,
+    Terms,
+)
+from tangleway.runtime import DevicePorts, Journal, end_tasks
+
+HAS_PAYMENT = "the gantry already has a payment for this crossing: ask again for its result"
 
 
 class GantryTrade(TollTrade):
     """The seller backend of a gantry. Its delivery deletes a plate from the unpaid passages."""
+
+    is_gantry = True
 
     def __init__(
         self,
@@ -35,6 +53,8 @@ class GantryTrade(TollTrade):
     ) -> None:
         without_devices = msgspec.structs.replace(settings, gantry=False, gate=FREE_FLOW)
         super().__init__(without_devices, ports, account=account, service=service)
+        self._sold = SoldCrossings(ports.clock.now_us)
+        self._past_prices = PastPrices(settings.pricing)
         self._paying: dict[bytes, PaidPassage] = {}
         """The passages whose payments are on their way to the ledger, by dialogue."""
         self._matching: PlateMatching | None = None
@@ -54,6 +74,15 @@ class GantryTrade(TollTrade):
                 is_free=self._is_free_for_all,
             )
 
+    async def load(self, journal: Journal) -> None:
+        """Read the crossings and the prices of earlier runs."""
+        now_us = self._clock.now_us()
+        self._past_prices = await PastPrices.load(journal, self._settings.pricing, now_us=now_us)
+        await self._sold.load(journal)
+        for toll in (await UncollectedTolls.load(journal)).tolls if self.sells_offline else ():
+            if toll.ended and not toll.paid:
+                self._sold.close(toll, at_us=now_us)
+
     # A sale.
 
     async def why_not_at_barrier(self, call: Cfp) -> Refusal | None:
@@ -61,12 +90,28 @@ class GantryTrade(TollTrade):
         return None
 
     def serve_at_barrier(self, memory: DialogueState, call: Cfp) -> Opening | None:
-        """Tell a car that its passage was free; None if it must pay."""
+        """Tell a car that its crossing was free or is paid already; None if it must pay."""
+        if self._sold.is_sold(memory.partner, call):
+            return Opening.ENTRY
         if not self._is_free(memory.partner, call, arrival_us=call.needs.arrival_us):
             return None
         if self._matching and (passage := _passage_in(call, payer=memory.partner)):
             self._matching.add(passage)
         return Opening.ENTRY
+
+    def offer_or_refuse(
+        self, memory: DialogueState, call: Cfp, counter: Counter | None
+    ) -> Terms | Refusal:
+        """Return the price of a crossing, unless a payment for it is on its way."""
+        if self._sold.is_being_paid(memory.partner, call):
+            return Refusal(HAS_PAYMENT, Cause.ASK_AGAIN)
+        return super().offer_or_refuse(memory, call, counter)
+
+    async def arrived(self, memory: DialogueState) -> None:
+        """Accept a payment, unless another one for its crossing has come since the offer."""
+        if not self._sold.begin_payment(memory):
+            raise RefusedError(HAS_PAYMENT)
+        await super().arrived(memory)
 
     async def deliver(self, terms: Terms, demand_w: int) -> None:
         """Record that a passage is paid."""
@@ -76,8 +121,9 @@ class GantryTrade(TollTrade):
             await self._matching.save()
 
     def closed(self, memory: DialogueState) -> None:
-        """Forget a sale that has ended."""
+        """Record how a sale has ended."""
         super().closed(memory)
+        self._sold.close(memory, at_us=self._clock.now_us())
         self._paying.pop(memory.dialogue, None)
 
     def _record_arrival(self, memory: DialogueState) -> None:
@@ -89,6 +135,11 @@ class GantryTrade(TollTrade):
         """Return the time until a passage, which is negative for a past one. [story s]"""
         ahead_us = max(-KEPT_US, arrival_us - self._clock.now_us()) if arrival_us else 0
         return ahead_us / US_PER_S * self._clock.speed
+
+    def _pricing_at(self, at_us: int, needs: Needs, /) -> TollPricing:
+        """Return the prices of a time, or today's for a class that has been added since."""
+        pricing = self._past_prices.at(at_us)
+        return pricing if needs.vehicle_class in pricing.classes else self._settings.pricing
 
     def _is_free_for_all(self) -> bool:
         pricing = self._settings.pricing

@@ -40,6 +40,7 @@ from parking_agent.settings import ENTRY, EXIT, ParkingSettings, TollSettings
 from parking_agent.staff_list import ToCheck
 from parking_agent.stays import ParkedCar
 from parking_agent.trade import ParkingTrade
+from parking_agent.uncollected_tolls import UncollectedTolls
 from tangleway.negotiation import Cause, CodedReason, DialogueState
 from tangleway.runtime import (
     Clock,
@@ -424,6 +425,8 @@ class OperatorConsole:
         }
         if to_check := getattr(self._site, "to_check", ()):  # A toll gate has no such list.
             facts["to_check"] = msgspec.to_builtins(to_check)
+        if not isinstance(self._site, ParkingByHand):
+            facts["uncollected"] = (await UncollectedTolls.load(self._journal)).for_staff()
         if code := currency_in_use().code:
             facts["currency"] = code
         return Reply(text=f"the site is {self.standing}", facts=facts)

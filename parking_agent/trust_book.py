@@ -53,6 +53,7 @@ class TrustBook:
         memories: The gate's earlier dialogues: all open ones, and at least those of payers that
             have ever had debts.
         known: Limits each account to what it has paid; None to trust new accounts too.
+        repaid: The dialogues whose debts were paid with a toll that the journal lacks.
     """
 
     def __init__(
@@ -61,13 +62,17 @@ class TrustBook:
         memories: Iterable[DialogueState] = (),
         *,
         known: RecentPayments | None = None,
+        repaid: Iterable[bytes] = (),
     ) -> None:
         self.known = known
+        self.unverified: set[bytes] = set()
+        """The payers whose debts are not asked for, because they may have been paid already."""
+        self._repaid = set(repaid)
         self._settings = settings
         self._pending: dict[bytes, tuple[bytes, int]] = {}
         """The payer and amount of each open payment, by dialogue."""
-        self._owed: dict[bytes, int] = {}
-        """The debts, by payer. [base units]"""
+        self._owed: dict[bytes, dict[bytes, int]] = {}
+        """The debts, by payer and dialogue, oldest first. [base units]"""
         self._repaying: dict[bytes, tuple[bytes, int]] = {}
         """The payer and amount of each debt whose payment is under way, by dialogue."""
         self._sequences: dict[bytes, int] = {}
@@ -89,14 +94,21 @@ class TrustBook:
     @property
     def lost(self) -> int:
         """The sum of refused payments that were not paid later. [base units]"""
-        return sum(self._owed.values())
+        return sum(self.debts.values())
+
+    @property
+    def debts(self) -> dict[bytes, int]:
+        """The amounts of those payments, by dialogue. [base units]"""
+        return {toll: amount for each in self._owed.values() for toll, amount in each.items()}
 
     def owed_by(self, payer: bytes) -> int:
         """Return an account's debt. [base units]"""
-        return self._owed.get(payer, 0)
+        return sum(self._owed.get(payer, {}).values())
 
     def due_from(self, payer: bytes) -> int:
         """Return the debt that joins an account's next toll. [base units]"""
+        if payer in self.unverified:
+            return 0
         return max(0, self.owed_by(payer) - _sum_of(payer, self._repaying))
 
     def begin_payment(self, memory: DialogueState) -> None:
@@ -145,12 +157,22 @@ class TrustBook:
         if terms is None or memory.service.on_hold or memory.jammed:
             return
         if memory.state is State.UNPAID and memory.on_trust:
-            self._owed[terms.buyer] = self.owed_by(terms.buyer) + terms.limits.amount_max
+            if memory.dialogue not in self._repaid:
+                self._owed.setdefault(terms.buyer, {})[memory.dialogue] = terms.limits.amount_max
             self._sequences.pop(terms.buyer, None)  # An expired payment leaves its number unused.
         elif memory.state is State.SETTLED:
-            remaining = self._owed.pop(terms.buyer, 0) - arrears_in(memory)
-            if remaining > 0:
-                self._owed[terms.buyer] = remaining
+            self._repay(terms.buyer, arrears_in(memory))
+
+    def cancel_debt(self, memory: DialogueState) -> None:
+        """Record that a trusted toll is not owed, even if the ledger refuses its payment."""
+        self._repaid.add(memory.dialogue)
+        self._owed.get(memory.partner, {}).pop(memory.dialogue, None)
+
+    def _repay(self, payer: bytes, amount: int) -> None:
+        for toll, owed in self._owed.pop(payer, {}).items():
+            if owed > amount:
+                self._owed.setdefault(payer, {})[toll] = owed - amount
+            amount = max(0, amount - owed)
 
     def _add_pending(self, memory: DialogueState) -> None:
         assert memory.terms is not None, "a payment follows an agreement"

@@ -39,6 +39,14 @@ Reason = Annotated[
 SESSION_DIGITS_MIN = 4
 """Fewer digits are always a receipt's number, and never the start of a session's id."""
 
+UNCOLLECTED = {
+    "waiting": "not collected yet",
+    "trusted": "passed on trust, not collected yet",
+    "refused": "the gate stayed shut; refunded automatically if it is collected",
+    "owed": "could not be collected; added to this account's next toll",
+}
+"""The explanation of each state of a toll that is not collected."""
+
 verbs = typer.Typer(
     name="gate",
     rich_markup_mode=None,
@@ -144,7 +152,7 @@ def refund(
 
 @verbs.command(epilog="Example: tangleway gate show --config parking.toml")
 def show(config: Config, *, json: Json = False) -> int:
-    """Show the site's status, and the cars inside."""
+    """Show the site's status, the cars inside, and tolls that are not collected yet."""
     reply = _send(config, {"verb": "show"})
     if json:
         say_json(reply.facts)
@@ -264,6 +272,10 @@ def _status_lines(facts: Mapping[str, Any]) -> list[str]:
     for line in facts.get("to_check", ()):
         car = f"{line['bay'] or '?'} {line['session'][:8]}: " if line["session"] else ""
         lines.append(f"CHECK     {_time_text(line['at_us'])}  {car}{line['text']}")
+
+    for toll in facts.get("uncollected", ()):
+        text = f"{toll['session'][:8]}  {_time_text(toll['at_us'])}  {format_money(toll['amount'])}"
+        lines.append(f"{toll['state']:<9} {text}: {UNCOLLECTED[toll['state']]}")
 
     for sale in facts["paid"]:
         paid, refunded = format_money(sale["paid"]), sale["credited"]

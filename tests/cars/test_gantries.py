@@ -5,10 +5,14 @@ from unittest.mock import patch
 import msgspec
 import pytest
 
-from ledger_core import TOKEN, RefusedError
+from ledger_core import TOKEN, Currency, RefusedError
 from parking_agent import TollPricing
+from tangleway.cli.wallet.tax_table import CarPurchase
+from tangleway.negotiation import DialogueState, SessionReceipt
+from tangleway.records import FinishedSession
+from tangleway.runtime.accounts import SellerAccounts
 from tests.cars.road import TOLL, entry_of, place, trip
-from tests.cars.toll_road import GantryCamera, TollSeller, outage
+from tests.cars.toll_road import GantryCamera, TollSeller, backup_of, outage, restore
 from tests.visits.virtual_time import MINUTE, wait
 
 GANTRY_M, STEP_M, STRANGER = 1_080, 36, "F-RE 2024"
@@ -204,3 +208,48 @@ async def test_a_car_gives_up_after_thirty_days(road):
     await car.restart()
     await wait(10)
     assert (car.spent, "unpaid for 30 days" in car.lines[-1]) == (0, True)
+
+
+@trip
+@pytest.mark.parametrize("is_undecided", [False, True])
+async def test_a_restored_car_does_not_pay_a_crossing_again(road, is_undecided):
+    gantry, car = await gantry_and_car(road)
+    async with outage(road.town):
+        await car.agent.toll("ring")
+        backup = backup_of(road, "anna")
+    gantry.link.is_cut = gantry.link.loses_only_answers = is_undecided
+    await car.until(lambda: car.spent == TOLL)
+    await gantry.stop()
+    await gantry.start()
+    await restore(car, backup)
+    await wait(40)
+    gantry.link.is_cut = False
+    await wait(40)
+    assert car.spent == TOLL
+
+
+@trip
+async def test_a_late_toll_has_the_price_and_time_of_its_crossing_after_a_price_change(road):
+    gantry, car = await gantry_and_car(road)
+    async with outage(road.town):
+        crossed_s = road.clock.now_us() / 1e6
+        await car.agent.toll("ring")
+        await gantry.stop()
+        await wait(MINUTE)
+    higher = TollPricing(classes={"car": 4 * TOKEN})
+    gantry.settings = msgspec.structs.replace(gantry.settings, pricing=higher)
+    await gantry.start()
+    await wait(MINUTE)
+    bought = await car.agent.toll("ring")
+    assert (bought.paid, car.spent) == (TOLL, TOLL)
+
+    (sale,) = await road.town.journals["ring"].sales(0)
+    booked = SellerAccounts.of({}).booked(sale, DialogueState.decode(sale.snapshot))
+    proof = SessionReceipt.parse(bought.receipt.read_bytes())
+    purchase = await road.town.journals["anna"].session(sale.dialogue)
+    assert [
+        booked.began_us / 1e6,
+        FinishedSession.of_receipt(proof, with_tolls=True).ended_at_us / 1e6,
+        CarPurchase.of(purchase, car="anna", currency=Currency()).time.timestamp(),
+    ] == pytest.approx([crossed_s] * 3, abs=5, rel=0)
+    assert (await car.agent.toll("ring")).paid == 4

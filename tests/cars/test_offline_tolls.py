@@ -1,13 +1,16 @@
 """A real car at toll gates while node and broker are down."""
 
+from unittest.mock import patch
+
 import pytest
 from msgspec.structs import replace
 
 from ledger_core import TOKEN, RefusedError, UnavailableError
 from parking_agent import TollPricing
+from parking_agent.uncollected_tolls import UncollectedTolls
 from tangleway.runtime import Wallet
 from tests.cars.road import MONEY, TOLL, trip
-from tests.cars.toll_road import OFFLINE, TollSeller, outage
+from tests.cars.toll_road import OFFLINE, TollSeller, backup_of, outage, restore
 from tests.support.town.memory_ledger import NETWORK
 from tests.support.town.town import key_of
 from tests.visits.virtual_time import MINUTE, wait
@@ -150,18 +153,97 @@ async def test_the_owners_limits_and_other_gates_stay_shut(road):
             await car.agent.toll("bridge")
 
 
+async def uncollected(road):
+    tolls = (await UncollectedTolls.load(road.town.journals["bridge"])).for_staff()
+    return [(each["state"], each["amount"] / TOKEN) for each in tolls]
+
+
 @trip
-async def test_a_car_that_has_signed_in_vain_is_told_and_can_pay_after_the_outage(road):
+async def test_a_connected_but_silent_node_counts_as_down_before_a_stranger_signs(road):
     bridge, _ = await offline_gate(road), await offline_gate(road, "tunnel")
     car = await known_car(road, "tunnel")
-    bridge.link.notices, bridge.link.is_cut = False, True
+    bridge.link.notices = False
     async with outage(road.town):
-        with pytest.raises(UnavailableError, match="call the staff"):
+        with pytest.raises(RefusedError, match="node is offline"):
             await car.agent.toll("bridge")
-    await wait(30)
-    bridge.link.is_cut = False
+        assert await uncollected(road) == []
+    await wait(5)
     await pay(car, "bridge")
     assert road.earned("bridge") == TOLL
+
+
+@trip
+async def test_a_node_that_answers_but_confirms_nothing_counts_as_down(road):
+    await offline_gate(road)
+    car, stranger = await known_car(road, "bridge", "bridge"), await road.car("ben", plate="")
+    with patch.object(road.town.ledger, "submit", side_effect=UnavailableError("disk full")):
+        await pay(car, "bridge", "bridge")
+        with pytest.raises(RefusedError, match="node is offline"):
+            await stranger.agent.toll("bridge")
+        assert await uncollected(road) == [("trusted", TOLL)] * 2
+    await wait(5)
+    await pay(stranger, "bridge")
+    assert (car.spent, stranger.spent, await uncollected(road)) == (4 * TOLL, TOLL, [])
+
+
+@trip
+@pytest.mark.parametrize(("is_accepted", "restarts"), [(False, False), (True, False), (True, True)])
+async def test_a_refused_toll_never_opens_the_gate_and_costs_nothing(road, is_accepted, restarts):
+    bridge = await offline_gate(road, gate=road._barrier("bridge", False))
+    car, link = await known_car(road), bridge.link
+    link.notices, link.is_cut, link.loses_only_answers = False, True, is_accepted
+    with pytest.raises(UnavailableError, match="call the staff"):
+        await car.agent.toll("bridge")
+    assert await uncollected(road) == [("refused", TOLL)]
+    if restarts:
+        await restore(bridge, backup_of(road, "bridge"))
+        await car.restart()
+        with pytest.raises(UnavailableError, match="not refunded yet"):
+            await car.agent.toll("bridge")
+
+    await wait(5)
+    link.is_cut = False
+    await wait(10)
+    assert (car.spent, road.lanes["bridge"].openings, await uncollected(road)) == (0, 0, [])
+    assert not any(line.startswith("Paid") for line in car.lines)
+    await pay(car, "bridge")
+    assert (car.spent, road.lanes["bridge"].openings) == (TOLL, 1)
+
+
+@trip
+@pytest.mark.parametrize("crashes", [False, True])
+async def test_a_gate_that_needs_the_node_refunds_a_toll_that_is_confirmed_late(road, crashes):
+    bridge = await TollSeller(road, "bridge", gate=road._barrier("bridge", False)).start()
+    car = await known_car(road)
+    bridge.link.is_cut = bridge.link.loses_only_answers = True
+    paying = road.beside(car.agent.toll("bridge"))
+    await car.until(lambda: car.spent)
+    paying.cancel()
+    await (restore(bridge, backup_of(road, "bridge"), after_s=70) if crashes else wait(40))
+    bridge.link.is_cut = False
+    await wait(10)
+    assert (car.spent, road.lanes["bridge"].openings) == (0, 0)
+
+
+@trip
+@pytest.mark.parametrize("copied", ["trusted", "owed"])
+@pytest.mark.parametrize("is_repaid", [True, False])
+async def test_a_restored_gate_collects_a_debt_once(road, copied, is_repaid):
+    bridge = await offline_gate(road)
+    car = await known_car(road, "bridge")
+    await pay_from_second_device(road, 1)
+    async with outage(road.town):
+        await pay(car, "bridge")
+        backups = {"trusted": backup_of(road, "bridge")}
+    await wait(5)
+    backups["owed"] = backup_of(road, "bridge")
+    assert await uncollected(road) == [("owed", TOLL)]
+    if is_repaid:
+        await car.agent.toll("bridge")
+
+    await restore(bridge, backups[copied])
+    await car.agent.toll("bridge")
+    assert (road.earned("bridge"), await uncollected(road)) == ((3 + is_repaid) * TOLL, [])
 
 
 @trip

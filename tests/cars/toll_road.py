@@ -1,5 +1,6 @@
 """Adds gantries, gates that sell offline, and outages to a `Road`."""
 
+import copy
 import math
 from contextlib import asynccontextmanager, nullcontext
 from dataclasses import replace
@@ -51,6 +52,7 @@ class NodeLink:
 
     def __init__(self, ledger):
         self._ledger, self.is_cut, self.notices = ledger, False, True
+        self.loses_only_answers = False
 
     @property
     def trouble(self):
@@ -58,6 +60,8 @@ class NodeLink:
 
     async def submit(self, records):
         if self.is_cut:
+            if self.loses_only_answers:
+                await self._ledger.submit(records)
             raise UnavailableError("there is no link")
         return await self._ledger.submit(records)
 
@@ -103,6 +107,30 @@ class TollSeller:
     def unpaid(self):
         file = UnpaidPassages.beside(Path(self.settings.journal), gantry=self.settings.name)
         return [each.plate for each in file.all(now_us=self.road.clock.now_us())]
+
+
+def backup_of(road, name):
+    """Return a copy of an agent's journal, which is also what a crash would leave."""
+    return copy.deepcopy(road.town.journals[name])
+
+
+async def restore(agent, backup, *, after_s=5):
+    """Start a `TollSeller` or a car again with an earlier journal."""
+    if isinstance(agent, TollSeller):
+        await agent.stop()
+        agent.road.town.journals[agent.settings.name] = await _with_later_boot(backup)
+        await wait(after_s)
+        await agent.start()
+    else:
+        agent.road.town.journals[agent.name] = await _with_later_boot(backup)
+        await agent.restart(after_s=after_s)
+
+
+async def _with_later_boot(journal):
+    """The town seeds an agent's ids with its boot number, but real ids never repeat."""
+    for _ in range(100):
+        await journal.boot_number()
+    return journal
 
 
 @asynccontextmanager

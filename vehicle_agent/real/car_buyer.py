@@ -181,7 +181,8 @@ class CarBuyer(CardBuyer):
             return await self._affordable_charge(offer, budget)
         if offer.advert is not None and sells_offline(offer.advert):
             await self.toll_adverts.save(offer.advert)
-            offer.deal.pays_offline = not await self.reaches_ledger()
+            is_stalled = any(each.awaits_node for each in self._deals if not each.memory.ended)
+            offer.deal.pays_offline = is_stalled or not await self.reaches_ledger()
         return await self._within(offer, at_most)
 
     async def _within(self, offer: PricedOffer, at_most: int) -> PricedOffer:

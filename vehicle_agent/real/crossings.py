@@ -1,7 +1,8 @@
 """Pays for a real car's *crossings*: its passages under gantries.
 
 A crossing is saved before anything is asked, and paid as soon as gantry and node answer. A new
-attempt begins only when the ledger has ruled out the last one, so no crossing is paid twice. The
+attempt begins only when the ledger has ruled out the last one, so no crossing is paid twice. After
+a restore, the gantry recognises a paid crossing by its time, and asks nothing for it. The
 car's positions and a program's call may both report a crossing, in either order.
 """
 
@@ -148,6 +149,8 @@ class GantryCrossings:
         return [each for each in here if abs(at_us - each.order.crossed_us) <= COUNTS_AS_PAID_US]
 
     def _new(self, gantry: Advert, *, at_us: int, at_most: int | None = None) -> Crossing:
+        while any(each.key == f"{at_us}/{gantry.agent}" for each in self._crossings):
+            at_us += 1  # The time identifies a crossing, even if the clock is coarse.
         car = None
         if (plate := self._settings.plate) and gantry.details.get("reads_plates"):
             payer = self._runtime.wallet.public_key
@@ -214,7 +217,7 @@ class GantryCrossings:
         if not is_outage:
             self._lines.not_bought(crossing.gantry, error)
         elif before is None:
-            cause = str(error).partition(":")[0]
+            cause = str(error).removesuffix(".")
             self._lines.tell(f"The toll at {crossing.gantry} will be paid later: {cause}.")
         crossing.was_tried.set()
         return True
@@ -235,7 +238,7 @@ class GantryCrossings:
         if not (crossing.saved.is_called or await self._sellers.has(await buyer.find(seller))):
             raise RefusedError("it is no longer listed")
         offer = await buyer.ask_at_barrier(msgspec.structs.replace(crossing.order, seller=seller))
-        if isinstance(offer, Opening):  # The passage was free.
+        if isinstance(offer, Opening):  # The crossing was free, or was paid before a restore.
             return
         result = await (await buyer.buy(offer, visit=crossing.visit)).result()
         if not result.paid:

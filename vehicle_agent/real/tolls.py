@@ -20,6 +20,9 @@ from vehicle_agent.real.queueing import OPEN_AGAIN_S
 COUNTS_AS_PAID_US = 5 * S_PER_MINUTE * US_PER_S
 """How long an unreported toll counts: longer than a restart, and shorter than a round trip. [µs]"""
 
+REFUND_TIMEOUT_S = 5.0
+"""How long a new attempt waits for the refund of a toll that the gate has refused. [real s]"""
+
 SHUT_WHILE_OFFLINE = "the node is offline, and the gate has not opened: call the staff"
 
 
@@ -59,6 +62,7 @@ class TollRoad:
             UnavailableError: The gate or the node is offline.
         """
         async with self._lock:
+            await self._check_refused_toll()
             if not await self._has_unreported_toll():
                 return await self._open(car, may_pay=True, at_most=at_most)
             if not self.opened_us:  # The gate may have closed during a restart.
@@ -72,6 +76,8 @@ class TollRoad:
         async with self._lock:
             # A program's call may have opened the gate a moment ago.
             is_due = self._clock.now_us() >= self.opened_us + OPEN_AGAIN_S * US_PER_S
+            if is_due:
+                await self._check_refused_toll()
             return is_due and await self._open(car, may_pay=may_pay)
 
     async def close_visit(self) -> None:
@@ -79,9 +85,20 @@ class TollRoad:
         async with self._lock:
             await self._buyer.forget()
 
+    async def _check_refused_toll(self) -> None:
+        """Raise an error until a toll that the gate has just refused is void or refunded."""
+        visit = await self._buyer.saved_visit()
+        if visit is None or (toll := visit.latest) is None or not toll.jammed:
+            return
+        await self._buyer.await_payment(visit, within_s=REFUND_TIMEOUT_S)
+        if not toll.ended and not await self._buyer.reaches_ledger():
+            raise UnavailableError(SHUT_WHILE_OFFLINE)
+        if visit.cost and is_recent_toll(toll, now_us=self._clock.now_us()):
+            raise UnavailableError("the last toll is not refunded yet: wait, or call the staff")
+
     async def _has_unreported_toll(self) -> bool:
         visit = await self._buyer.saved_visit()
-        if visit is None or (toll := visit.latest) is None:
+        if visit is None or (toll := visit.latest) is None or toll.jammed:
             return False
         is_recent = is_recent_toll(toll, now_us=self._clock.now_us())
         if is_recent and not toll.opened and (deal := self._buyer.open_deal(visit)):
@@ -108,7 +125,10 @@ class TollRoad:
         purchase = await self._buyer.buy(offer, visit=visit)
         if offer.deal.pays_offline and not toll.opened:
             self._lines.not_bought(order.seller, SHUT_WHILE_OFFLINE)
-        if not toll.opened and not (await purchase.result()).paid:
+        is_paid = toll.opened or (not toll.jammed and (await purchase.result()).paid)
+        if toll.jammed:  # The refusal may also have arrived during that wait.
+            raise UnavailableError(SHUT_WHILE_OFFLINE)
+        if not is_paid:
             raise OfferRefusedError(toll.reason or "the gate has not taken the payment")
         self.latest, self.opened_us = visit, self._clock.now_us()
         self._lines.paid(visit)

@@ -97,12 +97,12 @@ class LostPayments:
             )
 
         # They can no longer be accepted, so the buyer makes a new payment.
+        # A buyer that was restored from a backup may have made it already.
+        if replacement := await self._find_replacement_id(memory, signed[-1]):
+            return replacement
         if memory.role is Role.BUYER:
             return await self._pay_again(memory, signed)
-        replacement = await self._find_replacement_id(memory, signed[-1])
-        if replacement is None:
-            raise _lost_payment_error(memory)
-        return replacement
+        raise _lost_payment_error(memory)
 
     async def forget(self, dialogue: str) -> None:
         """Delete the journal entry of a repeated payment, because it is final now."""

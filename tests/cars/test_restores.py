@@ -1,0 +1,104 @@
+"""Seeded days of tolls with outages, on which one agent is restored from an older backup.
+
+The judge compares balances with the crossings that were driven and the barrier's openings.
+"""
+
+import asyncio
+import random
+from contextlib import suppress
+
+import pytest
+from msgspec.structs import replace
+
+from ledger_core import RefusedError, UnavailableError
+from tangleway.negotiation import DialogueState
+from tests.cars.road import TOLL, entry_of, place, trip
+from tests.cars.toll_road import OFFLINE, TollSeller, backup_of, outage, restore
+from tests.support.shares import slow_after
+from tests.visits.virtual_time import MINUTE, wait
+
+pytestmark = pytest.mark.heavy
+
+GANTRY_M, ROUNDS, DAY_S = 2_000, 10, 20 * MINUTE
+"""The day leaves out the hours in which the car is parked."""
+
+
+class RestoreDay:
+    def __init__(self, road, seed):
+        self.road, self.seed = road, seed
+        self.at_gate = asyncio.Lock()
+        """Keeps the car's program from being stopped in the middle of its own call."""
+        self.crossings = 0
+
+    def chance(self, purpose):
+        return random.Random(f"{purpose}/{self.seed}")
+
+    async def open(self):
+        road, offline = self.road, replace(OFFLINE, within_s=self.chance("gate").choice([5, 600]))
+        barrier = road._barrier("bridge", False)
+        self.gate = await TollSeller(
+            road, "bridge", offline=offline, listen="tcp://bridge:7410", gate=barrier
+        ).start()
+        self.gantry = await TollSeller.gantry(road, at_m=GANTRY_M, has_camera=False)
+        sellers, limits = [entry_of("ring"), entry_of("bridge")], {"daily_spend_max": "100"}
+        self.car = await road.car(plate="", sellers=sellers, purse=limits)
+        self.car.report_nothing()
+        await self.car.agent.toll("bridge")
+        await wait(15)
+
+    async def drive(self):
+        car = self.car
+        for _ in range(ROUNDS):
+            for offset_m in (-300, -200, -100, 100, 200, 300, 100, -100, -400):
+                latitude, longitude = place(GANTRY_M + offset_m)
+                if car.agent:
+                    car.agent.report(latitude=latitude, longitude=longitude)
+                await wait(4)
+            self.crossings += 1
+            async with self.at_gate:
+                with suppress(RefusedError, UnavailableError):
+                    await car.agent.toll("bridge")
+            await wait(DAY_S / ROUNDS - 36)
+
+    async def fail(self):
+        chance = self.chance("outages")
+        for _ in range(4):
+            await wait(chance.uniform(20, 200))
+            link, time_s = chance.choice([self.gate, self.gantry]).link, chance.uniform(60, 300)
+            link.notices, link.loses_only_answers = chance.choices([True, False], k=2)
+            if chance.random() < 0.7:
+                async with outage(self.road.town, of_broker=False):
+                    await wait(time_s)
+            else:
+                link.is_cut = True
+                await wait(time_s)
+                link.is_cut = False
+
+    async def restore_one(self, name):
+        chance = self.chance("restore")
+        copied_s, restored_s = sorted(chance.uniform(0, DAY_S) for _ in range(2))
+        await wait(copied_s)
+        backup = backup_of(self.road, name)
+        await wait(restored_s - copied_s)
+        if name == "anna":
+            async with self.at_gate:
+                await restore(self.car, backup)
+        else:
+            await restore(self.gate if name == "bridge" else self.gantry, backup)
+
+
+@trip
+@pytest.mark.parametrize("seed", slow_after(9, range(90)))
+async def test_no_crossing_is_paid_twice_after_a_restore(road, seed):
+    day, restored = RestoreDay(road, seed), ("anna", "bridge", "ring")[seed % 3]
+    await day.open()
+    await asyncio.gather(day.drive(), day.fail(), day.restore_one(restored))
+    await wait(3 * MINUTE)
+
+    assert 0 < road.earned("bridge") <= road.lanes["bridge"].openings * TOLL
+    if restored == "anna":  # The backup lacks crossings, which could hide a second payment.
+        sales = await road.town.journals["ring"].sales(0)
+        times_us = {DialogueState.decode(each.snapshot).call.needs.arrival_us for each in sales}
+        assert 0 < road.earned("ring") == len(times_us) * TOLL <= day.crossings * TOLL
+    else:
+        assert road.earned("ring") == day.crossings * TOLL
