@@ -2,11 +2,11 @@
 
 import datetime as dt
 import io
-import re
-from zipfile import ZipFile
+
+import openpyxl
 
 from ledger_core import Currency
-from tangleway.basics.workbooks import csv_text, write_workbook
+from tangleway.basics.workbooks import SalesTable, csv_text, write_workbook
 from tangleway.cli.sales_accounts import AccountTables, Movement
 from tangleway.negotiation import Element, ElementKind, Reading, Schedule, Service, Tariff
 from tangleway.records import RecordSettings, TaxSettings
@@ -70,9 +70,23 @@ def test_a_charge_across_two_prices_has_their_mean():
 def test_a_workbook_shows_both_decimals():
     file = io.BytesIO()
     write_workbook(file, [AccountTables(SALES[:1], SELLER).sales_table()])
-    with ZipFile(file) as archive:
-        assert 'numFmtId="2"' in archive.read("xl/styles.xml").decode()
-        sheet = archive.read("xl/worksheets/sheet1.xml").decode()
-    assert '<row r="1"><c r="A1"' in sheet
-    sheet = re.sub(r' r="[A-Z]+2"', "", sheet)
-    assert '<c><v>0.385</v></c><c s="1"><v>0.00</v></c><c s="1"><v>1.00</v></c>' in sheet
+    cells = [(cell.value, cell.number_format) for cell in openpyxl.load_workbook(file).active[2]]
+    first = cells.index((0.385, "General"))
+    assert cells[first + 1 : first + 3] == [(0, "0.00"), (1, "0.00")]
+
+
+def test_text_in_a_workbook_never_becomes_a_formula_a_link_or_markup():
+    texts = (
+        "=1+1",
+        "{=A1}",
+        "https://example.org",
+        "mailto:a@example.org",
+        "007",
+        "<r>&</r>",
+        " a",
+    )
+    file = io.BytesIO()
+    write_workbook(file, [SalesTable("texts", texts, [])])
+    cells = openpyxl.load_workbook(file).active[1]
+    assert tuple(cell.value for cell in cells) == texts
+    assert {(cell.data_type, cell.hyperlink) for cell in cells} == {("s", None)}
