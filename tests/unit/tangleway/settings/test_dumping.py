@@ -82,7 +82,7 @@ def test_reads_well() -> None:
     assert dump(story) == (
         'title = "x"\ncount = 0\non = true\nrows = []\n\n'
         '[[places]]\ntype = "place"\nname = "a"\nat_m = [1.0, 2.5]\ncolour = "red"\n\n'
-        '[places.inner]\n\n[free]\n\n[free."b c"]\nd = ["e"]\n'
+        '[places.inner]\n\n[free."b c"]\nd = ["e"]\n'
     )
 
 
