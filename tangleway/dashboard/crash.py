@@ -1,6 +1,7 @@
 """Reports a crash of the dashboard. The report does not contain the values of variables."""
 
 import contextlib
+import sys
 import traceback
 from pathlib import Path
 
@@ -17,5 +18,5 @@ def crash_words(log: Path | None) -> str:
         with contextlib.suppress(OSError):
             log.write_text(trace, "utf-8")
             where = f" The trace is in {log}."
-    reason = trace.strip().splitlines()[-1].partition(":")[0]
+    reason = type(sys.exception()).__name__
     return f"tangleway: the dashboard has crashed ({reason}).{where}"

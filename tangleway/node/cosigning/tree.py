@@ -128,10 +128,6 @@ class Tree:
         """The root of the tree before the base, 32 bytes."""
         return self._base.root()
 
-    def base_frontier(self) -> Frontier:
-        """Return a copy of the tree before the base."""
-        return self._base.copy()
-
     def frontier(self) -> Frontier:
         """Return a copy of the frontier."""
         return self._frontier.copy()
