@@ -4,10 +4,8 @@ from typing import Annotated
 
 import msgspec
 
+from ledger_core.units import M_PER_KM
 from vehicle_agent.road import Stretch
-
-M_PER_KM = 1000
-"""Metres in a kilometre."""
 
 SPEED_OF_DRAG_KMH = 100
 """The speed for which the settings state the air resistance. [km/h]"""

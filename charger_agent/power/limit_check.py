@@ -22,8 +22,7 @@ from charger_agent.drivers import (
 from charger_agent.policy import LIVES_PER_SLICE
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import Outlet, Site
-
-W_PER_KW = 1_000
+from ledger_core.units import W_PER_KW
 
 
 class UnkeptLimit(NamedTuple):

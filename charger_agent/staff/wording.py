@@ -7,10 +7,8 @@ from typing import Any
 
 from charger_agent.staff.messages import STARTED, SiteEvent, SiteEventKind
 from ledger_core import format_sum
-from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S
+from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S, WH_PER_KWH
 from tangleway.records import RECEIPT_NUMBER_DIGITS
-
-WH_PER_KWH = 1_000
 
 
 def event_words(event: SiteEvent) -> tuple[str, str]:

@@ -1,6 +1,7 @@
 """Writes the report as one HTML file that works offline and loads nothing else."""
 
 from ledger_core import TOKEN, currency_in_use
+from ledger_core.units import WH_PER_KWH
 from scenarios.books.result import earnings
 from scenarios.books.skipped import LINES_MAX, steps_given_up
 from scenarios.reporting.charts import shape
@@ -27,8 +28,6 @@ GUARD = (
 )
 """Content security policy of the page: it may load nothing, and run only its own script. So even
 unescaped text could do no harm."""
-
-WH_PER_KWH = 1000
 
 
 def page_of(picture: Picture) -> str:

@@ -4,15 +4,14 @@ from collections.abc import Iterator
 from statistics import mean
 
 from ledger_core import TOKEN, currency_in_use
-from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
+from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, W_PER_KW, WH_PER_KWH
 from scenarios.books.loads import QUARTER_S, QuarterLoad
 from scenarios.books.steps import MISSING_WH
 from scenarios.reporting.axes import linear_axis
 from scenarios.reporting.charts import Chart
 from scenarios.reporting.figures import Figure, seconds, time_axis
 from scenarios.reporting.picture import Picture
-from scenarios.reporting.plots import W_PER_KW
-from scenarios.reporting.rows import WH_PER_KWH, Row, step_rows
+from scenarios.reporting.rows import Row, step_rows
 from scenarios.reporting.words import safe
 from tangleway.dashboard.headless import count
 

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 from itertools import accumulate
 
 from ledger_core import currency_in_use
-from ledger_core.units import S_PER_HOUR, US_PER_MS
+from ledger_core.units import S_PER_HOUR, US_PER_MS, W_PER_KW
 from scenarios.reporting.axes import linear_axis, log_axis
 from scenarios.reporting.figures import Figure, chart_over_time, seconds
 from scenarios.reporting.picture import Picture, SessionPicture
@@ -14,7 +14,6 @@ from tangleway.dashboard.headless import count
 from tangleway.negotiation import SERVICES, Service
 
 TOKEN = 1_000_000
-W_PER_KW = 1000
 BINS = 60
 """Maximum number of bars in a chart over time."""
 

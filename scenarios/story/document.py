@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Annotated
 import msgspec
 
 from ledger_core import SUPPLY_MAX
+from ledger_core.units import S_PER_DAY
 from scenarios.story.actor_settings import StreetTable
 from scenarios.story.member_tables import (
     OTHER_TABLES,
@@ -43,7 +44,6 @@ DAY_TIME = re.compile(r"([01]\d|2[0-3]):([0-5]\d)(?::[0-5]\d)?")
 BEGINS_AT = "08:00"
 """The usual time of day at which a story begins."""
 
-S_PER_DAY = 86_400
 
 TIME_LIMIT_MAX_S = 366 * S_PER_DAY
 """Longest duration of a story. [s]"""

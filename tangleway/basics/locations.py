@@ -5,8 +5,7 @@ from typing import Annotated, Literal
 
 import msgspec
 
-M_PER_DEGREE = 111_195
-"""Length of one degree of a great circle, on a sphere with the earth's mean radius. [m]"""
+from ledger_core.units import M_PER_DEGREE
 
 Location = tuple[
     Annotated[float, msgspec.Meta(ge=-90, le=90)], Annotated[float, msgspec.Meta(ge=-180, le=180)]

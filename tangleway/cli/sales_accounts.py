@@ -19,13 +19,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
 
 from ledger_core import TOKEN, TOKENS, Currency, currency_in_use
-from ledger_core.units import S_PER_HOUR
+from ledger_core.units import S_PER_HOUR, WH_PER_KWH
 from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.cli.movements import Movement
 from tangleway.negotiation import SERVICES, ElementKind
 from tangleway.records import RECEIPT_NUMBER_DIGITS, RecordSettings, TaxSettings, included_taxes
-
-WH_PER_KWH = 1_000
 
 ROUNDING = "rounding"
 

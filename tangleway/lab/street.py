@@ -22,8 +22,8 @@ import aiomqtt
 import msgspec
 
 from ledger_core import TOKEN, KeyPair, UnavailableError
-from ledger_core.units import US_PER_S
-from tangleway.basics.locations import M_PER_DEGREE, Location, distance_m
+from ledger_core.units import M_PER_DEGREE, US_PER_S
+from tangleway.basics.locations import Location, distance_m
 from tangleway.basics.quiet_log import log_quietly
 from tangleway.buying import KEY_DIGITS, CardBuyer, read_card, write_card
 from tangleway.lab.fakes import FakeSetup, find_fake

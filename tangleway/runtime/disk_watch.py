@@ -14,7 +14,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
-from ledger_core.units import S_PER_HOUR, US_PER_S
+from ledger_core.units import BYTES_PER_MB, S_PER_HOUR, US_PER_S
 from tangleway.runtime.discovery import Telemetry
 from tangleway.runtime.errors import JournalUnavailableError
 from tangleway.runtime.journal.notes import JournalNotes, NoteStore
@@ -43,8 +43,6 @@ LOOK_EVERY_S = 60.0
 
 REPORT_EVERY_S = 1.0
 """Interval at which an alert is published, so that `tangleway status` receives it. [real s]"""
-
-BYTES_PER_MB = 1_000_000
 
 
 class DiskSample(NamedTuple):

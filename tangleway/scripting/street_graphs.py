@@ -9,12 +9,9 @@ from statistics import fmean, median
 from typing import Any, NamedTuple
 
 from ledger_core import InputError
+from ledger_core.units import KMH_PER_M_PER_S, M_PER_DEGREE
 from tangleway.scripting.speed_limits import speed_kmh, speed_values
-from vehicle_agent.road import KMH_PER_M_PER_S
 from vehicle_agent.road_map import SPEED_KMH_MAX, SPEED_KMH_MIN, USUAL_SPEED_KMH, Position
-
-M_PER_DEGREE = 111_195
-"""The length of a degree on a sphere with the earth's mean radius, as in OSMnx. [m]"""
 
 MERCATOR_RADIUS_M = 6_378_137
 

@@ -6,9 +6,10 @@ from typing import Annotated
 
 import msgspec
 
+from ledger_core.units import KMH_PER_M_PER_S
 from tangleway.basics.locations import Heading
 from tangleway.runtime import Runtime
-from vehicle_agent.drivers.signals import KMH_PER_M_S, CarSignals
+from vehicle_agent.drivers.signals import CarSignals
 
 WATCH = b'?WATCH={"enable":true,"json":true}\n'
 
@@ -74,5 +75,5 @@ class GpsdReceiver:
         if fix.kind != "TPV" or fix.mode < FIX_MODE_MIN or fix.lat is None or fix.lon is None:
             return
         self._has_warned = False
-        speed_kmh = None if fix.speed is None else fix.speed * KMH_PER_M_S
+        speed_kmh = None if fix.speed is None else fix.speed * KMH_PER_M_PER_S
         self._signals.report_motion((fix.lat, fix.lon), speed_kmh=speed_kmh, heading=fix.track)

@@ -4,14 +4,12 @@ import re
 from collections.abc import Callable
 
 from ledger_core import format_cost
-from ledger_core.units import S_PER_MINUTE, US_PER_S
+from ledger_core.units import S_PER_MINUTE, US_PER_S, WH_PER_KWH
 from tangleway.basics.visible_text import visible
 from tangleway.buying import Ending, Visit
 from tangleway.negotiation import Service
 from tangleway.runtime import Clock
 from vehicle_agent.real.troubles import CarTrouble, CarTroubleKind
-
-WH_PER_KWH = 1_000
 
 USUAL_ENDS = frozenset({Ending.CAR_GONE, Ending.STOPPED})
 """The ends of a charge that need no explanation."""

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from ledger_core import currency_in_use, format_cost, format_price
-from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S, ceil_div
+from ledger_core.units import S_PER_MINUTE, US_PER_DAY, US_PER_S, WH_PER_KWH, ceil_div
 from tangleway.basics.text_table import table_lines
 from tangleway.buying import (
     KEY_DIGITS,
@@ -18,8 +18,6 @@ from tangleway.buying import (
 )
 from tangleway.negotiation import SERVICES, Service
 from tangleway.runtime import Advert
-
-WH_PER_KWH = 1_000
 
 PRICES_IN_LINE = 4
 """How many of the coming prices share a line: an hour, if they change each quarter."""

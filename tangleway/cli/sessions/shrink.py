@@ -11,13 +11,12 @@ import typer
 from typer import Option
 
 from ledger_core import InputError
+from ledger_core.units import BYTES_PER_MB
 from tangleway.cli.check_output import AuditProgress
 from tangleway.cli.lines import say, say_json
 from tangleway.cli.options import Json
 from tangleway.cli.own_sales import sales_files
 from tangleway.runtime import shrink_journal
-
-BYTES_PER_MB = 1_000_000
 
 verbs = typer.Typer(rich_markup_mode=None)
 

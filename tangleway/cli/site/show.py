@@ -17,6 +17,7 @@ from charger_agent.staff import (
     moment_text,
 )
 from ledger_core import Currency, currency_in_use, format_sum
+from ledger_core.units import W_PER_KW
 from tangleway.basics.text_table import table_lines
 from tangleway.cli.lines import say
 from tangleway.cli.network_currency import adopt_currency
@@ -24,8 +25,6 @@ from tangleway.cli.options import Json
 from tangleway.cli.site.finding import SitePath, find_site
 from tangleway.cli.site.sending import ask, print_reply
 from tangleway.cli.site_zone import adopt_time_zone
-
-W_PER_KW = 1_000
 
 EVENTS_PRINTED, COMMANDS_PRINTED = 30, 5
 """Number of events below one outlet, and of commands below all outlets; `--json` has more."""

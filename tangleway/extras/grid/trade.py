@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from ledger_core.units import S_PER_HOUR, US_PER_S
+from ledger_core.units import S_PER_HOUR, US_PER_S, WH_PER_KWH
 from tangleway.capacity import QUARTER_S, ImportCapacity, QuarterClock
 from tangleway.extras.grid.feeder import Feeder
 from tangleway.extras.grid.policy import booking_tariff
@@ -60,7 +60,6 @@ STEP_W = 100
 NOTHING = GrantedPower(power_w=0, lasts_s=0)
 
 PERCENT = 100
-WH_PER_KWH = 1000
 
 
 @dataclass(slots=True)

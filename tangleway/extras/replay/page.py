@@ -4,7 +4,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ledger_core.units import S_PER_HOUR
+from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
 from scenarios.books.result import write_file
 from scenarios.reporting import STYLE, Axis, Chart, linear_axis, safe
 from tangleway.extras.replay.balance import (
@@ -42,8 +42,6 @@ ABOUT = {
 }
 """Explanations of the strategies."""
 
-W_PER_KW = 1000
-WH_PER_KWH = 1000
 LEFT_OUT_MANY = 20
 """The page shows a warning at the top if more than one in this many sessions could not be
 replayed."""

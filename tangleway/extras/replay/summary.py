@@ -3,7 +3,7 @@
 from textwrap import wrap
 from typing import Any
 
-from ledger_core.units import S_PER_HOUR
+from ledger_core.units import S_PER_HOUR, W_PER_KW
 from tangleway.basics.text_table import table_lines
 from tangleway.extras.replay.balance import (
     balance_of,
@@ -19,8 +19,6 @@ from tangleway.extras.replay.ways import PlayedPast
 SCHEMA = "tangleway.replay/1"
 """Name and version of the document's format."""
 
-WH_PER_KWH = 1000
-W_PER_KW = 1000
 PERCENT = 100
 
 ESTIMATED = (

@@ -13,7 +13,7 @@ import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
-from ledger_core.units import S_PER_HOUR
+from ledger_core.units import S_PER_HOUR, WH_PER_KWH
 from scenarios.errors import ReplayError
 from tangleway.extras.replay.playing import (
     ENOUGH_WH,
@@ -32,7 +32,6 @@ AT_ONCE, FAIR, ALONE, BOOKED = "at once", "fair shares", "each alone by price", 
 WAYS = (AT_ONCE, FAIR, ALONE, BOOKED)
 """Names of the compared strategies."""
 
-WH_PER_KWH = 1000
 
 ASKED_TO_MOVE = (8, 64)
 """How many cars are asked to change their bookings if too little capacity is left for a new car. If

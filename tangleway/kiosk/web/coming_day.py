@@ -5,15 +5,13 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from ledger_core import InputError
-from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
+from ledger_core.units import US_PER_DAY, US_PER_HOUR, US_PER_S
 from tangleway.kiosk.offers.quotes import ShownPrice
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.web.forms import OldFormError
 from tangleway.kiosk.web.languages import Wording
 from tangleway.kiosk.web.price_texts import rate_text
 from tangleway.negotiation import ElementKind
-
-US_PER_HOUR = S_PER_HOUR * US_PER_S
 
 WIDTH, HEIGHT = 288, 48
 """The size of the chart without its axis; `coming_day.html` has the same. [units of the SVG]"""

@@ -16,7 +16,7 @@ habits matter to a seller:
 import contextlib
 from collections.abc import Sequence
 
-from ledger_core.units import US_PER_S
+from ledger_core.units import US_PER_S, WH_PER_KWH
 from tangleway.lab.fakes.device import Control, FakeSetup
 from tangleway.lab.fakes.errors import FakeAwayError, FakeOptionError
 from tangleway.lab.fakes.mqtt_charger import MqttFakeCharger
@@ -24,7 +24,6 @@ from tangleway.runtime import run_until_first_done
 
 VOLTAGE_V = 230
 PHASES = 3
-WH_PER_KWH = 1000
 
 UPDATED_EVERY_S = 1.0
 """The topic `updated` comes before a value, but not more often than this. [real s]"""
