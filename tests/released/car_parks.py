@@ -140,7 +140,8 @@ async def lost_ticket(square):
     square.trade._vehicle_without_pass = Sighting
     await (await square.kiosk.begin(f"sale of {card} at square", card, shown)).is_over.wait()
     ticket = square.trade._stays.find(bytes.fromhex(shown.stay))
-    ticket.ticket.excludes = (square.trade.cars[0].stay,)
+    if hasattr(ticket.ticket, "excludes"):  # only before 0.4.0
+        ticket.ticket.excludes = (square.trade.cars[0].stay,)
     await square.trade._save(ticket)
 
 

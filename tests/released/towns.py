@@ -1,4 +1,4 @@
-"""The folders of a town: its network, a validator, a joined site, a gate, and a real car.
+"""The folders of a town: its treasury, a validator, a joined site, two tolls, and a real car.
 
 Run `python tests/released/towns.py FILE` with the sources of a version on `PYTHONPATH`. The town's
 keys were made for it, and guard nothing.
@@ -7,7 +7,6 @@ keys were made for it, and guard nothing.
 import asyncio
 import json
 import os
-import re
 import sys
 import tempfile
 from contextlib import chdir
@@ -29,6 +28,11 @@ async def car_pays_toll_and_energy(town):
     await asyncio.to_thread(town.type, "site unplug mill 1")
 
 
+async def car_pays_gantry():
+    async with tw.Vehicle.open("car.toml") as car:
+        await car.toll("ring")
+
+
 def member_charges(site):
     count = len(site.sales())
     site.do("site plug 2")
@@ -41,11 +45,13 @@ def member_charges(site):
 def trade(town, site):
     town.follow("network.md", "The network")
     town.type(f"site new mill --emulated --yes --price 9 --time-zone UTC {JOIN}")
-    kiosk = re.search(r"street1\w+", town.type("site run mill &"))[0]
-    town.type(f"ledger credit street {kiosk} 1000")
-    town.type(f"toll --name bridge --price 0.25 --location 48.14,11.59 {JOIN} &")
-    town.type("ledger card street 20 -o anna.toml")
-    town.type("vehicle car.toml --from-card anna.toml --seller bridge --seller mill --plate M-A1")
+    town.type("site run mill &")
+    town.type(f"toll --name bridge --price 0.25 --location 48.14,11.59 --offline 5 {JOIN} &")
+    town.type(f"toll --name ring --gantry --price 1 --location 48.2,11.6 --heading 90 {JOIN} &")
+    town.type("ledger card street 20 -o anna.toml --name Anna")
+    sellers = "--seller bridge --seller mill --seller ring"
+    town.type(f"vehicle car.toml --from-card anna.toml {sellers} --plate M-A1")
+    asyncio.run(car_pays_gantry())
     asyncio.run(car_pays_toll_and_energy(town))
     site.until_sales(1)
     member_charges(site)
@@ -58,7 +64,7 @@ def recorded_town(folder):
     try:
         trade(town, site)
         facts = {"balance": town.facts("wallet show --card anna.toml")["balance"]}
-        town.stop("mill", "bridge")
+        town.stop("mill", "bridge", "ring")
     finally:
         town.stop()
     return {"facts": facts | {"sales": site.sales()}} | {
