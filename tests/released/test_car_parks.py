@@ -20,6 +20,9 @@ LEFT = recorded("car_parks")
 LISTED = {"in doubt", "presumed gone", "said left, claimed", "slipped in, with cameras"}
 """The stories that leave something for staff to check."""
 
+LISTED_BY_RELEASE = "said left, counted at c509a979"
+"""That release has itself saved an entry for staff."""
+
 
 def saved_stays(name: str) -> list[dict]:
     notes = LEFT[name]["journals"]["square"]["notes"]
@@ -51,7 +54,8 @@ async def test_the_car_gets_out(name: str) -> None:
                 parked = square.trade._stays.find(saved["stay"])
                 assert (parked.bay, parked.since_us) == (saved["bay"], saved["since_us"])
                 assert parked.paid >= saved["paid"]
-        assert bool(ParkingByHand(square.trade).to_check) is (name.rpartition(" at ")[0] in LISTED)
+        is_listed = name.rpartition(" at ")[0] in LISTED or name == LISTED_BY_RELEASE
+        assert bool(ParkingByHand(square.trade).to_check) is is_listed
 
         await square.sleep(30)
         async with beside(square.drives("anna", "exit")) as driving:
