@@ -3,7 +3,7 @@
 import pytest
 
 import tangleway as tw
-from tests.scripts.depot import depot, meter, outlets, pricing, van
+from tests.support.depot import depot, meter, outlets, pricing, van
 
 CHEAP_LATE = {"follows_clock": True, "hours": [{"from_hour": 12, "until_hour": 16, "percent": 50}]}
 IDLE_FEE = {"kind": "parking_time", "price": "1"}

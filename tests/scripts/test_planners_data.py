@@ -18,7 +18,7 @@ from tangleway.capacity.simulated_operator import SimulatedOperatorOptions
 from tangleway.settings.bare_numbers import PLAUSIBLE_FROM, unit_warnings
 from tangleway.settings.quantities import marked_value
 from tangleway.settings.shapes import bare, fields_of, values_of
-from tests.scripts.depot import depot, meter, outlets, pricing, read, van
+from tests.support.depot import depot, meter, outlets, pricing, read, van
 
 QUARTERS_W = [20_000 if 32 <= quarter < 72 else 2_000 for quarter in range(96)]
 HOURS_W = QUARTERS_W[::4]
