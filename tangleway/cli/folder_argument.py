@@ -127,7 +127,9 @@ def _settings_file(folder: Path, verbs: tuple[str, ...]) -> str:
     from tangleway.cli.site_folder import is_site_folder
 
     is_process = len(verbs) == 1
-    if not is_process and (whole_site(folder) or is_site_folder(folder)):
+    if not is_process and whole_site(folder):
+        return ""
+    if verbs[0] in {"site", "key"} and is_site_folder(folder):
         return ""
     if verbs[0] in {"site", "doctor"} and _is_site(str(folder)):
         return ""

@@ -15,6 +15,7 @@ FILES = {
     "yard/north.toml": f"{AGENT}bays = 3",
     "yard/page.toml": 'card = "card.toml"\nsellers = ["a"]\nlisten = ":80"',
     "city/validator.toml": 'genesis_file = "g"\ndata = "d"\nnode = {}',
+    "city/genesis": "",
     "cars/a.toml": CAR,
     "cars/b.toml": CAR,
     "broken/toll.toml": "name =",
