@@ -98,6 +98,8 @@ def _unsold_state(
     """Return the state of an outlet without a sale, and the reason."""
     if outlet.is_closed:
         return OutletCondition.CLOSED, site.closures.note_of(outlet.name)
+    if outlet.is_blocked:
+        return OutletCondition.RESERVED, outlet.fault
     if outlet.state is PlaceState.FAULTED:
         return _down_state(site, outlet), outlet.fault
     if not site.trade.overview.is_checked(outlet.name):
