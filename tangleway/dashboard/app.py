@@ -18,6 +18,7 @@ from textual.screen import Screen
 from textual.widgets import ContentSwitcher
 
 from tangleway.dashboard.crash import crash_words
+from tangleway.dashboard.drawing.bar import SiteBar
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.spans import PageLink
 from tangleway.dashboard.screens.agents import AgentsPane
@@ -85,7 +86,7 @@ class DashboardApp(ViewApp):
         theme: Name of a theme.
         state: The folder for exports and crash reports; None writes none.
         newer: Returns a viewer for a newer run to show instead, or None.
-        site: A charging site, whose outlets are then the first screen.
+        site: A charging site, which adds the outlets screen; a named one also has its own overview.
         on_call: Whether there is a screen of alerts.
         forget: Removes a silent seller from the town, for that screen.
 
@@ -108,7 +109,7 @@ class DashboardApp(ViewApp):
         Binding("enter", "open", "Open", key_display="Enter"),
         Binding("slash", "find", "Find"),
         Binding("y", "copy_id", "Copy", show=False),
-        Binding("a", "acknowledge", "Clear evidence", show=False),
+        Binding("a", "acknowledge", "Acknowledge", show=False),
         Binding("m", "locate", "Map", show=False),
         Binding("colon", "command_palette", "Palette", show=False),
         Binding("question_mark", "help", "Help"),
@@ -132,13 +133,15 @@ class DashboardApp(ViewApp):
     ) -> None:
         exports = None if state is None else state / EXPORTS
         super().__init__(viewer, exports=exports, newer=newer)
-        self.signs = Signs(ascii=ascii)
+        self.signs = Signs(has_colour=not self.no_color, ascii=ascii)
         self._site = site
         self._forget, names = forget, [pane.NAME for pane in PANES]
         if on_call or start == ALERTS:
             names = [ALERTS, *names[1:], names[0]]
         self._tabs = [*([OUTLETS] if site else []), *names]
-        self._first_screen = _start_screen_name(start, self._tabs)
+        self._only_site = site if site and site.name and not on_call else None
+        self._home = OverviewPane.NAME if self._only_site else self._tabs[0]
+        self._first_screen = _start_screen_name(start or self._home, self._tabs)
         for own in THEMES:
             self.register_theme(own)
         if theme not in self.available_themes:
@@ -153,7 +156,13 @@ class DashboardApp(ViewApp):
         """Create the frame and its screens."""
         yield Frame(self, self._tabs)
         with ContentSwitcher(initial=self._first_screen, id="panes"):
-            yield from (pane(self) for pane in PANES)
+            if self._only_site is None:
+                yield OverviewPane(self)
+            else:
+                from tangleway.dashboard.screens.site_overview import SiteOverviewPane
+
+                yield SiteOverviewPane(self, self._only_site)
+            yield from (pane(self) for pane in PANES if pane is not OverviewPane)
             yield PagePane(self)
             if ALERTS in self._tabs:
                 from tangleway.dashboard.screens.alerts import AlertsPane
@@ -166,7 +175,7 @@ class DashboardApp(ViewApp):
                 yield OutletsPane(self, self._site)
                 yield OutletPagePane(self, self._site)
         yield FindLine(self)
-        yield KeyLine()
+        yield KeyLine(self._listed_keys)
 
     def on_mount(self) -> None:
         """Start the updates."""
@@ -174,7 +183,7 @@ class DashboardApp(ViewApp):
         self.set_interval(1 / UPDATES_PER_S, self.update_content)
         self.action_go(self._first_screen)
         if self._site is not None:
-            self.run_worker(self._site.keep_naming_buyers(lambda: self.viewer.shown), group="site")
+            self.run_worker(self._site.keep_updating(lambda: self.viewer), group="site")
 
     @property
     def pane(self) -> Pane:
@@ -199,6 +208,14 @@ class DashboardApp(ViewApp):
         self.pane.update_content()
         self._update_frame()
         self.pane.take_focus()
+
+    def site_bar(self) -> SiteBar | None:
+        """Return what the status bar shows of the site, if the dashboard is about one."""
+        if self._only_site is None:
+            return None
+        from tangleway.dashboard.drawing.site_alerts import site_bar
+
+        return site_bar(self._only_site.view(self.viewer.shown), self.viewer.shown, self.signs)
 
     def key_of(self, name: str) -> int:
         """Return the number that opens a screen."""
@@ -255,11 +272,14 @@ class DashboardApp(ViewApp):
         """
         if not self.query_one(FindLine).forget():
             pane = self.pane
-            self.action_go(pane.leave() if isinstance(pane, PagePane) else self._tabs[0])
+            above = self._home if pane.tab == pane.NAME else pane.tab
+            self.action_go(pane.leave() if isinstance(pane, PagePane) else above)
 
     def action_copy_id(self) -> None:
         """Copy the whole id or name of the selected item."""
         subject = self.pane.subject
+        if session := self.viewer.shown.sessions.get(subject):
+            subject = session.receipt or subject
         if subject:
             self.copy_to_clipboard(subject)
         self.notify(f"copied {subject}" if subject else "select something first", markup=False)
@@ -290,6 +310,12 @@ class DashboardApp(ViewApp):
         """Return the commands of the palette."""
         return _palette_commands(self, self._tabs)
 
+    def _listed_keys(self) -> dict[str, str]:
+        with contextlib.suppress(NoMatches):  # The screens are still being added, or are gone.
+            if self._only_site is not None and isinstance(self.focused, LiveTable):
+                return self.pane.listed_keys
+        return {}
+
     def _update_frame(self) -> None:
         """Update the lines above and below the screens."""
         self.screen_stack[0].query_one(Frame).update_content()
@@ -305,16 +331,16 @@ class DashboardApp(ViewApp):
 
 
 def _start_screen_name(name: str, names: Sequence[str]) -> str:
-    """Return the name of the screen to start with: the given one, or the first if it is empty.
+    """Return the name of the screen to start with.
 
     Raises:
         ScreenError: There is no screen with this name.
     """
-    if name and name not in names:
+    if name not in names:
         from tangleway.dashboard.errors import ScreenError
 
         raise ScreenError(f"There is no screen {name!r}: choose one of {', '.join(names)}.")
-    return name or names[0]
+    return name
 
 
 def _palette_commands(dashboard: DashboardApp, names: Sequence[str]) -> Iterator[SystemCommand]:
@@ -331,7 +357,7 @@ def _palette_commands(dashboard: DashboardApp, names: Sequence[str]) -> Iterator
     yield SystemCommand(
         "Export", "the table on the screen, as a workbook, CSV and JSON", dashboard.action_export
     )
-    yield SystemCommand("Clear evidence", "of a wrong ledger", dashboard.action_acknowledge)
+    yield SystemCommand("Acknowledge", "a ledger alarm", dashboard.action_acknowledge)
     yield SystemCommand("Find", "rows that contain a text", dashboard.action_find)
     yield SystemCommand("Copy id", "of the selected item", dashboard.action_copy_id)
     yield SystemCommand("Show on the map", "the selected agent", dashboard.action_locate)

@@ -1,4 +1,4 @@
-"""The data of the outlets screen: from the site's socket, or from its telemetry and journal."""
+"""The data of a site's screens: from the site's socket, or from its telemetry and journal."""
 
 import asyncio
 import socket as sockets
@@ -16,7 +16,7 @@ from charger_agent.staff import (
     SiteAlert,
     SiteCommand,
     SiteEvent,
-    SiteEventKind,
+    SiteHistory,
     SiteReply,
     SiteView,
     ask_site,
@@ -25,13 +25,17 @@ from ledger_core import TanglewayError
 from tangleway.dashboard.model import Model, ShownAgent, ShownSession, SourceState
 from tangleway.dashboard.model.numbers import whole
 from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
-from tangleway.records import RECEIPT_NUMBER_DIGITS
+from tangleway.dashboard.site_sessions import merge_sessions
+from tangleway.dashboard.viewer import Viewer
 
 EVENTS_READ = 100
 """Number of events that are read from the journal if the site does not answer."""
 
-NAMING_INTERVAL_S = 2.0
-"""Interval at which the site is asked for the names of its buyers. [s]"""
+POLL_INTERVAL_S = 2.0
+"""Interval at which the site is asked for its state, whichever screen is visible. [s]"""
+
+HISTORY_INTERVAL_US = 5_000_000
+"""Interval at which the site is asked for its history. [µs]"""
 
 REPORTED_STATES = {
     "free": OutletCondition.FREE,
@@ -69,6 +73,9 @@ class SiteLink:
         self.parts_to_refund = parts_to_refund
         self._answered: SiteView | None = None
         self._stored_events: tuple[SiteEvent, ...] = ()
+        self._history_asked_us = 0
+        self.history: SiteHistory | None = None
+        """None while the site does not answer, and for sites up to 0.4.0."""
         self.trouble = ""
         """Why the site takes no commands; empty if it does, or has not been asked yet."""
 
@@ -81,24 +88,22 @@ class SiteLink:
         reply = await self.send("show")
         self._answered = None if reply.exit_code else msgspec.convert(reply.facts, SiteView)
         self.trouble = reply.text if reply.exit_code else ""
-        if reply.exit_code:
+        if self._answered is None:
+            self.history, self._history_asked_us = None, 0
             self._stored_events = await self._read_events()
+        elif abs(self._answered.as_of_us - self._history_asked_us) >= HISTORY_INTERVAL_US:
+            self._history_asked_us = self._answered.as_of_us
+            reply = await self.send("history")
+            self.history = None if reply.exit_code else msgspec.convert(reply.facts, SiteHistory)
 
-    async def keep_naming_buyers(self, model: Callable[[], Model]) -> None:
-        """Give the sessions the buyers' names that staff see. These never go over the broker."""
+    async def keep_updating(self, viewer: Callable[[], Viewer]) -> None:
+        """Add the site's knowledge to the viewer's sessions, until cancelled."""
         while True:
             await self.refresh()
-            self._name_buyers(model())
-            await asyncio.sleep(NAMING_INTERVAL_S)
-
-    def _name_buyers(self, model: Model) -> None:
-        view = self.view(model)
-        sales = [each for each in view.events if each.kind is SiteEventKind.SALE]
-        names = {each.receipt[:RECEIPT_NUMBER_DIGITS]: each.who for each in sales}
-        names |= {each.receipt: each.who for each in view.outlets if each.receipt}
-        for session in model.sessions.values():
-            if (name := names.get(session.receipt)) and session.buyer not in model.agents:
-                session.buyer = plain(name, NAME_LENGTH_MAX)
+            if self._answered is not None and not viewer().is_paused:
+                sales = self.history.sales if self.history else ()
+                merge_sessions(viewer().shown, self._answered, sales)
+            await asyncio.sleep(POLL_INTERVAL_S)
 
     async def past_of(self, outlet: OutletView) -> tuple[SiteEvent, ...]:
         """Return an outlet's latest events, oldest first."""
@@ -154,6 +159,7 @@ def _reported_view(model: Model, name: str, events: tuple[SiteEvent, ...]) -> Si
         as_of_us=model.now_us,
         power_w=round(agent.power_w),
         sold_today=agent.sold_today - agent.refunded_today,
+        sales_today=agent.sales_today,
         outlets=tuple(outlets),
         alerts=tuple(
             SiteAlert(about=(about,), text=text, since_us=0)
@@ -177,7 +183,7 @@ def _reported_outlet(
         name=plain(name, NAME_LENGTH_MAX),
         state=state,
         power_w=power_w,
-        energy_wh=sale.quantity if sale else 0,
+        energy_wh=sale.delivered if sale else 0,
         cost=sale.billed if sale else 0,
         who=sale.buyer if sale else "",
         why=why,

@@ -52,6 +52,8 @@ class AgentStatus(msgspec.Struct, frozen=True, kw_only=True):
     """Number of outlets or bays."""
     places_taken: int
     """Number of outlets or bays in use."""
+    charging: int = 0
+    """Number of outlets at which power flows."""
     places_out: int = 0
     """Number of outlets or bays out of service; `alerts` says why."""
     paid: int
@@ -88,7 +90,9 @@ class SessionStatus(msgspec.Struct, frozen=True, kw_only=True):
     reason: str
     """The reason for the end of the session."""
     quantity: int
-    """Delivered quantity."""
+    """The quantity on the bill."""
+    metered: int = 0
+    """The quantity at the latest meter reading, which may not be billed yet."""
     unit: str
     """Unit of the quantity."""
     billed: int

@@ -42,9 +42,9 @@ def summary(model: Model) -> Iterator[str]:
     if earned.refunded_today:  # `site show` has this sum.
         yield f"net       today {money(earned.sold_today - earned.refunded_today)}"
 
-    stages = Counter(stage(session) for session in model.sessions.values())
+    stages = _session_counts(model)
     counted = ", ".join(f"{number} {name}" for name, number in stages.most_common())
-    if counted:  # Only those that were reported just now; the lines above count all.
+    if counted:
         yield f"sessions  {counted}"
 
     for name, report in model.debts.items():
@@ -58,6 +58,26 @@ def summary(model: Model) -> Iterator[str]:
         yield f"alert     {alert.id} {alert.level} {alert.subject}: {alert.text}"
     if not model.alerts.open:
         yield "alerts    none"
+
+
+def _session_counts(model: Model) -> Counter[str]:
+    """Return the number of sessions in each stage.
+
+    A steady session is published rarely, so running ones are counted from their sellers' status.
+    """
+    counts, counted = Counter[str](), set()
+    for agent in model.agents.values():
+        if agent.places and agent.is_present(model.now_us):
+            counted.add(agent.name)
+            counts["charging"] += agent.charging
+            counts["without power"] += len(agent.powerless_outlets)
+            if isinstance(bays := agent.news.get("seller", {}).get("bays"), dict):
+                counts["parked"] += sum(state == "occupied" for state in bays.values())
+    return counts + Counter(
+        stage(each)
+        for each in model.sessions.values()
+        if each.state != "delivering" or each.seller not in counted
+    )
 
 
 def _car_lines(model: Model) -> Iterator[str]:

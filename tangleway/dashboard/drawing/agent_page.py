@@ -213,22 +213,22 @@ class Parts:
 
         for session in sorted(sessions, key=lambda session: session.heard_us, reverse=True):
             partner = session.seller if name == session.buyer else session.buyer
-            delivered = quantity(session.quantity, session.unit) if session.quantity else ""
-            amount = session.paid or session.billed
+            delivered = quantity(session.delivered, session.unit) if session.delivered else ""
+            amount = session.cost
             line = (
                 Span(f" {age((self._model.now_us - session.heard_us) / 1e6):>4}  ", Tone.DIM),
-                Span(session.number[:6], Tone.PLAIN, PageLink("session", session.dialogue)),
+                Span(session.number, Tone.PLAIN, PageLink("session", session.dialogue)),
                 Span(f"  {fit(stage(session), 11)}", session_tone(session)),
-                Span(f"{fit(session.service, 7)}{fit(partner, 15)}"),
-                Span(f"{price_cell(session):>10}{delivered:>10}"),
-                Span(f"{tokens(amount) if amount else '':>9}"),
+                Span(f"{fit(session.service, 7)}{fit(partner, 13)}"),
+                Span(f"{price_cell(session):>9}{delivered:>11}"),
+                Span(f"{tokens(amount) if amount else '':>7}"),
             )
             yield (line,)
 
     def messages(self) -> Iterator[Entry]:
         """Yield the messages that the agent has sent and received."""
         for message in messages_of(self._model, self._agent.name):
-            yield entry(message, self._look, of=self._agent.name)
+            yield entry(self._model, message, self._look, of=self._agent.name)
 
     def log(self) -> Iterator[Entry]:
         """Yield the log lines about the agent."""
@@ -236,7 +236,7 @@ class Parts:
         for line in reversed(self._model.log.lines):
             if line.who == name or name in line.text.split():
                 text = Span(f"{line.who} {line.text}", LEVELS[line.level])
-                yield ((Span(f" {moment(line.at_us)}  ", Tone.DIM), text),)
+                yield ((Span(f" {moment(self._model, line.at_us)}  ", Tone.DIM), text),)
 
     def telemetry(self) -> Iterator[Entry]:
         """Yield the agent's latest telemetry of each kind, as received."""

@@ -4,7 +4,7 @@ import textwrap
 from collections.abc import Sequence
 
 from tangleway.basics.alerts import Alert, AlertCode, Level
-from tangleway.dashboard.drawing.bar import MINUTES, clock
+from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.signs import CHECKED, SOURCES, Sign, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, fit, width
 from tangleway.dashboard.drawing.words import age_in_words
@@ -37,7 +37,7 @@ def alerts_bar(
 ) -> Line:
     """Return the top line: how many alerts there are, and how many of each kind are well."""
     name = cut(model.ledger.network or "tangleway", columns // 5)
-    left = (Span(f" {name}", Tone.STRONG), Span(f"  {clock(model.now_us)[:MINUTES]}"))
+    left = (Span(f" {name}", Tone.STRONG), Span(f"  {shown_time(model, model.now_us)[:MINUTES]}"))
     alerts = model.alerts.open
     sign = sign_of(alerts[0]) if alerts else CHECKED
     verdict = f"{signs.of(sign)} {count(len(alerts), 'alert') if alerts else 'no alerts'}"

@@ -3,9 +3,34 @@
 from collections.abc import Sequence
 
 from ledger_core.units import ceil_div
-from tangleway.dashboard.drawing.canvas import LEFT, RIGHT
+from tangleway.dashboard.drawing.canvas import LEFT, RIGHT, Canvas
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, spans_of
+
+PATTERNS = {Tone.OK: "#", Tone.BAR: "#", Tone.EDGE: ":", Tone.SHADE: ":", Tone.INFO: "+"}
+"""The characters that stand for a bar's colours in ASCII, or without colour."""
+
+
+def draw_bar(canvas: Canvas, column: int, height: float, *, tone: Tone, base: float = 0.0) -> None:
+    """Draw one column of a bar chart, from the bottom of a canvas.
+
+    Args:
+        height: The height of the whole bar; any positive one is visible. [rows]
+        base: The height of its lower part, which is grey. [rows]
+    """
+    signs = canvas.signs
+    steps = 1 if signs.uses_patterns else len(signs.bars) - 1
+    all_steps, base_steps = max(int(height > 0), round(height * steps)), round(base * steps)
+    for row in range(min(canvas.rows, ceil_div(all_steps, steps))):
+        cell = (column, canvas.rows - 1 - row)
+        filled, lower = (max(0, min(steps, each - row * steps)) for each in (all_steps, base_steps))
+        main = Tone.EDGE if 2 * lower > filled or base >= height else tone
+        if signs.uses_patterns:
+            canvas.write(cell, PATTERNS[main], main)
+        elif 0 < lower < filled == steps:
+            canvas.write(cell, signs.bars[lower], Tone.EDGE, back=tone)
+        else:  # With the background, full cells join even if the font leaves gaps.
+            canvas.write(cell, signs.bars[filled], main, back=main if filled == steps else None)
 
 
 def bars(
@@ -70,7 +95,9 @@ def bars_below(
     return drawn
 
 
-def gauge(value: float, total: float, *, columns: int, signs: Signs) -> tuple[Span, Span]:
+def gauge(
+    value: float, total: float, *, columns: int, signs: Signs, tone: Tone = Tone.OK
+) -> tuple[Span, Span]:
     """Return a progress bar.
 
     Args:
@@ -81,7 +108,7 @@ def gauge(value: float, total: float, *, columns: int, signs: Signs) -> tuple[Sp
     """
     cells = min(columns, round(value * columns / total)) if total > 0 else 0
     full, empty = "#-" if signs.is_ascii else "■─"
-    return Span(full * cells, Tone.OK), Span(empty * (columns - cells), Tone.EDGE)
+    return Span(full * cells, tone), Span(empty * (columns - cells), Tone.EDGE)
 
 
 def _column_heights(values: Sequence[float | None], columns: int) -> list[float | None]:

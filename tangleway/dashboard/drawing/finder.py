@@ -66,7 +66,7 @@ def _find_sessions(model: Model, text: str) -> Iterator[SearchHit]:
             summary = f"{session.service} of {session.buyer} at {session.seller}: {stage(session)}"
             yield SearchHit(
                 PageLink("session", session.dialogue),
-                f"session {session.receipt or short(session.dialogue)}",
+                f"session {session.number}",
                 summary,
             )
 

@@ -53,7 +53,7 @@ def deal_lines(
     steps = purchase_steps(facts)
     marks = [DONE] * present + [PRESENT] + [COMING] * len(steps)
     if facts.failure:
-        reached = (True, session.hold or session.paid, session.quantity)
+        reached = (True, session.hold or session.paid, session.delivered)
         marks = [*(DONE if each else COMING for each in reached), FAILED]
 
     def block(index: int, text: str) -> list[Line]:
@@ -123,12 +123,12 @@ def _labelled(step: PurchaseStep, mark: Sign, lines: list[Line], *, signs: Signs
 def _progress(session: ShownSession, signs: Signs, columns: int) -> Line:
     """Return how much has been delivered, with a bar if the buyer has said how much it wants."""
     unit = session.unit or describe(session.service).unit
-    text = quantity(session.quantity, unit)
+    text = quantity(session.delivered, unit)
     if not session.wanted:
         return (Span(text, Tone.STRONG),)
     wanted = quantity(session.wanted, unit)
     if columns >= BAR_MIN + len(f" {wanted} of {wanted}"):
         text = f"{text:>{len(wanted)}} of {wanted}"
     wide = min(BAR_MAX, columns - 1 - len(text))
-    bar = gauge(session.quantity, session.wanted, columns=wide, signs=signs)
+    bar = gauge(session.delivered, session.wanted, columns=wide, signs=signs)
     return (*bar, Span(f" {text}", Tone.STRONG))

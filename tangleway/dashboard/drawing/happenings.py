@@ -4,7 +4,7 @@ import textwrap
 from itertools import islice
 
 from tangleway.basics.alerts import Alert
-from tangleway.dashboard.drawing.bar import shown_time
+from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.signs import LEVELS, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
 from tangleway.dashboard.model import Level, LogLine, Model
@@ -76,7 +76,10 @@ def _text_line(model: Model, line: LogLine, signs: Signs, *, mark: str = "") -> 
     level = "" if line.level is Level.INFO else f"{line.level} "
     source = "" if line.who == RUNNER else f"{line.who} "
     return (
-        Span(f"{shown_time(model, line.at_us):5}  ", Tone.DIM),
+        Span(
+            f"{shown_time(model, line.at_us)[: MINUTES if model.run.began_us else None]:5}  ",
+            Tone.DIM,
+        ),
         Span(f"{mark}{level}", LEVELS[line.level]),
         Span(signs.plain(source), Tone.STRONG),
         Span(signs.plain(line.text), Tone.PLAIN),

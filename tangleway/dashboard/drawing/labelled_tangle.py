@@ -26,8 +26,20 @@ def tangle_lines(
     Args:
         followed: Ids of the entries to highlight. The last one stays in the picture.
     """
-    canvas = Canvas(columns, rows, signs)
     cells = entry_cells(model.tangle, followed, columns=columns, rows=rows)
+    return draw_entries(model, Canvas(columns, rows, signs), cells, followed=followed)
+
+
+def draw_entries(
+    model: Model,
+    canvas: Canvas,
+    cells: dict[str, Cell],
+    *,
+    followed: Collection[str],
+    has_all_stages: bool = False,
+) -> list[Line]:
+    """Draw transactions in their cells; the first screen shows only two of their stages."""
+    signs = canvas.signs
     entries = [model.tangle.transactions[name] for name in cells]
 
     for tx in sorted(entries, key=lambda tx: tx.id in followed):
@@ -36,6 +48,9 @@ def tangle_lines(
     for tx in entries:
         sign = FINAL if _is_confirmed(model.tangle, tx) else NEW
         tone = Tone.FOLLOWED_EDGE if tx.id in followed else Tone.OK
+        if has_all_stages:
+            sign = STANDINGS[model.tangle.standing(tx)]
+            tone = sign.tone
         canvas.write(cells[tx.id], signs.of(sign), tone)
         _write_label(canvas, _label(model, tx), cells[tx.id], is_followed=tx.id in followed)
     return signs.show(canvas.lines())
@@ -55,11 +70,14 @@ def tangle_legend(model: Model, signs: Signs) -> Line:
 
 
 def entry_cells(
-    tangle: Tangle, followed: Collection[str], *, columns: int, rows: int
+    tangle: Tangle, followed: Collection[str], *, columns: int, rows: int, around: Tx | None = None
 ) -> dict[str, Cell]:
-    """Return the cell of each entry that is shown, by id."""
+    """Return the cell of each shown transaction by id: the newest ones, or those `around` one."""
     room = max(1, (columns - LABEL_COLUMNS) // STEP + 1)
-    accepted = (tx for tx in reversed(tangle.transactions.values()) if tx.position >= 0)
+    end = tangle.next_position
+    if around is not None and around.position >= 0:
+        end = max(room, around.position + room // 2 + 1)
+    accepted = (tx for tx in reversed(tangle.transactions.values()) if 0 <= tx.position < end)
     newest = list(islice(accepted, room))[::-1]
     if not newest:
         return {}

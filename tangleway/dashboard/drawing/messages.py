@@ -65,7 +65,7 @@ def messages_of(model: Model, name: str) -> list[SessionMessage]:
     )
 
 
-def entry(message: SessionMessage, look: Look, *, of: str = "") -> Entry:
+def entry(model: Model, message: SessionMessage, look: Look, *, of: str = "") -> Entry:
     """Return a message as lines: time, sender, receiver, type, and content.
 
     Args:
@@ -84,7 +84,7 @@ def entry(message: SessionMessage, look: Look, *, of: str = "") -> Entry:
 
     source = "" if of or (move.is_sent and move.is_heard) else "  reported by one side only"
     name = Span(f"  {move.name}", Tone.STRONG)
-    head = (Span(f" {moment(move.at_us)}  ", Tone.DIM), *names, name, Span(source, Tone.DIM))
+    head = (Span(f" {moment(model, move.at_us)}  ", Tone.DIM), *names, name, Span(source, Tone.DIM))
     return (head, *value_lines(move.body, look))
 
 

@@ -4,9 +4,9 @@ from collections.abc import Iterator
 from itertools import chain
 
 from ledger_core import currency_in_use
-from tangleway.dashboard.drawing.bargain import ladder
 from tangleway.dashboard.drawing.messages import entry, messages_in
 from tangleway.dashboard.drawing.page import Look, row, tabs, wanted
+from tangleway.dashboard.drawing.sequence import sequence_lines
 from tangleway.dashboard.drawing.signs import STANDINGS, Signs
 from tangleway.dashboard.drawing.slices import slice_lines
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone
@@ -22,12 +22,11 @@ from tangleway.dashboard.model import (
     tokens,
 )
 from tangleway.dashboard.model.deal_words import price_words
-from tangleway.dashboard.model.sessions import SLICES
 from tangleway.negotiation import describe
 
-STORY, MESSAGES = "story", "messages"
+DIAGRAM, MESSAGES = "diagram", "messages"
 
-SESSION_PARTS = (STORY, MESSAGES)
+SESSION_PARTS = (DIAGRAM, MESSAGES)
 """Names of the page's parts."""
 
 
@@ -43,22 +42,20 @@ def session_page(model: Model, name: str, look: Look) -> list[Line]:
     if session is None:
         return [(Span(f" {name} is not among the sessions that this dashboard keeps."),)]
 
-    outcome = list(_outcome_lines(model, session, look))
-    lines = [
-        *_heading_lines(model, session),
-        *outcome,
-        *([()] if outcome else []),
-        tabs(SESSION_PARTS, look),
-    ]
-    if not session.moves:
-        return [*lines, (Span(" no messages were published", Tone.DIM),)]
-
-    if look.part == MESSAGES:
-        entries = wanted((entry(message, look) for message in messages_in(session)), look)
+    lines = [*_heading_lines(model, session), tabs(SESSION_PARTS, look)]
+    if look.part == MESSAGES and session.moves:
+        entries = wanted((entry(model, message, look) for message in messages_in(session)), look)
         return [*lines, *chain.from_iterable(entries)]
 
-    negotiation = [move for move in session.moves if move.name not in SLICES]
-    return [*lines, *ladder(session, negotiation, look), (), *slice_lines(session, look)]
+    diagram = sequence_lines(model, session, look.signs, columns=look.columns - 1)
+    lines += [(Span(" "), *line) for line in diagram]
+    return [
+        *lines,
+        (),
+        *_outcome_lines(model, session, look),
+        (),
+        *slice_lines(model, session, look),
+    ]
 
 
 def _heading_lines(model: Model, session: ShownSession) -> Iterator[Line]:
@@ -74,8 +71,7 @@ def _heading_lines(model: Model, session: ShownSession) -> Iterator[Line]:
         Span(place),
     )
     since = age((model.now_us - session.since_us) / 1e6)
-    yield (Span(f"   {session.number}   {session.state} since {since}", Tone.DIM),)
-    yield ()
+    yield (Span(f"   {session.number}   {session.state} for {since}", Tone.DIM),)
 
 
 def _outcome_lines(model: Model, session: ShownSession, look: Look) -> Iterator[Line]:
@@ -92,11 +88,11 @@ def _outcome_lines(model: Model, session: ShownSession, look: Look) -> Iterator[
             Span(countered),
         )
 
-    if session.quantity or session.billed:
+    if session.delivered or session.billed:
         signed = f"   signed for {money_in_sentence(session.vouched)}" if session.vouchers else ""
         sums = f"   billed {money(session.billed)}{signed}"
         yield row(
-            "delivered", Span(quantity(session.quantity, session.unit), Tone.STRONG), Span(sums)
+            "delivered", Span(quantity(session.delivered, session.unit), Tone.STRONG), Span(sums)
         )
 
     for label, name in _labelled_transaction_ids(session):

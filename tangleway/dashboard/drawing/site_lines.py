@@ -22,8 +22,8 @@ W_PER_KW = 1_000
 TONES = {
     OutletCondition.FAULTED: Tone.ERROR,
     OutletCondition.OFFLINE: Tone.ERROR,
-    OutletCondition.WAITING: Tone.WARN,
     OutletCondition.CHARGING: Tone.OK,
+    OutletCondition.WAITING: Tone.INFO,
     OutletCondition.RESTING: Tone.INFO,
     OutletCondition.CLOSED: Tone.MARK,
     OutletCondition.RESERVED: Tone.INFO,

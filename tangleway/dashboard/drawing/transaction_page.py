@@ -51,7 +51,7 @@ def transaction_page(model: Model, name: str, look: Look) -> list[Line]:
     title = (Span(f" {signs.of(sign)} {standing}  ", sign.tone), *deed(model, tx))
     lines = [title, (Span(f"   {tx.id}", Tone.DIM),), ()]
     if standing is TransactionStage.REFUSED:
-        return [*lines, row("refused", Span(f"{moment(tx.at_us)}  {tx.verdict}"))]
+        return [*lines, row("refused", Span(f"{moment(model, tx.at_us)}  {tx.verdict}"))]
     return [
         *lines,
         *_neighbourhood_lines(model, tx, look),
@@ -77,9 +77,9 @@ def _field_lines(model: Model, tx: Tx) -> Iterator[Line]:
         text = f"{session.service} of {session.buyer} at {session.seller}"
         yield row("session", Span(text, Tone.PLAIN, PageLink("session", session.dialogue)))
 
-    yield row("issued", Span(moment(tx.issued_at_us)))
+    yield row("issued", Span(moment(model, tx.issued_at_us)))
     delay = f"   {duration(tx.at_us - tx.issued_at_us)} later" if tx.issued_at_us else ""
-    yield row("accepted", Span(f"{moment(tx.at_us)}{delay}, at position {tx.position}"))
+    yield row("accepted", Span(f"{moment(model, tx.at_us)}{delay}, at position {tx.position}"))
 
 
 def _belongs_to_session(tx: Tx, session: ShownSession) -> bool:
@@ -94,7 +94,8 @@ def _confirmation_lines(model: Model, tx: Tx) -> Iterator[Line]:
     if checkpoint is not None:
         delay = duration(tx.final_us - tx.at_us)
         yield row(
-            "final", Span(f"{moment(tx.final_us)}   {delay} later, by checkpoint {checkpoint.size}")
+            "final",
+            Span(f"{moment(model, tx.final_us)}   {delay} later, by checkpoint {checkpoint.size}"),
         )
         yield row("signed by", Span(", ".join(checkpoint.names)))
     elif tangle.standing(tx) is TransactionStage.FINAL:

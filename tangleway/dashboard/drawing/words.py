@@ -1,9 +1,12 @@
 """Formats numbers and ages for screens."""
 
-from tangleway.dashboard.drawing.bar import clock
+from ledger_core import currency_in_use
+from tangleway.dashboard.drawing.bar import shown_time
 from tangleway.dashboard.drawing.spans import Tone
-from tangleway.dashboard.model import ShownSession, price as in_tokens
+from tangleway.dashboard.model import Model, ShownSession, price as in_tokens
+from tangleway.dashboard.model.deal_words import SHORT_UNITS
 from tangleway.dashboard.model.sessions import BROKEN
+from tangleway.negotiation import describe
 
 MINUTE_S = 100
 """Ages of at least this length are shown in minutes. [s]"""
@@ -28,13 +31,11 @@ def age_in_words(seconds: float) -> str:
     return f"{hours:.0f} h" if (hours := seconds / 3600) < 48 else f"{hours / 24:.0f} d"
 
 
-def moment(at_us: int) -> str:
-    """Return a time of day to the millisecond, or a dash if there is no time.
-
-    Args:
-        at_us: The time, 0 for none. [µs since 1970]
-    """
-    return f"{clock(at_us)}.{at_us // 1_000 % 1_000:03}" if at_us else "-"
+def moment(model: Model, at_us: int) -> str:
+    """Return `shown_time`, with milliseconds if it is real time; a dash if it is unknown."""
+    if not at_us or not (text := shown_time(model, at_us)):
+        return "-"
+    return text if model.run.began_us else f"{text}.{at_us // 1_000 % 1_000:03}"
 
 
 def duration(span_us: int) -> str:
@@ -56,6 +57,12 @@ def price_cell(session: ShownSession) -> str:
     return f"{in_tokens(fee)}+{in_tokens(session.price)}" if fee else in_tokens(session.price)
 
 
+def price_unit(session: ShownSession) -> str:
+    """Return the unit of a session's price, such as `€/kWh`."""
+    per = describe(session.service).price_unit
+    return currency_in_use().unit + SHORT_UNITS.get(per, f" {per}".rstrip())
+
+
 def rate(value: float | None) -> str:
     """Return a rate with a suitable number of digits; a dash for none."""
     if value is None:
@@ -71,4 +78,4 @@ def session_tone(session: ShownSession) -> Tone:
         return Tone.WARN
     if session.ended:
         return Tone.OK if session.state == "settled" else Tone.DIM
-    return Tone.OK if session.state in {"delivering", "started", "closing"} else Tone.INFO
+    return Tone.INFO

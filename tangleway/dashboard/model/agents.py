@@ -82,6 +82,10 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """Number of a seller's outlets or bays."""
     places_taken: int = 0
     """Number of outlets or bays in use."""
+    charging: int = 0
+    """Number of outlets at which power flows."""
+    powerless_outlets: tuple[str, ...] = ()
+    """The outlets with a session, but without power."""
     places_out: int = 0
     """Number of outlets or bays out of service."""
     faults: int = 0
@@ -217,6 +221,10 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             out = sum(state == "faulted" for state in outlets.values())
             taken = len(outlets) - free - out
             self._update_places(len(outlets), taken=taken, out=out, nouns="outlets")
+            self.charging = sum(number(power) > 0 for power in powers.values())
+            self.powerless_outlets = tuple(
+                name for name in outlets if outlets[name] == "occupied" and powers.get(name) == 0
+            )
             self.power_w = sum(number(power) for power in powers.values())
             self.powers.add(at_us // 1_000_000, self.power_w)
         elif "limit_w" in fields:

@@ -25,6 +25,8 @@ def end_second(model: Model) -> None:
         for name in [name for name, each in reports.items() if each.heard_us < oldest_us]:
             del reports[name]
     for session in model.under_way():
+        seller = model.agents.get(session.seller)
+        session.has_power = seller is None or session.place not in seller.powerless_outlets
         if not session.is_doubted and (doubt := _doubt_about(session, model.now_us)):
             session.is_doubted = True
             model.add_log_line(session.buyer or session.seller, doubt, Level.WARN)

@@ -1,5 +1,7 @@
 """The run: its story, and the state of its processes."""
 
+import math
+
 import msgspec
 
 NODES = ("node", "second-node")
@@ -64,12 +66,12 @@ class ShownRun(msgspec.Struct, kw_only=True):
     @property
     def clock(self) -> str:
         """The story's time of day; empty if unknown."""
-        return self.clock_at(self.story_at_us)
+        return self.clock_at(self.story_at_us)[: len("22:14")]
 
     def clock_at(self, at_us: int) -> str:
         """Return the story's time of day at one of the viewer's times; empty if unknown."""
         if self.story_s is None:
             return ""
         earlier_s = max(0, min(LONGEST_STORY_S, (self.story_at_us - at_us) / 1e6 * self.speed))
-        minutes = int((self.story_s - earlier_s) // 60)
-        return f"{minutes // 60 % 24:02}:{minutes % 60:02}"
+        minutes, seconds = divmod(math.floor(self.story_s - earlier_s), 60)
+        return f"{minutes // 60 % 24:02}:{minutes % 60:02}:{seconds:02}"

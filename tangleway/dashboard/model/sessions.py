@@ -47,6 +47,9 @@ STAGES = {
 """The text that tables show for each state of a session. The states must stay in chronological
 order: late reports are recognized by it."""
 
+NO_POWER = "no power"
+"""The stage of a running charge whose car is waiting or idle."""
+
 BARGAINING = frozenset({"offered", "countered"})
 """States of a session while buyer and seller negotiate. The session may change between them several
 times."""
@@ -133,7 +136,15 @@ class ShownSession(msgspec.Struct, kw_only=True):
     unit: str = ""
     """Unit of the delivery."""
     quantity: int = 0
-    """Delivered quantity."""
+    """The quantity on the bill."""
+    metered: int = 0
+    """The quantity at the latest meter reading, which may not be billed yet."""
+    running_cost: int | None = None
+    """The cost at that reading, if the site's socket has reported it. [base units]"""
+    outlet_state: str = ""
+    """The state of a running charge's outlet, if the site's socket has reported it."""
+    has_power: bool = True
+    """False while the seller's telemetry shows no power at the outlet."""
     billed: int = 0
     """The bill so far. [base units]"""
     vouched: int = 0
@@ -166,7 +177,25 @@ class ShownSession(msgspec.Struct, kw_only=True):
     @property
     def number(self) -> str:
         """The name under which the session is shown: the number of its receipt, if known."""
-        return self.receipt or self.dialogue
+        return self.receipt or self.dialogue[:NUMBER_DIGITS]
+
+    @property
+    def delivered(self) -> int:
+        """The quantity that screens show: the latest reading, and in the end the bill's."""
+        return self.quantity if self.ended else max(self.quantity, self.metered)
+
+    @property
+    def cost(self) -> int:
+        """The amount that screens show. [base units]"""
+        if self.ended or self.running_cost is None:
+            return self.paid or self.billed
+        return self.running_cost
+
+    @property
+    def is_quote(self) -> bool:
+        """Whether the buyer has not accepted an offer."""
+        is_open = STAGES.get(self.state) in {"asks", "bargains", "no deal"}
+        return is_open and all(move.name != "accept" for move in self.moves)
 
     @property
     def open_amount(self) -> int:
@@ -223,7 +252,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
         self.receipt = plain(fields.get("receipt"), NAME_LENGTH_MAX) or self.receipt
         self.unit = plain(fields.get("unit"), NAME_LENGTH_MAX) or self.unit
 
-        for name in ("quantity", "billed", "vouched", "paid", "counters"):
+        for name in ("quantity", "metered", "billed", "vouched", "paid", "counters"):
             setattr(self, name, max(getattr(self, name), whole(fields.get(name))))
         self.slice_amount = max(self.slice_amount, whole(fields.get("slice")))
         self.is_final = self.is_final or fields.get("final") is True
@@ -288,6 +317,9 @@ class ShownSession(msgspec.Struct, kw_only=True):
 SLICES = frozenset({"meter", "voucher"})
 """Types of messages that are sent once for each slice of a delivery."""
 
+NUMBER_DIGITS = 12
+"""The length of a receipt's number. [characters]"""
+
 ID_LENGTH_MAX = 64
 """Maximum length of an id. [characters]"""
 
@@ -312,7 +344,8 @@ def new_session(fields: Mapping[str, Any], at_us: int) -> ShownSession | None:
 def stage(session: ShownSession) -> str:
     """Return the name of a session's state in tables."""
     if session.state == "delivering":
-        return describe(session.service).under_way
+        usual = describe(session.service).under_way if session.has_power else NO_POWER
+        return session.outlet_state or usual
     return STAGES.get(session.state, session.state)
 
 

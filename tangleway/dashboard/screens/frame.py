@@ -1,6 +1,7 @@
 """The lines at the top of every screen: the status of the data sources, tabs, and problems."""
 
 from collections.abc import Sequence
+from functools import partial
 
 from textual import events
 from textual.app import ComposeResult
@@ -36,8 +37,8 @@ class Frame(Vertical):
         """Update the lines; old values are dimmed on every screen."""
         viewer, signs = self._dashboard.viewer, self._dashboard.signs
         columns = self._dashboard.size.width
-        pane = self._dashboard.pane
-        draw_bar = story_bar if pane.tells_story else status_bar
+        pane, site = self._dashboard.pane, self._dashboard.site_bar()
+        draw_bar = story_bar if pane.tells_story else partial(status_bar, site=site)
         own = pane.own_bar(playback_state=viewer.playback_state, columns=columns)
         bar = own or draw_bar(
             viewer.shown, signs, playback_state=viewer.playback_state, columns=columns

@@ -16,15 +16,15 @@ KEYS = (
     ("Screens", "1 overview 2 agents 3 sessions 4 tangle 5 ledger 6 map 7 log"),
     ("Move", "arrows h j k l PgUp PgDn Home End   Tab next table   click a row"),
     ("Pages", "Enter opens the selected item, Esc goes back but does not quit"),
-    ("Tangle", "arrows move   + - zoom in, out   g lines   v list   End newest"),
+    ("Tangle", "arrows select a transaction   End newest   v only the table"),
     ("Map", "m finds the selected agent   arrows, click select   5: five cars"),
     ("Sort", "< > other column   r reverse   click a title   f follow the row"),
     ("Find", "/ text   !without   column:text"),
-    ("Hold", "Space freezes the screen; data still comes in"),
-    ("Curves", "t shows the last 1, 5 or 15 minutes"),
+    ("Sessions", "v shows or hides quotes   Enter opens the whole diagram"),
+    ("Time", "Space freezes the screen   t charts of 1, 5 or 15 minutes"),
     ("Replay", "r again  [ ] 1 s  { } 10 s  ( ) slower, faster  Ctrl+End end"),
     ("Data", "y copy the id or name   e write the table as XLSX, CSV and JSON"),
-    ("Alerts", "a clear evidence of a wrong ledger   d a silent seller has left"),
+    ("Alerts", "a acknowledge a ledger alarm   d stop expecting a silent seller"),
     ("Palette", ": or Ctrl+P: all of this by name, and other colours"),
     ("Leave", "q, Ctrl+C: the run continues (beside a run Ctrl+C stops it)"),
     ("Run", "n next purchase   x kills its seller, or the selected agent"),
@@ -32,8 +32,8 @@ KEYS = (
 """The keys by subject, one line for each."""
 
 SITE_KEYS = {
-    "Screens": ("Screens", "1 outlets   2 to 8: the others, as the line at the top shows"),
-    "Replay": ("Outlets", "Enter past   s stop   f free charge   c close, resume   b refund"),
+    "Screens": ("Screens", "1 outlets   2 overview   3 to 8: the others, as the tabs show"),
+    "Replay": ("Outlets", "Enter history  s stop  f free charge  c close, resume  b refund"),
     "Run": ("Stations", "u unlock the cable   R reset   o OCPP messages   p report"),
 }
 """The lines that a charging site's dashboard has instead of some of those."""

@@ -18,7 +18,7 @@ from tangleway.dashboard.widgets.painted import Painted
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 
 HEADINGS = {
-    "past": "the outlet's past, newest first; b refunds the selected sale; Esc goes back",
+    "past": "the outlet's history, newest first; b refunds the selected sale; Esc goes back",
     "messages": "the station's OCPP messages, newest first; Esc goes back",
     "report": "the last 30 days; Esc goes back",
 }
@@ -52,6 +52,7 @@ class OutletPagePane(SitePane):
     NAME = "outlet"
 
     _subject = "past"
+    _origin = "outlets"
     _outlet_name = ""
     _entries: tuple[_Entry, ...] = ()
     _wrapped: tuple[object, int, list[_Row]] = ((), 0, [])
@@ -65,8 +66,8 @@ class OutletPagePane(SitePane):
 
     @property
     def tab(self) -> str:
-        """The outlets screen, from which the page was opened."""
-        return "outlets"
+        """The screen from which the page was opened."""
+        return self._origin
 
     @property
     def outlet(self) -> OutletView | None:
@@ -94,7 +95,7 @@ class OutletPagePane(SitePane):
         """Open the page with an outlet's `past` or `messages`, or with the site's `report`."""
         if outlet is None and subject != "report":
             return
-        self._subject, self._entries = subject, ()
+        self._subject, self._entries, self._origin = subject, (), self.dashboard.pane.tab
         self._outlet_name = outlet.name if outlet else ""
         lines = self.query_one(LiveTable)
         lines.table.columns, lines.table.cursor = self._columns(), None

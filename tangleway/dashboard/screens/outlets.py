@@ -1,5 +1,6 @@
 """The outlets screen of a charging site: one row for each outlet, and the latest events."""
 
+from abc import abstractmethod
 from typing import ClassVar
 
 from textual.app import ComposeResult
@@ -8,17 +9,15 @@ from textual.binding import Binding, BindingType
 from charger_agent.staff import (
     OutletView,
     SiteView,
-    kwh_text,
-    moment_text,
-    natural_order,
-    span_text,
 )
-from ledger_core import TOKENS, currency_in_use
-from ledger_core.units import US_PER_S
+from ledger_core import currency_in_use
+from tangleway.dashboard.drawing.outlet_columns import (
+    NAME_WIDTH_MAX,
+    NameWidths,
+    OutletColumn,
+    outlet_columns,
+)
 from tangleway.dashboard.drawing.site_lines import (
-    COUNTED,
-    TONES,
-    W_PER_KW,
     event_span,
     headline,
     notices,
@@ -26,14 +25,11 @@ from tangleway.dashboard.drawing.site_lines import (
     wrapped,
 )
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
-from tangleway.dashboard.drawing.table import Column, SortedTable, amounts
+from tangleway.dashboard.drawing.table import SortedTable
 from tangleway.dashboard.screens.outlet_page import OutletPagePane
 from tangleway.dashboard.screens.site_keys import SitePane
 from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.painted import Painted
-
-NAME_WIDTH_MIN, NAME_WIDTH_MAX = 7, 20
-"""The width of the columns with the names of outlets and stations. [characters]"""
 
 NOTE_ROWS_MAX = 5
 """Maximum number of lines for alerts and badges; the selected outlet's text has its own."""
@@ -45,26 +41,23 @@ EVENT_ROWS_MIN = 9
 """Lines that a tall terminal keeps for the latest events, however many outlets there are."""
 
 
-class OutletsPane(SitePane):
-    """All outlets of a site."""
+class OutletTablePane(SitePane):
+    """A screen with a table of all outlets, in which one is selected for commands."""
 
-    NAME = "outlets"
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("enter", "page('past')", "Past", key_display="Enter")
+        Binding("enter", "page('past')", "History", key_display="Enter")
     ]
 
-    _name_widths = (NAME_WIDTH_MIN, NAME_WIDTH_MIN)
-    _currency = TOKENS
+    _columns_made_for: object = None
 
-    def compose(self) -> ComposeResult:
-        """Create the widgets."""
-        table = SortedTable[OutletView](self._columns(), lambda each: each.name, signs=self.signs)
-        yield Painted(id="site-headline")
-        yield Painted(id="site-notices")
-        yield LiveTable(table, lambda: self.site_view.outlets, id="outlet-table")
-        yield Painted(id="outlet-chosen")
-        yield Painted(id="site-events")
-        yield Painted(classes="site-keys")
+    @abstractmethod
+    def columns(self, widths: NameWidths) -> tuple[OutletColumn, ...]:
+        """Return the table's columns."""
+
+    def new_table(self) -> LiveTable:
+        """Create the table."""
+        table = SortedTable(self.columns(NameWidths()), lambda each: each.name, signs=self.signs)
+        return LiveTable(table, lambda: self.site_view.outlets)
 
     @property
     def outlet(self) -> OutletView | None:
@@ -87,11 +80,38 @@ class OutletsPane(SitePane):
         return True
 
     def update_content(self) -> None:
-        """Update everything."""
+        """Update the table; its columns follow the site's names, its currency and the terminal."""
         self.fetch_if_due()
-        view, columns = self.site_view, self.dashboard.size.width
-        self._fit_names(view)
+        widths = NameWidths.of(self.site_view)
+        if (wanted := (widths, currency_in_use(), self.dashboard.size)) != self._columns_made_for:
+            self._columns_made_for = wanted
+            self.query_one(LiveTable).table.columns = self.columns(widths)
+            self.query_one(LiveTable).refresh()
         super().update_content()
+
+
+class OutletsPane(OutletTablePane):
+    """All outlets of a site, and its latest events."""
+
+    NAME = "outlets"
+
+    def compose(self) -> ComposeResult:
+        """Create the widgets."""
+        yield Painted(id="site-headline")
+        yield Painted(id="site-notices")
+        yield self.new_table()
+        yield Painted(id="outlet-chosen")
+        yield Painted(id="site-events")
+        yield Painted(classes="site-keys")
+
+    def columns(self, widths: NameWidths) -> tuple[OutletColumn, ...]:
+        """Return the table's columns."""
+        return outlet_columns(widths, lambda: self.model.now_us)
+
+    def update_content(self) -> None:
+        """Update everything."""
+        super().update_content()
+        view, columns = self.site_view, self.dashboard.size.width
 
         notes = [line for each in notices(view) for line in wrapped(each, columns=columns)]
         if len(notes) > NOTE_ROWS_MAX:
@@ -133,64 +153,3 @@ class OutletsPane(SitePane):
             for each in view.events[::-1][:rows]
         ]
         return [(Span(cut(f" {each.text}", columns), each.tone),) for each in spans]
-
-    def _fit_names(self, view: SiteView) -> None:
-        """Widen the columns of names to the site's longest ones; show the currency once known."""
-        outlet, station = (
-            min(NAME_WIDTH_MAX, max((NAME_WIDTH_MIN, *map(len, names))))
-            for names in ([each.name for each in view.outlets], map(_station_text, view.outlets))
-        )
-        if (outlet, station, currency_in_use()) != (*self._name_widths, self._currency):
-            self._name_widths, self._currency = (outlet, station), currency_in_use()
-            self.query_one(LiveTable).table.columns = self._columns()
-            self.query_one(LiveTable).refresh()
-
-    def _columns(self) -> tuple[Column[OutletView], ...]:
-        outlet_width, station_width = self._name_widths
-        column = Column[OutletView]
-        return (
-            column(
-                name="outlet",
-                width=outlet_width,
-                text=lambda each: each.name,
-                key=lambda each: natural_order(each.name),
-            ),
-            column(
-                name="station",
-                width=station_width + 1,
-                text=_station_text,
-                key=lambda each: natural_order(_station_text(each)),
-                rank=4,
-            ),
-            column(
-                name="state",
-                width=8,
-                text=lambda each: each.state,
-                key=lambda each: COUNTED.index(each.state),
-                tone=lambda each: TONES[each.state],
-            ),
-            column(name="since", width=12, text=self._since_text, key=_since_key, rank=6),
-            column(name="for", width=5, text=self._age_text, key=_since_key, right=True, rank=2),
-            amounts(
-                "kW", lambda each: each.power_w / W_PER_KW, text="{:.1f}".format, width=5, rank=1
-            ),
-            amounts("kWh", lambda each: each.energy_wh, text=kwh_text, width=6, rank=3),
-            amounts("tokens", lambda each: each.cost, width=7, rank=3),
-            column(name="receipt", width=12, text=lambda each: each.receipt, rank=5),
-            column(name="why", head="who / why", width=24, text=who_and_why, rank=1, grows=True),
-        )
-
-    def _since_text(self, outlet: OutletView) -> str:
-        return moment_text(outlet.since_us, now_us=self.model.now_us)
-
-    def _age_text(self, outlet: OutletView) -> str:
-        age_s = (self.model.now_us - outlet.since_us) / US_PER_S
-        return span_text(age_s) if outlet.since_us else "-"
-
-
-def _station_text(outlet: OutletView) -> str:
-    return outlet.station and f"{outlet.station}/{outlet.connector}"
-
-
-def _since_key(outlet: OutletView) -> int:
-    return -outlet.since_us

@@ -101,11 +101,6 @@ class OverviewPane(Pane, can_focus=True):
         """Receive the keys."""
         self.focus()
 
-    def on_titled_frame_resized(self) -> None:
-        """Fit the frames' content to their new size, even during a pause."""
-        if self.display and self.dashboard.is_running:
-            self.update_content()
-
     def on_city_map_chosen(self, message: CityMap.Chosen) -> None:
         """Show an agent on the large map after a click on the small one."""
         self.dashboard.locate(message.name)

@@ -1,102 +1,141 @@
-"""The screen of sessions: buyer, seller, agreement, and result of each."""
+"""The sessions screen: all sales, and the selected one from its request to its settlement."""
+
+from collections import Counter
+from typing import ClassVar
 
 from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
+from textual.containers import Horizontal, Vertical
 
-from tangleway.dashboard.drawing.table import Column, SortedTable, amounts
-from tangleway.dashboard.drawing.words import age, price_cell, session_tone
-from tangleway.dashboard.model import ShownSession, quantity, stage
-from tangleway.dashboard.screens.pane import Pane
+from ledger_core import currency_in_use
+from ledger_core.units import US_PER_S
+from tangleway.dashboard.drawing.followed_deal import STAYS_S
+from tangleway.dashboard.drawing.sale_figures import offer_lines, payment_lines
+from tangleway.dashboard.drawing.sequence import sequence_lines
+from tangleway.dashboard.drawing.session_columns import session_columns
+from tangleway.dashboard.drawing.spans import Line, Span, Tone
+from tangleway.dashboard.drawing.table import SortedTable
+from tangleway.dashboard.drawing.words import price_unit
+from tangleway.dashboard.model import ShownSession, count, money
+from tangleway.dashboard.model.numbers import whole
+from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.widgets.live_table import LiveTable
+from tangleway.dashboard.widgets.painted import Painted
+from tangleway.dashboard.widgets.titled_frame import BORDERS, TitledFrame
 
+DIAGRAM_ROWS, TABLE_ROWS_MIN = 17, 6
+"""The diagram's usual height. After long bargaining it grows, until the table has these rows."""
 
-def session_table(pane: Pane) -> SortedTable[ShownSession]:
-    """Return a table of sessions, the newest first."""
-    return SortedTable[ShownSession](
-        (*_party_columns(), *_agreement_columns(), *_result_columns(pane)),
-        lambda session: session.dialogue,
-        sort="sess",
-        descending=True,
-        signs=pane.signs,
-    )
+FIGURES_FROM_COLUMNS = 110
+"""A narrower terminal shows no figures beside the diagram."""
 
-
-def _party_columns() -> tuple[Column[ShownSession], ...]:
-    """Return the columns with buyer, seller and service."""
-    return (
-        Column[ShownSession](
-            name="sess",
-            width=6,
-            text=lambda session: session.number[:6],
-            key=lambda session: session.opened_us,
-        ),
-        Column[ShownSession](name="buyer", width=12, text=lambda session: session.buyer or "-"),
-        Column[ShownSession](name="seller", width=14, text=lambda session: session.seller or "-"),
-        Column[ShownSession](name="for", width=7, text=lambda session: session.service, rank=4),
-    )
-
-
-def _agreement_columns() -> tuple[Column[ShownSession], ...]:
-    """Return the columns that show what buyer and seller have agreed."""
-    return (
-        Column[ShownSession](name="stage", width=10, text=stage, tone=session_tone),
-        Column[ShownSession](
-            name="price",
-            width=9,
-            text=price_cell,
-            key=lambda session: session.price or -1,
-            right=True,
-            rank=3,
-        ),
-        Column[ShownSession](
-            name="rnd",
-            head="bids",
-            width=5,
-            text=lambda session: str(session.counters),
-            key=lambda session: session.counters,
-            right=True,
-            rank=5,
-        ),
-    )
-
-
-def _result_columns(pane: Pane) -> tuple[Column[ShownSession], ...]:
-    """Return the columns with the result."""
-    return (
-        Column[ShownSession](
-            name="got",
-            width=9,
-            text=_delivered_text,
-            key=lambda session: session.quantity,
-            right=True,
-            rank=2,
-        ),
-        amounts("tokens", lambda session: session.paid or session.billed, rank=1),
-        Column[ShownSession](
-            name="last",
-            width=5,
-            text=lambda session: age((pane.model.now_us - session.heard_us) / 1e6),
-            key=lambda session: session.heard_us,
-            right=True,
-            rank=2,
-        ),
-        Column[ShownSession](
-            name="why", width=12, text=lambda session: session.reason, rank=9, grows=True
-        ),
-        Column[ShownSession](name="receipt", width=12, text=lambda each: each.receipt, rank=10),
-    )
-
-
-def _delivered_text(session: ShownSession) -> str:
-    """Return the delivered quantity; a dash for none."""
-    return quantity(session.quantity, session.unit) if session.quantity else "-"
+VERBS = {"charge": "charges at", "park": "parks at", "toll": "pays a toll at"}
 
 
 class SessionsPane(Pane):
-    """All sessions, one in each row."""
+    """A table of sales. If the terminal is too small for the diagram, Enter opens it."""
 
     NAME = "sessions"
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("v", "quotes", "Quotes")]
+
+    def __init__(self, dashboard: Dashboard) -> None:
+        super().__init__(dashboard)
+        self._shows_quotes = self._has_selected = False
+        self._sessions = SortedTable[ShownSession](
+            session_columns(lambda: self.model),
+            lambda session: session.dialogue,
+            sort="time",
+            descending=True,
+            signs=self.signs,
+        )
+        self._list = LiveTable(self._sessions, self._listed, id="session-table")
+        self._sales = TitledFrame(dashboard, self._list, id="sale-list")
+        self._diagram, self._offers, self._payment = (
+            TitledFrame(dashboard, Painted(classes="values"), id=f"sale-{name}")
+            for name in ("diagram", "offers", "payment")
+        )
+        self._figures = Vertical(self._offers, self._payment, id="sale-figures")
+        self._details = Horizontal(self._diagram, self._figures)
 
     def compose(self) -> ComposeResult:
         """Create the widgets."""
-        table = session_table(self)
-        yield LiveTable(table, lambda: self.model.sessions.values(), id="session-table")
+        yield self._sales
+        yield self._details
+
+    def action_quotes(self) -> None:
+        """Show or hide the negotiations that have not led to an agreement."""
+        self._shows_quotes = not self._shows_quotes
+        self.update_content()
+
+    def on_live_table_moved(self) -> None:
+        """Show the sale that the user has selected, and stay on it."""
+        self._has_selected = True
+        self.update_content()
+
+    def update_content(self) -> None:
+        """Update everything. Until the user selects a sale, each is followed to its end."""
+        shown, over_us = self._sessions.chosen, self.model.now_us - STAYS_S * US_PER_S
+        if not self._has_selected and shown and shown.ended and shown.since_us < over_us:
+            self._sessions.cursor = None
+        super().update_content()
+        visible = (Span(self._list.visible_range, Tone.DIM),)
+        self._sales.show_edges(self._totals(), right=visible, foot=self._quotes_note())
+
+        session = self._sessions.chosen
+        self._details.display = session is not None and self.screen.has_class("-tall")
+        self._figures.display = self.dashboard.size.width >= FIGURES_FROM_COLUMNS
+        if session is not None and self._details.display:
+            self._show_diagram(session)
+            self._show_figures(session)
+
+    def _listed(self) -> list[ShownSession]:
+        return [it for it in self.model.sessions.values() if self._shows_quotes or not it.is_quote]
+
+    def _totals(self) -> Line:
+        agreed = [each for each in self.model.sessions.values() if not each.is_quote]
+        sold = [each for each in agreed if each.ended and (each.paid or each.quantity)]
+        running = sum(not each.ended for each in agreed)
+        others = {"running": running, "not completed": len(agreed) - len(sold) - running}
+        return (
+            Span(count(len(sold), "sale"), Tone.STRONG),
+            Span(" for ", Tone.DIM),
+            Span(money(sum(currency_in_use().round(each.paid) for each in sold)), Tone.STRONG),
+            *(Span(f", {number} {name}") for name, number in others.items() if number),
+        )
+
+    def _quotes_note(self) -> Line:
+        quotes = Counter(each.service for each in self.model.sessions.values() if each.is_quote)
+        if not quotes:
+            return ()
+        kinds = ", ".join(f"{number} {name}" for name, number in quotes.most_common(3))
+        state, action = ("shown", " hide") if self._shows_quotes else ("hidden", " show")
+        text = f"{count(quotes.total(), 'quote')} {state}: {kinds}  "
+        return Span(text, Tone.DIM), Span("v", Tone.MARK), Span(action)
+
+    def _show_diagram(self, session: ShownSession) -> None:
+        frame, rows = self._diagram, max(DIAGRAM_ROWS, self.size.height // 2)
+        lines = sequence_lines(self.model, session, self.signs, columns=frame.size.width, rows=rows)
+        rows = max(rows, min(len(lines), self.size.height - TABLE_ROWS_MIN - BORDERS))
+        self._details.styles.height = rows + BORDERS
+
+        verb = "asks" if session.is_quote else VERBS.get(session.service, "buys from")
+        title = (
+            Span(session.buyer or "A buyer", Tone.STRONG),
+            Span(f" {verb} "),
+            Span(session.seller, Tone.STRONG),
+        )
+        note = f"ended: {session.reason}" if session.ended and session.reason else ""
+        note = "Enter shows the rest" if len(lines) > rows else note
+        frame.show_edges(title, foot=(Span(note, Tone.DIM),))
+        frame.show(lines)
+
+    def _show_figures(self, session: ShownSession) -> None:
+        (columns, rows), model, signs = self._payment.size, self.model, self.signs
+        offers = offer_lines(model, session, signs, columns=columns)
+        self._offers.display, self._offers.styles.height = bool(offers), len(offers) + BORDERS
+        self._offers.label("Offers compared", price_unit(session))
+        self._offers.show(offers)
+
+        signed = [whole(each.body.get("index")) + 1 for each in session.vouchers[-1:]]
+        self._payment.label("Payment", *(f"{count(it, 'voucher')}, off-ledger" for it in signed))
+        self._payment.show(payment_lines(model, session, signs, columns=columns, rows=rows))

@@ -40,7 +40,7 @@ REFRESH_US = 1_000_000
 """Interval at which a visible screen asks the site. [µs]"""
 
 OUTCOME_SHOWN_S = 12.0
-"""How long a command's outcome stays on the screen; the outlet's past keeps it. [s]"""
+"""How long a command's outcome stays on the screen; the outlet's history keeps it. [s]"""
 
 
 class SitePane(Pane):
@@ -96,13 +96,17 @@ class SitePane(Pane):
             self._is_asking, self._asked_us = True, self.model.now_us or 1
             self.run_worker(fetch_and_show())
 
+    @property
+    def key_names(self) -> dict[str, str]:
+        """What each command key does for the selected outlet."""
+        names = {key: name for key, (name, _) in COMMAND_KEYS.items()}
+        return names | ({"c": "Resume"} if self.outlet and self.outlet.is_closed else {})
+
     def key_line(self) -> Line:
         """Return the line with the keys, or the reason why they do not work."""
         if self.site.trouble:
             return (Span(cut(f" read-only: {self.site.trouble}", self.size.width), Tone.WARN),)
-        names = {key: name for key, (name, _) in COMMAND_KEYS.items()}
-        if self.outlet is not None and self.outlet.is_closed:
-            names["c"] = "Resume"
+        names = self.key_names
         labels = ((Span(f" {key}", Tone.MARK), Span(f" {name} ")) for key, name in names.items())
         return tuple(span for label in labels for span in label)
 
@@ -124,7 +128,7 @@ class SitePane(Pane):
         if receipt := self.receipt:
             self.run_worker(self._ask_for_refund(receipt))
         else:
-            self.notify("there is no sale to refund: select one in an outlet's past")
+            self.notify("there is no sale to refund: select one in an outlet's history")
 
     async def _ask_for_refund(self, receipt: str) -> None:
         try:

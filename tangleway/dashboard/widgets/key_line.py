@@ -6,6 +6,7 @@ Textual's own `Footer` creates a widget for each key whenever the focus changes,
 thirds of the time to switch screens.
 """
 
+from collections.abc import Callable
 from itertools import accumulate
 
 from textual import events
@@ -16,10 +17,15 @@ from tangleway.dashboard.widgets.painted import Painted
 
 
 class KeyLine(Painted):
-    """Shows the keys."""
+    """Shows the keys.
 
-    def __init__(self) -> None:
+    Args:
+        listed: Returns the visible screen's own choice of keys, if it has one.
+    """
+
+    def __init__(self, listed: Callable[[], dict[str, str]]) -> None:
         super().__init__(id="keys")
+        self._listed = listed
         self._keys: list[tuple[int, str]] = []
         """The shown keys, each with the column after its text."""
 
@@ -30,13 +36,16 @@ class KeyLine(Painted):
     def update_content(self) -> None:
         """Update the line.
 
-        If it is too long, the first keys are left out: the last ones lead to help and to the exit.
+        If it is too long, keys are left out, but not the last two: they lead to help and the exit.
         """
         shown = [each.binding for each in self.screen.active_bindings.values() if each.binding.show]
+        if listed := self._listed():
+            names = listed | {"question_mark": "Help", "q": "Quit"}
+            shown = [Binding(key, "", name) for key, name in names.items()]
         labels = [(binding.key, self._label(binding)) for binding in shown]
         room = self.app.size.width + 1  # The last label ends with a space.
         while sum(width(label) for _, label in labels) > room:
-            del labels[0]
+            del labels[max(0, len(labels) - 3) if listed else 0]
 
         ends = accumulate(width(label) for _, label in labels)
         self._keys = [(end, key) for end, (key, _) in zip(ends, labels, strict=True)]
@@ -47,7 +56,7 @@ class KeyLine(Painted):
         self.update_content()
 
     def _label(self, binding: Binding) -> Line:
-        key = self.app.get_key_display(binding)
+        key = "Enter" if binding.key == "enter" else self.app.get_key_display(binding)
         return Span(f" {key}", Tone.MARK), Span(f" {binding.description} ")
 
     def on_click(self, event: events.Click) -> None:

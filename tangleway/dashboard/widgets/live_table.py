@@ -7,6 +7,7 @@ from rich.style import Style
 from textual import events
 from textual.binding import Binding, BindingType
 from textual.geometry import Region, Size
+from textual.message import Message
 from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
@@ -25,6 +26,9 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         table: The table's columns, order and cursor.
         rows: Returns all current rows.
     """
+
+    class Moved(Message):
+        """The user has selected a row."""
 
     DEFAULT_CSS = "LiveTable { height: 1fr; overflow: hidden auto; scrollbar-size-vertical: 1; }"
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -51,6 +55,8 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         self.table = table
         self.follows = False
         """Whether the table scrolls to keep the selected row visible."""
+        self.head_rows = 1
+        """0 to hide the heading."""
         self._rows = rows
         self._lines: dict[int, Line] = {}
         self._room = 0
@@ -62,7 +68,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
     def update_content(self) -> None:
         """Update the table and repaint what has changed."""
         self.table.update_rows(self._rows())
-        size = Size(0, len(self.table.order) + 1)
+        size = Size(0, len(self.table.order) + self.head_rows)
         if size != self.virtual_size:
             self.virtual_size = size
         if self.follows:
@@ -76,13 +82,20 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         bar = self.scrollbar_size_vertical * self.show_vertical_scrollbar
         return max(1, self.size.width - bar - len(MARGIN))
 
+    @property
+    def visible_range(self) -> str:
+        """The visible rows, such as `1-10 of 16`; empty if all are visible."""
+        top, total = self.scroll_offset.y, len(self.table.order)
+        rows = self.size.height - self.head_rows
+        return f"{top + 1}-{min(total, top + rows)} of {total}" if 0 < rows < total else ""
+
     def render_line(self, y: int) -> Strip:
         """Return one visible line: the heading, then rows."""
         brush, columns = self.brush, self._columns
-        if y == 0:
+        if y < self.head_rows:
             head = (*MARGIN, *self.table.head(self._room))
             return brush.on(brush.palette.head).paint(head, columns)
-        place = y + self.scroll_offset.y - 1
+        place = y + self.scroll_offset.y - self.head_rows
         self._painted[y] = self._appearance(place)
         line = (*MARGIN, *self._cached_line(place))
         if self._has_cursor(place) and self.has_focus:  # in one tone that is readable on the cursor
@@ -101,6 +114,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
     def action_move(self, rows: int) -> None:
         """Move the cursor."""
         self.table.move(rows)
+        self.post_message(self.Moved())
         self._scroll_to_cursor()
         self._repaint_changes()
 
@@ -130,7 +144,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
 
     async def on_click(self, event: events.Click) -> None:
         """Sort by a clicked heading, or select a row; a double click opens its page."""
-        if event.y == 0:
+        if event.y < self.head_rows:
             at = len(MARGIN)
             for index, columns in self.table.layout(self.room):
                 if at <= event.x <= at + columns:
@@ -139,9 +153,10 @@ class LiveTable(Lined, ScrollView, can_focus=True):
                 at += columns + 1
             self._update_all()
             return
-        place = event.y + self.scroll_offset.y - 1
+        place = event.y + self.scroll_offset.y - self.head_rows
         if place < len(self.table.order):
             self.table.cursor = self.table.order[place]
+            self.post_message(self.Moved())
             self._repaint_changes()
             if event.chain > 1:
                 await self.run_action("app.open")
@@ -183,8 +198,8 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         top = self.scroll_offset.y
         changed = [
             Region(0, y, columns, 1)
-            for y in range(1, rows)
-            if self._painted.get(y) != self._appearance(y + top - 1)
+            for y in range(self.head_rows, rows)
+            if self._painted.get(y) != self._appearance(y + top - self.head_rows)
         ]
         if not rows:
             self.refresh()  # hidden: old content must not reappear
@@ -193,7 +208,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
 
     def _scroll_to_cursor(self) -> None:
         """Scroll as little as possible to show the cursor."""
-        place, rows, top = self.table.place, self.size.height - 1, self.scroll_offset.y
+        place, rows, top = self.table.place, self.size.height - self.head_rows, self.scroll_offset.y
         if rows > 0 and not top <= place < top + rows:
             above = place if place < top else place - rows + 1
             self.scroll_to(y=above, animate=False)

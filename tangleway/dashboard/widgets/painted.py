@@ -13,8 +13,8 @@ from tangleway.dashboard.drawing.spans import Line, Span, Tone, link_at
 from tangleway.dashboard.plain_text import plain
 from tangleway.dashboard.themes import Palette
 
-Look = tuple[Tone, bool, bool]
-"""A piece's tone, whether it is a link, and whether it is on water."""
+Look = tuple[Tone, bool, bool, Tone | None]
+"""A piece's tone, whether it is a link, whether it is on water, and its background."""
 
 LINK = Style(underline=True)
 """The style of links."""
@@ -65,17 +65,19 @@ class Brush:
         """Return the style for a tone on this background; cached."""
         style = self._styles.get(look)
         if style is None:
-            tone, is_link, is_on_water = look
+            tone, is_link, is_on_water, back = look
             style = self.ground + self.palette.style(tone)
             if is_on_water:
                 style += self.palette.water
+            if back is not None:
+                style += Style(bgcolor=self.palette.style(back).color)
             self._styles[look] = style = style + LINK if is_link else style
         return style
 
 
 def _style_key(span: Span) -> Look:
     """Return the properties that determine a piece's style."""
-    return span.tone, span.link is not None, span.is_on_water
+    return span.tone, span.link is not None, span.is_on_water, span.back
 
 
 class Lined(Widget):

@@ -1,0 +1,99 @@
+"""The figures beside a sale's diagram: the offers that its buyer compared, and its payment."""
+
+from bisect import bisect_right
+
+from ledger_core import currency_in_use
+from ledger_core.units import US_PER_S
+from tangleway.dashboard.drawing.bar import MINUTES, shown_time
+from tangleway.dashboard.drawing.bars import draw_bar, gauge
+from tangleway.dashboard.drawing.canvas import LEFT, RIGHT, Canvas
+from tangleway.dashboard.drawing.signs import Signs
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, fit, justified
+from tangleway.dashboard.model import Model, ShownSession, money, tokens
+from tangleway.dashboard.model.money import exact
+from tangleway.dashboard.model.numbers import whole
+
+SIMULTANEOUS_US = US_PER_S
+"""A buyer's requests within this time belong to one comparison. [µs]"""
+
+RIVALS_SHOWN, CHART_ROWS_MIN = 4, 4
+
+
+def offer_lines(model: Model, session: ShownSession, signs: Signs, *, columns: int) -> list[Line]:
+    """Return the first offers of the cheapest rivals and of the seller, and the agreed price."""
+    asked, agreed = session.asked, session.price
+    if asked is None or agreed is None:
+        return []
+    rivals = {
+        each.seller: price
+        for each in model.sessions.values()
+        if abs(each.opened_us - session.opened_us) < SIMULTANEOUS_US
+        and (each.buyer, each.service) == (session.buyer, session.service)
+        and each.seller != session.seller
+        and (price := each.asked) is not None
+    }
+    cheapest = sorted(rivals, key=rivals.__getitem__)[:RIVALS_SHOWN]
+    offers = [(name, rivals[name], Tone.EDGE) for name in reversed(cheapest)]
+    offers.append((session.seller, asked, Tone.MARK))
+    if not session.is_quote:
+        offers.append(("agreed", agreed, Tone.OK))
+
+    highest = max(price for _, price, _ in offers)
+    name_columns, digits = columns // 3 + 1, max(len(exact(price)) for _, price, _ in offers)
+    room = columns - name_columns - digits - 2
+    return [
+        (
+            Span(fit(name, name_columns), Tone.STRONG if tone is Tone.OK else Tone.DIM),
+            Span(f" {exact(price):{digits}} ", Tone.STRONG),
+            *gauge(price, highest, columns=room, signs=signs, tone=tone),
+        )
+        for name, price, tone in offers
+    ]
+
+
+def payment_lines(
+    model: Model, session: ShownSession, signs: Signs, *, columns: int, rows: int
+) -> list[Line]:
+    """Return a chart of the vouchers below the hold, and where the money has gone."""
+    if session.is_quote:
+        return [(Span("Nothing was agreed or paid.", Tone.DIM),)]
+    hold, rounded = model.tangle.transactions.get(session.hold), currency_in_use().round
+    held = hold.amount if hold and hold.kind == "hold" else 0
+    if session.ended:
+        sums = {f"Paid to {session.seller}": session.paid}
+        if held and session.state in {"settled", "released", "reclaimed"}:
+            sums[f"Returned to {session.buyer}"] = max(0, rounded(held) - rounded(session.paid))
+        sums["Ledger fees"] = 0
+    else:
+        optional = {"Signed for": session.vouched, "On hold": held}
+        sums = {"Cost so far": session.cost} | {name: it for name, it in optional.items() if it}
+
+    lines = []
+    if len(session.vouchers) > 1 and rows - len(sums) >= CHART_ROWS_MIN:
+        canvas = Canvas(columns, rows - len(sums) - 2, signs)
+        lines = _voucher_chart(model, session, canvas, held=held)
+    for name, amount in sums.items():
+        label = Span(cut(name, columns - len(money(amount)) - 1), Tone.DIM)
+        lines.append(justified((label,), (Span(money(amount), Tone.STRONG),), columns))
+    return lines
+
+
+def _voucher_chart(model: Model, session: ShownSession, canvas: Canvas, *, held: int) -> list[Line]:
+    """Return the signed total over time, with a line above it and a time axis below."""
+    signed = sorted((each.at_us, whole(each.body.get("amount"))) for each in session.vouchers)
+    times_us, top = [at_us for at_us, _ in signed], max(1, held, *(amount for _, amount in signed))
+    scale = f"{tokens(top)} "
+    room = canvas.columns - len(scale)
+    for column in range(room):
+        at_us = times_us[0] + (times_us[-1] - times_us[0]) * (column + 1) // room
+        _, amount = signed[bisect_right(times_us, at_us) - 1]
+        draw_bar(canvas, len(scale) + column, amount / top * canvas.rows, tone=Tone.BAR)
+    canvas.write((len(scale) - 2, canvas.rows - 1), "0", Tone.DIM)
+
+    line = " hold".rjust(room, canvas.signs.box[LEFT | RIGHT])
+    first, last = (shown_time(model, times_us[index])[:MINUTES] for index in (0, -1))
+    return [
+        (Span(scale + line, Tone.WARN) if top == held else Span(scale, Tone.DIM),),
+        *canvas.lines(),
+        (Span(" " * len(scale) + first + last.rjust(room - MINUTES), Tone.DIM),),
+    ]

@@ -1,0 +1,99 @@
+"""The columns of the table of sessions. Hidden ones serve filters and exports."""
+
+from collections.abc import Callable
+
+from tangleway.dashboard.drawing.bar import MINUTES, shown_time
+from tangleway.dashboard.drawing.spans import Tone
+from tangleway.dashboard.drawing.table import Column, amounts
+from tangleway.dashboard.drawing.words import age, price_cell, price_unit, session_tone
+from tangleway.dashboard.model import Model, ShownSession, price, quantity, stage
+
+SessionColumn = Column[ShownSession]
+
+
+def session_columns(model: Callable[[], Model]) -> tuple[SessionColumn, ...]:
+    """Return all columns. By time, running sessions come after all that have ended."""
+    return (
+        SessionColumn(name="sess", width=6, text=lambda each: each.number[:6], is_hidden=True),
+        SessionColumn(
+            name="time",
+            width=5,
+            text=lambda each: shown_time(model(), _time_us(each))[:MINUTES],
+            key=lambda each: (not each.ended, _time_us(each)),
+            tone=_dim,
+        ),
+        SessionColumn(name="buyer", width=13, text=lambda each: each.buyer or "-"),
+        SessionColumn(name="seller", width=13, text=lambda each: each.seller or "-"),
+        SessionColumn(name="for", width=6, text=lambda each: each.service, rank=5),
+        SessionColumn(name="stage", width=10, text=stage, tone=session_tone),
+        *_price_columns(),
+        SessionColumn(
+            name="got",
+            head="delivered",
+            width=10,
+            text=lambda each: quantity(each.delivered, each.unit) if each.delivered else "-",
+            key=lambda each: each.delivered,
+            right=True,
+            rank=2,
+        ),
+        amounts("tokens", lambda each: each.cost, width=7, rank=1),
+        SessionColumn(name="receipt", width=12, text=lambda it: it.receipt, tone=_dim, rank=4),
+        SessionColumn(
+            name="last",
+            width=5,
+            text=lambda each: age((model().now_us - each.heard_us) / 1e6),
+            is_hidden=True,
+        ),
+        SessionColumn(name="why", width=16, text=lambda each: each.reason, rank=9, grows=True),
+    )
+
+
+def _price_columns() -> tuple[SessionColumn, ...]:
+    return (
+        SessionColumn(
+            name="asked",
+            width=6,
+            text=lambda each: price(each.asked or 0) if _saving(each) else "",
+            key=lambda each: each.asked or 0,
+            tone=_dim,
+            right=True,
+            rank=7,
+        ),
+        SessionColumn(
+            name="price",
+            width=9,
+            text=price_cell,
+            key=lambda each: each.price or -1,
+            right=True,
+            rank=3,
+        ),
+        SessionColumn(name="unit", width=7, text=_unit_text, tone=_dim, rank=6),
+        SessionColumn(
+            name="saved",
+            width=6,
+            text=lambda each: f"{share:.0%}" if (share := _saving(each)) else "",
+            key=_saving,
+            tone=lambda _: Tone.INFO,
+            right=True,
+            rank=8,
+        ),
+        SessionColumn(name="rnd", width=5, text=lambda each: str(each.counters), is_hidden=True),
+    )
+
+
+def _dim(_: ShownSession) -> Tone:
+    return Tone.DIM
+
+
+def _time_us(session: ShownSession) -> int:
+    return session.since_us if session.ended else session.opened_us
+
+
+def _unit_text(session: ShownSession) -> str:
+    return "" if session.price is None else price_unit(session).removeprefix("tokens")
+
+
+def _saving(session: ShownSession) -> float:
+    """Return the share by which bargaining has lowered the price."""
+    asked, agreed = session.asked, session.price
+    return 1 - agreed / asked if asked and agreed is not None and not session.is_quote else 0.0

@@ -1,0 +1,146 @@
+"""The figures of a site's overview: power, price, today's sales, and the outlets by state."""
+
+from collections import Counter
+
+from charger_agent.staff import QUARTER_US, SiteHistory, SiteView, kwh_text
+from ledger_core import currency_in_use
+from tangleway.dashboard.drawing.bar import MINUTES, clock
+from tangleway.dashboard.drawing.bars import draw_bar, gauge
+from tangleway.dashboard.drawing.canvas import Canvas
+from tangleway.dashboard.drawing.signs import Signs
+from tangleway.dashboard.drawing.site_charts import BUILDING, CARS, LIMIT_NAMES
+from tangleway.dashboard.drawing.site_day import present_column
+from tangleway.dashboard.drawing.site_lines import COUNTED, TONES, W_PER_KW
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, justified, width
+from tangleway.dashboard.model import count, money, price, tokens
+
+LABEL_COLUMNS, DAY_COLUMNS = 8, 4
+
+WHOLE_KWH_FROM_WH = 100_000
+
+
+def power_title(view: SiteView) -> Line:
+    """Return the site's power, its limit, and how much is free."""
+    now = present_column(view)
+    total = Span(f"Power {_kw(now.total_w)}", Tone.STRONG)
+    if now.limit_w is None:
+        return total, Span(" kW")
+    free = Span(f"{_kw(max(0, now.limit_w - now.total_w))} free", Tone.STRONG)
+    return total, Span(f" of {_kw(now.limit_w).removesuffix('.0')} kW, "), free
+
+
+def limit_note(view: SiteView) -> Line:
+    """Return what sets the site's limit, or else the limit itself."""
+    if name := LIMIT_NAMES.get(view.limit_source):
+        tone = Tone.DIM if view.limit_source == "connection" else Tone.WARN
+        return (Span(f"limit: {name}", tone),)
+    return (Span(f"limit: {_kw(view.capacity_w)} kW", Tone.DIM),) if view.capacity_w else ()
+
+
+def now_lines(view: SiteView, signs: Signs, *, columns: int) -> list[Line]:
+    """Return the power of cars and building, and what is free, as shares of the limit."""
+    now = present_column(view)
+    free_w = None if now.limit_w is None else max(0, now.limit_w - now.total_w)
+    lines = []
+    for name, power_w, tone in (
+        ("Cars", view.power_w, CARS),
+        ("Building", view.building_w, BUILDING),
+        ("Free", free_w, Tone.PLAIN),
+    ):
+        if power_w is not None:
+            figure = _figure(name, _kw(power_w), "kW  ")
+            room = columns - width(figure) if now.limit_w else 0
+            bar = gauge(max(0, power_w), now.limit_w or 0, columns=room, signs=signs, tone=tone)
+            lines.append((*figure, *bar))
+    return lines
+
+
+def price_title(view: SiteView) -> Line:
+    if view.kwh_price is None:
+        return ()
+    unit = currency_in_use().unit
+    return Span(f"Price {price(view.kwh_price)}", Tone.STRONG), Span(f" {unit}/kWh")
+
+
+def lowest_price(history: SiteHistory) -> Line:
+    """Return the lowest coming price, and when it starts; nothing if the price stays the same."""
+    prices = history.coming_prices
+    if len(set(prices)) <= 1:
+        return ()
+    ahead = prices.index(min(prices))
+    at_us = (history.as_of_us // QUARTER_US + ahead) * QUARTER_US
+    when = f" at {clock(at_us)[:MINUTES]}" if ahead else " now"
+    return Span("lowest ahead ", Tone.DIM), Span(price(prices[ahead])), Span(when, Tone.DIM)
+
+
+def today_lines(view: SiteView, history: SiteHistory | None, *, columns: int) -> list[Line]:
+    """Return today's energy, revenue and success rate, as far as they are known."""
+    unit, running = currency_in_use().unit, [each for each in view.outlets if each.receipt]
+    sales = "" if view.sales_today is None else count(view.sales_today, "sale")
+    rows = [
+        ("Revenue", tokens(view.sold_today), unit, sales),
+        ("Running", tokens(sum(it.cost for it in running)), unit, count(len(running), "session")),
+    ]
+    if history is not None:
+        peak = f"peak {history.peak_today_w / W_PER_KW:.0f} kW"
+        rows.insert(0, ("Energy", _kwh(history.energy_today_wh), "kWh", peak))
+        percent, started = _success(history)
+        rows.append(("Success", percent, "%", started))
+    return [justified(_figure(*row[:3]), (Span(row[3], Tone.DIM),), columns) for row in rows]
+
+
+def today_line(view: SiteView, history: SiteHistory | None) -> Line:
+    """Return today's figures in one line, for a small terminal."""
+    energy = f"{_kwh(history.energy_today_wh)} kWh  " if history else ""
+    line: Line = (Span(" Today ", Tone.DIM), Span(energy + money(view.sold_today), Tone.STRONG))
+    if view.sales_today is not None:
+        line += (Span(f" in {count(view.sales_today, 'sale')}"),)
+    if history is None:
+        return (*line, Span("  "), *power_title(view)) if view.outlets else ()
+    if history.first_tries:
+        percent, started = _success(history)
+        line += (Span(f"  {percent}%", Tone.STRONG), Span(f" success ({started})"))
+    return line
+
+
+def revenue_chart(history: SiteHistory, signs: Signs) -> list[Line]:
+    """Return a bar for each day's revenue, in three lines."""
+    left, revenue = LABEL_COLUMNS + 1, history.revenue
+    canvas = Canvas(left + DAY_COLUMNS * len(revenue), 2, signs)
+    canvas.write((0, 1), "By day", Tone.DIM)
+    for index, (day, amount) in enumerate(revenue.items()):
+        height = 1.6 * amount / max(1, *revenue.values())  # It leaves a gap below the text.
+        for offset in range(DAY_COLUMNS - 1):
+            tone = Tone.OK if day == max(revenue) else Tone.SHADE
+            draw_bar(canvas, left + index * DAY_COLUMNS + offset, height, tone=tone)
+    return [*canvas.lines(), (Span(" " * left + " ".join(f"{it:%a}" for it in revenue), Tone.DIM),)]
+
+
+def state_counts(view: SiteView, *, columns: int) -> Line:
+    """Return the number of outlets in each state; the least urgent ones may not fit."""
+    counts = Counter(each.state for each in view.outlets)
+    line: Line = ()
+    for state in (each for each in COUNTED if counts[each]):
+        span = Span(f"{'  ' if line else ''}{counts[state]} {state}", TONES[state])
+        if width((*line, span)) <= columns:
+            line += (span,)
+    return line
+
+
+def _success(history: SiteHistory) -> tuple[str, str]:
+    started, tries = history.started_at_first_try, history.first_tries
+    if not tries:
+        return "-", "no attempts yet"
+    return str(100 * started // tries), f"{started} of {tries} started"
+
+
+def _figure(name: str, value: str, unit: str) -> Line:
+    return Span(f"{name:{LABEL_COLUMNS}}", Tone.DIM), Span(f"{value:>7} ", Tone.STRONG), Span(unit)
+
+
+def _kw(power_w: float) -> str:
+    return f"{power_w / W_PER_KW:.1f}"
+
+
+def _kwh(energy_wh: int) -> str:
+    return kwh_text(energy_wh) if energy_wh < WHOLE_KWH_FROM_WH else f"{energy_wh / W_PER_KW:.0f}"

@@ -1,0 +1,80 @@
+"""The lines around the drawing of the Tangle: its legend, and the selected transaction."""
+
+from tangleway.dashboard.drawing.signs import STANDINGS, Signs
+from tangleway.dashboard.drawing.spans import Line, Span, Tone
+from tangleway.dashboard.drawing.transaction_words import brief, checkpoint_of, followers, short
+from tangleway.dashboard.drawing.words import duration, moment, rate
+from tangleway.dashboard.model import Model, TransactionStage, Tx
+
+
+def legend(model: Model, signs: Signs) -> Line:
+    """Return the legend: the meaning of each sign, and the number of transactions by stage."""
+    tangle = model.tangle
+    counts = dict.fromkeys(TransactionStage, 0)
+    for tx in tangle.transactions.values():
+        counts[tangle.standing(tx)] += 1
+
+    spans = []
+    for standing, sign in STANDINGS.items():
+        if standing is not TransactionStage.FINAL or tangle.has_quorum:
+            spans.append(Span(f" {signs.of(sign)}", sign.tone))
+            spans.append(Span(f" {standing} {counts[standing]} "))
+
+    if model.ledger.metrics is not None:
+        spans.append(Span(f"  {rate(model.ledger.metrics.accepted_per_s)} a second", Tone.DIM))
+    return tuple(spans)
+
+
+def meaning(model: Model) -> list[Line]:
+    """Return an explanation of the chart for first-time viewers, in three lines."""
+    return [
+        (Span(" Each payment names two earlier ones, so nobody can change history unnoticed."),),
+        (Span(_finality_rule(model)),),
+        (Span(" Select one with the arrow keys; Enter opens its page.", Tone.DIM),),
+    ]
+
+
+def _finality_rule(model: Model) -> str:
+    """Return a sentence that explains when a transaction is final."""
+    ledger, half_ms = model.ledger, model.ledger.wait_ms(50)
+    if not ledger.network:
+        return " No data from the node yet."
+    if not ledger.quorum:
+        return " Only the node signs here, so no payment is final."
+    final = "" if half_ms is None else f", half within {duration(round(half_ms * 1000))}"
+    return f" It is final once {ledger.quorum} validators have checked and signed it{final}."
+
+
+def foot(model: Model, chosen: str, signs: Signs) -> list[Line]:
+    """Return three lines below the chart: about the selected transaction, or else about the chart.
+
+    Args:
+        model: The dashboard's model.
+        chosen: Id of the selected transaction; empty for none.
+        signs: The characters of this terminal.
+    """
+    tx = model.tangle.transactions.get(chosen)
+    if tx is not None:
+        return [
+            (Span(" "), *brief(model, tx, signs)),
+            _progress_line(model, tx),
+            _parents_line(model, tx),
+        ]
+
+    return meaning(model)
+
+
+def _progress_line(model: Model, tx: Tx) -> Line:
+    """Return when a transaction was accepted, and when a quorum signed it."""
+    text = f"   accepted {moment(model, tx.at_us)}" if tx.position >= 0 else "   refused"
+    checkpoint = checkpoint_of(model.tangle, tx)
+    if checkpoint is not None:
+        text += f", final {duration(tx.final_us - tx.at_us)} later: {', '.join(checkpoint.names)}"
+    return (Span(text),)
+
+
+def _parents_line(model: Model, tx: Tx) -> Line:
+    """Return the parents that a transaction names, and how many transactions name it."""
+    parents = " ".join(short(name) for name in tx.parents) or "nobody"
+    count = len(followers(model.tangle, tx.id))
+    return (Span(f"   names {parents}   named by {count}, directly or through others"),)

@@ -1,0 +1,144 @@
+"""The first screen of a charging site: power, prices, today's figures, alerts and outlets."""
+
+from textual.app import ComposeResult
+from textual.containers import Horizontal, Vertical
+
+from charger_agent.staff import OutletView, SiteHistory, SiteView
+from ledger_core import currency_in_use
+from tangleway.dashboard.drawing import site_figures as figures
+from tangleway.dashboard.drawing.outlet_columns import NameWidths, OutletColumn, overview_columns
+from tangleway.dashboard.drawing.site_alerts import notice_lines, notices_of
+from tangleway.dashboard.drawing.site_charts import AXIS, power_chart, power_legend, price_chart
+from tangleway.dashboard.drawing.site_day import SiteDay, has_varying_price
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
+from tangleway.dashboard.model import money
+from tangleway.dashboard.screens.outlets import OutletTablePane
+from tangleway.dashboard.screens.pane import Dashboard
+from tangleway.dashboard.site_link import SiteLink
+from tangleway.dashboard.widgets.live_table import LiveTable
+from tangleway.dashboard.widgets.painted import Painted
+from tangleway.dashboard.widgets.titled_frame import BORDERS, TitledFrame
+
+WIDE_COLUMNS, TALL_ROWS = 110, 30
+"""A terminal of at least this size has room for the frames beside the chart."""
+
+CHARTS_ROWS_MIN, SMALL_CHART_ROWS_MIN = 20, 9
+"""The rows that the charts keep, however many outlets there are."""
+
+
+class SiteOverviewPane(OutletTablePane):
+    """A site at a glance. Without its history, only the live values are shown."""
+
+    NAME = "overview"
+
+    def __init__(self, dashboard: Dashboard, site: SiteLink) -> None:
+        super().__init__(dashboard, site)
+        self._power, self._price, self._now, self._today, self._alerts = (
+            TitledFrame(dashboard, Painted(classes="values"), id=f"site-{name}")
+            for name in ("power", "price", "now", "today", "alerts")
+        )
+
+    def compose(self) -> ComposeResult:
+        """Create the widgets."""
+        yield Painted(id="site-today-line", classes="values")
+        yield Horizontal(
+            Vertical(self._power, self._price, id="site-charts"),
+            Vertical(self._now, self._today, self._alerts, id="site-figures"),
+            id="site-top",
+        )
+        yield TitledFrame(self.dashboard, self.new_table(), leads_to="outlets", id="site-outlets")
+
+    def columns(self, widths: NameWidths) -> tuple[OutletColumn, ...]:
+        """Return the table's columns."""
+        is_wide = self.dashboard.size.width >= WIDE_COLUMNS
+        return overview_columns(widths, lambda: self.model.now_us, self.signs, is_wide=is_wide)
+
+    @property
+    def listed_keys(self) -> dict[str, str]:
+        """The commands, unless the site takes none."""
+        return ({} if self.site.trouble else self.key_names) | {"enter": "History", "slash": "Find"}
+
+    def update_content(self) -> None:
+        """Update everything."""
+        super().update_content()
+        view, history, (columns, rows) = self.site_view, self.site.history, self.dashboard.size
+        is_small = columns < WIDE_COLUMNS or rows < TALL_ROWS
+        self.set_class(is_small, "small")
+        self.set_class(history is None, "live-only")
+
+        if history is not None:
+            self._show_charts(view, history, is_small=is_small)
+        if is_small:
+            line = figures.today_line(view, history)
+            self.query_one("#site-today-line", Painted).show(self.signs.show([line]))
+        else:
+            self._show_figures(view, history)
+            self._show_alerts(view)
+        self._show_outlets(view, is_small=is_small)
+
+    def _show_charts(self, view: SiteView, history: SiteHistory, *, is_small: bool) -> None:
+        (columns, rows), signs, unit = self._power.size, self.signs, currency_in_use().unit
+        day, has_prices = SiteDay(view, history, columns=columns - AXIS), has_varying_price(history)
+        price, lowest = figures.price_title(view), figures.lowest_price(history)
+
+        self._price.display = has_prices and not is_small
+        below = price_chart(day, signs, rows=1, unit=unit) if has_prices and is_small else []
+        foot = (*price, Span(", " if lowest else "", Tone.DIM), *lowest)
+        if self._price.display:
+            self._price.show_edges(price, right=lowest)
+            self._price.show(price_chart(day, signs, rows=self._price.size.height, unit=unit))
+            foot = ()
+        self._power.show_edges(figures.power_title(view), right=power_legend(day, signs), foot=foot)
+        self._power.show([*power_chart(day, view.outlets, signs, rows=rows - len(below)), *below])
+
+    def _show_figures(self, view: SiteView, history: SiteHistory | None) -> None:
+        now = figures.now_lines(view, self.signs, columns=self._now.size.width)
+        today = figures.today_lines(view, history, columns=self._today.size.width)
+        if history is not None:
+            today += figures.revenue_chart(history, self.signs)
+        for frame, lines in ((self._now, now), (self._today, today)):
+            frame.styles.height = len(lines) + BORDERS if history else "1fr"
+            frame.show(lines if view.outlets else [(Span("No data from the site", Tone.DIM),)])
+
+        price = () if history else figures.price_title(view)
+        self._now.show_edges(_title("Now"), right=figures.limit_note(view), foot=price)
+        earned = self.model.earnings()
+        week = Span(f"this week {money(earned.sold_week - earned.refunded_week)}", Tone.DIM)
+        self._today.show_edges(_title("Today"), right=(week,) if earned.sellers else ())
+
+    def _show_alerts(self, view: SiteView) -> None:
+        frame, notices = self._alerts, notices_of(view, self.model)
+        (columns, rows), tones = frame.size, {each.sign.tone for each in notices}
+        frame.set_class(Tone.ERROR in tones, "error")
+        frame.set_class(tones == {Tone.WARN}, "warn")
+        more = (Span(f"{len(notices) - rows} more on screen 1", Tone.DIM),)
+        frame.show_edges(_title("Alerts"), foot=more if len(notices) > rows else ())
+        lines = notice_lines(notices, self.signs, now_us=view.as_of_us, columns=columns, rows=rows)
+        frame.show(lines if notices or view.outlets else [])
+
+    def _show_outlets(self, view: SiteView, *, is_small: bool) -> None:
+        frame, table = self.query_one("#site-outlets", TitledFrame), self.query_one(LiveTable)
+        table.head_rows = int(self.dashboard.size.width >= WIDE_COLUMNS)
+        rows, needed = self.size.height, len(view.outlets) + table.head_rows + BORDERS
+        kept = max(SMALL_CHART_ROWS_MIN + 1 if is_small else CHARTS_ROWS_MIN, rows * 9 // 20)
+        has_chart = self.site.history is not None and not self.screen.has_class("-tiny")
+        frame.styles.height = max(BORDERS + 1, min(needed, rows - kept)) if has_chart else "1fr"
+
+        columns = frame.size.width
+        counts = figures.state_counts(view, columns=columns - len("- [1] Outlets -  -"))
+        note = self._outlets_note(table, self.outlet)
+        foot = (note._replace(text=cut(note.text, columns - 2 * BORDERS)),)
+        frame.label("Outlets", right=counts, foot=foot)
+
+    def _outlets_note(self, table: LiveTable, chosen: OutletView | None) -> Span:
+        """Return why keys do not work, the reason that a row has cut, or which rows are visible."""
+        if self.site.trouble:
+            return Span(f"read-only: {self.site.trouble}", Tone.WARN)
+        _, why_columns = table.table.layout(table.room)[-1]
+        if chosen is not None and len(chosen.why) > why_columns:
+            return Span(f"{chosen.name}: {chosen.why}")
+        return Span(table.visible_range, Tone.DIM)
+
+
+def _title(text: str) -> Line:
+    return (Span(text, Tone.STRONG),)

@@ -1,0 +1,54 @@
+"""Completes the model's sessions with what a site tells its staff, but never the broker."""
+
+from collections.abc import Iterable
+
+from charger_agent.staff import SiteEvent, SiteEventKind, SiteView
+from tangleway.dashboard.model import Model, ShownSession
+from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
+from tangleway.negotiation import Service, describe
+from tangleway.records import RECEIPT_NUMBER_DIGITS
+
+
+def merge_sessions(model: Model, view: SiteView, todays_sales: Iterable[SiteEvent]) -> None:
+    """Add buyers' names, the outlets' readings, and the sales that telemetry has not reported.
+
+    An added session is stored under its receipt's number, until telemetry about it arrives.
+    """
+    known = {each.receipt: each for each in model.sessions.values() if each.seller == view.name}
+
+    def session_of(receipt: str, *, outlet: str, who: str, at_us: int) -> ShownSession:
+        if (session := known.get(receipt)) is None:
+            session = known[receipt] = ShownSession(
+                dialogue=receipt,
+                receipt=receipt,
+                service=Service.CHARGE,
+                unit=describe(Service.CHARGE).unit,
+                seller=view.name,
+                place=outlet,
+                state="delivering",
+                opened_us=at_us,
+                since_us=at_us,
+                heard_us=at_us,
+            )
+            model.add_session(session)
+        if who and session.buyer not in model.agents:
+            session.buyer = plain(who, NAME_LENGTH_MAX)
+        return session
+
+    recent = (each for each in view.events if each.receipt[:RECEIPT_NUMBER_DIGITS] in known)
+    for sale in (*todays_sales, *(each for each in recent if each.kind is SiteEventKind.SALE)):
+        number = sale.receipt[:RECEIPT_NUMBER_DIGITS]
+        session = session_of(number, outlet=sale.outlet, who=sale.who, at_us=sale.at_us)
+        if session.dialogue == number:
+            session.state, session.ended, session.since_us = sale.code, True, sale.at_us
+            session.quantity, session.reason = sale.energy_wh, plain(sale.text)
+            session.billed = session.paid = sale.cost
+
+    running = {each.receipt: each for each in view.outlets if each.receipt}
+    for number, outlet in running.items():
+        session = session_of(number, outlet=outlet.name, who=outlet.who, at_us=outlet.since_us)
+        session.metered, session.running_cost = outlet.energy_wh, outlet.cost
+        session.outlet_state = str(outlet.state)
+    for number, session in known.items():
+        if not session.ended and number not in running:  # It has ended without a sale.
+            model.sessions.pop(number, None)
