@@ -46,10 +46,10 @@ def draw(folder: Path) -> None:
     asyncio.run(draw_screen(DashboardApp(viewer, start="map"), title="tangleway dashboard"))
 
 
-async def draw_screen(app: DashboardApp, *, title: str) -> None:
-    """Write `dashboard_<screen>.svg`."""
+async def draw_screen(app: DashboardApp, *, title: str, name: str = "") -> None:
+    """Write `dashboard_<name>.svg`, by default with the name of the screen."""
     async with app.run_test(size=SIZE) as pilot:
         await pilot.pause()
         app.update_content()
         await pilot.pause()
-        save_svg(f"dashboard_{app.pane.NAME}.svg", app.export_screenshot(title=title))
+        save_svg(f"dashboard_{name or app.pane.NAME}.svg", app.export_screenshot(title=title))

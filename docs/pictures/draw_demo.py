@@ -1,8 +1,9 @@
-"""Draws one run of the demo: its first screen, its page and its summary."""
+"""Draws one run of the demo: two of its screens, its page and its summary."""
 
 import asyncio
 import base64
 import io
+import math
 import tempfile
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from rich.text import Text
 from docs.pictures.draw_dashboard import Moment, draw_screen
 from docs.pictures.terminal import FOLDER, save_svg, shown_by
 from ledger_core.units import US_PER_S
+from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.recording import Recording
 from tangleway.dashboard.run_window import RunWindowApp
 from tangleway.runtime import SystemClock
@@ -32,7 +34,7 @@ SEEK = """
 
 
 def draw(folder: Path) -> None:
-    """Run the demo, and write `dashboard_overview.svg`, `run_page.png` and `run_report.svg`."""
+    """Run the demo, and write two screens, `run_page.png` and `run_report.svg`."""
     recording, page = folder / "demo.rec", folder / "demo.html"
     state = tempfile.gettempdir()  # So that no user's home directory is in the picture.
     options = ("--headless", "--record", str(recording), "--report", str(page))
@@ -44,6 +46,8 @@ def draw(folder: Path) -> None:
 
     moment = _during_a_charge(Recording(recording))
     asyncio.run(draw_screen(RunWindowApp(moment, folder), title="tangleway demo"))
+    moment.seek(math.inf)
+    asyncio.run(draw_screen(DashboardApp(moment, start="sessions"), title="tangleway dashboard"))
     (FOLDER / "run_page.png").write_bytes(asyncio.run(_screenshot(page)))
 
 

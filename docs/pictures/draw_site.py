@@ -1,4 +1,4 @@
-"""Draws the outlets screen and the phone's page of a site at which emulated cars charge."""
+"""Draws the phone's page of a site at which emulated cars charge."""
 
 import asyncio
 import base64
@@ -6,7 +6,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from docs.pictures.terminal import FOLDER, save_svg, shown_by
+from docs.pictures.terminal import FOLDER
 from tests.support.processes.browser import browser
 from tests.support.processes.servers import free_port
 
@@ -28,7 +28,7 @@ CARD = re.compile(r"card +(\w{4}-\w{4}-\w{4})")
 
 
 def draw(folder: Path) -> None:
-    """Run a site, and write `dashboard_outlets.svg` and `phone_page.png`."""
+    """Run a site, and write `phone_page.png`."""
     site, address = folder / "mill", f"http://127.0.0.1:{free_port()}"
     options = ["--operator", "Mill Lane Charging", "--grid-limit", "44 kW", "--address", address]
     stations = [word for name in ("CP1", "CP2", "CP3") for word in ("--station", f"{name}:2")]
@@ -47,7 +47,6 @@ def draw(folder: Path) -> None:
             _site("tap", site, "2", "04A1B2C4")
             _site("tap", site, "5", "04A1B2C5")
             asyncio.run(_visit(f"{address}/at/mill/1", card, folder))
-            _draw_outlets(site, folder)
         finally:
             running.terminate()
             running.communicate()
@@ -68,19 +67,3 @@ async def _visit(address: str, card: str, folder: Path) -> None:
         assert await page.run("!!document.querySelector('button.stop')"), "the car does not charge"
         shot = await page.ask("Page.captureScreenshot")
     (FOLDER / "phone_page.png").write_bytes(base64.b64decode(shot["data"]))
-
-
-def _draw_outlets(site: Path, folder: Path) -> None:
-    """Let the dashboard save its screen after some seconds, as each app of Textual can."""
-    shown_by(
-        "dashboard",
-        str(site),
-        columns=120,
-        rows=20,
-        is_screen=True,
-        TEXTUAL_SCREENSHOT="10",
-        TEXTUAL_SCREENSHOT_LOCATION=str(folder),
-        TEXTUAL_SCREENSHOT_FILENAME="outlets.svg",
-        XDG_STATE_HOME=str(folder),
-    )
-    save_svg("dashboard_outlets.svg", (folder / "outlets.svg").read_text("utf-8"))

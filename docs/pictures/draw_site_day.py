@@ -51,8 +51,8 @@ STAYS = [
     Stay(6, "member", 34.8, 38, 24),
     Stay(7, "member", 35.6, 39, 22),
     Stay(9, "member", 40.2, 43.5, 26),
-    Stay(1, "member", 44.4, 55, 30, ready=47.5, named_kwh=30),
-    Stay(2, "member", 45.1, 55, 16, ready=47, named_kwh=16, amperes=11),
+    Stay(1, "member", 44.4, 55, 30, ready=55, minimum_kwh=30, named_kwh=30),
+    Stay(2, "member", 45.1, 55, 16, ready=55, minimum_kwh=16, named_kwh=16, amperes=11),
     Stay(3, "member", 43.5, 56, 44, ready=55, named_kwh=44, minimum_kwh=0),
     Stay(4, "member", 44.1, 56, 20, ready=54, named_kwh=20, minimum_kwh=0),
     *(Stay(outlet, "nobody", 45.3 - outlet / 20, 56, 30) for outlet in (5, 6, 7, 8)),
@@ -65,9 +65,7 @@ def draw(_: Path) -> None:
     time.tzset()
     view, history = simulate()
     with using_currency(EURO):
-        asyncio.run(
-            draw_screen(site_app(view, history), title="tangleway dashboard mill", name="site")
-        )
+        asyncio.run(draw_screen(site_app(view, history), title="tangleway dashboard", name="site"))
 
 
 def simulate() -> tuple[SiteView, SiteHistory]:

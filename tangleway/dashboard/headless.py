@@ -15,7 +15,6 @@ from tangleway.dashboard.model import (
     ShownSession,
     count,
     deal_words,
-    quantity,
 )
 from tangleway.dashboard.model.purchase_words import PurchaseFacts, entry_words, purchase_steps
 from tangleway.dashboard.observed import AgentNews, Observation, write_line
@@ -25,6 +24,7 @@ from tangleway.dashboard.replaying import ReplayViewer
 from tangleway.dashboard.status import is_live, is_sound, status_of
 from tangleway.dashboard.status_document import Status
 from tangleway.dashboard.summary import summary
+from tangleway.negotiation import quantity
 
 __all__ = [
     "AgentNews",

@@ -72,9 +72,8 @@ def _describe(observation: Observation, model: Model) -> str:
         case ReportRead(report=report):
             return f"{observation.agent} {report.activity or 'reports'}"
         case CheckpointSigned():
-            return (
-                f"{observation.size} records signed by {', '.join(observation.names) or 'nobody'}"
-            )
+            signers = ", ".join(observation.names) or "nobody"
+            return f"{observation.size} transactions signed by {signers}"
         case RunBegan():
             return f"run: {observation.title} begins with {len(observation.agents)} agents"
         case StepBegan():
@@ -116,26 +115,25 @@ def _describe_ledger(seen: Observation, model: Model) -> str:
     """Return a node's observation as text."""
     match seen:
         case LedgerState():
-            return f"ledger {seen.network}: {seen.size} records, {seen.final_size} final"
+            return f"ledger {seen.network}: {seen.size} transactions, {seen.final_size} final"
         case RecordsAccepted(records=(record,)):
             hold = model.tangle.transactions.get(record.target)
             issuer = model.name_of(record.issuer)
             target = model.name_of(hold.target if hold else record.target)
             return f"ledger: {record.kind} of {money(record.amount)} from {issuer} to {target}"
         case RecordsAccepted():
-            return f"ledger: {seen.count} records accepted from position {seen.first} on"
+            return f"ledger: {seen.count} transactions accepted from position {seen.first} on"
         case RecordsRefused(records=(record,)):
-            return (
-                f"ledger: a record of {model.name_of(record.issuer)} is refused: {record.verdict}"
-            )
+            issuer = model.name_of(record.issuer)
+            return f"ledger: a transaction of {issuer} is refused: {record.verdict}"
         case RecordsRefused():
-            return f"ledger: {seen.count} records are refused"
+            return f"ledger: {seen.count} transactions are refused"
         case RecordsFinal():
-            return f"ledger: {seen.size} records are final, signed by {', '.join(seen.names)}"
+            return f"ledger: {seen.size} transactions are final, signed by {', '.join(seen.names)}"
         case AlarmRaised():
             return f"alarm by {seen.by} about {seen.about}: {seen.reason}"
         case MetricsTold():
-            return f"ledger: {seen.accepted_per_s:.1f} records/s, {seen.size} in all"
+            return f"ledger: {seen.accepted_per_s:.1f} transactions/s, {seen.size} in all"
         case EventsLost():
             return f"ledger: {seen.count or 'some'} events of {seen.topic} were missed"
         case AccountSeen():

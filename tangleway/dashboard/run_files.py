@@ -114,7 +114,7 @@ def newest_run(runs: Path) -> Path:
     cards = [(path.stat().st_mtime_ns, path.parent) for path in runs.glob(f"*/{CARD_FILE}")]
     if not cards:
         raise _run_folder_error(
-            f"There is no run in {runs}: start one with `tangleway run STORY`, or name a run's"
+            f"There is no run in {runs}: start one with `tangleway run SCENARIO`, or name a run's"
             " folder with --run."
         )
     return max(cards)[1]

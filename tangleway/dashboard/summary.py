@@ -117,7 +117,7 @@ def _ledger_lines(model: Model) -> Iterator[str]:
         yield "ledger    no data yet"
         return
     final = f", {tangle.final_size} final" if tangle.has_quorum else ""
-    yield f"ledger    {ledger.network}: {ledger.size} records{final}"
+    yield f"ledger    {ledger.network}: {ledger.size} transactions{final}"
     if ledger.ordered_by:
         yield f"operators {ledger.operators_text}"
     verdict = "conserved" if ledger.is_conserved else "NOT CONSERVED"

@@ -13,6 +13,7 @@ from tangleway.dashboard.screens.help import KEYS, SITE_KEYS
 from tangleway.dashboard.screens.outlets import OutletsPane
 from tangleway.dashboard.screens.overview import OverviewPane
 from tangleway.dashboard.screens.page import PagePane
+from tangleway.dashboard.screens.sessions import SessionsPane
 from tangleway.dashboard.screens.site_keys import SitePane
 from tangleway.dashboard.screens.tangle import TanglePane
 from tangleway.dashboard.view_app import ViewApp
@@ -29,6 +30,7 @@ WITH_KEYS = (
     AlertList,
     OutletsPane,
     OverviewPane,
+    SessionsPane,
     SitePane,
     DashboardApp,
     ViewApp,

@@ -26,7 +26,9 @@ def draw_bar(canvas: Canvas, column: int, height: float, *, tone: Tone, base: fl
         filled, lower = (max(0, min(steps, each - row * steps)) for each in (all_steps, base_steps))
         main = Tone.EDGE if 2 * lower > filled or base >= height else tone
         if signs.uses_patterns:
-            canvas.write(cell, PATTERNS[main], main)
+            canvas.write(
+                cell, PATTERNS[main], Tone.DIM if main in {Tone.EDGE, Tone.SHADE} else main
+            )
         elif 0 < lower < filled == steps:
             canvas.write(cell, signs.bars[lower], Tone.EDGE, back=tone)
         else:  # With the background, full cells join even if the font leaves gaps.

@@ -7,6 +7,7 @@ from tangleway.dashboard.drawing.paragraphs import paragraph
 from tangleway.dashboard.drawing.signs import Sign, Signs
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone, cut, width
 from tangleway.dashboard.model import Model, ShownSession, quantity
+from tangleway.dashboard.model.money import everyday
 from tangleway.dashboard.model.purchase_words import PurchaseFacts, PurchaseStep, purchase_steps
 from tangleway.dashboard.model.sessions import STAGES, stage
 from tangleway.negotiation import SERVICES, describe
@@ -14,7 +15,7 @@ from tangleway.negotiation import SERVICES, describe
 STAYS_S = 4.0
 """How long a purchase is still shown after its end, so that its price can be read. [s]"""
 
-NOT_AGREED = frozenset({"asks", "bargains", "agrees", "no deal"})
+NOT_AGREED = frozenset({"asks", "bargains", "agrees", "not agreed"})
 """Stages of sessions that are not followed: a car asks several sellers, and chooses one."""
 
 RANKS: dict[str, int] = {service: rank for rank, service in enumerate(SERVICES)}
@@ -103,11 +104,11 @@ def _present_step(session: ShownSession) -> int:
 
 
 def _heading(session: ShownSession, columns: int) -> Line:
-    buyer = cut(session.buyer or "somebody", columns // 2)
+    buyer = cut(session.buyer or "a buyer", columns // 2)
     seller = cut(session.seller, columns - len(f"{buyer} pays "))
     link = PageLink("session", session.dialogue)
     line = (Span(buyer, Tone.FOLLOWED), Span(" pays "), Span(seller, Tone.STRONG, link))
-    whole = (*line, Span(f" for {describe(session.service).goods}"))
+    whole = (*line, Span(f" for {everyday(describe(session.service).goods)}"))
     return whole if session.service and width(whole) <= columns else line
 
 

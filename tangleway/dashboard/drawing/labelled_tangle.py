@@ -58,14 +58,14 @@ def draw_entries(
 
 def tangle_legend(model: Model, signs: Signs) -> Line:
     """Return the meaning of the entries' two signs, and of lines that end in the open."""
-    ledger, meaning = model.ledger, "a later entry refers to it"
+    ledger, meaning = model.ledger, "a later one refers to it"
     if model.tangle.has_quorum:
         among = f" of {len(ledger.validators)}" if ledger.validators else ""
         meaning = f"final: checked by {ledger.quorum}{among} validators"
     return (
         *(Span(signs.of(NEW), Tone.OK), Span(" new  ", Tone.DIM)),
         *(Span(signs.of(FINAL), Tone.OK), Span(f" {meaning}", Tone.DIM)),
-        Span("  loose ends: older entries", Tone.DIM),
+        Span("  loose ends: older ones", Tone.DIM),
     )
 
 

@@ -54,7 +54,7 @@ def _supply_line(model: Model, signs: Signs) -> Line:
 def _node_lines(model: Model) -> Iterator[Line]:
     """Yield the node's operator, and which node is active if a run has two."""
     if model.ledger.ordered_by:
-        yield (_label("operator"), Span(f"{model.ledger.ordered_by} orders the records"))
+        yield (_label("operator"), Span(f"{model.ledger.ordered_by} orders the transactions"))
     states = {
         process.name: process.state for process in model.run.processes.values() if process.is_node
     }
@@ -75,7 +75,7 @@ def _rate_lines(model: Model, signs: Signs, window_s: int) -> Iterator[Line]:
     """Yield the number of records, their rate, their latency, and the node's queue."""
     ledger, metrics, tangle = model.ledger, model.ledger.metrics, model.tangle
     final = f"   {tangle.final_size} final" if tangle.has_quorum else ""
-    yield (_label("records"), Span(f"{ledger.size} accepted{final}"))
+    yield (_label("total"), Span(f"{ledger.size} transactions{final}"))
     if metrics is not None:
         text = f"{rate(metrics.accepted_per_s)} accepted   {rate(metrics.refused_per_s)} refused"
         yield (_label("a second"), Span(text))
@@ -89,7 +89,7 @@ def _rate_lines(model: Model, signs: Signs, window_s: int) -> Iterator[Line]:
         text = f"half are final within {half:.0f} ms   19 of 20 within {nearly_all:.0f} ms"
         yield (_label("latency"), Span(text))
     if metrics is not None:
-        wait = f"records waiting {metrics.queue_records}   queues {metrics.queue_lanes}"
+        wait = f"queued {metrics.queue_records}   queues {metrics.queue_lanes}"
         batch = f"batches of {rate(metrics.batch_records)}, written in {metrics.write_ms:.1f} ms"
         yield (_label("queue"), Span(f"{wait}   {batch}"))
 

@@ -69,7 +69,7 @@ def payment_lines(
         sums = {"Cost so far": session.cost} | {name: it for name, it in optional.items() if it}
 
     lines = []
-    if len(session.vouchers) > 1 and rows - len(sums) >= CHART_ROWS_MIN:
+    if len(session.vouchers) > 2 and rows - len(sums) >= CHART_ROWS_MIN:
         canvas = Canvas(columns, rows - len(sums) - 2, signs)
         lines = _voucher_chart(model, session, canvas, held=held)
     for name, amount in sums.items():

@@ -7,7 +7,7 @@ from tangleway.dashboard.drawing.slices import DELIVERIES
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.words import price_unit
 from tangleway.dashboard.model import Model, Move, ShownSession, Tx, money_in_sentence, quantity
-from tangleway.dashboard.model.money import exact
+from tangleway.dashboard.model.money import everyday, exact
 from tangleway.dashboard.model.numbers import whole
 from tangleway.dashboard.model.sessions import SLICES
 from tangleway.negotiation import Service, describe
@@ -45,15 +45,12 @@ def sale_phases(model: Model, session: ShownSession) -> list[list[Step]]:
 
     negotiation = [_message(session, each) for each in moves if each.name in NEGOTIATION]
     holds = [_transaction(model, session, each) for each in records if each.kind == "hold"]
-    # `start` only names the hold, but at a gate it carries the payment.
-    skipped = (
-        NEGOTIATION | SLICES | (set() if describe(session.service).paid_at_once else {"start"})
-    )
-    others = [_message(session, each) for each in moves if each.name not in skipped]
-    stops = [each for each in others if each.name == "Stop"]
-    delivery = sorted([*_vouchers(session), *stops], key=lambda each: each.at_us)
+    delivery = sorted(_vouchers(session), key=lambda each: each.at_us)
 
-    ending = [each for each in others if each not in stops]
+    skipped = NEGOTIATION | SLICES | {"stop"}
+    if not describe(session.service).paid_at_once:
+        skipped |= {"start"}  # It only names the hold. At a gate, it carries the payment.
+    ending = [_message(session, each) for each in moves if each.name not in skipped]
     ending += [_transaction(model, session, each) for each in records if each.kind != "hold"]
     ending.sort(key=lambda each: each.name == "Receipt")
     phases = (negotiation or [_remark("(negotiation not seen)")], holds, delivery, ending)
@@ -85,7 +82,7 @@ def _content(session: ShownSession, move: Move) -> Line:
             text = quantity(session.wanted, service.unit)
         case "cfp":
             text = session.place if session.service == Service.ITEM else ""
-            text = text or service.goods
+            text = text or everyday(service.goods)
         case "accept" if session.price is not None:
             text = f"{exact(session.price)} {unit}"
         case "confirm" if service.place and session.place:

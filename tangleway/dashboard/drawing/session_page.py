@@ -71,7 +71,7 @@ def _heading_lines(model: Model, session: ShownSession) -> Iterator[Line]:
         Span(place),
     )
     since = age((model.now_us - session.since_us) / 1e6)
-    yield (Span(f"   {session.number}   {session.state} for {since}", Tone.DIM),)
+    yield (Span(f"   {session.number}   {session.state}, last change {since} ago", Tone.DIM),)
 
 
 def _outcome_lines(model: Model, session: ShownSession, look: Look) -> Iterator[Line]:
@@ -102,7 +102,7 @@ def _outcome_lines(model: Model, session: ShownSession, look: Look) -> Iterator[
 def _agent_link(model: Model, name: str) -> Span:
     """Return an agent's name, with a link to its page if there is one."""
     return Span(
-        name or "somebody", Tone.STRONG, PageLink("agent", name) if name in model.agents else None
+        name or "unknown", Tone.STRONG, PageLink("agent", name) if name in model.agents else None
     )
 
 

@@ -7,13 +7,12 @@ from collections.abc import Sequence
 from itertools import groupby
 
 from charger_agent.staff import QUARTER_US, OutletView
-from ledger_core.units import US_PER_HOUR, US_PER_S
+from ledger_core.units import US_PER_HOUR, US_PER_S, W_PER_KW
 from tangleway.dashboard.drawing.bar import MINUTES, clock
 from tangleway.dashboard.drawing.bars import PATTERNS, draw_bar
 from tangleway.dashboard.drawing.canvas import DOWN, LEFT, RIGHT, UP, Canvas
 from tangleway.dashboard.drawing.signs import Sign, Signs
 from tangleway.dashboard.drawing.site_day import SiteDay
-from tangleway.dashboard.drawing.site_lines import W_PER_KW
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
 from tangleway.dashboard.model import tokens
 
@@ -30,6 +29,9 @@ LIMIT_NAMES = {
 }
 
 NOW_LINE = Sign("┊", "|", Tone.DIM)
+
+LOWEST_BAR = 0.25
+"""The share of the chart's height that the lowest price has; from zero, prices would look flat."""
 
 TICK_COLUMNS = 8
 """Smallest distance between two times on the axis."""
@@ -76,20 +78,28 @@ def power_legend(day: SiteDay, signs: Signs) -> Line:
 def price_chart(day: SiteDay, signs: Signs, *, rows: int, unit: str) -> list[Line]:
     """Return the price of a kWh; the hours in which cars are planned have their colour."""
     canvas = Canvas(AXIS + len(day.columns), rows, signs)
-    highest = max(1.0, *(each.price for each in day.columns))
-    for index, each in enumerate(day.columns):
-        tone = Tone.SHADE if index < day.past else PLANNED if each.cars_w else Tone.BAR
-        if rows == 1:  # A pattern would hide the height.
-            height = round(each.price / highest * (len(signs.bars) - 1))
-            canvas.write((AXIS + index, 0), signs.bars[height], tone)
+    prices = {index: it.price for index, it in enumerate(day.columns) if it.limit_w is not None}
+    lowest, highest = min(prices.values(), default=0), max(prices.values(), default=0)
+    for index, price in prices.items():
+        tone = (
+            Tone.SHADE if index < day.past else PLANNED if day.columns[index].cars_w else Tone.BAR
+        )
+        share = LOWEST_BAR + (1 - LOWEST_BAR) * (price - lowest) / max(1, highest - lowest)
+        if rows == 1 and signs.uses_patterns:  # A pattern would hide the height.
+            canvas.write(
+                (AXIS + index, 0), signs.bars[round(share * (len(signs.bars) - 1))], Tone.DIM
+            )
         else:
-            draw_bar(canvas, AXIS + index, each.price / highest * rows, tone=tone)
+            draw_bar(canvas, AXIS + index, share * rows, tone=tone)
 
-    texts = (tokens(round(highest), digits=digits).removeprefix("0") for digits in (2, 1, 0))
-    top = next((each for each in texts if len(each) < AXIS), "")
-    _write_on_scale(canvas, rows - 1, "0")
-    _write_on_scale(canvas, 0, top if rows > 1 else unit[: AXIS - 1])
+    _write_on_scale(canvas, rows - 1, _short_price(lowest))
+    _write_on_scale(canvas, 0, _short_price(highest) if rows > 1 else unit[: AXIS - 1])
     return canvas.lines()
+
+
+def _short_price(price: float) -> str:
+    texts = (tokens(round(price), digits=digits).removeprefix("0") for digits in (2, 1, 0))
+    return next((each for each in texts if len(each) < AXIS), "")
 
 
 def _write_on_scale(canvas: Canvas, row: int, text: str) -> None:

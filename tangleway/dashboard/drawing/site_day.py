@@ -20,6 +20,11 @@ class DayColumn(NamedTuple):
     def total_w(self) -> float:
         return self.cars_w + self.building_w
 
+    @property
+    def free_w(self) -> float:
+        """The power below the limit, rounded so that the figures on the screen add up."""
+        return max(0, round(self.limit_w or 0, -2) - round(self.total_w, -2))
+
 
 def present_column(view: SiteView) -> DayColumn:
     """Return the live values. Sites up to 0.4.0 report only the limit of their outlets."""

@@ -4,13 +4,14 @@ from collections import Counter
 
 from charger_agent.staff import QUARTER_US, SiteHistory, SiteView, kwh_text
 from ledger_core import currency_in_use
+from ledger_core.units import W_PER_KW, WH_PER_KWH
 from tangleway.dashboard.drawing.bar import MINUTES, clock
 from tangleway.dashboard.drawing.bars import draw_bar, gauge
 from tangleway.dashboard.drawing.canvas import Canvas
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.site_charts import BUILDING, CARS, LIMIT_NAMES
 from tangleway.dashboard.drawing.site_day import present_column
-from tangleway.dashboard.drawing.site_lines import COUNTED, TONES, W_PER_KW
+from tangleway.dashboard.drawing.site_lines import COUNTED, TONES
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, justified, width
 from tangleway.dashboard.model import count, money, price, tokens
 
@@ -25,7 +26,7 @@ def power_title(view: SiteView) -> Line:
     total = Span(f"Power {_kw(now.total_w)}", Tone.STRONG)
     if now.limit_w is None:
         return total, Span(" kW")
-    free = Span(f"{_kw(max(0, now.limit_w - now.total_w))} free", Tone.STRONG)
+    free = Span(f"{_kw(now.free_w)} kW free", Tone.STRONG)
     return total, Span(f" of {_kw(now.limit_w).removesuffix('.0')} kW, "), free
 
 
@@ -40,7 +41,7 @@ def limit_note(view: SiteView) -> Line:
 def now_lines(view: SiteView, signs: Signs, *, columns: int) -> list[Line]:
     """Return the power of cars and building, and what is free, as shares of the limit."""
     now = present_column(view)
-    free_w = None if now.limit_w is None else max(0, now.limit_w - now.total_w)
+    free_w = None if now.limit_w is None else now.free_w
     lines = []
     for name, power_w, tone in (
         ("Cars", view.power_w, CARS),
@@ -143,4 +144,4 @@ def _kw(power_w: float) -> str:
 
 
 def _kwh(energy_wh: int) -> str:
-    return kwh_text(energy_wh) if energy_wh < WHOLE_KWH_FROM_WH else f"{energy_wh / W_PER_KW:.0f}"
+    return kwh_text(energy_wh) if energy_wh < WHOLE_KWH_FROM_WH else f"{energy_wh / WH_PER_KWH:.0f}"

@@ -14,10 +14,9 @@ from charger_agent.staff import (
     event_words,
     moment_text,
 )
+from ledger_core.units import W_PER_KW
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.model import money
-
-W_PER_KW = 1_000
 
 TONES = {
     OutletCondition.FAULTED: Tone.ERROR,

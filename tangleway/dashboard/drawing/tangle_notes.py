@@ -28,7 +28,7 @@ def legend(model: Model, signs: Signs) -> Line:
 def meaning(model: Model) -> list[Line]:
     """Return an explanation of the chart for first-time viewers, in three lines."""
     return [
-        (Span(" Each payment names two earlier ones, so nobody can change history unnoticed."),),
+        (Span(" Each transaction refers to two earlier ones, so any change would be noticed."),),
         (Span(_finality_rule(model)),),
         (Span(" Select one with the arrow keys; Enter opens its page.", Tone.DIM),),
     ]
@@ -75,6 +75,6 @@ def _progress_line(model: Model, tx: Tx) -> Line:
 
 def _parents_line(model: Model, tx: Tx) -> Line:
     """Return the parents that a transaction names, and how many transactions name it."""
-    parents = " ".join(short(name) for name in tx.parents) or "nobody"
+    parents = " ".join(short(name) for name in tx.parents) or "none"
     count = len(followers(model.tangle, tx.id))
-    return (Span(f"   names {parents}   named by {count}, directly or through others"),)
+    return (Span(f"   refers to {parents}   approved by {count}, directly or through others"),)

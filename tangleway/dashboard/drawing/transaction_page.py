@@ -106,9 +106,9 @@ def _confirmation_lines(model: Model, tx: Tx) -> Iterator[Line]:
     later = followers(tangle, tx.id)
     issuers = list(dict.fromkeys(follower.issuer for follower in later))
     if not later:
-        yield row("named by", Span("nobody yet"))
+        yield row("approved by", Span("nobody yet"))
         return
-    yield row("named by", Span(f"later transactions: {len(later)}   accounts: {len(issuers)}"))
+    yield row("approved by", Span(f"later transactions: {len(later)}   accounts: {len(issuers)}"))
     names = (account(model, issuer) for issuer in issuers[:NAMES_SHOWN])
     yield row("", *chain.from_iterable((name, Span("  ")) for name in names))
 

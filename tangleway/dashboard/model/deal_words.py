@@ -38,7 +38,7 @@ def deal_words(session: ShownSession) -> str:
     return SENTENCES[session.state].format(
         pays="pays" if service.paid_at_once else "has paid",
         goods=service.goods,
-        seller=session.seller or "somebody",
+        seller=session.seller or "a seller",
         price=_price_text(session),
         paid=money(session.paid),
         quantity=quantity(session.quantity, session.unit),

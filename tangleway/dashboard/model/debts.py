@@ -29,7 +29,7 @@ PURPOSES = {
     "token_sale": "for trip tokens",
     "refund": "as a refund",
     "voucher": "by a signed voucher",
-    "promise": "at most, for a stay",
+    "promise": "at most, for parking",
     "visitor_refund": "as a refund",
     "unbilled": "at most, for unbilled energy",
 }

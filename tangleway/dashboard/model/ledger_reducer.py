@@ -43,7 +43,7 @@ def apply_state(model: Model, state: LedgerState) -> None:
     if is_back and missed > received:
         model.tangle.evicted += missed - received
         model.add_log_line(
-            "ledger", f"{missed - received} records were missed, but they are on the ledger"
+            "ledger", f"{missed - received} transactions were missed, but they are on the ledger"
         )
     if state.final_size > model.tangle.final_size:
         model.tangle.final_size, model.ledger.unsigned_us = state.final_size, 0
@@ -65,7 +65,7 @@ def apply_refusals(model: Model, refused: RecordsRefused) -> None:
     for (issuer, verdict), count in counts.items():
         name, reason = model.name_of(issuer), plain(verdict, NAME_LENGTH_MAX)
         times = "" if count == 1 else f", {count} times"
-        model.add_log_line(name, f"sends a refused record: {reason}{times}", Level.WARN)
+        model.add_log_line(name, f"sends a refused transaction: {reason}{times}", Level.WARN)
 
 
 def apply_finality(model: Model, final: RecordsFinal) -> None:

@@ -62,7 +62,7 @@ def entry_words(kind: str, *, payer: str, payee: str, amount: int) -> tuple[str,
         case "release" | "reclaim":
             return payer, "ends a hold", "nothing is paid"
         case "genesis":
-            return "The", "first entry", "creates the money"
+            return "First", "transaction", "creates the money"
     return payer, "stores", kind
 
 
@@ -101,24 +101,24 @@ def _settle(facts: PurchaseFacts, buyer: str) -> PurchaseStep:
     if not facts.paid and facts.is_over:
         return PurchaseStep("Settle", "Nothing is due. The deposit goes back.", "nothing is due")
     if not facts.paid:
-        text = f"One entry pays all parts. The rest goes back to the {buyer}."
-        return PurchaseStep("Settle", text, "one entry pays all; the rest goes back")
+        text = f"One transaction pays all parts. The rest goes back to the {buyer}."
+        return PurchaseStep("Settle", text, "one payment for all; the rest goes back")
 
     paid, rounded = money_in_sentence(facts.paid), currency_in_use().round
     rest = rounded(facts.held) - rounded(facts.paid)
     if rest <= 0:
-        return PurchaseStep("Settle", f"One entry pays {paid}.", f"{paid} paid", paid)
+        return PurchaseStep("Settle", f"One transaction pays {paid}.", f"{paid} paid", paid)
     back = money_in_sentence(rest)
-    text = f"One entry pays {paid}. The {buyer} gets {back} back."
-    return PurchaseStep("Settle", text, f"one entry pays {paid}; {back} back", paid)
+    text = f"One transaction pays {paid}. The {buyer} gets {back} back."
+    return PurchaseStep("Settle", text, f"{paid} paid; {back} back", paid)
 
 
 def _pay_at_once(facts: PurchaseFacts, buyer: str) -> list[PurchaseStep]:
     paid = money_in_sentence(facts.paid) if facts.paid else ""
-    text = f"The {buyer} pays {paid or 'it'}, with one entry on the Tangle."
+    text = f"The {buyer} pays {paid or 'it'}, with one transaction on the Tangle."
     name, deed = ("Pass", "drives on") if buyer == "car" else ("Get", "gets the item")
     return [
-        PurchaseStep("Pay", text, f"{paid or 'one entry'} on the Tangle", paid),
+        PurchaseStep("Pay", text, f"{paid or 'one transaction'} on the Tangle", paid),
         PurchaseStep(name, f"The {buyer} {deed}.", f"the {buyer} {deed}"),
         PurchaseStep("Prove", "A receipt proves the payment to anybody.", "with a receipt"),
     ]

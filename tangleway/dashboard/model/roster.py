@@ -83,7 +83,7 @@ def _source_rows(model: Model) -> Iterator[RosterRow]:
 def _validator_rows(model: Model) -> Iterator[RosterRow]:
     for each in model.ledger.validators.values():
         behind = model.ledger.size - each.size
-        activity = f"{count(behind, 'record')} behind" if behind > 0 else "has signed all"
+        activity = f"{count(behind, 'transaction')} behind" if behind > 0 else "has signed all"
         yield RosterRow(
             name=each.name,
             kind=VALIDATOR,

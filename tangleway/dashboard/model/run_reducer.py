@@ -22,7 +22,7 @@ WORDS = {
     "ended": "has ended",
     "died": "ended unexpectedly",
     "restarts": "restarts",
-    "struck": "is killed by the story",
+    "struck": "is killed by the scenario",
     "lies": "starts to lie: it signs a false ledger",
 }
 """Texts that describe the states of a run's processes."""

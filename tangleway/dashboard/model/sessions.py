@@ -34,9 +34,9 @@ STAGES = {
     "stopping": "pays",
     "closing": "pays",
     "settled": "paid",
-    "refused": "no deal",
-    "rejected": "no deal",
-    "expired": "no deal",
+    "refused": "not agreed",
+    "rejected": "not agreed",
+    "expired": "not agreed",
     "cancelled": "cancelled",
     "no_show": "no show",
     "failed": "failed",
@@ -194,7 +194,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
     @property
     def is_quote(self) -> bool:
         """Whether the buyer has not accepted an offer."""
-        is_open = STAGES.get(self.state) in {"asks", "bargains", "no deal"}
+        is_open = STAGES.get(self.state) in {"asks", "bargains", "not agreed"}
         return is_open and all(move.name != "accept" for move in self.moves)
 
     @property

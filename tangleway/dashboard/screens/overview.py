@@ -23,8 +23,8 @@ from tangleway.dashboard.widgets.titled_frame import TitledFrame
 TOWN_NOTE = "where cars pay by themselves"
 
 TANGLE_NOTES = (
-    "is the shared record of all payments. Each new entry refers to two earlier ones.",
-    "records all payments; each entry refers to two earlier ones",
+    "is the shared record of all payments. Each transaction refers to two earlier ones.",
+    "records all payments; each refers to two earlier ones",
 )
 
 

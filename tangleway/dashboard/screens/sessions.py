@@ -26,6 +26,9 @@ from tangleway.dashboard.widgets.titled_frame import BORDERS, TitledFrame
 DIAGRAM_ROWS, TABLE_ROWS_MIN = 17, 6
 """The diagram's usual height. After long bargaining it grows, until the table has these rows."""
 
+SUMS_ROWS = 3
+"""The height for a sale without a diagram."""
+
 FIGURES_FROM_COLUMNS = 110
 """A narrower terminal shows no figures beside the diagram."""
 
@@ -114,6 +117,7 @@ class SessionsPane(Pane):
 
     def _show_diagram(self, session: ShownSession) -> None:
         frame, rows = self._diagram, max(DIAGRAM_ROWS, self.size.height // 2)
+        rows = rows if session.moves else SUMS_ROWS
         lines = sequence_lines(self.model, session, self.signs, columns=frame.size.width, rows=rows)
         rows = max(rows, min(len(lines), self.size.height - TABLE_ROWS_MIN - BORDERS))
         self._details.styles.height = rows + BORDERS

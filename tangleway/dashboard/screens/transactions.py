@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from itertools import islice
 
+from tangleway.dashboard.drawing.bar import shown_time
 from tangleway.dashboard.drawing.signs import STANDINGS
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, SortedTable, amounts
@@ -54,7 +55,8 @@ def _status_columns(pane: Pane) -> tuple[Column[Tx], ...]:
             key=lambda tx: (tx.heard_us, tx.position),
             right=True,
         ),
-        Column[Tx](name="tx", width=8, text=lambda tx: short(tx.id)),
+        Column[Tx](name="time", width=8, text=lambda tx: shown_time(pane.model, tx.at_us), rank=3),
+        Column[Tx](name="tx", head="id", width=8, text=lambda tx: short(tx.id)),
         Column[Tx](name="state", width=10, text=standing, tone=tone),
     )
 

@@ -52,7 +52,7 @@ def test_the_operator_who_orders_is_named_and_a_lost_validator_is_not() -> None:
     model = model_of(ledger_state(0, quorum=2, validators=("first", "city"), ordered_by="founder"))
     take(model, ledger_state(1, quorum=1, validators=("city",), ordered_by="city"))
     text = words(ledger_lines(model, Signs()))
-    assert "city orders the records" in text
+    assert "city orders the transactions" in text
     assert "first" not in text
 
 

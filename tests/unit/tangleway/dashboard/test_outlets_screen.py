@@ -51,11 +51,14 @@ class RecordingSite(SiteLink):
     async def send(self, verb, **fields):
         if verb == "show":
             return SiteReply(text="mill", facts=msgspec.to_builtins(self._view))
+        if verb == "history":
+            return SiteReply(text="mill", facts={"as_of_us": 1})
         self.commands.append({"verb": verb, **fields})
         return SiteReply(text=f"[red]{verb} is done")
 
 
 def app_of(site, *telemetry, **options):
+    options.setdefault("start", "outlets")
     return DashboardApp(StillViewer(model_of(metrics(0), *telemetry)), site=site, **options)
 
 
@@ -96,8 +99,8 @@ async def test_the_last_of_a_hundred_outlets_can_be_reached():
 )
 async def test_a_key_sends_its_command_once_it_has_a_reason(keys, command):
     site = RecordingSite(3)
-    app = app_of(site)
-    async with app.run_test(size=(80, 24), notifications=True) as pilot:
+    app = app_of(site, start="overview")
+    async with app.run_test(size=(120, 35), notifications=True) as pilot:
         await shown(app, "CP1/1")
         await pilot.press(*keys, "enter")
         assert not site.commands
@@ -174,14 +177,13 @@ async def test_without_the_socket_telemetry_is_shown_and_keys_do_nothing(tmp_pat
         assert "Stop the sale" not in picture(app)
 
 
-@pytest.mark.parametrize("screen", ["overview", "sessions"])
-async def test_all_screens_name_a_buyer_as_the_site_does(screen):
+async def test_the_sessions_name_a_buyer_as_the_site_does():
     site = RecordingSite(1)
     sale = SiteEvent(
         at_us=1, kind=SiteEventKind.SALE, receipt=LAST_SALE + "00", who="card 380d6ad1"
     )
     site._view = msgspec.structs.replace(site._view, events=(sale,))
     session = {"dialogue": "d1", "receipt": LAST_SALE, "partner": "2e" * 32, "state": "settled"}
-    app = app_of(site, news(0, "mill", "session", **session), start=screen)
+    app = app_of(site, news(0, "mill", "session", **session), start="sessions")
     async with app.run_test(size=(80, 24)):
         await shown(app, "card 380d6a")

@@ -49,7 +49,7 @@ def highlighted(lines):
         (DEAL[:-2], "✓ Agree The charger asks 0.42. They agree on 0.38 a kWh. ▶ Hold"),
         (CHARGING, "✓ Hold The car sets 1.50 aside on the Tangle, as a deposit. ▶ Charge"),
         (CHARGING, "1.00 kWh of 5.00 kWh The car has signed for 0.38. ○ Settle"),
-        ((*CHARGING, SETTLED), "✓ Settle One entry pays 1.10. The car gets 0.40 back."),
+        ((*CHARGING, SETTLED), "✓ Settle One transaction pays 1.10. The car gets 0.40 back."),
         (
             (*CHARGING, session(4, "failed", ended=True, reason="no power")),
             "✗ End It ends early: no power",
