@@ -7,6 +7,7 @@ import msgspec
 import tangleway as tw
 from ledger_core import TOKEN
 from tangleway.basics.own_code import lent_name
+from tangleway.dashboard.model.agents import ShownAgent
 from tangleway.negotiation import Cancel, CarDetails, Cfp, Counter, Needs, Service, Start
 from tangleway.pricing.own_seller import checked_seller
 from tangleway.pricing.own_shop import OwnShop
@@ -74,7 +75,9 @@ async def test_only_buyers_with_money_join_the_queue(town):
         await strangers.agree(key_of("ben"), CALL)
         for pair in (key(1), key_of("pauper"), key_of("eve")):
             assert (await strangers.offered(pair, QUEUES)).offer is None
-        assert [shop.status[name] for name in ("stock", "serving", "queue")] == [0, 1, 1]
+        shown = ShownAgent(name="swap", role="shop")
+        shown.update_seller(shop.status, 0)
+        assert (shown.doing, shown.places_taken) == ("0 in stock, 1 waiting", 1)
 
 
 async def test_a_reservation_ends_within_a_minute_after_its_money_has_gone(town):
