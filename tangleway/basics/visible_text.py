@@ -27,7 +27,7 @@ def visible(text: str) -> str:
     return "".join(" " if unicodedata.category(one) in UNFIT else one for one in text)
 
 
-def visible_json(document: str) -> str:
+def visible_json(document: str, *, only_ascii: bool = False) -> str:
     r"""Return a JSON document with its invisible characters escaped; its meaning is the same.
 
     >>> visible_json('["\u202eüber"]')
@@ -35,17 +35,19 @@ def visible_json(document: str) -> str:
 
     Args:
         document: The document; line ends between its values are kept.
+        only_ascii: Whether to escape all other characters too.
     """
-    return _DOUBTFUL.sub(_escape_if_invisible, document)
+    return _DOUBTFUL.sub(_escape if only_ascii else _escape_if_invisible, document)
 
 
 def _escape_if_invisible(found: re.Match[str]) -> str:
     """Return the JSON escape of an invisible character, or any other character unchanged."""
-    one = found[0]
-    if unicodedata.category(one) not in UNFIT:
-        return one
+    return _escape(found) if unicodedata.category(found[0]) in UNFIT else found[0]
+
+
+def _escape(found: re.Match[str]) -> str:
     # JSON writes a character as one or two units of 16 bits.
-    halves = one.encode("utf-16-be", "surrogatepass").hex()
+    halves = found[0].encode("utf-16-be", "surrogatepass").hex()
     return "".join(f"\\u{halves[at : at + 4]}" for at in range(0, len(halves), 4))
 
 

@@ -7,6 +7,7 @@ import json
 import shlex
 import sys
 
+from tangleway.basics.encodable_text import encodable, is_unicode
 from tangleway.basics.visible_text import visible, visible_json
 
 
@@ -25,7 +26,8 @@ def remark(*lines: str, end: str = "\n") -> None:
     Args:
         end: What follows the last line.
     """
-    print("\n".join(map(visible, lines)), end=end, file=sys.stderr, flush=True)
+    text = encodable("\n".join(map(visible, lines)), sys.stderr.encoding or "utf-8")
+    print(text, end=end, file=sys.stderr, flush=True)
 
 
 def command_line(*words: object) -> str:
@@ -35,7 +37,9 @@ def command_line(*words: object) -> str:
 
 def say_encoded(document: bytes) -> None:
     """Print a JSON document on standard output, at once."""
-    print(visible_json(document.decode()), flush=True)
+    print(
+        visible_json(document.decode(), only_ascii=not is_unicode(sys.stdout.encoding)), flush=True
+    )
 
 
 def say_json(document: object, *, indent: int | None = None) -> None:

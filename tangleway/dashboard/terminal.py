@@ -7,13 +7,16 @@ the exit code tells the reason.
 import asyncio
 import os
 import signal
+import sys
 import threading
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
+from tangleway.basics.encodable_text import is_unicode
 from tangleway.basics.platforms import HANGUP_SIGNALS
 from tangleway.dashboard.app import DashboardApp
+from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.recording import Recorder, Recording, recording_of_run
 from tangleway.dashboard.run_files import state_folder
 from tangleway.dashboard.terminal_check import check_terminal
@@ -54,6 +57,15 @@ def show(app: DashboardApp, *, mouse: bool = True) -> int:
     Raises:
         TanglewayError: An input is invalid, or a required service is offline.
     """
+    if not (app.signs.is_ascii or is_unicode(sys.stderr.encoding)):
+        app.signs = Signs(ascii=True, has_colour=not app.no_color, encoding=sys.stderr.encoding)
+    if sys.platform != "win32":
+        from textual.drivers.linux_driver import LinuxDriver
+
+        from tangleway.dashboard.terminal_driver import TerminalDriver
+
+        if app.driver_class is LinuxDriver:  # TEXTUAL_DRIVER may name another one.
+            app.driver_class = TerminalDriver
     return asyncio.run(_run_app(app, mouse=mouse))
 
 

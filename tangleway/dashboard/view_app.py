@@ -12,7 +12,7 @@ from typing import ClassVar
 from textual.app import App
 from textual.binding import Binding, BindingType
 
-from ledger_core import TOKENS, use_currency
+from ledger_core import TOKENS, TanglewayError, use_currency
 from tangleway.dashboard.export import write_view
 from tangleway.dashboard.screens.pane import Pane
 from tangleway.dashboard.viewer import OpeningViewer, Viewer
@@ -148,9 +148,11 @@ class ViewApp(App[int]):
             await self.viewer.run()
         except asyncio.CancelledError:
             raise
-        except Exception as error:  # noqa: BLE001 (shown, with its exit code, by the command)
+        except (TanglewayError, OSError) as error:  # The command shows it, with its exit code.
             self.fault = error
             self.exit(getattr(error, "exit_code", 1))
+        except Exception as error:  # noqa: BLE001 (it is reported as a crash)
+            self._handle_exception(error)
 
     async def _switch_to_newer_run(self) -> None:
         """Show a newer run, if the current one is over and the user is not reading a page."""

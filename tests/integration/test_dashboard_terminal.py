@@ -1,5 +1,8 @@
 """The dashboard on a terminal: however it ends, the terminal is as before, and a code says how."""
 
+import os
+import pty
+import re
 import shutil
 import signal
 import subprocess
@@ -17,6 +20,7 @@ from tangleway.dashboard.recording import Recorder
 from tests.integration.terminal import Typist, on_a_screen
 from tests.support.dashboard.heard import metrics
 from tests.support.dashboard.observed_town import NOW_S, town
+from tests.support.processes.running_command import COMMAND, END_S
 
 LEFT = ("\x1b[?1049l", "\x1b[?25h", "\x1b[?1000l", "\x1b[?2004l")
 """Takes back the screen, the hidden cursor, the mouse and the pastes."""
@@ -25,6 +29,7 @@ SECRET = "correct horse battery staple"
 """Stands in a variable when the dashboard fails."""
 
 FAULT = f"""
+from textual._xterm_parser import XTermParser
 from tangleway.dashboard.replaying import ReplayViewer
 from tangleway.cli.command import main
 
@@ -132,10 +137,11 @@ def test_a_terminal_that_has_gone(recording: Path, tmp_path: Path) -> None:
         assert typist.read_to_the_end()[0] == 129
 
 
-def test_a_fault_of_its_own(recording: Path, tmp_path: Path) -> None:
+@pytest.mark.parametrize("place", ["ReplayViewer.tick", "ReplayViewer.run", "XTermParser.tick"])
+def test_a_fault_of_its_own(recording: Path, tmp_path: Path, place: str) -> None:
     """It ends with 1, says where the trace is, and no variable is shown or kept."""
     arguments = ("dashboard", "--replay", str(recording))
-    program = (sys.executable, "-c", FAULT)
+    program = (sys.executable, "-c", FAULT.replace("ReplayViewer.tick", place))
     with on_a_screen(*arguments, state=tmp_path, program=program) as typist:
         before = termios.tcgetattr(typist.screen)
         code, seen = typist.read_to_the_end()
@@ -146,3 +152,32 @@ def test_a_fault_of_its_own(recording: Path, tmp_path: Path) -> None:
     assert "the dashboard has crashed (LookupError)" in seen.replace("\r\n", " ")
     assert "LookupError: 28" in trace.read_text()
     assert SECRET not in seen + trace.read_text()
+
+
+def test_bytes_that_are_not_utf_8_are_harmless(recording: Path, tmp_path: Path) -> None:
+    with on_a_screen("dashboard", "--replay", str(recording), state=tmp_path) as typist:
+        typist.wait_for("REPLAY x1")
+        os.write(typist.screen, b"\xe4\xff\x1b[M#\xc3\x84)")
+        typist.wait_for("REPLAY x2")
+
+
+def test_an_old_console_that_vanishes_without_a_signal(recording: Path, tmp_path: Path) -> None:
+    """It has Latin-1 and 16 colours."""
+    screen, line = pty.openpty()
+    old = {"TERM": "linux", "COLORTERM": "", "PYTHONIOENCODING": "latin-1"}
+    with subprocess.Popen(
+        [COMMAND, "dashboard", "--replay", recording, "--screen", "agents"],
+        **dict.fromkeys(("stdin", "stdout", "stderr"), line),
+        env=os.environ | old | {"XDG_STATE_HOME": str(tmp_path)},
+        start_new_session=True,
+    ) as process:
+        try:
+            os.close(line)
+            typist = Typist(process, screen)
+            while not re.search(r"\[(1;)?7;[\d;]+m[^\x1b]*anna", typist.seen):  # Reversed.
+                typist.seen = ""
+                assert "\\u" not in typist.wait_for("anna")
+            os.close(screen)
+            assert process.wait(END_S) == 129
+        finally:
+            process.kill()

@@ -25,7 +25,8 @@ def palette_of(widget: Widget) -> Palette:
     app = widget.app
     known: tuple[str, Palette] | None = getattr(app, "_palette", None)
     if known is None or known[0] != app.theme:
-        known = (app.theme, Palette(app.get_css_variables()))
+        has_shades = app.is_headless or app.console.color_system in {"256", "truecolor"}
+        known = (app.theme, Palette(app.get_css_variables(), has_shades=has_shades))
         setattr(app, "_palette", known)  # noqa: B010 (the app belongs to no single widget)
     return known[1]
 

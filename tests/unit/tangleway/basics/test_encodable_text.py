@@ -1,0 +1,22 @@
+"""Output in an old encoding keeps its columns, and JSON keeps its meaning."""
+
+import io
+import json
+from contextlib import redirect_stdout
+
+import pytest
+from rich.cells import cell_len
+
+from tangleway.basics.encodable_text import SIMILAR, encodable
+from tangleway.cli.lines import say_encoded
+
+TEXT = "╭─▃ ● Zoe\u0308 Łukasz Ä 会員 🚗 2.50 € …"
+
+
+@pytest.mark.parametrize("encoding", ["ascii", "latin-1", "iso-8859-15", "cp437", "utf-8"])
+def test_text_keeps_its_width_and_json_its_value(encoding):
+    assert cell_len(encodable(TEXT, encoding).encode(encoding).decode(encoding)) == cell_len(TEXT)
+
+    with redirect_stdout(io.TextIOWrapper(io.BytesIO(), encoding, SIMILAR)) as output:
+        say_encoded(json.dumps(TEXT, ensure_ascii=False).encode())
+    assert json.loads(output.buffer.getvalue()) == TEXT
