@@ -1,0 +1,135 @@
+"""A site's `control` function at OCPP stations, where no answer may leave a car short."""
+
+import asyncio
+import math
+import threading
+from functools import partial
+from unittest.mock import patch
+
+import pytest
+from msgspec.structs import replace
+
+from tangleway.basics.daemon_executor import DaemonExecutor
+from tangleway.basics.own_code import lent_name
+from tests.ordinary.nights.garage import Garage, play
+from tests.ordinary.nights.judge import failures
+from tests.ordinary.nights.plan import Night, Outage, Stay
+from tests.ordinary.nights.staffed_garage import watch
+
+PAUSED = "paused by your control function"
+member = partial(Stay, 1, "member", 22, 24.05, 8, ready=24, named_kwh=8, minimum_kwh=0)
+
+
+def never(site):
+    return {car.outlet: 0 for car in site.cars}
+
+
+def controlled(night, function, *, is_flat=False, beside=None, **more):
+    """Play a night; return its outcomes, and the successive notes on outlet 1."""
+    usual, notes = Garage._with_outlets, []
+
+    def with_control(garage, example):
+        settings = usual(garage, example)
+        flat = {"prices_file": None, "prices_percent": 100, "prices_plus": None} if is_flat else {}
+        return replace(settings, control=name, pricing=replace(settings.pricing, **flat), **more)
+
+    async def read_notes(garage):
+        while garage.hour() < night.stays[0].leaves:
+            await garage.until(garage.hour() + 0.05)
+            note = garage.seller.trade.status["control"].get("1")
+            if note and [note] != notes[-1:]:
+                notes.append(note)
+
+    with lent_name(function) as name, patch.object(Garage, "_with_outlets", with_control):
+        return play(night, beside=beside or read_notes), notes
+
+
+def test_a_car_gets_its_minimum_then_waits_and_is_ready_even_at_one_price():
+    stay = member(minimum_kwh=2)
+    outcomes, notes = controlled(Night([stay]), never, is_flat=True, control_every_s=86_400)
+    assert notes == [
+        "control function overruled: minimum charge first",
+        PAUSED,
+        "control function overruled to be ready by 00:00",
+    ]
+    assert 2 <= max(each.kwh for each in outcomes[stay].cable if each.hour < 23) < 3.5
+    assert max(each.kwh for each in outcomes[stay].cable if each.hour <= 24) == pytest.approx(8)
+
+
+@pytest.mark.parametrize(
+    ("night", "watts", "note"),
+    [
+        (Night([Stay(1, "visitor", 22, 22.4, 3)]), 0, "overruled: no departure time"),
+        (Night([member()], [Outage(22.3, "restart", 2)], fee=6), 0, PAUSED),
+        (
+            Night([Stay(1, "agent", 22, 24.05, 6, ready=24, minimum_kwh=0, own_limit=100)]),
+            0,
+            PAUSED,
+        ),
+        (Night([member(least_a=8)]), 500, "limited to 4.1 kW"),
+    ],
+    ids=["no time", "a restart", "an agent", "a car that needs 8 A"],
+)
+def test_every_car_is_full_at_a_fair_price(night, watts, note):
+    outcomes, notes = controlled(night, lambda _: {"1": watts})
+    assert failures(night, outcomes) == []
+    assert note in " ".join(notes)
+
+
+def test_staff_see_what_the_function_does():
+    async def observe(garage):
+        await garage.until(22.2)
+        return [each.why for each in (await garage.ask()).outlets]
+
+    stays = [member(ready=31), Stay(2, "member", 22, 23, 8)]
+    with lent_name(never) as name:
+        reasons = watch(Night(stays), observe, control=name)
+    assert reasons == [PAUSED, "control function overruled: no departure time"]
+
+
+def test_a_car_that_sleeps_after_its_pause_raises_an_alert():
+    stay = member(wakes_s=math.inf)
+    outcomes, _ = controlled(Night([stay]), never)
+    assert "may be asleep" in " ".join(outcomes[stay].alerts)
+
+
+@pytest.mark.parametrize("error", [KeyError, SystemExit])
+def test_a_failure_lifts_the_pause_and_raises_an_alert_until_it_ends(error):
+    def function(site):
+        if 22.25 <= site.hour < 22.5:
+            raise error
+        return never(site)
+
+    async def check(garage):
+        for hour, fails in ((22.2, False), (22.4, True), (22.6, False)):
+            await garage.until(hour)
+            trade = garage.seller.trade
+            assert ("control" in trade.overview.faults) == bool(trade.power.limit_w("1")) == fails
+
+    controlled(Night([member()]), function, beside=check)
+
+
+def test_a_function_that_hangs_gets_one_thread_and_cars_charge():
+    may_return, threads, stay = threading.Event(), set(), member()
+
+    async def check(garage):
+        loop, before = asyncio.get_running_loop(), set(threading.enumerate())
+        at_once, in_thread = (
+            loop.run_in_executor,
+            partial(asyncio.BaseEventLoop.run_in_executor, loop),
+        )
+        loop.run_in_executor = lambda executor, *call: (
+            in_thread if isinstance(executor, DaemonExecutor) else at_once
+        )(executor, *call)
+        await garage.until(22.6)
+        threads.update(each for each in threading.enumerate() if each not in before)
+        assert "did not return within 10 s" in garage.seller.trade.overview.faults["control"]
+
+    try:
+        outcomes, _ = controlled(Night([stay]), lambda _: may_return.wait(), beside=check)
+    finally:
+        may_return.set()
+    (thread,) = threads
+    thread.join()
+    assert thread.daemon
+    assert outcomes[stay].kwh == pytest.approx(8)
