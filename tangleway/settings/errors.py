@@ -17,6 +17,9 @@ from tangleway.basics.errors import EndpointError as EndpointError, PortInUseErr
 class SettingsError(InputError):
     """A settings file is invalid; the message names the file, the key and the valid values."""
 
+    detail = ""
+    """The message without file and line, for a site's file."""
+
 
 class KeyFileError(InputError):
     """A key file is invalid; the message never shows its content."""

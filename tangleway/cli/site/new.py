@@ -263,7 +263,7 @@ class _Draft(msgspec.Struct):
                 with using_currency(self._currency):
                     check_files_and_devices(read_parts(SiteLayout(file, read_table(file))))
             except SettingsError as error:
-                raise InputError(str(error).removeprefix(str(file)).partition(": ")[2]) from error
+                raise InputError(error.detail or str(error)) from error
         return self._text()
 
     def _text(self) -> str:
