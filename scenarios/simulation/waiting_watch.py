@@ -29,6 +29,7 @@ class _Charge:
     building_w: int
     sun_w: int
     has_waited: bool = False
+    is_controlled: bool = False
     asked_at_s: float = 0.0
     """When the car was last seen to ask for power."""
     causes: set[str] = field(default_factory=set)
@@ -69,7 +70,7 @@ class WaitingWatch:
             charge.building_w = min(charge.building_w, building_w)
             charge.sun_w = max(charge.sun_w, sun_w)
             if outlet in site.waiting:
-                charge.has_waited = True
+                charge.has_waited, charge.is_controlled = True, agent.trade.control is not None
                 continue
             if not charge.has_waited or power.limit_w(outlet) >= site.demands_w[outlet]:
                 continue
@@ -99,6 +100,11 @@ class WaitingWatch:
                 f"it lacked energy when it had to be ready, because {waited.site} kept it waiting"
                 f" and then {why}: give the charge an earlier by_s, or the site more power"
             )
+            if waited.is_controlled:
+                sentence = (
+                    "it lacked energy when it had to be ready, after the control function of"
+                    f" {waited.site} had paused it: shorten the pauses, or give the site more power"
+                )
             yield step.vehicle, sentence
 
 

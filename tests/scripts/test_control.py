@@ -64,6 +64,11 @@ def test_kilowatts_give_a_warning():
     assert any("return watts, not kilowatts" in each for each in run.warnings)
 
 
+def test_a_car_that_a_pause_leaves_short_names_the_function():
+    with pytest.warns(UserWarning, match="control function of site had paused it"):
+        tw.simulate(yard(lambda _: {"1": 0}, leaves="10:00"))
+
+
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_an_endless_pause_names_the_function():
     with pytest.raises(CheckFailedError, match="control function of site"):
