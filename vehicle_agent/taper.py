@@ -50,9 +50,12 @@ class Taper:
             time_s = battery.time_to_charge_s(next_wh, power_w_limit=limit_w)
             if abs(self._late_s) > ON_TIME_S:
                 time_s = min(max(time_s - self._late_s, time_s / 3), 2 * time_s)
+            earlier_w = mean_w
             mean_w = min(round(next_wh * S_PER_HOUR / time_s), battery.model.power_w_max)
             if mean_w >= limit_w:
                 return max(battery.demand_w, limit_w)
+            if mean_w == earlier_w:
+                break
         return mean_w
 
     def _count_delay(self, charge: DialogueState, limit_w: int) -> None:

@@ -22,7 +22,8 @@ ENTRY = re.compile(r"^    (\w+): (.*(?:\n     .*)*)", re.MULTILINE)
 HEADS = {"Args": ("argument", "meaning"), "Raises": ("error", "when")}
 
 LEDGER_NAMES = """
-    KeyPair KeyPair.generate KeyPair.from_seed KeyPair.public_key parse_amount format_amount format_price
+    KeyPair KeyPair.generate KeyPair.from_seed KeyPair.public_key
+    parse_amount format_amount format_price
     genesis transfer hold settle release reclaim Kind parse_records id_of_record record_ids
     Ledger Ledger.apply Ledger.balance Ledger.next_sequence Ledger.hold Ledger.position
     Ledger.genesis_id Ledger.size Verdict engine_in_use InputError InclusionError
