@@ -18,7 +18,6 @@ GOOD = Outcome(
     percent=80,
     got_wh=2_000,
     is_asleep=False,
-    spent=100,
     bills=BILLS,
     lines=[],
 )
@@ -33,6 +32,11 @@ def failed(**planted):
     [
         ({}, []),
         ({"percent": 78}, ["short"]),
+        ({"percent": 100}, ["overcharged"]),
+        ({"bills": [*BILLS[:2], Bill("mill", 2.4, 2, 6_000)]}, ["wrong energy"]),
+        ({"bills": BILLS[:2]}, ["wrong energy"]),
+        ({"bills": [*BILLS[:2], Bill("mill", 0.1, 2, 2_000)]}, ["unpaid"]),
+        ({"spent": 55.3}, ["money missing"]),
         ({"waits_s": WAITS_S | {"exit": 31, "bridge": 120}}, ["shut", "late"]),
         ({"bills": BILLS[1:]}, ["unpaid"]),
         ({"bills": [*BILLS, Bill("bridge", 2.5), Bill("square", 0.2)]}, ["overpaid"] * 2),
