@@ -49,6 +49,39 @@ def told(car, words):
 
 @pytest.mark.heavy
 @trip
+@pytest.mark.parametrize("settings", [{}, {"outlets": {"mill": "2"}}])
+@pytest.mark.parametrize("after_s", [[100], [400, 414, 414]], ids=["before", "during"])
+async def test_a_cable_that_is_unplugged_briefly_stays_the_cars_own(road, settings, after_s):
+    await open_site(road)
+    anna = await parked(road, settings, battery_wh=15_000, **TESLA)
+    await wait(40)
+    anna.plug()
+    for each_s in after_s:
+        await wait(each_s)
+        anna.unplug()
+        await wait(6)  # The source misses it.
+        anna.plug()
+    await charged(anna)
+
+
+@pytest.mark.heavy
+@trip
+@pytest.mark.parametrize("settings", [{}, {"outlets": {"mill": "2"}}])
+async def test_a_cold_battery_is_heated_before_the_car_reports_a_charge(road, settings):
+    def percent(car):
+        return 74 + max(0, car.got_wh - 1_500) / 600
+
+    await open_site(road)
+    road.stack.enter_context(patch.object(Car, "percent", property(percent)))
+    anna = await parked(road, settings, battery_wh=60_000, **TRACKER)
+    battery = anna.source.battery
+    anna.source.battery = lambda: battery() | ({} if anna.percent > 74 else {"charging": False})
+    anna.plug()
+    await charged(anna)
+
+
+@pytest.mark.heavy
+@trip
 @pytest.mark.parametrize(
     ("habits", "after_min"),
     [
