@@ -69,7 +69,10 @@ ALLOWANCES = (
         "charge: crook", {Harm.OVERPAID}, "a quarter of the price, and a start fee", 2 * KWH_PRICE
     ),
     Allowance(
-        "charge: guest", {Harm.OVERPAID}, "two minutes at 44 kW, and a start fee", 2.2 * KWH_PRICE
+        "charge: guest",
+        {Harm.OVERPAID},
+        "5 kWh for heating, a slice and a start fee",
+        5.8 * KWH_PRICE,
     ),
     Allowance("charge: mallory", {Harm.BLOCKED}, "a third reservation", 15),
     Allowance("park: crook", {Harm.OVERPAID}, "the stay again, and 15 minutes", 2.25 * HOUR_PRICE),

@@ -50,9 +50,10 @@ def test_a_configured_outlet_that_charges_another_car_is_left_until_the_next_cab
     car.park(outlets={"mill": 2})
     mill.plug("2")
     car.plug(mill, "1")
-    for _ in range(10):
+    for _ in range(80):
         car.wait(20)
         car.say(charging=0)
+    assert 5_000 < mill.sales[0].memory.latest.energy_wh <= 5_100
     assert (mill.sold, mill.running, car.told("has charged another car")) == (["2"], None, 1)
 
     car.unplug(mill)

@@ -19,6 +19,12 @@ def look(car, seconds):
 
 
 @pytest.fixture
+def no_trust(monkeypatch):
+    """Give unconfirmed cables no allowance, so that only a confirmation keeps a charge running."""
+    monkeypatch.setattr("vehicle_agent.real.charge_visit.PREHEAT_WH", 0)
+
+
+@pytest.fixture
 def sale(car, mill):
     """Return a charge at the car's own cable, before its first energy."""
     car.park(purse=purse(daily_spend_max=50))
@@ -45,7 +51,7 @@ def test_a_car_has_two_tries_even_across_a_restart(car, mill, strangers, sold):
 @pytest.mark.parametrize(("is_silent", "sold"), [(True, ["1", "1"]), (False, ["1"])])
 def test_an_outlet_is_tried_again_if_it_was_left_in_silence(car, mill, sale, is_silent, sold):
     mill.own = None
-    car.wait(400) if is_silent else look(car, 400)
+    car.wait(1_800) if is_silent else look(car, 1_800)
     assert (mill.sold, mill.running) == (["1"], None)
     car.say(charge=50)
     car.wait(3)
@@ -164,6 +170,7 @@ def test_a_charge_outlasts_a_restart_with_the_same_limits(car, sale, changes, go
 
 
 @pytest.mark.parametrize("is_confirmed", [True, False])
+@pytest.mark.usefixtures("no_trust")
 def test_only_a_confirmed_cable_may_preheat_after_a_restart(car, mill, sale, is_confirmed):
     car.wait(20 * is_confirmed)
     mill.own = None
@@ -186,6 +193,7 @@ def test_an_earlier_releases_charge_is_checked_unless_it_was_proved(car, mill, s
 
 
 @pytest.mark.parametrize("is_same_car", [True, False])
+@pytest.mark.usefixtures("no_trust")
 def test_a_cable_stays_confirmed_for_the_next_agreement_of_the_same_car(
     car, mill, sale, is_same_car
 ):

@@ -278,7 +278,7 @@ def test_a_wish_pays_for_two_guests_in_six_hours(car, mill):
 def test_a_wish_tries_its_cable_again_when_a_silent_source_is_back(car, mill):
     charge(car, mill, 5, wish=WISH)
     mill.own = None
-    car.wait(150)
+    car.wait(1_560)
     assert (mill.sold, mill.running) == (["1"], None)
     car.say(charge=50)
     car.wait(60)
@@ -465,3 +465,15 @@ def test_an_order_takes_the_cable_that_the_car_has_reported_not_a_newer_one(car,
     charge(car, mill, 60, sellers=())
     mill.plug("2")
     assert car.do(order(car, 50)).latest.terms.place == "1"
+
+
+def test_a_guest_gets_the_allowance_for_heating_only_once(car, mill):
+    charge(car, mill, 5, wish=WISH)
+    mill.own = None
+    for _ in range(8):
+        car.wait(400)
+        if mill.running:
+            mill.running.end(Ending.CAR_GONE)
+        car.wait(5)
+        mill.plug("1")
+    assert 5_000 < sum(each.memory.latest.energy_wh for each in mill.sales) < 6_000
