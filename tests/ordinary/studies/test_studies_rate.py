@@ -8,7 +8,15 @@ import pytest
 from tests.ordinary.studies.generator import Study
 from tests.ordinary.studies.judge import Judge
 from tests.ordinary.studies.verdicts import play, verdict
+from tests.support.depot import depot, meter, pricing, van
 from tests.support.shares import slow_after
+
+
+class UniformStudy(Study):
+    """A study with equal outlets on three phases, as the rare cases below need them."""
+
+    def vary_supplies(self):
+        pass
 
 
 @pytest.mark.parametrize("seed", slow_after(12, range(20)))
@@ -20,11 +28,17 @@ def test_a_generated_study_is_right(seed, tmp_path):
 
 @pytest.mark.parametrize(
     "seed",
-    [11067, 11210, 11245, 11443],
-    ids=["one phase and sun", "empty battery", "cut by the daily limit", "a rival too slow"],
+    [11067, 11210, 11245, 11443, 12012],
+    ids=[
+        "one phase and sun",
+        "empty battery",
+        "cut by the daily limit",
+        "a rival too slow",
+        "a queue and sun",
+    ],
 )
 def test_a_rare_study_is_right(seed, tmp_path):
-    story = Study(seed).write(tmp_path).story
+    story = UniformStudy(seed).write(tmp_path).story
 
     assert Judge(story, play(story)[0]).faults == {}
 
@@ -37,7 +51,7 @@ def true_study(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def charge_of_two_purchases(tmp_path_factory):
-    story = Study(10200).write(tmp_path_factory.mktemp("study")).story
+    story = UniformStudy(10200).write(tmp_path_factory.mktemp("study")).story
     return story, play(story)[0]
 
 
@@ -60,6 +74,45 @@ def test_the_judge_notices_a_planted_error(true_study, kind, key, error, cause):
     faults = Judge(story, dataclasses.replace(run, steps=steps)).faults
 
     assert any(each.startswith(cause) for each in faults)
+
+
+def test_the_judge_rejects_a_charge_that_is_cut_below_its_daily_limit(tmp_path):
+    story = UniformStudy(11245).write(tmp_path).story
+    run, purse = play(story)[0], story["vehicle"][0]["purse"]
+    purse["daily_spend_max"] = 1.15 * float(purse["daily_spend_max"])
+
+    assert "limit: cuts only when reached" in Judge(story, run).faults
+
+
+@pytest.fixture(scope="module")
+def waking_building():
+    """A van waits for low prices at noon, when the building takes most of the connection."""
+    cheap = [{"from_hour": 12, "until_hour": 16, "percent": 50}]
+    car = {"phases": 3, "policy": "balanced", "battery": {"capacity_wh": 58_000}}
+    story = depot(
+        van(step={"energy_wh": 22_000, "leaves_s": "15:00"}, **car),
+        site_power_w=22_000,
+        meter=meter([0] * 12 + [18_000] * 12),
+        pricing=pricing(follows_clock=True, hours=cheap),
+    )
+    return story | {"car_park": []}, play(story)[0]
+
+
+def test_the_judge_needs_a_warning_about_waiting_with_its_true_cause(waking_building):
+    story, run = waking_building
+    judge, [warning] = Judge(story, run), run.warnings
+    silent = dataclasses.replace(run, warnings=())
+
+    assert judge.confirms(warning)
+    assert not judge.confirms(warning.replace("the building", "other cars"))
+    assert list(Judge(story, silent).faults) == ["warning: waited and is short"]
+
+
+def test_the_judge_notices_a_needlessly_fast_outlet(waking_building):
+    story, run = copy.deepcopy(waking_building[0]), waking_building[1]
+    story["charger"][0]["outlets"][1]["power_w_max"] = 7_000
+
+    assert "outlet: fast ones stay free" in Judge(story, run).faults
 
 
 @pytest.mark.parametrize(

@@ -69,9 +69,14 @@ def relation(story, run, number):
 def verdict(study, seed):
     """Return the verdict and the faults. Every third study that seems true gets a twin."""
     run, said = play(study.story)
+    words = SLIPS.get(study.slip, ())
+    for warning in said if run else ():
+        is_about_slip = any(word in warning for word in words)
+        if not is_about_slip and not Judge(study.story, run).confirms(warning):
+            return "needlessly warned", {"warning": warning}
     if study.slip:
         said += [row["reason"] for row in run.skipped] if run else []
-        if any(word in text for word in SLIPS[study.slip] for text in said):
+        if any(word in text for word in words for text in said):
             return GOOD[1], {}
     if run is None:
         return "refused, or failed a check", {f"refused: {said[0].split(':')[0]}": said[0]}
@@ -80,6 +85,4 @@ def verdict(study, seed):
         faults = {f"slip: {study.slip}": f"{said[:1]} {faults}"}
     if not faults and not study.slip and seed % 3 == 0:
         faults = relation(study.story, run, seed // 3)
-    if not faults and not study.slip and said:
-        return "needlessly warned", {"warning": said[0]}
     return "silently wrong" if faults else GOOD[0], faults
