@@ -61,9 +61,10 @@ class OutletChoice:
         self, groups: Iterable[Sequence[Outlet]], call: Cfp, buyer: bytes
     ) -> Iterator[Sequence[Outlet]]:
         """Split each group of outlets into groups of equally good ones, the best first."""
+        is_in_hurry = math.isinf(self._needed_w(call))
         for group in groups:
             free = [each for each in group if each.state is PlaceState.FREE]
-            if math.isinf(self._needed_w(call)) or len({*map(self._kind, free)}) < 2:
+            if (is_in_hurry and call.car is None) or len({*map(self._kind, free)}) < 2:
                 yield group
                 continue
 
@@ -104,6 +105,14 @@ class OutletChoice:
         return coming | {name: power_w for name, power_w in site.demands_w.items() if power_w}
 
     def _rank(self, outlet: Outlet, call: Cfp, busy_w: dict[str, int]) -> _Rank:
+        if math.isinf(self._needed_w(call)):  # The strongest, also if another car has declined it.
+            return _Rank(
+                0,
+                delays_others=False,
+                is_on_offer=outlet.name in busy_w,
+                power_w=-outlet.power_w_max,
+            )
+
         site, own_w = self._site, {outlet.name: outlet.power_w_max}
         shares_w = replace(site.limits, power=site.limit, wires=site.wires).shares_w
         before_w, after_w = shares_w(busy_w), shares_w(busy_w | own_w)

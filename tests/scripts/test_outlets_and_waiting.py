@@ -66,6 +66,15 @@ def test_a_car_gets_the_slowest_outlet_that_is_in_time(vans, site, ratings_kw):
     assert [int(sale["place"].split("/")[1]) for sale in sales] == ratings_kw
 
 
+def test_a_declined_offer_does_not_keep_the_fast_outlet_from_the_next_car():
+    first = van(policy="cheapest", step={"leaves_s": None})
+    taxi = van("taxi", starts_s="08:05", step={"leaves_s": None})
+    town = depot(first, taxi, outlets=outlets(11, 50))
+    town["charger"] += depot(name="cheap", outlets=1, pricing=pricing(kwh="0.10"))["charger"]
+
+    assert tw.simulate(town).sales[1]["place"] == "1/50"
+
+
 @pytest.mark.parametrize("energy", ["22 kWh", "2 kWh"])
 def test_a_default_limit_that_stops_a_charge_is_named(energy):
     kroner = pricing({"kind": "flat", "price": "25"}, kwh="5")
