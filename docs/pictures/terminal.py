@@ -23,14 +23,8 @@ def save_svg(name: str, picture: str) -> None:
     (FOLDER / name).write_text(picture.replace("Fira Code", FONT), "utf-8")
 
 
-def shown_by(
-    *arguments: str, columns: int, rows: int, is_screen: bool = False, **variables: str
-) -> str:
-    """Run a command of `tangleway` to its end, and return what it has written to its terminal.
-
-    Args:
-        is_screen: Whether the command fills the screen, for which it needs standard error too.
-    """
+def shown_by(*arguments: str, columns: int, rows: int, **variables: str) -> str:
+    """Run a command of `tangleway` to its end, and return what it has written to its terminal."""
     screen, line = pty.openpty()
     termios.tcsetwinsize(line, (rows, columns))
     terminal = {
@@ -44,7 +38,7 @@ def shown_by(
         command,
         stdin=line,
         stdout=line,
-        stderr=line if is_screen else subprocess.DEVNULL,
+        stderr=subprocess.DEVNULL,
         env=os.environ | terminal | variables,
     ) as process:
         os.close(line)

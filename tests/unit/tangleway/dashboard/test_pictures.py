@@ -9,18 +9,30 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+from textual.pilot import Pilot
 
+from ledger_core import Currency, using_currency
 from tangleway.dashboard.app import PANES, DashboardApp
 from tangleway.dashboard.model import Model, advance, new_model
 from tests.support.dashboard.heard import BEGIN_US, at
 from tests.support.dashboard.observed_town import SOURCES, town
+from tests.support.patience import until
+from tests.unit.tangleway.dashboard.evening_site import HISTORY, VIEW
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
+from tests.unit.tangleway.dashboard.still_site import site_app
 
 GOLDEN = Path(__file__).with_name("golden")
 """Where the pictures are."""
 
 SIZES = ((80, 24), (120, 40))
 """The terminals: the least that all of it has to fit, and a usual one."""
+
+SITE_PICTURES = {
+    "site_80x24.txt": ((80, 24), False),
+    "site_120x35.txt": ((120, 35), False),
+    "site_ascii_120x35.txt": ((120, 35), True),
+}
+"""The size of each picture of a site's overview, and whether it is in ASCII."""
 
 
 def empty() -> Model:
@@ -46,6 +58,16 @@ STATES: dict[str, tuple[Callable[[], Model], str]] = {
 """The model of each state, and how the viewer says that it plays."""
 
 
+async def settled_picture(pilot: Pilot[int]) -> str:
+    """Return the screen once its frames, whose sizes follow their content, no longer change."""
+    before = None
+    while (seen := picture(pilot.app)) != before:
+        before = seen
+        pilot.app.update_content()
+        await pilot.pause()
+    return seen
+
+
 async def draw(state: str, columns: int, lines: int) -> dict[str, str]:
     """Return the picture of each screen, by the name of its file.
 
@@ -60,8 +82,7 @@ async def draw(state: str, columns: int, lines: int) -> dict[str, str]:
     async with app.run_test(size=(columns, lines)) as pilot:
         for number, pane in enumerate(PANES, 1):
             await pilot.press(str(number))
-            await pilot.pause()
-            drawn[f"{pane.NAME}_{state}_{columns}x{lines}.txt"] = picture(app)
+            drawn[f"{pane.NAME}_{state}_{columns}x{lines}.txt"] = await settled_picture(pilot)
     return drawn
 
 
@@ -74,18 +95,35 @@ async def test_pictures(state: str, size: tuple[int, int]) -> None:
         assert seen == (GOLDEN / name).read_text("utf-8"), name
 
 
+async def draw_site(name: str) -> str:
+    size, is_ascii = SITE_PICTURES[name]
+    app = site_app(VIEW, HISTORY, ascii=is_ascii)
+    with using_currency(Currency("EUR")):
+        async with app.run_test(size=size) as pilot:
+            await until(lambda: "planned" in picture(app), "the chart")
+            return await settled_picture(pilot)
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("name", SITE_PICTURES)
+async def test_pictures_of_a_site(name: str) -> None:
+    assert await draw_site(name) == (GOLDEN / name).read_text("utf-8")
+
+
 def test_no_picture_is_left_over() -> None:
     """Each file belongs to a screen that there is."""
     wanted = {
         f"{pane.NAME}_{state}_{w}x{h}.txt" for pane in PANES for state in STATES for w, h in SIZES
     }
-    assert {path.name for path in GOLDEN.iterdir()} == wanted
+    assert {path.name for path in GOLDEN.iterdir()} == wanted | SITE_PICTURES.keys()
 
 
 async def _draw_all() -> None:
     """Draw all pictures anew."""
     for old in GOLDEN.glob("*.txt"):
         old.unlink()
+    for name in SITE_PICTURES:
+        (GOLDEN / name).write_text(await draw_site(name), "utf-8")
     for state in STATES:
         for size in SIZES:
             for name, seen in (await draw(state, *size)).items():

@@ -1,0 +1,68 @@
+"""A site's overview, and its agreement with the other screens. `test_pictures` has its layout."""
+
+import pytest
+from msgspec.structs import replace
+
+from tangleway.dashboard.drawing.signs import ASCII
+from tangleway.dashboard.drawing.site_charts import power_chart, price_chart
+from tangleway.dashboard.drawing.site_day import SiteDay
+from tangleway.dashboard.model import stage, take
+from tangleway.dashboard.site_sessions import merge_sessions
+from tangleway.dashboard.status import status_of
+from tangleway.dashboard.summary import summary
+from tests.support.dashboard.heard import metrics, model_of, news, session
+from tests.support.dashboard.page_text import text
+from tests.support.patience import until
+from tests.unit.tangleway.dashboard.evening_site import HISTORY, VIEW
+from tests.unit.tangleway.dashboard.still import picture
+from tests.unit.tangleway.dashboard.still_site import site_app
+
+
+@pytest.mark.parametrize("columns", [-4, 1, 13, 72, 190])
+@pytest.mark.parametrize("rows", [0, 1, 5, 30])
+def test_the_charts_work_at_any_size_in_ascii(columns, rows):
+    day = SiteDay(VIEW, HISTORY, columns=columns)
+    lines = power_chart(day, VIEW.outlets, ASCII, rows=rows)
+
+    assert text([*lines, *price_chart(day, ASCII, rows=rows, unit="E")]).isascii()
+
+
+def test_a_fixed_price_leaves_the_whole_chart_to_the_past():
+    fixed = replace(HISTORY, quarters=(), coming_prices=(400_000,) * 52, planned_w=())
+
+    assert SiteDay(VIEW, fixed, columns=72).past == 72
+
+
+@pytest.mark.heavy
+async def test_a_site_without_history_shows_its_live_values():
+    app = site_app(replace(VIEW, building_w=None, limit_w=None, sales_today=None), None)
+    async with app.run_test(size=(80, 24)) as pilot:
+        await until(lambda: "Power 11.0 of 36 kW, 25.0 kW free" in picture(app), "the power")
+        await pilot.press("enter", "escape")
+
+        assert app.pane.NAME == "overview"
+
+
+def test_the_sessions_agree_with_the_outlets_and_appear_once():
+    model = model_of(metrics(0))
+    merge_sessions(model, VIEW, HISTORY.sales)
+    report = {"dialogue": "d1", "receipt": "1a" * 6, "state": "delivering", "quantity": 17}
+    take(model, news(1, "mill", "session", **report))
+    merge_sessions(model, VIEW, HISTORY.sales)
+
+    assert sorted((it.buyer, stage(it), it.delivered) for it in model.sessions.values()) == [
+        ("Flat 1", "charging", 12_000),
+        ("Flat 2", "paid", 22_000),
+        ("Van", "waiting", 0),
+    ]
+
+
+def test_status_counts_charges_whose_sessions_were_not_published():
+    outlets, powers_w = dict.fromkeys("123", "occupied"), {"1": 11_000, "2": 7_400, "3": 0}
+    model = model_of(
+        news(0, "berta", "seller", outlets=outlets, power_w=powers_w),
+        session(1, "delivering", by="berta", place="1", quantity=17, metered=90),
+    )
+
+    assert "sessions  2 charging, 1 without power" in summary(model)
+    assert [(each.quantity, each.metered) for each in status_of(model).sessions] == [(17, 90)]
