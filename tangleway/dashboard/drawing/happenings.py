@@ -77,10 +77,15 @@ def _text_line(model: Model, line: LogLine, signs: Signs, *, mark: str = "") -> 
     source = "" if line.who == RUNNER else f"{line.who} "
     return (
         Span(
-            f"{shown_time(model, line.at_us)[: MINUTES if model.run.began_us else None]:5}  ",
+            f"{_time_text(model, line.at_us):5}  ",
             Tone.DIM,
         ),
         Span(f"{mark}{level}", LEVELS[line.level]),
         Span(signs.plain(source), Tone.STRONG),
         Span(signs.plain(line.text), Tone.PLAIN),
     )
+
+
+def _time_text(model: Model, at_us: int) -> str:
+    """Return a line's time; a scenario's is empty until its clock is known."""
+    return model.run.clock_at(at_us)[:MINUTES] if model.run.began_us else shown_time(model, at_us)

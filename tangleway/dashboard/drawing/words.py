@@ -33,9 +33,10 @@ def age_in_words(seconds: float) -> str:
 
 def moment(model: Model, at_us: int) -> str:
     """Return `shown_time`, with milliseconds if it is real time; a dash if it is unknown."""
-    if not at_us or not (text := shown_time(model, at_us)):
+    if not at_us:
         return "-"
-    return text if model.run.began_us else f"{text}.{at_us // 1_000 % 1_000:03}"
+    text = shown_time(model, at_us)
+    return text if model.run.has_clock else f"{text}.{at_us // 1_000 % 1_000:03}"
 
 
 def duration(span_us: int) -> str:

@@ -64,6 +64,11 @@ class ShownRun(msgspec.Struct, kw_only=True):
     """The processes by name."""
 
     @property
+    def has_clock(self) -> bool:
+        """Whether this is a scenario whose simulated time is known."""
+        return bool(self.began_us) and self.story_s is not None
+
+    @property
     def clock(self) -> str:
         """The story's time of day; empty if unknown."""
         return self.clock_at(self.story_at_us)[: len("22:14")]

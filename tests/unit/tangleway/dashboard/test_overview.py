@@ -56,7 +56,7 @@ def highlighted(lines):
         ),
         (
             (began(), session(1, "settled", service="toll", paid=600_000, ended=True)),
-            "✓ Pay The car pays 0.60, with one entry on the Tangle. ✓ Pass",
+            "✓ Pay The car pays 0.60, with one transaction on the Tangle. ✓ Pass",
         ),
     ],
 )

@@ -67,7 +67,7 @@ def test_a_transaction_that_waits_or_was_refused() -> None:
 
 
 def test_a_session() -> None:
-    """Offer by offer on one scale, slice by slice with what was at risk."""
+    """The diagram, and each slice with what was at risk."""
     assert text(lines_of(city(), PageLink("session", "d1"))) == SESSION
 
 
@@ -294,23 +294,27 @@ TRANSACTION = """\
  accepted    22:13:22.000, at position 2
  final       22:13:24.500   2.5 s later, by checkpoint 3
  signed by   city, auditor
- named by    later transactions: 2   accounts: 1
+ approved by later transactions: 2   accounts: 1
              anna"""
 
 SESSION = """\
  charging  anna at berta
-   d1   delivering since 2s
+   d1   delivering, last change 2s ago
+  diagram  messages   ← →
+                       anna                             berta      ledger
+ 22:13:21  Request       ├─────────── 0.60 kWh ──────────▶│           │
+ 22:13:21  Offer         │◀────── 0.48 tokens/kWh ────────┤           │
+ 22:13:21  Counter-offer ├─────── 0.42 tokens/kWh ───────▶│           │
+ 22:13:21  Offer         │◀────── 0.45 tokens/kWh ────────┤           │
+ 22:13:21  Accept        ├─────── 0.45 tokens/kWh ───────▶│           │
+                         │                                │           │
+ 22:13:22  Hold          ├──────── 1.50 set aside ───────────────────▶● final
+                         │                                │           │
+ 22:13:22  Voucher 2     ├────── 0.10 for 0.30 kWh ──────▶│           │
 
  price       0.45 tokens a kWh
  delivered   0.60 kWh   billed 0.18 tokens   signed for 0.10
  on hold     1.50  ● final  00000000
-
-  story  messages   ← →
- 22:13:21.000  ○ buyer  wants    0.60 kWh, up to 11 kW
- 22:13:21.100  ● seller asks        0.48 ────────────────────────────────────●
- 22:13:21.200  ○ buyer  offers      0.42 ○────────────────────────────────────
- 22:13:21.300  ● seller asks        0.45 ──────────────────●──────────────────
- 22:13:21.400  ○ buyer  accepts  the terms
 
  read at         delivered    billed    signed   not signed yet, 0.10 at most
  22:13:23.000     0.60 kWh      0.18         -   0.08 ▄▄▄▄▄▄▄▄▄▄▄▄▄▁▁▁

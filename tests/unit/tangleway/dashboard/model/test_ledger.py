@@ -66,7 +66,7 @@ def test_more_was_missed_than_is_asked_for() -> None:
         ledger_state(9, size=100, records=told.records, records_at_us=(at(8),)),
     )
     assert model.tangle.evicted == 98
-    assert model.log.lines[-1].text.startswith("98 records were missed")
+    assert model.log.lines[-1].text.startswith("98 transactions were missed")
 
 
 def test_quorum_and_signers() -> None:
