@@ -1,6 +1,7 @@
 """The command `history`: a site's last 24 hours, its plan, and today's figures."""
 
 import datetime as dt
+from collections.abc import Iterator
 from functools import partial
 from itertools import pairwise
 
@@ -19,7 +20,8 @@ from charger_agent.staff.messages import (
 from charger_agent.staff.quarters import QuarterLog
 from charger_agent.staff.report import first_tries_of
 from charger_agent.staff.running_site import RunningSite
-from ledger_core.units import US_PER_DAY, US_PER_S
+from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
+from tangleway.capacity import QUARTER_S
 
 QUARTERS_AHEAD = 52
 """Twelve hours, and one more to fill a chart's last column."""
@@ -56,7 +58,7 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
         as_of_us=now_us,
         quarters=tuple(quarters),
         coming_prices=tuple(site.trade.overview.coming_prices.quarter_prices()[:QUARTERS_AHEAD]),
-        planned_w=tuple(site.trade.planner.planned_powers_w()[:QUARTERS_AHEAD]),
+        planned_w=tuple(_planned_powers_w(site, now_us)),
         energy_today_wh=round(sum(each.cars_wh for each in todays)),
         peak_today_w=round(max((it.cars_w + (it.building_w or 0) for it in todays), default=0)),
         first_tries=len(first_tries),
@@ -65,3 +67,19 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
         sales=tuple(sales),
     )
     return SiteReply(text=site.settings.name, facts=msgspec.to_builtins(facts))
+
+
+def _planned_powers_w(site: RunningSite, now_us: int) -> Iterator[int]:
+    """Yield the mean power of each quarter hour, if cars start as planned and the limit stays."""
+    planned = site.trade.planner.planned_loads()
+    left_wh = {car.outlet: car.left_wh for _, car in planned}
+    for quarter in range(QUARTERS_AHEAD if planned else 0):
+        end_s = ((quarter + 1) * QUARTER_US - now_us % QUARTER_US) / US_PER_S
+        hours = min(QUARTER_S, end_s) / S_PER_HOUR
+        room_wh, used_wh = site.trade.site.capacity_w * hours, 0.0
+        for start_s, car in planned:
+            charging_h = min(hours, max(0.0, end_s - start_s) / S_PER_HOUR)
+            step_wh = min(car.power_w * charging_h, left_wh[car.outlet], room_wh - used_wh)
+            left_wh[car.outlet] -= step_wh
+            used_wh += step_wh
+        yield round(used_wh / hours)

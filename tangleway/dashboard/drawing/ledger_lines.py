@@ -89,7 +89,7 @@ def _rate_lines(model: Model, signs: Signs, window_s: int) -> Iterator[Line]:
         text = f"half are final within {half:.0f} ms   19 of 20 within {nearly_all:.0f} ms"
         yield (_label("latency"), Span(text))
     if metrics is not None:
-        wait = f"queued {metrics.queue_records}   queues {metrics.queue_lanes}"
+        wait = f"{metrics.queue_records} waiting   queues {metrics.queue_lanes}"
         batch = f"batches of {rate(metrics.batch_records)}, written in {metrics.write_ms:.1f} ms"
         yield (_label("queue"), Span(f"{wait}   {batch}"))
 

@@ -13,7 +13,7 @@ from tangleway.dashboard.drawing.bars import PATTERNS, draw_bar
 from tangleway.dashboard.drawing.canvas import DOWN, LEFT, RIGHT, UP, Canvas
 from tangleway.dashboard.drawing.signs import Sign, Signs
 from tangleway.dashboard.drawing.site_day import SiteDay
-from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.model import tokens
 
 AXIS = 4
@@ -61,7 +61,7 @@ def power_chart(
     return [*canvas.lines(), _time_axis(day, signs)]
 
 
-def power_legend(day: SiteDay, signs: Signs) -> Line:
+def power_legend(day: SiteDay, signs: Signs, *, columns: int) -> Line:
     """Return the meaning of the colours or patterns that the power chart uses."""
     parts = (
         ("cars", CARS, True),
@@ -72,7 +72,9 @@ def power_legend(day: SiteDay, signs: Signs) -> Line:
     for name, tone, is_drawn in parts:
         if is_drawn:
             line += (Span(PATTERNS[tone] if signs.uses_patterns else "■", tone), Span(f" {name}  "))
-    return (*line, Span(signs.box[LEFT | RIGHT], LIMIT), Span(" limit"))
+    line += (Span(signs.box[LEFT | RIGHT], LIMIT), Span(" limit"))
+    tight = tuple(each._replace(text=each.text.replace("  ", " ")) for each in line)
+    return next((each for each in (line, tight) if width(each) <= columns), tight[:-2])
 
 
 def price_chart(day: SiteDay, signs: Signs, *, rows: int, unit: str) -> list[Line]:

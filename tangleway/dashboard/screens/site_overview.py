@@ -10,7 +10,7 @@ from tangleway.dashboard.drawing.outlet_columns import NameWidths, OutletColumn,
 from tangleway.dashboard.drawing.site_alerts import notice_lines, notices_of
 from tangleway.dashboard.drawing.site_charts import AXIS, power_chart, power_legend, price_chart
 from tangleway.dashboard.drawing.site_day import SiteDay, has_varying_price
-from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut
+from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.model import money
 from tangleway.dashboard.screens.outlets import OutletTablePane
 from tangleway.dashboard.screens.pane import Dashboard
@@ -88,7 +88,9 @@ class SiteOverviewPane(OutletTablePane):
             self._price.show_edges(price, right=lowest)
             self._price.show(price_chart(day, signs, rows=self._price.size.height, unit=unit))
             foot = ()
-        self._power.show_edges(figures.power_title(view), right=power_legend(day, signs), foot=foot)
+        title = figures.power_title(view)
+        legend = power_legend(day, signs, columns=columns - width(title) - 2 * BORDERS)
+        self._power.show_edges(title, right=legend, foot=foot)
         self._power.show([*power_chart(day, view.outlets, signs, rows=rows - len(below)), *below])
 
     def _show_figures(self, view: SiteView, history: SiteHistory | None) -> None:

@@ -59,7 +59,7 @@ class LiveTable(Lined, ScrollView, can_focus=True):
         """0 to hide the heading."""
         self._rows = rows
         self._lines: dict[int, Line] = {}
-        self._room = 0
+        self._room = self._height = 0
         self._columns = 0
         """Width including the scroll bar. Textual would copy each shorter line to pad it."""
         self._painted: dict[int, object] = {}
@@ -160,6 +160,12 @@ class LiveTable(Lined, ScrollView, can_focus=True):
             self._repaint_changes()
             if event.chain > 1:
                 await self.run_action("app.open")
+
+    def on_resize(self, event: events.Resize) -> None:
+        """Keep the selected row visible when the table becomes shorter."""
+        if event.size.height < self._height:
+            self._scroll_to_cursor()
+        self._height = event.size.height
 
     def watch_has_focus(self, has_focus: bool) -> None:
         """Show whether the table has the keyboard focus."""

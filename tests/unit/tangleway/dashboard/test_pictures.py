@@ -82,6 +82,8 @@ async def draw(state: str, columns: int, lines: int) -> dict[str, str]:
     async with app.run_test(size=(columns, lines)) as pilot:
         for number, pane in enumerate(PANES, 1):
             await pilot.press(str(number))
+            if pane.NAME == "sessions":
+                await pilot.press("down")  # The second sale has a diagram.
             drawn[f"{pane.NAME}_{state}_{columns}x{lines}.txt"] = await settled_picture(pilot)
     return drawn
 
