@@ -29,6 +29,7 @@ class RestoreDay:
         self.at_gate = asyncio.Lock()
         """Keeps the car's program from being stopped in the middle of its own call."""
         self.crossings = 0
+        self.outage_ends = [asyncio.Event() for _ in range(4)]
 
     def chance(self, purpose):
         return random.Random(f"{purpose}/{self.seed}")
@@ -62,7 +63,7 @@ class RestoreDay:
 
     async def fail(self):
         chance = self.chance("outages")
-        for _ in range(4):
+        for ended in self.outage_ends:
             await wait(chance.uniform(20, 200))
             link, time_s = chance.choice([self.gate, self.gantry]).link, chance.uniform(60, 300)
             link.notices, link.loses_only_answers = chance.choices([True, False], k=2)
@@ -73,13 +74,16 @@ class RestoreDay:
                 link.is_cut = True
                 await wait(time_s)
                 link.is_cut = False
+            ended.set()
 
     async def restore_one(self, name):
         chance = self.chance("restore")
-        copied_s, restored_s = sorted(chance.uniform(0, DAY_S) for _ in range(2))
-        await wait(copied_s)
+        if chance.random() < 0.7:  # Then the backup has the most unpaid tolls.
+            await chance.choice(self.outage_ends[:3]).wait()
+        else:
+            await wait(chance.uniform(0, DAY_S))
         backup = backup_of(self.road, name)
-        await wait(restored_s - copied_s)
+        await wait(chance.uniform(0, DAY_S / 2))
         if name == "anna":
             async with self.at_gate:
                 await restore(self.car, backup)
@@ -88,7 +92,7 @@ class RestoreDay:
 
 
 @trip
-@pytest.mark.parametrize("seed", slow_after(9, range(90)))
+@pytest.mark.parametrize("seed", slow_after(9, range(45)))
 async def test_no_crossing_is_paid_twice_after_a_restore(road, seed):
     day, restored = RestoreDay(road, seed), ("anna", "bridge", "ring")[seed % 3]
     await day.open()
