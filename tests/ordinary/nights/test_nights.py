@@ -145,6 +145,12 @@ def test_a_car_that_sleeps_through_its_start_is_an_alert_and_pays_no_fee():
     assert any("no power since its planned start" in each for each in outcome.alerts)
 
 
+def test_a_car_that_falls_asleep_after_its_minimum_charge_is_an_alert():
+    habits = {"ready": 24, "named_kwh": 10, "minimum_kwh": 2, "wakes_s": math.inf}
+    (outcome,) = play(alone("member", 21, 24, 10, **habits)).values()
+    assert any("no power since its planned start" in each for each in outcome.alerts)
+
+
 @pytest.mark.parametrize("driver", ["ocpp16", "ocpp201"])
 def test_a_station_that_ends_its_transaction_at_0_a_has_paused(driver):
     ends = []
