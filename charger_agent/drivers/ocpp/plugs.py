@@ -18,6 +18,7 @@ class EvsePlugs:
     def __init__(self) -> None:
         self._statuses: dict[int, str] = {}
         self._evse_status = ""
+        self._is_named = False  # Whether the running transaction has named its plug.
         self.with_cable = 1
         """The number of the plug that has a cable, or has had one last."""
 
@@ -33,7 +34,7 @@ class EvsePlugs:
 
         # Some stations report the unused plugs as occupied, too.
         had_cable = self._statuses.get(self.with_cable) == "Occupied"
-        if status == "Occupied" and not had_cable:
+        if status == "Occupied" and not (had_cable or (is_in_use and self._is_named)):
             self.with_cable = plug
         elif status == "Available" and had_cable and plug == self.with_cable:
             self._statuses = {key: it for key, it in self._statuses.items() if it != "Occupied"}
@@ -46,6 +47,7 @@ class EvsePlugs:
 
     def release(self) -> str:
         """Return the EVSE's status after the end of a transaction, or nothing if it is the same."""
+        self._is_named = False
         before, self._evse_status = self._evse_status, self._best_status
         return "" if before == self._evse_status else self._evse_status
 
@@ -57,4 +59,4 @@ class EvsePlugs:
         """Process a TransactionEvent, which may name its plug."""
         plug = event.get("evse", {}).get("connectorId")
         if plug and event.get("eventType") != "Ended" and not event.get("offline"):
-            self.with_cable = plug
+            self.with_cable, self._is_named = plug, True

@@ -30,3 +30,9 @@ def test_a_plug_that_breaks_ends_its_own_charge_and_leaves_the_other_for_sale():
     report(plugs, 2, "Occupied")
     assert report(plugs, 2, "Faulted", is_in_use=True) == "Faulted"
     assert plugs.release() == "Available"
+
+
+def test_the_plug_that_a_transaction_names_decides_even_without_its_status():
+    plugs = EvsePlugs()
+    plugs.receive_event({"eventType": "Updated", "evse": {"id": 1, "connectorId": 2}})
+    assert [report(plugs, 1, it, is_in_use=True) for it in ("Occupied", "Available")] == ["", ""]
