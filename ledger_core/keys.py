@@ -221,8 +221,8 @@ def accounts_of_curve_key(curve_key: bytes) -> tuple[bytes, ...]:
     return y.to_bytes(KEY_SIZE, "little"), (y | _SIGN_BIT).to_bytes(KEY_SIZE, "little")
 
 
-def _check_size(key: bytes, name: str) -> None:
-    key = bytes(key) if isinstance(key, list | tuple) else as_id(key, name, KeyFormatError)
+def _check_size(value: object, name: str) -> None:
+    key = bytes(value) if isinstance(value, list | tuple) else as_id(value, name, KeyFormatError)
     if len(key) != KEY_SIZE:
         raise KeyFormatError(
             f"A {name} must have {KEY_SIZE} bytes, not {len(key)}: copy all of it."

@@ -161,7 +161,7 @@ def parse_records(data: bytes | bytearray | memoryview) -> Records:
     return np.frombuffer(data, dtype=RECORD)
 
 
-def record_rows(records: Records) -> Bytes:
+def record_rows(records: Records | Sequence[Records]) -> Bytes:
     """Return records as rows of bytes.
 
     Args:
@@ -180,7 +180,7 @@ def record_rows(records: Records) -> Bytes:
     return flat.view(np.uint8).reshape(len(flat), RECORD_SIZE)
 
 
-def flat_records(records: Records) -> Records:
+def flat_records(records: Records | Sequence[Records]) -> Records:
     """Return records of any shape with the shape (n,), C-contiguous; without copying if possible.
 
     Raises:
@@ -249,7 +249,7 @@ def row_bytes(rows: Bytes) -> list[bytes]:
     return [data[i : i + width] for i in range(0, len(data), width)]
 
 
-def record_ids(records: Records) -> Bytes:
+def record_ids(records: Records | Sequence[Records]) -> Bytes:
     """Return the id of each record: SHA-256 of a zero byte and the record.
 
     Args:
