@@ -42,7 +42,8 @@ def measured(options: Options) -> list[Result]:
 
 @pytest.fixture(autouse=True)
 def stand_ins(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Measure nothing."""
+    """Measure nothing, on a machine without Numba."""
+    monkeypatch.setattr("ledger_core.engines.compiled_code._PACKAGES", ("no-such-library",))
     for name in CATALOGUE:
         monkeypatch.setitem(CATALOGUE, name, measured)
 
@@ -60,6 +61,10 @@ def test_table(verb: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert "figure of 3 " in out
     assert "2.00x" in out
     assert "quick" not in out
+    if verb in bench.USE_ENGINE:
+        engine, errors = errors.split("\n", 1)
+        assert engine.startswith("signature engine: sodium.")
+        assert "[fast]" in engine
     assert errors == "0 of 1 runs: signing\n1 of 1 runs: done\n"
 
 

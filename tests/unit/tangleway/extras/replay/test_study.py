@@ -195,7 +195,7 @@ def test_a_mistake_is_named(rows, more, message):
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_any_value_gives_a_result_or_an_input_error():
     values = [None, "", "x", "-", -1, 0, 9.5, 10**400, np.nan, np.inf, [], [None], {"a": 1}, b"1"]
-    values += ["0001-01-01", "2027-01-04 09:00+23:00", "9999-12-31", np.datetime64("NaT")]
+    values += ["0001-01-01", "2027-01-04 09:00+23:00", "9999-12-31", np.datetime64("NaT", "s")]
     keys = [
         "limit_kw",
         "max_kw",
