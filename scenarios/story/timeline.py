@@ -9,7 +9,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 from zoneinfo import ZoneInfo
 
-from ledger_core.units import S_PER_DAY, S_PER_HOUR
+from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE
 from scenarios.errors import StoryError
 from scenarios.story.document import BEGINS_AT
 from tangleway.settings.times import dated, day_s
@@ -61,6 +61,8 @@ def spell_times(story: Table) -> None:
         earliest_s = 0  # A time of day follows the latest departure or order.
         for moment in moments:
             if (at_s := day_s(moment.value)) is not None:
+                if at_s == begins_s - begins_s % S_PER_MINUTE:  # "08:00" in a run from 08:00:30.
+                    at_s = begins_s
                 after_s = earliest_s + (at_s - begins_s - earliest_s) % S_PER_DAY
             elif (local := _local(moment.value, zone)) is not None:
                 after_s = int((local - midnight).total_seconds()) - begins_s
@@ -144,7 +146,7 @@ def _beginning(
     written = story.get("begins_at")
     date, begins_s = dated(written), day_s(written)
     if isinstance(date, dt.datetime):
-        date, begins_s = date.date(), day_s(date.time())
+        return date.date(), day_s(date.time()) or 0
     if written is not None and date is None and begins_s is None:
         raise StoryError(
             f"begins_at must be a time of day such as 07:30, or 2026-06-01 07:30, not {written!r}"

@@ -54,7 +54,7 @@ def _least_plausible(story: Story) -> Iterator[tuple[str, float]]:
 
 def _billing_step_doubts(written: Mapping[str, Any]) -> Iterator[str]:
     for key, kind in written.items():
-        if key.endswith(".kind") and kind in {"time", "parking_time", "reservation"}:
+        if key.endswith("].kind") and kind in {"time", "parking_time", "reservation"}:
             step_key = key.removesuffix("kind") + "step"
             if 1 < (step := written.get(step_key, 1)) < S_PER_MINUTE:
                 yield (

@@ -32,7 +32,7 @@ PLAUSIBLE_FROM: Final[Mapping[str, float]] = {
     "prices_percent": 3,
     "hours.percent": 3,
     "fault.at_s": 20,
-    **dict.fromkeys(("duration_s", "stays_s", "leaves_s", "itinerary.by_s", "longest_s"), 241),
+    **dict.fromkeys(("duration_s", "stays_s", "longest_s"), 241),
     # Devices, networks and faults work within seconds, and a position may be anywhere.
     **dict.fromkeys(("after_s", "answer_s", "move_s", "pulse_s", "through_s", "every_s"), 0),
     **dict.fromkeys(("heartbeat_s", "valid_for_s", "limit_valid_s", "shortest_limit_s"), 0),
@@ -98,7 +98,7 @@ def unit_warnings(written: Mapping[str, Any], least: Mapping[str, float]) -> Ite
             key
             for key, number in numbers.items()
             if abs(number) < max(usual, least.get(key, 0))
-            or (unit == "percent" and isinstance(number, float) and number == 1)
+            or (unit == "percent" and repr(number) == "1.0")
         ]
         is_staggered = (
             names[1] in STAGGERED_KEYS and len({*numbers.values()}) >= STAGGERED_COUNT_MIN

@@ -193,6 +193,10 @@ def test_the_first_car_completes_the_beginning(begins_at, meant, starts_s):
     assert (story.begins_at, story.vehicle[0].starts_s) == (meant, starts_s)
 
 
+def test_the_minute_of_the_beginning_is_not_tomorrow():
+    assert read(depot(van(starts_s="08:00"), begins_at="08:00:30")).story.vehicle[0].starts_s == 0
+
+
 def test_a_price_file_is_read_in_the_zone_of_the_beginning(tmp_path):
     rows = (f"2026-06-03T{hour:02}:00Z,{100 if hour < 8 else 300}\n" for hour in range(24))
     (file := tmp_path / "prices.csv").write_text("Time,Price (EUR/MWh)\n" + "".join(rows))

@@ -25,4 +25,4 @@ def test_a_mistake_stays_as_it_is():
         vehicles = [junk, {"itinerary": junk, "vary": junk}, {"itinerary": [{"depart_s": junk}]}]
         story = {"begins_at": "08:00", "charger": [{"outlets": junk}], "vehicle": vehicles}
         assert spelled_out(story) == story
-        assert spelled_out({"begins_at": junk, "fault": junk}) == {"begins_at": junk, "fault": junk}
+        assert spelled_out({"fault": junk}) == {"begins_at": "08:00", "fault": junk}
