@@ -26,6 +26,8 @@ async def server(tmp_path: Path) -> AsyncIterator[Server]:
     async with running(tmp_path) as node:
         with closing(Server(node, Mock(behind=0), key_pair=NODE_PAIR)) as unbound:
             yield unbound
+            if unbound._saving_checkpoint:  # As `serve` does, before the database is closed.
+                await unbound._saving_checkpoint
 
 
 async def test_the_server_does_not_sleep_while_a_question_waits(
