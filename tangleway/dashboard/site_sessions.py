@@ -43,6 +43,7 @@ def merge_sessions(model: Model, view: SiteView, todays_sales: Iterable[SiteEven
             session.state, session.ended, session.since_us = sale.code, True, sale.at_us
             session.quantity, session.reason = sale.energy_wh, plain(sale.text)
             session.billed = session.paid = sale.cost
+        session.unearned = max(0, session.paid - sale.cost)  # Sites up to 0.4.0 do not publish it.
 
     running = {each.receipt: each for each in view.outlets if each.receipt}
     for number, outlet in running.items():

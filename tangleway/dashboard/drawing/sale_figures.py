@@ -16,6 +16,9 @@ from tangleway.dashboard.model.numbers import whole
 SIMULTANEOUS_US = US_PER_S
 """A buyer's requests within this time belong to one comparison. [µs]"""
 
+HOLD_RATIO_MAX = 8
+"""A hold that is larger than the signed total by more than this factor would flatten the chart."""
+
 RIVALS_SHOWN, CHART_ROWS_MIN = 4, 4
 
 
@@ -61,6 +64,8 @@ def payment_lines(
     held = hold.amount if hold and hold.kind == "hold" else 0
     if session.ended:
         sums = {f"Paid to {session.seller}": session.paid}
+        if session.unearned:
+            sums["Refund of unused advance"] = session.unearned
         if held and session.state in {"settled", "released", "reclaimed"}:
             sums[f"Returned to {session.buyer}"] = max(0, rounded(held) - rounded(session.paid))
         sums["Ledger fees"] = 0
@@ -81,7 +86,9 @@ def payment_lines(
 def _voucher_chart(model: Model, session: ShownSession, canvas: Canvas, *, held: int) -> list[Line]:
     """Return the signed total over time, with a line above it and a time axis below."""
     signed = sorted((each.at_us, whole(each.body.get("amount"))) for each in session.vouchers)
-    times_us, top = [at_us for at_us, _ in signed], max(1, held, *(amount for _, amount in signed))
+    times_us, top = [at_us for at_us, _ in signed], max(1, *(amount for _, amount in signed))
+    if top <= held <= top * HOLD_RATIO_MAX:
+        top = held
     scale = f"{tokens(top)} "
     room = canvas.columns - len(scale)
     for column in range(room):

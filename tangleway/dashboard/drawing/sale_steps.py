@@ -22,6 +22,9 @@ MESSAGE_NAMES = {"cfp": "Request", "propose": "Offer", "counter": "Counter-offer
 
 NEGOTIATION = frozenset({*MESSAGE_NAMES, "accept", "confirm", "refuse", "reject"})
 
+UNTIL_FULL_WH = 100_000
+"""Buyers request at least this much to charge until the battery is full. [Wh]"""
+
 TRANSACTION_NAMES = {"settle": "Settlement", "transfer": "Payment"}
 
 
@@ -80,6 +83,8 @@ def _content(session: ShownSession, move: Move) -> Line:
     match move.name:
         case "cfp" if session.wanted:
             text = quantity(session.wanted, service.unit)
+            if session.service == Service.CHARGE and session.wanted >= UNTIL_FULL_WH:
+                text = f"up to {text}"
         case "cfp":
             text = session.place if session.service == Service.ITEM else ""
             text = text or everyday(service.goods)

@@ -151,6 +151,8 @@ class ShownSession(msgspec.Struct, kw_only=True):
     """Amount covered by vouchers. [base units]"""
     paid: int = 0
     """Amount paid on the ledger. [base units]"""
+    unearned: int = 0
+    """The unused part of an advance, which the seller refunds. [base units]"""
     slice_amount: int = 0
     """Largest amount that the seller delivers before it needs another voucher. [base units]"""
     is_final: bool = False
@@ -188,7 +190,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
     def cost(self) -> int:
         """The amount that screens show. [base units]"""
         if self.ended or self.running_cost is None:
-            return self.paid or self.billed
+            return self.paid - self.unearned if self.paid else self.billed
         return self.running_cost
 
     @property
@@ -252,7 +254,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
         self.receipt = plain(fields.get("receipt"), NAME_LENGTH_MAX) or self.receipt
         self.unit = plain(fields.get("unit"), NAME_LENGTH_MAX) or self.unit
 
-        for name in ("quantity", "metered", "billed", "vouched", "paid", "counters"):
+        for name in ("quantity", "metered", "billed", "vouched", "paid", "unearned", "counters"):
             setattr(self, name, max(getattr(self, name), whole(fields.get(name))))
         self.slice_amount = max(self.slice_amount, whole(fields.get("slice")))
         self.is_final = self.is_final or fields.get("final") is True

@@ -102,7 +102,9 @@ class SessionsPane(Pane):
         return (
             Span(count(len(sold), "sale"), Tone.STRONG),
             Span(" for ", Tone.DIM),
-            Span(money(sum(currency_in_use().round(each.paid) for each in sold)), Tone.STRONG),
+            Span(
+                money(sum(currency_in_use().round(it.cost) for it in sold if it.paid)), Tone.STRONG
+            ),
             *(Span(f", {number} {name}") for name, number in others.items() if number),
         )
 

@@ -57,6 +57,12 @@ def test_the_sessions_agree_with_the_outlets_and_appear_once():
     ]
 
 
+def test_an_unused_advance_is_no_revenue():
+    model = model_of(session(1, "settled", by="berta", ended=True, paid=180_000, unearned=170_000))
+
+    assert model.sessions["d1"].cost == 10_000
+
+
 def test_status_counts_charges_whose_sessions_were_not_published():
     outlets, powers_w = dict.fromkeys("123", "occupied"), {"1": 11_000, "2": 7_400, "3": 0}
     model = model_of(
