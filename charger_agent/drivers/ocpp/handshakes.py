@@ -66,7 +66,7 @@ class HandshakeLog(logging.LoggerAdapter[logging.Logger]):
         self.warning("%s: %s%s", event, reason, f" ({left_out} more left out)" if left_out else "")
 
 
-class StationConnection(ServerConnection):
+class IncomingConnection(ServerConnection):
     """A WebSocket connection that starts TLS first, if there is a certificate.
 
     Args:

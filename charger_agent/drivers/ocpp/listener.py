@@ -31,7 +31,7 @@ from websockets.typing import Subprotocol
 
 from charger_agent.drivers.agent_ports import DriverClock
 from charger_agent.drivers.ocpp.certificate import ServerCertificate
-from charger_agent.drivers.ocpp.handshakes import HANDSHAKE_S, HandshakeLog, StationConnection
+from charger_agent.drivers.ocpp.handshakes import HANDSHAKE_S, HandshakeLog, IncomingConnection
 from charger_agent.drivers.ocpp.payloads import DIALECTS, Dialect
 from charger_agent.drivers.ocpp.wire import FRAME_SIZE_MAX, UNWANTED, StationLink, WireClosedError
 from ledger_core.units import US_PER_S
@@ -187,7 +187,7 @@ class StationListener:
     async def _start_server(self, listening: socket.socket) -> Server:
         log = HandshakeLog(self._refusals)
         connection = partial(
-            StationConnection, certificate=self._tls, log=log, starting=self._tls_handshakes
+            IncomingConnection, certificate=self._tls, log=log, starting=self._tls_handshakes
         )
         server = await serve(
             self._serve,
