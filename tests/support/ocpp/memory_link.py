@@ -104,6 +104,9 @@ class Door:
     def identities(self):
         return tuple(sorted(self._stations))
 
+    def faults(self):
+        return {}  # It has no certificate.
+
     async def join(self, station):
         self._stations[station.identity] = station
         joined, self.joined = self.joined, asyncio.Event()
