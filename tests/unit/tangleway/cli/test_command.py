@@ -221,4 +221,4 @@ def test_an_old_locale_shows_what_it_can(tmp_path: Path) -> None:
         words, capture_output=True, text=True, check=False, env=os.environ | old, cwd=ROOT
     )
     assert done.returncode == 0, done.stderr
-    assert 'outlets[0].name = "S\\xfcd links"' in done.stdout
+    assert 'outlets[0].name = "Sud links"' in done.stdout
