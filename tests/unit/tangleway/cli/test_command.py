@@ -211,7 +211,7 @@ def test_the_package_runs_as_a_module() -> None:
 
 @pytest.mark.heavy
 def test_an_old_locale_shows_what_it_can(tmp_path: Path) -> None:
-    """A letter that it does not have is written as its number, and nothing breaks."""
+    """A letter that it does not have is replaced by a similar one, and nothing breaks."""
     text = (ROOT / "examples" / "ocpp16" / "charger.toml").read_text("utf-8")
     site = tmp_path / "site.toml"
     site.write_text(text.replace('name = "1"', 'name = "Süd links"'), "utf-8")
