@@ -5,8 +5,8 @@ Amounts are never floats: text is read and written digit by digit.
 
 import re
 
-from ledger_core.arguments import as_integer
 from ledger_core.errors import AmountError
+from ledger_core.record_form import as_integer
 
 TOKEN = 1_000_000
 """One token. [base units]"""

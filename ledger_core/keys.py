@@ -12,8 +12,8 @@ from typing import Self, TypeAlias
 from nacl import bindings
 from nacl.exceptions import BadSignatureError, CryptoError
 
-from ledger_core.arguments import as_bytes, as_id
 from ledger_core.errors import BatchError, KeyFormatError
+from ledger_core.record_form import as_bytes, as_id
 
 KEY_SIZE = 32
 """Length of a public key and of the seed of a key pair. [bytes]"""

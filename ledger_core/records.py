@@ -12,7 +12,6 @@ from hashlib import sha256
 import numpy as np
 import numpy.typing as npt
 
-from ledger_core.arguments import as_bytes, as_id
 from ledger_core.errors import BatchError, MalformedRecordError
 from ledger_core.record_form import (
     ID_SIZE,
@@ -21,6 +20,8 @@ from ledger_core.record_form import (
     VERSION,
     ZERO,
     Kind,
+    as_bytes,
+    as_id,
     id_of_record,
 )
 

@@ -12,9 +12,9 @@ import struct
 
 import numpy as np
 
-from ledger_core.arguments import as_id, as_integer
 from ledger_core.errors import RecordFieldError
 from ledger_core.keys import KeyPair
+from ledger_core.record_form import as_id, as_integer
 from ledger_core.records import ID_SIZE, RECORD, SIGNED_SIZE, VERSION, ZERO, Kind, Records
 
 _SIGNED = struct.Struct("<BBHI32s32s32s32sQQQ32s")

@@ -7,9 +7,9 @@ subtrees, which are read from storage; verifying one needs only the roots.
 
 from collections.abc import Callable, Sequence
 
-from ledger_core.arguments import as_id, as_integer
 from ledger_core.errors import ConsistencyError, InclusionError, TreeSizeError
 from ledger_core.proofs.merkle import HASH_SIZE, node_hash
+from ledger_core.record_form import as_id, as_integer
 
 ReadSubtree = Callable[[int, int], bytes]
 """A function `read(level, index)` that returns the hash of a complete subtree, 32 bytes. The
