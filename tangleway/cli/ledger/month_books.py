@@ -40,7 +40,7 @@ DEBITS = frozenset({BookColumn.SPENDING, BookColumn.CASH_OUTS})
 """The columns whose amounts lower a balance."""
 
 
-class BankPayment(NamedTuple):
+class TreasuryPayment(NamedTuple):
     """A top-up or a cash-out, which has a counterpart in the treasurer's bank account."""
 
     at_us: int
@@ -87,8 +87,8 @@ class MonthBooks:
         self.sellers = set(sellers)
         self.holders: set[bytes] = set()
         """The accounts that have ever got credit."""
-        self.cash_outs: list[BankPayment] = []
-        self.top_ups: list[BankPayment] = []
+        self.cash_outs: list[TreasuryPayment] = []
+        self.top_ups: list[TreasuryPayment] = []
 
         for row in snapshot.accounts if snapshot else ():
             if (key := row["key"].tobytes()) not in self._treasuries:
@@ -183,8 +183,8 @@ class MonthBooks:
             if payment.at_us in self._month_us:
                 self._sums[key][column] += -change if column in DEBITS else change
 
-    def _if_in_month(self, payment: _Payment, account: bytes) -> list[BankPayment]:
+    def _if_in_month(self, payment: _Payment, account: bytes) -> list[TreasuryPayment]:
         if payment.at_us not in self._month_us:
             return []
         reference = payment.id.hex()[:REFERENCE_DIGITS]
-        return [BankPayment(payment.at_us, account, payment.amount, reference)]
+        return [TreasuryPayment(payment.at_us, account, payment.amount, reference)]

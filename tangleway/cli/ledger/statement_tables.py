@@ -9,7 +9,7 @@ from ledger_core import TOKEN, currency_in_use
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.cli.ledger.account_names import AccountKind, NamedAccount
-from tangleway.cli.ledger.month_books import BankPayment, BookColumn, MonthBooks
+from tangleway.cli.ledger.month_books import BookColumn, MonthBooks, TreasuryPayment
 from tangleway.cli.sold_sessions import Days
 from tangleway.wallet import encode_address
 
@@ -30,7 +30,7 @@ class _Row(NamedTuple):
         return self.name or f"…{self.address[-ADDRESS_END:]}"
 
 
-_Payments = list[tuple[BankPayment, _Row]]
+_Payments = list[tuple[TreasuryPayment, _Row]]
 
 
 class Statement:
@@ -145,7 +145,7 @@ class Statement:
         }
 
 
-def _payment_facts(payment: BankPayment, row: _Row) -> dict[str, object]:
+def _payment_facts(payment: TreasuryPayment, row: _Row) -> dict[str, object]:
     return {
         "name": row.name,
         "address": row.address,
