@@ -5,13 +5,14 @@ import json
 import os
 import subprocess
 import sys
-from contextlib import ExitStack
+from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
 
 import tangleway as tw
 from ledger_core import InputError, RefusedError
+from tangleway.buying.errors import SellerAwayError
 from tangleway.cli.example import examples_folder
 from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
@@ -174,17 +175,26 @@ tw.sell(Swap, name="depot", card="foam.toml")
 """
 
 
+def buy_once_online(seller):
+    while True:
+        assert seller.poll() is None
+        with suppress(SellerAwayError):
+            return tw.buy("depot", at_most="20", card="anna.toml")
+
+
 def test_a_sellers_state_changes_once_for_each_sale_despite_a_crash(stack):
     seller = start(stack, sys.executable, "-c", OWN_SELLER, 2)
-    assert tw.buy("depot", at_most="20", card="anna.toml").paid == 5
+    assert buy_once_online(seller).paid == 5
     buyer = start(stack, sys.executable, "-c", BUYER)
     seller.wait()
+    buyer.kill()
+    buyer.wait()
 
     edited = start(stack, sys.executable, "-c", OWN_SELLER, 9, stderr=subprocess.STDOUT)
     read_until(edited, "stock was edited, but its saved value applies")
-    assert float(buyer.stdout.read()) == 6
+    assert buy_once_online(edited).paid == 6
     with pytest.raises(RefusedError, match="sold out"):
-        tw.buy("depot", at_most="20", card="anna.toml")
+        buy_once_online(edited)
     assert balance("anna.toml") == 19
 
 
