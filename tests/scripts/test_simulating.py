@@ -195,7 +195,7 @@ def test_examples(name, printed, tmp_path, monkeypatch, capsys):
 
 def test_examples_are_short():
     whole_studies = {"toll_road", "solar_depot", "day_ahead"}  # The last has the depot's prices.
-    whole_studies |= {"battery_swap", "haggling", "tournament"}
+    whole_studies |= {"battery_swap", "cheap_hours", "haggling", "tournament"}
     for file in EXAMPLES.glob("*.*"):
         assert len(file.read_text().splitlines()) < (50 if file.stem in whole_studies else 40), file
 
