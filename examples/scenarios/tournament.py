@@ -1,4 +1,4 @@
-"""Races three bargaining strategies against a moody charger, and plots what they pay."""
+"""Races three bargaining strategies against a moody charger, and plots them in tournament.png."""
 
 from statistics import mean
 
@@ -21,13 +21,12 @@ SEEDS = range(30)
 
 def agreed_prices(strategy):
     tariff = {"elements": [{"kind": "energy", "price": "0.50"}]}
+    pricing = {"tariff": tariff, "negotiate": moody, "floor_percent": 60}
     site = {"name": "mill", "place": "mill", "outlets": 1, "site_power_w": "22 kW"}
     car = {"name": "car", "place": "mill", "funds": "20", "negotiate": strategy}
     town = {
         "place": [{"name": "mill", "position_m": [0, 0]}],
-        "charger": [
-            site | {"pricing": {"tariff": tariff, "negotiate": moody, "floor_percent": 60}}
-        ],
+        "charger": [site | {"pricing": pricing}],
         "vehicle": [car | {"itinerary": [{"step": "charge", "energy_wh": "2 kWh", "budget": "8"}]}],
     }
     for seed in SEEDS:
@@ -48,4 +47,3 @@ else:
     plt.boxplot(list(results.values()))
     plt.gca().set(xticklabels=labels, ylabel="Agreed price per kWh (list price 0.50)")
     plt.savefig("tournament.png")
-    print("The plot is in tournament.png")
