@@ -222,7 +222,7 @@ def accounts_of_curve_key(curve_key: bytes) -> tuple[bytes, ...]:
 
 
 def _check_size(value: object, name: str) -> None:
-    key = bytes(value) if isinstance(value, list | tuple) else as_id(value, name, KeyFormatError)
+    key = value if isinstance(value, bytes | list | tuple) else as_id(value, name, KeyFormatError)
     if len(key) != KEY_SIZE:
         raise KeyFormatError(
             f"A {name} must have {KEY_SIZE} bytes, not {len(key)}: copy all of it."
@@ -273,9 +273,10 @@ def verify_signature(public_key: bytes, message: bytes, signature: bytes) -> boo
     >>> verify_signature(pair.public_key, b"hello", pair.sign(b"hello"))
     True
     """
-    public_key = as_id(public_key, "public key", BatchError)
-    message = as_bytes(message, "message", BatchError)
-    signature = as_bytes(signature, "signature", BatchError)
+    if {type(public_key), type(message), type(signature)} != {bytes}:
+        public_key = as_id(public_key, "public key", BatchError)
+        message = as_bytes(message, "message", BatchError)
+        signature = as_bytes(signature, "signature", BatchError)
     if len(public_key) != KEY_SIZE or len(signature) != SIGNATURE_SIZE:
         raise BatchError(
             f"Expected a key of {KEY_SIZE} and a signature of {SIGNATURE_SIZE} bytes, not of "

@@ -53,7 +53,8 @@ def _create_signed(
         ("sequence", sequence, 64),
         ("issued_at", issued_at, 64),
     ):
-        if not 0 <= as_integer(value, name, RecordFieldError) < 1 << bits:
+        number = value if type(value) is int else as_integer(value, name, RecordFieldError)
+        if not 0 <= number < 1 << bits:
             raise RecordFieldError(f"{name} is {value}, but must be from 0 to {(1 << bits) - 1}.")
 
     try:
@@ -84,7 +85,7 @@ def _create_signed(
 
 
 def _id_field(value: object, name: str) -> bytes:
-    content = as_id(value, name, RecordFieldError)
+    content = value if isinstance(value, bytes) else as_id(value, name, RecordFieldError)
     if len(content) != ID_SIZE:
         raise RecordFieldError(
             f"The {name} has {len(content)} bytes, but must have {ID_SIZE}: copy all of them."
