@@ -76,6 +76,13 @@ def test_every_car_is_full_at_a_fair_price(night, watts, note):
     assert note in " ".join(notes)
 
 
+def test_a_nearly_full_car_is_not_paused():
+    night = Night([Stay(1, "member", 22, 22.5, 2.9, ready=31, named_kwh=3, minimum_kwh=0)])
+    outcomes, notes = controlled(night, lambda site: never(site) if site.hour >= 22.25 else {})
+    assert notes == ["control function overruled: the car is nearly full"]
+    assert outcomes[night.stays[0]].kwh == pytest.approx(2.9)
+
+
 def test_staff_see_what_the_function_does():
     async def observe(garage):
         await garage.until(22.2)
