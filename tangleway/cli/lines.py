@@ -20,6 +20,19 @@ def say(*lines: str, end: str = "\n") -> None:
     print("\n".join(map(visible, lines)), end=end, flush=True)
 
 
+def say_data(*lines: str) -> None:
+    """Print lines like `say`, but give a file or a pipe UTF-8 rather than similar characters."""
+    text = "\n".join(map(visible, lines))
+    if sys.stdout.isatty() or encodable(text, sys.stdout.encoding or "utf-8") == text:
+        say(*lines)
+        return
+
+    remark(f"tangleway: the output is UTF-8, because {sys.stdout.encoding} lacks some characters")
+    sys.stdout.flush()
+    sys.stdout.buffer.write(f"{text}\n".encode())
+    sys.stdout.flush()
+
+
 def remark(*lines: str, end: str = "\n") -> None:
     """Print lines on standard error.
 

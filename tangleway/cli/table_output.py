@@ -11,7 +11,7 @@ from typer import Option
 from ledger_core import InputError
 from tangleway.basics.whole_files import whole_file
 from tangleway.basics.workbooks import SalesTable, csv_text, write_workbook
-from tangleway.cli.lines import say
+from tangleway.cli.lines import say_data
 
 PRINTED = Path("-")
 """The name of an output file that means to print."""
@@ -47,7 +47,7 @@ def write_table(table: SalesTable, output: Path, form: TableFormat | None = None
     if (form or format_of(output)) is TableFormat.XLSX:
         write_sheets([table], output)
     elif output == PRINTED:
-        say(*csv_text(table).splitlines())
+        say_data(*csv_text(table).splitlines())
     else:
         write_file(output, lambda file: {"bytes": file.write(csv_text(table).encode())})
 

@@ -3,12 +3,14 @@
 import io
 import json
 from contextlib import redirect_stdout
+from types import SimpleNamespace
 
 import pytest
 from rich.cells import cell_len
 
 from tangleway.basics.encodable_text import SIMILAR, encodable
 from tangleway.cli.lines import say_encoded
+from tangleway.cli.table_output import PRINTED, write_table
 
 TEXT = "╭─▃ ● Zoe\u0308 Łukasz Ä 会員 🚗 2.50 € …"
 
@@ -20,3 +22,10 @@ def test_text_keeps_its_width_and_json_its_value(encoding):
     with redirect_stdout(io.TextIOWrapper(io.BytesIO(), encoding, SIMILAR)) as output:
         say_encoded(json.dumps(TEXT, ensure_ascii=False).encode())
     assert json.loads(output.buffer.getvalue()) == TEXT
+
+
+@pytest.mark.parametrize(("name", "encoding"), [("Zoë", "latin-1"), (TEXT, "utf-8")])
+def test_redirected_csv_keeps_every_character(name, encoding):
+    with redirect_stdout(io.TextIOWrapper(io.BytesIO(), "latin-1", SIMILAR)) as output:
+        write_table(SimpleNamespace(head=["name"], rows=[[name]]), PRINTED)
+    assert output.buffer.getvalue().decode(encoding).splitlines() == ["name", name]
