@@ -10,7 +10,7 @@ import signal
 import sys
 import threading
 from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from tangleway.basics.encodable_text import is_unicode
@@ -60,12 +60,12 @@ def show(app: DashboardApp, *, mouse: bool = True) -> int:
     if not (app.signs.is_ascii or is_unicode(sys.stderr.encoding)):
         app.signs = Signs(ascii=True, has_colour=not app.no_color, encoding=sys.stderr.encoding)
     if sys.platform != "win32":
-        from textual.drivers.linux_driver import LinuxDriver
+        # Our driver needs a private part of Textual. If a release changes that, Textual's own runs.
+        with suppress(ImportError):
+            from tangleway.dashboard.terminal_driver import TerminalDriver, can_replace
 
-        from tangleway.dashboard.terminal_driver import TerminalDriver
-
-        if app.driver_class is LinuxDriver:  # TEXTUAL_DRIVER may name another one.
-            app.driver_class = TerminalDriver
+            if can_replace(app.driver_class):
+                app.driver_class = TerminalDriver
     return asyncio.run(_run_app(app, mouse=mouse))
 
 

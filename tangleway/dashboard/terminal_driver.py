@@ -62,6 +62,15 @@ class TerminalDriver(LinuxDriver):
             return None
 
 
+def can_replace(driver: type) -> bool:
+    """Return whether a driver is Textual's usual one, and its parser has the methods used here."""
+    try:
+        parser = XTermParser()
+    except TypeError:
+        return False
+    return driver is LinuxDriver and all(hasattr(parser, name) for name in ("feed", "tick"))
+
+
 def _hang_up() -> None:
     """End as after SIGHUP, which the system only sends for a controlling terminal."""
     nowhere = os.open(os.devnull, os.O_WRONLY)

@@ -181,3 +181,14 @@ def test_an_old_console_that_vanishes_without_a_signal(recording: Path, tmp_path
             assert process.wait(END_S) == 129
         finally:
             process.kill()
+
+
+def test_it_starts_if_textual_moves_its_private_parser(recording: Path, tmp_path: Path) -> None:
+    code = (
+        "import sys, textual.app, textual.drivers.linux_driver\n"
+        "sys.modules['textual._xterm_parser'] = None\n"
+        "from tangleway.cli.command import main; main()"
+    )
+    arguments = ("dashboard", "--replay", str(recording))
+    with on_a_screen(*arguments, state=tmp_path, program=(sys.executable, "-c", code)) as typist:
+        typist.wait_for("REPLAY x1")
