@@ -116,6 +116,10 @@ def test_a_treasurer_and_a_car_come_back_on_another_machine(street, tmp_path, mo
         assert "not included" not in street.do("tangleway backup desk cars -o ../b")
 
     (desk / "names.db").unlink()
+    street.do("tangleway ledger card desk 20 -o ../ben.toml --name Ben")
+    assert "none of the names" in refusal(street, "tangleway backup desk cars -o ../b", 4)
+
+    (desk / "names.db").unlink()
     street.do(refusal(street, "tangleway backup desk cars -o ../b", 6).partition(", run ")[2])
     assert (desk / "names.db").exists()
 
