@@ -14,8 +14,8 @@ from charger_agent.day_ahead.known_prices import KnownPrices
 from charger_agent.day_ahead.reading import PriceDelivery, PriceReader
 from ledger_core import InputError, UnavailableError
 from ledger_core.units import S_PER_HOUR
+from tangleway.basics.http_requests import HttpAnswer, HttpRequester
 from tangleway.capacity import QUARTER_S, QuarterClock
-from tangleway.devices import HttpAnswer, HttpClient
 from tangleway.runtime import DevicePorts
 
 FETCH_INTERVAL_S, RETRY_INTERVAL_S = S_PER_HOUR, 300
@@ -120,8 +120,8 @@ class PriceFeed(KnownPrices):
         return result
 
     def _download(self, url: str, now: dt.datetime) -> PriceDelivery:
-        client = HttpClient(
-            self._clock,
+        client = HttpRequester(
+            self._clock.now_us,
             bytes_max=ANSWER_BYTES_MAX,
             follows_redirects=True,
             timeout_s=FETCH_TIMEOUT_S,

@@ -91,8 +91,6 @@ class SharedParts:
 
     def __init__(self) -> None:
         self._parts: dict[Hashable, Any] = {}
-        self.fault_readers: set[Callable[[], dict[str, str]]] = set()
-        """Functions that return the alerts of shared objects, by topic."""
 
     @property
     def doors(self) -> tuple[DeviceListener, ...]:

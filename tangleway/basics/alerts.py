@@ -14,6 +14,9 @@ NOTIFY_AFTER_S = 120
 
 NotifyDelay = Annotated[float, msgspec.Meta(ge=1, le=3_600)]
 
+FAULT_READERS = "fault readers"
+"""The key under which a site's drivers share a set of functions that return alerts by topic."""
+
 CAR_PARK, KIOSK_DEBTS = "car park ", "kiosk's debts"
 """How a charging site names the faults that it passes on for its other parts."""
 

@@ -5,7 +5,6 @@ from .device_link import (
 )
 from .http_client import (
     BadRequestError as BadRequestError,
-    HttpAnswer as HttpAnswer,
     HttpClient as HttpClient,
 )
 from .payloads import (

@@ -9,7 +9,7 @@ from structlog.testing import capture_logs
 
 from charger_agent.staff import posts_in, site_notifier
 from tangleway.basics.alerts import Alert
-from tangleway.devices import HttpAnswer, HttpClient
+from tangleway.basics.http_requests import HttpAnswer, HttpRequester
 
 ADDRESS = "https://joe:p%40ss@ntfy.example/topic"
 
@@ -53,7 +53,7 @@ class Bench:
 @pytest.fixture
 def bench(monkeypatch):
     found = Bench()
-    monkeypatch.setattr(HttpClient, "request", found.receive)
+    monkeypatch.setattr(HttpRequester, "request", found.receive)
     return found
 
 

@@ -1,0 +1,127 @@
+"""Sends HTTP requests within limits of time and size, and returns answers of any status."""
+
+import urllib.request
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from email.utils import mktime_tz, parsedate_tz
+from http import HTTPStatus
+from http.client import HTTPException, HTTPResponse
+from typing import Any, NamedTuple, cast
+from urllib.error import HTTPError
+
+from ledger_core.units import US_PER_S
+
+ANSWER_S = 10.0
+"""Time limit for an answer. [real s]"""
+
+ANSWER_BYTES_MAX = 10_000_000
+"""Maximum size of an answer that is read. [bytes]"""
+
+READ_SIZE = 1 << 16
+"""Number of bytes that are read at a time. [bytes]"""
+
+
+class HttpAnswer(NamedTuple):
+    """A server's response, which may report an error."""
+
+    status: int
+    body: bytes = b""
+    retry_after_s: float = 0
+    """How long the server asks clients to wait before the next request."""
+
+    @property
+    def is_success(self) -> bool:
+        return self.status < HTTPStatus.MULTIPLE_CHOICES
+
+    @property
+    def is_server_error(self) -> bool:
+        return self.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+
+
+class _NoRedirects(urllib.request.HTTPRedirectHandler):
+    """Refuses redirects: a token must only be sent to its own server."""
+
+    def redirect_request(self, *_args: object, **_options: object) -> None:
+        return None
+
+
+class _WebRedirects(urllib.request.HTTPRedirectHandler):
+    """Follows redirects, but never from HTTPS to a plain connection or to another protocol."""
+
+    def redirect_request(self, *arguments: Any) -> urllib.request.Request | None:  # noqa: ANN401 (urllib passes all six by position)
+        request, response, *_, url = arguments
+        response.close()  # The library would read its body without a limit.
+        is_allowed = url.startswith(("https://", f"{request.type}://"))
+        return super().redirect_request(*arguments) if is_allowed else None
+
+
+class HttpRequester:
+    """Sends requests to HTTP servers.
+
+    Each call blocks until the server answers, so use a separate thread.
+
+    Args:
+        now_us: Returns the real time.
+        follows_redirects: Only for requests without a secret in their headers.
+        timeout_s: The time limit for an answer; by default, one that suits small devices.
+    """
+
+    def __init__(
+        self,
+        now_us: Callable[[], int],
+        *,
+        bytes_max: int = ANSWER_BYTES_MAX,
+        follows_redirects: bool = False,
+        timeout_s: float = ANSWER_S,
+    ) -> None:
+        self._timeout_s = timeout_s
+        self._bytes_max = bytes_max
+        self._now_us = now_us
+        self._opener = urllib.request.build_opener(
+            _WebRedirects if follows_redirects else _NoRedirects
+        )
+        self._opener.addheaders = [("User-Agent", "Tangleway")]  # Bot filters refuse Python's own.
+
+    def request(
+        self, url: str, *, headers: Mapping[str, str] | None = None, body: bytes | None = None
+    ) -> HttpAnswer:
+        """Send a GET, or a POST if there is a body, to an `http://` or `https://` address.
+
+        Raises:
+            OSError: There is no whole answer within the limits of time and size.
+        """
+        until_us = self._now_us() + int(self._timeout_s * US_PER_S)
+        request = urllib.request.Request(url, body, dict(headers or {}))  # noqa: S310  (see above)
+        try:
+            with self._opener.open(request, timeout=self._timeout_s) as response:
+                return HttpAnswer(response.status, self._read_body(response, until_us))
+        except HTTPError as error:
+            content = b""
+            with suppress(OSError, HTTPException):  # The status matters more than its explanation.
+                content = self._read_body(cast("HTTPResponse", error.fp), until_us)
+            error.close()
+            return HttpAnswer(error.code, content, self._wait_s(error.headers["Retry-After"] or ""))
+
+    def _wait_s(self, retry_after: str) -> float:
+        """Read `Retry-After`, which is seconds or a date (RFC 9110, 10.2.3); 0 if it is neither."""
+        with suppress(ValueError, OverflowError):
+            date = parsedate_tz(retry_after)
+            now_s = self._now_us() / US_PER_S
+            return max(0, mktime_tz(date) - now_s if date else float(retry_after))
+        return 0
+
+    def _read_body(self, response: HTTPResponse, until_us: int) -> bytes:
+        """Return the body of a response.
+
+        Stop reading at the time limit, even if more data arrives.
+        """
+        content = bytearray()
+        while piece := response.read1(READ_SIZE):
+            content += piece
+            if len(content) > self._bytes_max:
+                raise OSError(f"the answer has more than {self._bytes_max:,} bytes")
+            if self._now_us() > until_us:
+                raise TimeoutError(f"the answer takes longer than {self._timeout_s:g} s")
+        if response.length:
+            raise ConnectionError("the answer is cut off")
+        return bytes(content)
