@@ -28,6 +28,8 @@ LIMIT_NAMES = {
     "meter": "meter is silent",
 }
 
+NO_HISTORY = "The chart fills while the site runs."
+
 NOW_LINE = Sign("┊", "|", Tone.DIM)
 
 LOWEST_BAR = 0.25
@@ -58,6 +60,8 @@ def power_chart(
     _draw_limit(canvas, day, row_w)
     _name_lower_limits(canvas, day)
     _label_starts(canvas, day, outlets)
+    if all(each.limit_w is None for each in day.columns[: len(NO_HISTORY) + 2]):
+        canvas.write((AXIS + 1, canvas.rows // 2), NO_HISTORY, Tone.DIM)
     return [*canvas.lines(), _time_axis(day, signs)]
 
 

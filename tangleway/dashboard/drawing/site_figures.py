@@ -83,7 +83,8 @@ def today_lines(view: SiteView, history: SiteHistory | None, *, columns: int) ->
         ("Running", tokens(sum(it.cost for it in running)), unit, count(len(running), "session")),
     ]
     if history is not None:
-        peak = f"peak {history.peak_today_w / W_PER_KW:.0f} kW"
+        peak_w = max(history.peak_today_w, present_column(view).total_w)
+        peak = f"peak {peak_w / W_PER_KW:.0f} kW"
         rows.insert(0, ("Energy", _kwh(history.energy_today_wh), "kWh", peak))
         percent, started = _success(history)
         rows.append(("Success", percent, "%", started))
