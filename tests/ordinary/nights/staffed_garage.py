@@ -14,7 +14,7 @@ from tangleway.runtime import EarlyPorts, SqlJournal
 from tangleway.runtime.links import ask_agent_async
 from tests.ordinary.nights.garage import Garage, Outcome
 from tests.visits.stage import EURO, _play
-from tests.visits.virtual_time import SkippingLoop
+from tests.visits.virtual_time import SkippingLoop, wait
 
 RARER = {
     "charger_agent.staff.monitor.CHECK_INTERVAL_S": 30,
@@ -80,6 +80,6 @@ class StaffedGarage(Garage):
         order = PurchaseOrder(seller=self.site.name, place=str(outlet), energy_wh=10_000, **order)
         async with self.buyer(CardBuyer, name) as buyer:
             purchase = await buyer.buy(await buyer.ask(order))
-            await asyncio.sleep(for_s)
+            await wait(for_s)
             await purchase.stop("the driver leaves")
             await purchase.result()
