@@ -57,8 +57,9 @@ def machine(
     """Check this machine, or the chargers of a site.
 
     Is it ready for runs, nodes and agents? Checks versions, clock, terminal, folders, disk, ports,
-    broker, processor, and processes left by old runs. Only shows problems, and their remedies. Uses
-    the built-in broker, or that of TANGLEWAY_BROKER_URL. Name a device to check that instead.
+    broker, processor, and processes left by old runs. Shows problems with their remedies, and the
+    engine that verifies signatures. Uses the built-in broker, or that of TANGLEWAY_BROKER_URL. Name
+    a device to check that instead.
     """
     if context.invoked_subcommand is not None:
         return 0
@@ -68,7 +69,8 @@ def machine(
     found = []
     for finding in chain(_site_findings(site), findings(broker)):
         found.append(finding)
-        if not json and (verbose or finding.standing is not CheckStatus.OK):
+        is_notable = finding.standing is not CheckStatus.OK or finding.name == "processor"
+        if not json and (verbose or is_notable):
             _show(finding)
             sys.stdout.flush()
     if json:
@@ -143,7 +145,7 @@ def conclusion(found: list[MachineFinding], *, is_verbose: bool) -> str:
     counts = (
         (len(found) - fine - warnings, "problem", ""),
         (warnings, "warning", ""),
-        (fine, "check", " well" if is_verbose else " passed (-v shows them)"),
+        (fine, "check", " passed" if is_verbose else " passed (-v shows them)"),
     )
     parts = [
         f"{count} {noun}{'' if count == 1 else 's'}{more}" for count, noun, more in counts if count

@@ -67,6 +67,14 @@ def test_the_last_line_and_the_exit_code(
     assert [check["standing"] for check in document["checks"]] == [each.standing for each in found]
 
 
+def test_the_engine_is_always_shown(capsys: Output, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A slow engine passes the check, but its user should learn of the faster one."""
+    engine = MachineFinding("signatures are verified by libsodium", name="processor")
+    monkeypatch.setattr(doctor, "findings", lambda _broker: iter([FINE, engine]))
+    assert run_command(["doctor"]) == 0
+    assert engine.text in capsys.readouterr().out
+
+
 @pytest.mark.heavy
 def test_this_machine_can_run_the_tests(state: Path, capsys: Output) -> None:
     """The checks themselves, on the machine that runs what they are about; nothing is made."""
