@@ -189,8 +189,10 @@ def flat_records(records: Records | Sequence[Records]) -> Records:
     """
     array = _joined(records) if isinstance(records, list | tuple) else np.asarray(records)
     if array.dtype != RECORD:
+        kind = array.dtype if isinstance(records, np.ndarray) else type(records).__name__
         raise BatchError(
-            f"Expected records with dtype RECORD, not {array.dtype}: parse them first."
+            f"Expected a list of records or an array with dtype RECORD, not {kind}: if you have"
+            " bytes, parse them first with parse_records."
         )
     return np.ascontiguousarray(array).reshape(-1)
 
