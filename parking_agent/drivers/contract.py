@@ -20,6 +20,7 @@ import msgspec
 import structlog
 from structlog.typing import FilteringBoundLogger
 
+from tangleway.basics.alerts import cause_and_remedy
 from tangleway.basics.python_versions import runtime_checkable
 from tangleway.runtime import Capability as Capability, Clock
 
@@ -143,10 +144,7 @@ def outage_of(driver: GateDriver) -> str:
     Drivers that monitor their device have a property `outage`.
     """
     outage = getattr(driver, "outage", "")
-    if not isinstance(outage, str):
-        return ""
-    problem, _, _remedy = outage.rpartition(": ")
-    return problem or outage
+    return cause_and_remedy(outage)[0] if isinstance(outage, str) and outage else ""
 
 
 def lane_of(driver: GateDriver) -> SimulatedLane | None:

@@ -8,9 +8,15 @@ from msgspec.structs import replace
 
 from ledger_core.units import S_PER_MINUTE
 from scenarios.story.document import Story
-from tangleway.settings import UNITS, doubts
+from tangleway.settings import UNITS
 from tangleway.settings.bare_numbers import unit_warnings
-from tangleway.settings.quantities import CENT, THOUSAND, money_in, small_number_warning
+from tangleway.settings.quantities import (
+    CENT,
+    THOUSAND,
+    money_in,
+    small_number_doubts,
+    small_number_warning,
+)
 
 TOWN_M_MIN, ROADS_M_MIN = 5.0, 50.0
 """The smallest plausible size of any map, and of one whose positions give its roads' lengths."""
@@ -32,7 +38,8 @@ def unit_doubts(story: Story, written: Mapping[str, Any]) -> Iterator[str]:
     others = {key: value for key, value in written.items() if key not in sums}
     yield from unit_warnings(others, dict(_least_plausible(story)))
     # A few values are implausible even with their unit, such as a connection of "22 W".
-    yield from (it for it in doubts(agents) if isinstance(others.get(it.partition(":")[0]), str))
+    small = small_number_doubts(agents)
+    yield from (doubt for key, doubt in small.items() if isinstance(others.get(key), str))
     yield from _billing_step_doubts(written)
     yield from _map_doubts(story)
 

@@ -76,6 +76,24 @@ class Alert(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         """The problem, after the part that has it."""
         return f"{self.about}: {self.problem}" if self.about else self.problem
 
+    @property
+    def parts(self) -> tuple[str, str]:
+        """`text` without the remedy, and the remedy."""
+        cause, remedy = cause_and_remedy(self.problem)
+        return replace(self, problem=cause).text, remedy
+
+
+def cause_and_remedy(problem: str) -> tuple[str, str]:
+    """Read the one text in which other programs and users' drivers report both.
+
+    >>> cause_and_remedy("gate 'exit': it is offline: check its power")
+    ("gate 'exit': it is offline", 'check its power')
+    >>> cause_and_remedy("it is offline")
+    ('it is offline', '')
+    """
+    cause, _, remedy = problem.rpartition(": ")
+    return (cause, remedy) if cause else (problem, "")
+
 
 def fault_alerts(faults: Mapping[str, str], subject: str = "") -> list[Alert]:
     """Return an alert for the problem of each part."""

@@ -17,8 +17,12 @@ from tangleway.basics.errors import EndpointError as EndpointError, PortInUseErr
 class SettingsError(InputError):
     """A settings file is invalid; the message names the file, the key and the valid values."""
 
+    file = ""
+    """The file whose table failed its check; empty for other errors."""
     detail = ""
-    """The message without file and line, for a site's file."""
+    """The message without file and line, if that is known."""
+    key = ""
+    """The key with which `detail` begins, such as `outlets[2].name`; empty if there is none."""
 
 
 class KeyFileError(InputError):

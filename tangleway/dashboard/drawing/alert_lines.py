@@ -85,8 +85,7 @@ def alert_lines(
         Span(f" {fit(age, AGE_WIDTH, right=True)}  "),
     )
     room = max(10, columns - width(start))
-    has_remedy = ": " in alert.problem
-    cause, _, remedy = alert.text.rpartition(": ") if has_remedy else (alert.text, "", "")
+    cause, remedy = alert.parts
     if not is_chosen:
         rest = f": {remedy}" if remedy and len(alert.text) <= room else ""
         return [(*start, Span(cut(cause, room)), Span(rest, Tone.DIM))]

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from charger_agent.staff import SiteView
 from ledger_core.units import US_PER_DAY, US_PER_S
-from tangleway.basics.alerts import AlertCode
+from tangleway.basics.alerts import AlertCode, cause_and_remedy
 from tangleway.dashboard.drawing.alert_lines import WARNING, sign_of
 from tangleway.dashboard.drawing.bar import MINUTES, SiteBar, clock
 from tangleway.dashboard.drawing.signs import CHECKED, SOURCES, Sign, Signs
@@ -34,7 +34,7 @@ def notices_of(view: SiteView, model: Model) -> list[Notice]:
     """Return the site's alerts, then those about its node and broker, then unknown badges."""
     outlets, notices = {each.name for each in view.outlets}, []
     for alert in view.alerts:
-        problem, remedy = _problem_and_remedy(alert.text)
+        problem, remedy = cause_and_remedy(alert.text)
         about = ", ".join(alert.about)
         if len(alert.about) > OUTLETS_NAMED_MAX:
             about = count(len(alert.about), "outlet")
@@ -42,15 +42,17 @@ def notices_of(view: SiteView, model: Model) -> list[Notice]:
             about = f"outlet {about}"
         is_station = problem.startswith("station ")  # The line already starts with its time.
         problem = problem.partition(" since ")[0] if is_station else f"{about}: {problem}"
-        notices.append(Notice(alert.since_us, FAULT, _capitalised(problem), remedy))
+        notices.append(Notice(alert.since_us, FAULT, _capitalised(problem), _sentence(remedy)))
 
     listed = {name for alert in view.alerts for name in alert.about}
     for other in model.alerts.open:
         is_own = other.code is AlertCode.FAULT and other.subject == view.name
         if not (is_own and listed.intersection(other.about.split(", "))):
-            problem, remedy = _problem_and_remedy(other.text)
+            problem, remedy = other.parts
             notices.append(
-                Notice(other.at_us, sign_of(other), f"{other.subject}: {problem}", remedy)
+                Notice(
+                    other.at_us, sign_of(other), f"{other.subject}: {problem}", _sentence(remedy)
+                )
             )
 
     for badge in reversed(view.unknown_badges):
@@ -97,9 +99,8 @@ def _since_text(at_us: int, now_us: int) -> str:
     return clock(at_us)[:MINUTES] if age_us < US_PER_DAY else age_in_words(age_us / US_PER_S)
 
 
-def _problem_and_remedy(text: str) -> tuple[str, str]:
-    problem, _, remedy = text.rpartition(": ")
-    return (problem, f"{_capitalised(remedy).rstrip('.')}.") if problem else (text, "")
+def _sentence(text: str) -> str:
+    return text and f"{_capitalised(text).rstrip('.')}."
 
 
 def _capitalised(text: str) -> str:
