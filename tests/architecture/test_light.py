@@ -18,7 +18,12 @@ def test_no_package_is_left_out() -> None:
     """What goes into the whole wheel goes into the light one."""
     targets = [each["tool"]["hatch"]["build"]["targets"]["wheel"] for each in (WHOLE, LIGHT)]
     whole, light = (target["force-include"] for target in targets)
-    wanted = {name: name for name in targets[0]["packages"]} | whole
+    wanted = {name: name for name in targets[0]["packages"]}
+    wanted |= {
+        here: there
+        for here, there in whole.items()
+        if here != there or here.split("/")[0] not in wanted  # Else its package brings it along.
+    }
     assert {f"../{here}": there for here, there in wanted.items()}.items() <= light.items()
 
 
