@@ -57,6 +57,11 @@ class OutletChoice:
         self._prefers_slow = not settings.pricing.tariff.price(ElementKind.TIME)
         self._offered: dict[str, _Offered] = {}
 
+    @property
+    def outlets_differ(self) -> bool:
+        """Whether there is anything to choose: at most sites, all outlets are alike."""
+        return len({*map(self._kind, self._site.outlets.values())}) > 1
+
     def ranked(
         self, groups: Iterable[Sequence[Outlet]], call: Cfp, buyer: bytes
     ) -> Iterator[Sequence[Outlet]]:
