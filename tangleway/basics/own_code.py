@@ -140,6 +140,11 @@ def failures_to(listener: Callable[[OwnFunctionError], None]) -> Iterator[None]:
         _LISTENER.reset(token)
 
 
+def is_simulation() -> bool:
+    """Return whether failures end a simulation, whose results must not depend on real time."""
+    return _LISTENER.get() is not None
+
+
 def report_alert(agent: str, subject: str, text: str) -> None:
     """Pass an alert about a user's code to the script or simulation that runs it, if any."""
     if listener := _ALERT_LISTENER.get():

@@ -1,5 +1,6 @@
 """Members pay less, by their account or by the word of the site's own kiosk."""
 
+import threading
 from contextlib import asynccontextmanager
 
 import msgspec
@@ -8,12 +9,14 @@ from structlog.testing import capture_logs
 
 from charger_agent import Pricing
 from parking_agent import ParkingPricing, TollPricing
+from tangleway.basics.own_code import lent_name
 from tangleway.buying import CardBuyer, PurchaseOrder
-from tangleway.negotiation import Element, ElementKind, Tariff
+from tangleway.negotiation import Element, ElementKind, Service, Tariff
 from tangleway.pricing import PriceGroup, discounted
 from tangleway.runtime import AgentSettings, BuyerSessions
 from tangleway.settings import SettingsError
 from tangleway.wallet import encode_address
+from tests.support.town.shopper import CHARGE, shopper
 from tests.support.town.shops import car_park, charger, gate, open_shop, tariff
 from tests.support.town.town import LEDGER, key_of
 
@@ -125,6 +128,20 @@ async def test_the_sites_own_function_decides(town, name, price):
     site = mill(hook=f"{__name__}:half_for_members_at_left")
     async with town.playing(), open_shop(town, site), card_of(town, name) as buyer:
         assert (await offered(buyer)).price(ElementKind.ENERGY) == price
+
+
+async def test_a_strategy_that_hangs_gives_no_discount_and_blocks_nothing(town, monkeypatch):
+    monkeypatch.setattr("tangleway.pricing.timed_strategy.ANSWER_TIMEOUT_S", 0.01)
+    released = threading.Event()
+    with lent_name(lambda _: released.wait()) as name, capture_logs() as lines:
+        site = charger(pricing=Pricing(tariff=tariff(energy=500), negotiate=name))
+        async with town.playing(), open_shop(town, site), shopper(town) as anna:
+            adverts = await anna.runtime.discovery.find("charger", within_s=5)
+            ((_, deal),) = await anna.desk.call(Service.CHARGE, CHARGE, adverts)
+            answers = [await deal.counter(tariff(energy=bid)) for bid in (460, 470)]
+    released.set()
+    assert [terms.tariff.price(ElementKind.ENERGY) for terms in answers] == [500, 500]
+    assert sum("pricing.negotiate failed" in line["event"] for line in lines) == 1
 
 
 async def test_a_faulty_function_stops_no_sale(town):
