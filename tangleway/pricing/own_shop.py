@@ -38,7 +38,7 @@ from tangleway.pricing.bidding import (
 )
 from tangleway.pricing.own_seller import Seller, check_attributes, copy_of, misspelt_names, state_of
 from tangleway.pricing.price_request import PriceRequest
-from tangleway.pricing.seller_state import pack, unpack
+from tangleway.pricing.seller_state import as_text, pack, unpack
 from tangleway.runtime import (
     ARRIVAL_MAX_S,
     UTC,
@@ -164,7 +164,7 @@ class OwnShop(Shop):
                 "saved attributes replace those in the seller's code", names=sorted(saved.state)
             )
         for name, before in saved.initial.items():
-            if name in self._initial and repr(self._initial[name]) != before:
+            if name in self._initial and as_text(self._initial[name]) != before:
                 advice = f"{name} was edited, but its saved value applies: change it in a method"
                 report_alert(self._runtime.settings.name, name, advice)
 
@@ -366,7 +366,7 @@ class OwnShop(Shop):
             ends_us = clock.now_us() + round(service_s / clock.speed * US_PER_S)
             saved = _Saved(
                 state=state,
-                initial={name: repr(self._initial.get(name)) for name in state},
+                initial={name: as_text(self._initial.get(name)) for name in state},
                 delivered=dict(
                     [*self._saved.delivered.items(), (dialogue, ends_us)][-DELIVERIES_KEPT:]
                 ),
@@ -425,7 +425,7 @@ class OwnShop(Shop):
                 except TypeError as error:
                     raise ValueError(
                         f"{name} would not survive a restart, because {error}: use numbers,"
-                        f" strings, times, lists, tuples and dictionaries, or call it _{name}"
+                        f" strings, times, lists, sets and dictionaries, or call it _{name}"
                     ) from None
         return changes
 

@@ -12,11 +12,13 @@ from typing import Any
 
 import numpy as np
 
-_FACTORIES = {kind.__name__: kind for kind in (int, float, list, dict)}
+_FACTORIES = {kind.__name__: kind for kind in (int, float, list, set, dict)}
 """The default values that a `defaultdict` may have."""
 
 _FORMATS: dict[type, tuple[Callable[[Any], object], Callable[[Any], object]]] = {
     tuple: (list, tuple),
+    set: (lambda value: sorted(value, key=repr), set),
+    frozenset: (lambda value: sorted(value, key=repr), frozenset),
     dict: (lambda value: [list(pair) for pair in value.items()], dict),
     Counter: (dict, Counter),
     defaultdict: (
@@ -57,6 +59,14 @@ def pack(value: object) -> object:
         raise TypeError(f"it holds a value of the type {kind.__name__}")
     simplify, _ = _FORMATS[kind]
     return [kind.__name__, pack(simplify(value))]
+
+
+def as_text(value: object) -> str:
+    """Return a text to compare values by; unlike `repr`, it orders sets alike in each process."""
+    try:
+        return repr(pack(value))
+    except TypeError:
+        return repr(value)
 
 
 def unpack(packed: object) -> object:

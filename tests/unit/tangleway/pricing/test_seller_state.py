@@ -6,7 +6,7 @@ from collections import Counter, defaultdict, deque
 import msgspec
 from hypothesis import given, settings, strategies as st
 
-from tangleway.pricing.seller_state import pack, unpack
+from tangleway.pricing.seller_state import as_text, pack, unpack
 
 SCALARS = st.one_of(
     st.sampled_from([None, True, "", "list", "Zoë", b"\xff"]),
@@ -29,6 +29,12 @@ def containers(values):
         tables.map(lambda table: defaultdict(list, table)),
         st.lists(SCALARS, max_size=3).map(Counter),
     )
+
+
+def test_sets_survive_whatever_their_order():
+    value = defaultdict(set, seen={"anna", 1, frozenset({2})})
+    assert unpack(pack(value)) == value
+    assert as_text({0, 8}) == as_text({8} | {0})
 
 
 @settings(max_examples=40, derandomize=True)
