@@ -22,7 +22,7 @@ if __name__ == "__main__":  # A real site imports this file: control = "cheap_ho
     sessions = [{"arrival": 8, "departure": 17, "kwh": 15}] * 4
     prices = [0.20 if hour in range(11, 15) else 0.40 for hour in range(24)]
 
-    town = tw.read_story(Path(__file__).with_name("town.toml")) | {"begins_at": "08:00"}
+    town = tw.read_scenario(Path(__file__).with_name("town.toml")) | {"begins_at": "08:00"}
     charge = {"step": "charge", "energy_wh": "15 kWh", "leaves_s": "17:00", "budget": "20"}
     staff = {"name": "staff", "count": 4, "place": "office", "funds": "30", "itinerary": [charge]}
     office = town["charger"][0] | {"site_power_w": "22 kW"}

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import tangleway as tw
 
-town = tw.read_story(Path(__file__).with_name("town.toml"))
+town = tw.read_scenario(Path(__file__).with_name("town.toml"))
 
 rows = tw.sweep(
     lambda outlets: town | {"charger": [town["charger"][0] | {"outlets": outlets}]},

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import tangleway as tw
 
-town = tw.read_story(Path(__file__).with_name("town.toml"))
+town = tw.read_scenario(Path(__file__).with_name("town.toml"))
 table = csv.writer(sys.stdout)
 table.writerow(["price", "sales", "kwh", "earned"])
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import tangleway as tw
 
-town = tw.read_story(Path(__file__).with_name("town.toml"))
+town = tw.read_scenario(Path(__file__).with_name("town.toml"))
 site = town["charger"][0] | {"outlets": 6}
 town["charger"] = [site]
 town["vehicle"][0]["itinerary"][1]["leaves_s"] = "12:00"  # plus each car's own delay

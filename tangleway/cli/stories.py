@@ -1,4 +1,4 @@
-"""The verb `stories`: lists the available stories, and prints their files."""
+"""The verb `scenarios`: lists the included scenarios, and prints their files."""
 
 from typing import Annotated
 
@@ -13,21 +13,21 @@ from tangleway.cli.options import Json
 verbs = typer.Typer(rich_markup_mode=None)
 
 
-@verbs.command(epilog="Example: tangleway stories commute")
+@verbs.command("scenarios", epilog="Example: tangleway scenarios commute")
 def stories(
     story: Annotated[
         str | None,
         Argument(
             metavar="[STORY]",
-            help="Show this story's file instead of the list.",
+            help="Show this scenario's file instead of the list.",
             autocompletion=story_names,
         ),
     ] = None,
     json: Json = False,
 ) -> None:
-    """List the available stories, or show one of them.
+    """List the included scenarios, or show one of them.
 
-    A story is a TOML file: save the output, change it, and run your own.
+    A scenario is a TOML file: save the output, change it, and run your own.
     """
     if story is not None:
         say(*scenarios.find_story(story).read_text("utf-8").split("\n"), end="")
@@ -42,6 +42,6 @@ def stories(
     say(*(f"{each.name:{width}}  {each.about}" for each in found))
 
 
-verbs.command(
-    "scenarios", help="Another name for `stories`.", epilog="Example: tangleway scenarios"
-)(stories)
+verbs.command("stories", help="Another name for `scenarios`.", epilog="Example: tangleway stories")(
+    stories
+)

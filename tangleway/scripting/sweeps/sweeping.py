@@ -11,7 +11,7 @@ from typing import Any
 
 from ledger_core import CheckFailedError, InputError
 from tangleway.basics.progress_bars import progress_bar
-from tangleway.scripting.simulating import Row, read_story
+from tangleway.scripting.simulating import Row, read_scenario
 from tangleway.scripting.sweeps.case import Outcome, Study, packed
 from tangleway.scripting.sweeps.grid import Case, cases_of
 from tangleway.scripting.sweeps.workers import CaseRunner
@@ -93,7 +93,7 @@ def _study(scenario: object, names: list[str], rows: object) -> Study:
                 "the first argument must be a function that takes the parameters and returns a"
                 " scenario"
             )
-        table = scenario if isinstance(scenario, Mapping) else read_story(scenario)
+        table = scenario if isinstance(scenario, Mapping) else read_scenario(scenario)
         return Study(lambda: table, takes_seed=False, rows=rows)
 
     signature = inspect.signature(scenario)

@@ -34,7 +34,7 @@ LEDGER_NAMES = """
 
 def python() -> str:
     """Return the page."""
-    things = [getattr(tangleway, name) for name in dir(tangleway)]
+    things = dict.fromkeys(getattr(tangleway, name) for name in dir(tangleway))
     return page(
         INTRODUCTION,
         "## Functions",
