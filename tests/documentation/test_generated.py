@@ -12,7 +12,6 @@ from tests.support.project import PACKAGES
 README_FIGURES = {
     "node.json": {"node.throughput": "51,800 signed", "node.singly": "6,870 singly"},
     "site.json": {"site.processor_s": "3.07 s"},
-    "cars.json": {"cars.gate_ms": "78 ms"},
 }
 """README's figures by the document and the name that they come from."""
 

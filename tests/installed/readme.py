@@ -71,6 +71,7 @@ def install(wheel, folder):
         os.environ.pop(name, None)
     os.environ.update(
         PATH=f"{folder}/env/bin:{os.environ['PATH']}",
+        XDG_CACHE_HOME=f"{folder}/cache",
         XDG_STATE_HOME=f"{folder}/state",
         TERM="xterm-256color",
     )
@@ -91,6 +92,13 @@ def follow_readme(programs):
                 run(line)
 
 
+def run_readme_code():
+    """Run the README's Python code, whose last comment is its output."""
+    code = re.search(r"```python\n(.*?)```", README, re.DOTALL)[1]
+    Path("agent.py").write_text(code, "utf-8")
+    assert run("python agent.py") == code.rpartition("# ")[2]
+
+
 def trade_a_car_wash():
     """Run the two example scripts that need a network; they use that of the README's site."""
     run("tangleway ledger card mill/data 1 -o foam.toml")
@@ -104,6 +112,9 @@ def main(wheel):
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
         install(wheel, folder)
         run("tangleway demo")
+        run_readme_code()
+        for example in ("one_charge", "ledger"):
+            run(f"tangleway example {example} && python {example}/*.py")
         run("tangleway example one_charge && python one_charge/one_charge.py")
         run("tangleway example ledger && python ledger/payments.py")
         with ExitStack() as programs:
@@ -112,6 +123,8 @@ def main(wheel):
         for script in sorted(Path("town").glob("*.py")):
             if script.name not in traded and f"\npython {script.name}" not in README:
                 run(f"cd town && python {script.name}")
+        run("python -m ledger_core.engines.compiled_code")  # The ledger example has started it.
+        assert "lanes" in run("python ledger/*.py"), "large batches get the compiled engine"
 
 
 if __name__ == "__main__":

@@ -21,7 +21,7 @@ class Study(NamedTuple):
     rows: str | Callable[[Any], Any]
 
 
-class Outcome(NamedTuple):
+class CaseResult(NamedTuple):
     """The result of a case. Errors are text, because not every exception can be unpickled."""
 
     rows: tuple[Row, ...] = ()
@@ -30,7 +30,7 @@ class Outcome(NamedTuple):
     traceback: str = ""
 
     @classmethod
-    def of_error(cls, error: BaseException) -> "Outcome":
+    def of_error(cls, error: BaseException) -> "CaseResult":
         """Return the outcome of a case that has failed."""
         details = "".join(traceback.format_exception(error))
         return cls(error=f"{type(error).__name__}: {error}", traceback=details)
@@ -57,13 +57,13 @@ def unpacked(data: bytes) -> Any:  # noqa: ANN401 (whatever was packed)
 
 
 def run_case(study: bytes, arguments: bytes) -> bytes:
-    """Run a case on its own copy of the study, and return its packed `Outcome`."""
+    """Run a case on its own copy of the study, and return its packed `CaseResult`."""
     with ONE_AT_A_TIME, hidden_progress(), warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")  # The caller's filters decide later.
         try:
-            outcome = Outcome(rows=_rows(unpacked(study), unpacked(arguments)))
+            outcome = CaseResult(rows=_rows(unpacked(study), unpacked(arguments)))
         except (Exception, SystemExit) as error:  # noqa: BLE001 (reported to the caller)
-            outcome = Outcome.of_error(error)
+            outcome = CaseResult.of_error(error)
     distinct = dict.fromkeys((each.category, str(each.message)) for each in caught)
     return packed(outcome._replace(warnings=tuple(distinct)))
 

@@ -14,7 +14,7 @@ CASES_MAX = 1_000_000
 """A larger sweep is a mistake, and would fill the memory before its first case."""
 
 
-class Case(NamedTuple):
+class SweepCase(NamedTuple):
     """One value of each parameter, and one seed."""
 
     arguments: dict[str, Any]
@@ -25,7 +25,7 @@ class Case(NamedTuple):
         return ", ".join(f"{name}={value!r}" for name, value in self.columns.items())
 
 
-def cases_of(parameters: object, seeds: object) -> list[Case]:
+def cases_of(parameters: object, seeds: object) -> list[SweepCase]:
     """Return all combinations, in the order of nested loops with the seeds innermost.
 
     Raises:
@@ -41,7 +41,7 @@ def cases_of(parameters: object, seeds: object) -> list[Case]:
     if math.prod(map(len, axes.values())) > CASES_MAX:
         raise InputError(f"the sweep has more than {CASES_MAX:,} cases: use fewer values or seeds")
     return [
-        Case(
+        SweepCase(
             arguments={name: value for name, (_, value) in zip(axes, point, strict=True)},
             columns={name: label for name, (label, _) in zip(axes, point, strict=True)},
         )

@@ -12,8 +12,8 @@ from typing import Any
 from ledger_core import CheckFailedError, InputError
 from tangleway.basics.progress_bars import progress_bar
 from tangleway.scripting.simulating import Row, read_scenario
-from tangleway.scripting.sweeps.case import Outcome, Study, packed
-from tangleway.scripting.sweeps.grid import Case, cases_of
+from tangleway.scripting.sweeps.case import CaseResult, Study, packed
+from tangleway.scripting.sweeps.grid import SweepCase, cases_of
 from tangleway.scripting.sweeps.workers import CaseRunner
 
 
@@ -120,7 +120,7 @@ def _checked_executor(executor: Executor | None, processes: object) -> Executor 
     return executor.get_executor(pure=False) if hasattr(executor, "get_executor") else executor
 
 
-def _joined(results: list[tuple[Case, Outcome]]) -> SweepRows:
+def _joined(results: list[tuple[SweepCase, CaseResult]]) -> SweepRows:
     table = SweepRows(_named(case, row) for case, outcome in results for row in outcome.rows)
     table.failures = [
         _named(case, {"error": outcome.error, "traceback": outcome.traceback})
@@ -130,17 +130,17 @@ def _joined(results: list[tuple[Case, Outcome]]) -> SweepRows:
     return table
 
 
-def _named(case: Case, row: Row) -> Row:
+def _named(case: SweepCase, row: Row) -> Row:
     """Put the case's columns first; a result with the name of one of them gets a suffix."""
     own = case.columns
     return own | {f"{key}_result" if key in own else key: value for key, value in row.items()}
 
 
 def _warnings(
-    results: list[tuple[Case, Outcome]], *, with_failures: bool
+    results: list[tuple[SweepCase, CaseResult]], *, with_failures: bool
 ) -> Iterator[tuple[str, type[Warning]]]:
     """Yield each distinct warning once, with the first case that it concerns."""
-    concerned: dict[tuple[type[Warning], str], list[Case]] = defaultdict(list)
+    concerned: dict[tuple[type[Warning], str], list[SweepCase]] = defaultdict(list)
     for case, outcome in results:
         for warning in outcome.warnings:
             concerned[warning].append(case)

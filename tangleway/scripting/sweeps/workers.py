@@ -12,7 +12,7 @@ from typing import Any
 import loky
 
 from scenarios.simulation.seeds import end_with
-from tangleway.scripting.sweeps.case import Outcome, run_case, unpacked
+from tangleway.scripting.sweeps.case import CaseResult, run_case, unpacked
 
 ATTEMPTS_MAX = 2
 """A case whose process dies gets a second one, because the cause may lie outside of the case."""
@@ -35,7 +35,7 @@ class CaseRunner:
         self._study = study
         self._on_progress = on_progress
         self.unfinished = dict(enumerate(cases))
-        self.outcomes: dict[int, Outcome] = {}
+        self.outcomes: dict[int, CaseResult] = {}
 
     def run_here(self) -> None:
         """Run the cases in this process."""
@@ -43,7 +43,7 @@ class CaseRunner:
             try:
                 outcome = unpacked(run_case(self._study, case))
             except Exception as error:  # noqa: BLE001 (reported to the caller)
-                outcome = Outcome.of_error(error)
+                outcome = CaseResult.of_error(error)
             self._finish(number, outcome)
 
     def run_on(self, executor: Executor) -> None:
@@ -82,7 +82,9 @@ class CaseRunner:
                         if deaths[number] < ATTEMPTS_MAX:
                             waiting.append(number)
                         else:
-                            self._finish(number, Outcome(error=PROCESS_DIED, traceback=str(error)))
+                            self._finish(
+                                number, CaseResult(error=PROCESS_DIED, traceback=str(error))
+                            )
         finally:
             for worker in workers:
                 worker.close(kill=bool(self.unfinished))
@@ -93,7 +95,7 @@ class CaseRunner:
         # `wait` overlooks the futures that an executor cancels when it shuts down.
         return done or {future for future in others if future.cancelled()}
 
-    def _finish(self, number: int, outcome: Outcome) -> None:
+    def _finish(self, number: int, outcome: CaseResult) -> None:
         self.outcomes[number] = outcome
         del self.unfinished[number]
         self._on_progress(1)
@@ -131,11 +133,11 @@ class _Worker:
         return future
 
 
-def _outcome_of(future: Future[bytes]) -> Outcome:
+def _outcome_of(future: Future[bytes]) -> CaseResult:
     try:
-        outcome: Outcome = unpacked(future.result())
+        outcome: CaseResult = unpacked(future.result())
     except BrokenExecutor:
         raise
     except Exception as error:  # noqa: BLE001 (such as Dask's KilledWorker)
-        return Outcome.of_error(error)
+        return CaseResult.of_error(error)
     return outcome
