@@ -65,6 +65,13 @@ def test_credit_for_a_name_never_goes_to_a_replaced_key(town):
         file.write_text(re.sub(r"snapshot_every = \d+", "snapshot_every = 4", file.read_text()))
     town.type("ledger run street &")
     town.type("ledger card street 20 -o anna.toml --name Anna")
+    town.type("ledger card street 20 -o cleo.toml --name Cleo")
+    town.type("ledger cash-out cleo.toml all")
+    town.type("toll --name early --price 1 --join street/invitation.toml &")
+    town.stop("early")
+    town.type(f"ledger name street {address('early')} early")
+    town.type("ledger credit street early 5")
+    town.type("key site early/toll.toml")
     with closing(sqlite3.connect("street/names.db")) as names:  # as version 0.4.0 wrote it
         names.execute("DROP TABLE key_check")
     town.type("ledger credit street Anna 1")
@@ -85,8 +92,9 @@ def test_credit_for_a_name_never_goes_to_a_replaced_key(town):
     town.type("ledger prune street/node/data")
     town.type("ledger run street &")
 
-    assert town.facts("ledger credit street seen 7")["to"] == address("seen")
-    for card in ("Anna", "Ben"):
+    for gate in ("early", "seen"):
+        assert town.facts(f"ledger credit street {gate} 7")["to"] == address(gate)
+    for card in ("Anna", "Ben", "Cleo"):
         assert town.facts(f"ledger credit street {card} 7")["amount"] == 7 * EURO
     refused = attempt("ledger credit street unseen 7")
     assert (refused.returncode, refused.stdout) == (4, "")

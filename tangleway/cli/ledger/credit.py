@@ -74,7 +74,12 @@ def credit(
     if not is_address(payee.strip(), network=network.name):
         find = partial(_current_key, key=account, folder=folder)
         current = run_with_node(network.node, network.name, find)
-        if not current.is_certain:
+        if current.is_assumed_card:
+            remark(
+                f"tangleway: {payee} is treated as a card; if it is a site, it may have replaced"
+                " its key, so name its current address with tangleway ledger name --seller"
+            )
+        elif not current.is_certain:
             address = encode_address(current.key, network=network.name)
             raise RefusedError(_uncertain_key_text(payee, folder, address=address))
         if current.key != account:

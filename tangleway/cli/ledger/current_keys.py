@@ -4,6 +4,7 @@ A successor is saved when it is first seen. Its announcement uses one of the old
 numbers, so the numbers show whether the node has pruned a transaction that was never checked.
 """
 
+from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple
 
@@ -18,6 +19,8 @@ class CurrentKey(NamedTuple):
     key: bytes
     is_certain: bool
     """False if a pruned transaction may have replaced the key."""
+    is_assumed_card: bool = False
+    """Whether it is an empty account that an earlier release named, and is probably a card."""
 
 
 class CurrentKeys:
@@ -33,7 +36,7 @@ class CurrentKeys:
         while True:
             check = self._checks.setdefault(key, KeyCheck(key=key))
             if check.successor is None and not await self._update(check):
-                return CurrentKey(key, is_certain=False)
+                return await self._after_pruning(check)
             if check.successor is None or check.successor in seen:
                 return CurrentKey(key, is_certain=True)
             seen.add(key := check.successor)
@@ -46,6 +49,14 @@ class CurrentKeys:
                 await self.of(key)
         return {key: each.successor for key, each in self._checks.items() if each.successor}
 
+    async def save_replaced(self, current_key: Callable[[bytes], bytes]) -> None:
+        """Save the successors of all named keys that a statement has found to be replaced."""
+        for key in self._accounts:
+            if current_key(key) != key and not (await self.of(key)).is_certain:
+                self._checks[key].is_card = False
+                with suppress(InputError):
+                    self._names.save_check(self._checks[key])
+
     async def _update(self, check: KeyCheck) -> bool:
         """Look for a key's successor, and save the result; return False if it is uncertain."""
         account = await self._client.account(check.key)
@@ -56,7 +67,7 @@ class CurrentKeys:
         if info.first and account.next_sequence > checked:
             is_complete = await self._has_transaction(check.key, sequence=checked)
             if not is_complete and not await self._is_after_pruning(check.confirmed_us):
-                return not later and self._is_card(check, balance=account.balance)
+                return False
 
         check.successor = later[0].key if later else None
         check.genesis_id, check.checked_sequence = info.genesis_id, account.next_sequence
@@ -64,13 +75,20 @@ class CurrentKeys:
             self._names.save_check(check)
         return True
 
-    def _is_card(self, check: KeyCheck, *, balance: int) -> bool:
-        """Return whether a key belongs to a card: no command replaces those."""
+    async def _after_pruning(self, check: KeyCheck) -> CurrentKey:
+        """Accept a key with unchecked transactions if it is a card: no command replaces those."""
+        key = check.key
+        if not self._may_be_card(check) or await successions(self._client, key):
+            return CurrentKey(key, is_certain=False)
+        # Replacing a key empties its account, but so does spending a card's balance.
+        is_card = check.is_card or (await self._client.account(key)).balance > 0
+        return CurrentKey(key, is_certain=is_card, is_assumed_card=not is_card)
+
+    def _may_be_card(self, check: KeyCheck) -> bool:
         if check.is_card is not None:
             return check.is_card
-        # Earlier releases did not record this. But replacing a key empties its account.
-        named = self._accounts.get(check.key)
-        return named is not None and named.kind == AccountKind.HOLDER and balance > 0
+        named = self._accounts.get(check.key)  # Earlier releases did not record what is a card.
+        return named is not None and named.kind == AccountKind.HOLDER
 
     async def _has_transaction(self, key: bytes, *, sequence: int) -> bool:
         async for transaction in latest_first(self._client, key):

@@ -45,9 +45,10 @@ def name(
         say(f"{address} has no name")
     else:
         owner = checked_name(new_name, network=network.name)
+        is_card = None if key in names.all() else False  # Renaming does not change what it is.
         names.give(key, owner, AccountKind.SELLER if seller else None)
         if is_address(account.strip(), network=network.name):
-            check = names.key_checks().get(key) or KeyCheck(key=key, is_card=False)
+            check = names.key_checks().get(key) or KeyCheck(key=key, is_card=is_card)
             check.confirmed_us = SystemClock().now_us()
             names.save_check(check)
         say(f"{address} belongs to {owner}")

@@ -131,7 +131,8 @@ async def _read_books(
 
     treasuries = await treasury_keys(client, folder)
     books = MonthBooks(month_us, treasuries=treasuries, snapshot=snapshot, sellers=sellers)
-    for key, successor in (await CurrentKeys(client, AccountNames(folder)).successors()).items():
+    keys = CurrentKeys(client, AccountNames(folder))
+    for key, successor in (await keys.successors()).items():
         if info.first and key not in treasuries:
             books.add_successor(key, successor)
     position, unsigned = info.first, 0
@@ -142,6 +143,7 @@ async def _read_books(
             books.add(final, first=batch.first, at_us=batch.at_us)
             unsigned += len(records) - len(final) if batch.at_us < month_us.stop else 0
             position = batch.first + len(records)
+    await keys.save_replaced(books.current_key)
     if unsigned:
         remark(
             f"tangleway: records that the validators have not signed yet are left out: {unsigned}"
