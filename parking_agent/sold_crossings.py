@@ -12,7 +12,7 @@ from ledger_core.units import US_PER_DAY
 from tangleway.negotiation import Cfp, DialogueState
 from tangleway.negotiation.seller import CROSSING_AGE_MAX_US
 from tangleway.runtime import Journal
-from tangleway.runtime.journal.archive import sales_without_bills
+from tangleway.runtime.journal.archive import stream_sales
 
 REMEMBERED_US = CROSSING_AGE_MAX_US + US_PER_DAY
 """How long a sale is remembered: a day longer than a car tries to pay. [µs]"""
@@ -29,7 +29,7 @@ class SoldCrossings:
 
     async def load(self, journal: Journal) -> None:
         """Add the sales of earlier runs."""
-        for entry in await sales_without_bills(journal, self._now_us() - REMEMBERED_US):
+        async for entry in stream_sales(journal, self._now_us() - REMEMBERED_US):
             self.close(DialogueState.decode(entry.snapshot), at_us=entry.changed_at_us)
         for entry in await journal.open_dialogues():
             if (sale := DialogueState.decode(entry.snapshot)).transfer:

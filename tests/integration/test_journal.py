@@ -20,6 +20,7 @@ from tangleway.runtime.errors import (
     JournalVersionError,
 )
 from tangleway.runtime.journal import sql_journal
+from tangleway.runtime.journal.archive import stream_sales
 from tangleway.runtime.journal.journal import (
     FORGOTTEN_NOTE,
     Entry,
@@ -479,3 +480,12 @@ async def test_notes_survive_the_program(path: Path) -> None:
     again = await SqlJournal.open(path)
     assert await again.notes("") == {"progress": b"3"}
     await again.close()
+
+
+async def test_streamed_sales_come_once_although_they_share_their_times(journal):
+    sold = [entry(n, ended=True, paid=5, changed_at_us=10**15 + n // 3) for n in range(10)]
+    for each in [*sold, entry(10, ended=True), entry(11, paid=5)]:
+        await journal.save(each)
+    for size in (1, 2, 4, 100):
+        found = [each async for each in stream_sales(journal, 10**15 + 1, page_size=size)]
+        assert found == sold[3:]

@@ -8,7 +8,7 @@ row, and the dialogue's other rows are deleted.
 """
 
 import zlib
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
 from typing import Protocol, Self
 
 import msgspec
@@ -59,6 +59,20 @@ async def sales_without_bills(journal: Journal, since_us: int) -> list[Entry]:
     if isinstance(journal, ArchivingJournal):
         return await journal.sales_without_bills(since_us)
     return await journal.sales(since_us)
+
+
+async def stream_sales(
+    journal: Journal, since_us: int, *, page_size: int = 1_000
+) -> AsyncIterator[Entry]:
+    """Yield `Journal.sales`, perhaps without bills, and keep only one page of them in memory."""
+    if (read_page := getattr(journal, "sales_page", None)) is None:
+        for entry in await journal.sales(since_us):
+            yield entry
+        return
+    while page := await read_page(since_us, page_size):
+        for entry in page:
+            yield entry
+        since_us = page[-1].changed_at_us + 1
 
 
 class _Billed(msgspec.Struct):

@@ -82,6 +82,7 @@ from tangleway.runtime.journal.tables import (
     old_dialogues,
     old_sales,
     paid_sales,
+    paid_sales_page,
     table_of,
     upsert,
     vouchers_of,
@@ -298,6 +299,10 @@ class SqlJournal:
     async def sales_without_bills(self, since_us: int) -> list[Entry]:
         """Return the same as `sales`, but quickly: snapshots may lack their bills."""
         return await self._transact(lambda file: paid_sales(file, since_us, with_bills=False))
+
+    async def sales_page(self, since_us: int, count: int) -> list[Entry]:
+        """Return about `count` of the oldest `sales`, without their bills."""
+        return await self._transact(lambda file: paid_sales_page(file, since_us, count))
 
     async def latest_sales(self, count: int) -> list[Entry]:
         """Return the sales that ended last, oldest first."""

@@ -400,6 +400,17 @@ def paid_sales(connection: Connection, since_us: int, *, with_bills: bool) -> li
     return sorted(found, key=lambda entry: entry.changed_at_us)
 
 
+def paid_sales_page(connection: Connection, since_us: int, count: int) -> list[Entry]:
+    """Return the first `count` paid sales without bills, and any that ended with the last one."""
+    row = table_of(DialogueRow).c
+    is_paid = and_(row.ended, text(IS_SOLD), row.paid > 0, row.changed_at_us >= since_us)
+    times = select(row.changed_at_us).where(is_paid).order_by(row.changed_at_us)
+    if (last_us := connection.scalar(times.offset(count - 1).limit(1))) is not None:
+        is_paid &= row.changed_at_us <= last_us
+    found = entries(connection, is_paid, with_bills=False)
+    return sorted(found, key=lambda entry: entry.changed_at_us)
+
+
 def begins_with(column: Column[str], beginning: str) -> ColumnElement[bool]:
     """Return the condition that a column's text starts with `beginning`; it can use an index."""
     return and_(column >= beginning, column < beginning + LAST_LETTER)
