@@ -1,5 +1,6 @@
-"""Runs one charging strategy in a replay and in a simulation, and plots it in cheap_hours.png."""
+"""Runs one charging strategy in a replay and a simulation; with matplotlib, it also plots them."""
 
+from importlib.util import find_spec
 from pathlib import Path
 
 import tangleway as tw
@@ -17,8 +18,6 @@ def cheap_hours(site):
 
 
 if __name__ == "__main__":  # A real site imports this file: control = "cheap_hours:cheap_hours"
-    import matplotlib.pyplot as plt
-
     sessions = [{"arrival": 8, "departure": 17, "kwh": 15}] * 4
     prices = [0.20 if hour in range(11, 15) else 0.40 for hour in range(24)]
 
@@ -28,20 +27,23 @@ if __name__ == "__main__":  # A real site imports this file: control = "cheap_ho
     office = town["charger"][0] | {"site_power_w": "22 kW"}
     midday = {"from_hour": 11, "until_hour": 15, "percent": 50}
     office["pricing"] |= {"follows_clock": True, "hours": [midday]}
-
-    figure, (load, cost) = plt.subplots(1, 2, figsize=(11, 4), layout="constrained")
+    results = {}
     for name, control in {"uncontrolled": lambda _: {}, "cheap hours": cheap_hours}.items():
         fast = tw.replay(sessions, limit_kw=22, prices=prices, control=control)
         full = tw.simulate(town | {"vehicle": [staff], "charger": [office | {"control": control}]})
-        for label, power, total, style in (
-            (f"{name}, replay", fast.power, sum(row["cost"] for row in fast.sessions), "-"),
-            (f"{name}, simulation", full.power, sum(row["paid"] for row in full.steps), "--"),
-        ):
-            print(f"{label}: {total:.2f}")
+        results[f"{name}, replay"] = fast.power, sum(row["cost"] for row in fast.sessions)
+        results[f"{name}, simulation"] = full.power, sum(row["paid"] for row in full.steps)
+    print("\n".join(f"{label}: {total:.2f}" for label, (_, total) in results.items()))
+
+    if find_spec("matplotlib"):
+        import matplotlib.pyplot as plt
+
+        figure, (load, cost) = plt.subplots(1, 2, figsize=(11, 4), layout="constrained")
+        for label, (power, total) in results.items():
             hours, kw = [row["hour"] for row in power], [row["kw"] for row in power]
-            load.step(hours, kw, style, where="post", label=label)
+            load.step(hours, kw, "-" if "replay" in label else "--", where="post", label=label)
             cost.bar_label(cost.barh(label, total), fmt="%.2f", label_type="center")
-    load.set(xlabel="hour of the day", ylabel="load (kW)", ylim=(0, 30))
-    load.legend(ncols=2, loc="upper center", fontsize="small")
-    cost.set(xlabel="cost")
-    figure.savefig("cheap_hours.png")
+        load.set(xlabel="hour of the day", ylabel="load (kW)", ylim=(0, 30))
+        load.legend(ncols=2, loc="upper center", fontsize="small")
+        cost.set(xlabel="cost")
+        figure.savefig("cheap_hours.png")
