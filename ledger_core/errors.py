@@ -161,7 +161,7 @@ class ConsistencyError(CheckFailedError):
 
 
 class InclusionError(CheckFailedError):
-    """A proof does not show that a record is in a tree."""
+    """A proof does not show that a transaction is in a tree."""
 
 
 class NoteSignatureError(CheckFailedError):

@@ -32,7 +32,7 @@ _ADVICE = {"str": "convert it with bytes.fromhex", "KeyPair": "pass its public_k
 
 
 class Kind(IntEnum):
-    """The kinds of records."""
+    """The kinds of transactions."""
 
     GENESIS = 0
     """Create all tokens; only at position 0."""

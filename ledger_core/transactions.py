@@ -96,7 +96,7 @@ def _id_field(value: object, name: str) -> bytes:
 def genesis(
     network_key: KeyPair, *, network: int, target: bytes, amount: int, issued_at: int
 ) -> Records:
-    """Create the genesis record of a ledger. This record creates all tokens.
+    """Create the genesis transaction of a ledger, which creates all tokens.
 
     Args:
         network_key: Key of the network, which signs only this record.
@@ -224,7 +224,7 @@ def hold(
     valid_for: int,
     digest: bytes = ZERO,
 ) -> Records:
-    """Create a hold: an amount set aside for a payee until the record's validity ends.
+    """Create a hold: an amount set aside for a payee until the hold expires.
 
     Args:
         key_pair: The payer's keys.
@@ -314,7 +314,7 @@ def release(
     issued_at: int,
     valid_for: int,
 ) -> Records:
-    """Create a record that returns a hold to its payer before it ends.
+    """Create a transaction that returns a hold to its payer before it ends.
 
     Args:
         key_pair: The payee's keys.
@@ -350,7 +350,7 @@ def reclaim(
     issued_at: int,
     valid_for: int,
 ) -> Records:
-    """Create a record that returns a hold to its payer after it has ended.
+    """Create a transaction that returns a hold to its payer after it has ended.
 
     Returns:
         The signed record, shape (), dtype RECORD.

@@ -8,30 +8,31 @@ from enum import IntEnum
 
 
 class Verdict(IntEnum):
-    """The answer to a record, in order of precedence; see ``docs/formats/ledger.md``."""
+    """The answer to a transaction, in order of precedence."""
 
     ACCEPTED = 0
-    """The record was accepted and applied; it will not be undone."""
+    """The transaction was accepted and applied; it will not be undone."""
     ALREADY_ACCEPTED = 1
-    """The same record was accepted before: its first position is returned, and nothing changes."""
+    """The transaction was accepted before: its position is returned, and nothing changes."""
     MALFORMED = 2
-    """The record itself is invalid, whatever the ledger's state is."""
+    """The transaction itself is invalid, whatever the ledger's state is."""
     WRONG_NETWORK = 3
-    """The record is for another network: check the settings."""
+    """The transaction is for another network: check the settings."""
     NOT_YET_VALID = 4
-    """The record is dated more than 60 s ahead of the ledger's time: set the issuer's clock."""
+    """The transaction is dated more than 60 s ahead of the ledger's time: set the issuer's
+    clock."""
     EXPIRED = 5
-    """The record has expired, so it is safe to sign a new one."""
+    """The transaction has expired, so it is safe to sign a new one."""
     BAD_SIGNATURE = 6
     """The signature is not the issuer's."""
     UNKNOWN_PARENT = 7
-    """A parent is not an accepted record: ask the node for two tips, and sign again."""
+    """A parent is not an accepted transaction: ask the node for two tips, and sign again."""
     UNKNOWN_ISSUER = 8
     """The issuer has no account: pay it first."""
     SEQUENCE_USED = 9
     """The account has already used this sequence number: ask for the next one, and sign again."""
     SEQUENCE_GAP = 10
-    """An earlier sequence number of this account is missing: submit that record first."""
+    """An earlier sequence number of this account is missing: submit that transaction first."""
     INSUFFICIENT_FUNDS = 11
     """The account's balance is lower than the amount."""
     UNKNOWN_HOLD = 12
@@ -49,11 +50,12 @@ class Verdict(IntEnum):
     INVALID_TARGET = 18
     """The target has no account, and its key is not of Ed25519's prime-order subgroup."""
     RATE_LIMITED = 19
-    """Too many of the issuer's records are waiting at the node: retry after `retry_after_s`."""
+    """Too many of the issuer's transactions are waiting at the node: retry after
+    `retry_after_s`."""
     BUSY = 20
-    """The node's queue is full, or the record lacks a stake or disk space: retry later."""
+    """The node's queue is full, or the transaction lacks a stake or disk space: retry later."""
     PAYLOAD_MISMATCH = 21
-    """The payload does not match the record's digest."""
+    """The payload does not match the transaction's digest."""
     PAYLOAD_TOO_LARGE = 22
     """The payload is larger than 32 KiB."""
 

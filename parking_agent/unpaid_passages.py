@@ -106,7 +106,7 @@ class UnpaidPassages:
         except (DBAPIError, OSError) as error:
             cause = error.orig if isinstance(error, DBAPIError) else error.strerror
             raise UnavailableError(
-                f"cannot use the list of unpaid passages {self.file} ({cause}): check the disk, or"
+                f"cannot use the list of unpaid crossings {self.file} ({cause}): check the disk, or"
                 " move the file away"
             ) from None  # The original error shows its statement, with plates.
 

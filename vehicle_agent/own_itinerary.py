@@ -35,7 +35,7 @@ class VehicleState:
     step: int
     """Number of the step that is to be chosen, from 0."""
     hour: float
-    """The time, from the story's first midnight. [story h]"""
+    """The time, from the scenario's first midnight. [story h]"""
     time_s: float
     """The time as numbers in steps count it: from the car's start. [story s]"""
     place: str
@@ -47,7 +47,7 @@ class VehicleState:
     skipped: str
     """Why the car gave up its previous step; empty if it did not."""
     random: Random
-    """Random numbers that follow the story's seed."""
+    """Random numbers that follow the scenario's seed."""
 
 
 class _Answer(msgspec.Struct, frozen=True, kw_only=True):

@@ -71,7 +71,7 @@ def offer(tariff):
 
 
 def car_acts(command):
-    """Carry out a command of the car's dialogue, and return the commands that follow."""
+    """Carry out a command of the car's state machine, and return the commands that follow."""
     match command:
         case protocol.Offered():  # The car may accept, counter or reject `command.terms`.
             return car.accept(now())
@@ -96,7 +96,7 @@ def car_acts(command):
 
 
 def charger_acts(command):
-    """Carry out a command of the charger's dialogue, and return the commands that follow."""
+    """Carry out a command of the charger's state machine, and return the commands that follow."""
     match command:
         case protocol.Quote():  # `command.counter` is the car's counter-offer, or None.
             return charger.quoted(offer(per_kwh(LIST_PRICE)), now())

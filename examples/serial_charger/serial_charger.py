@@ -82,7 +82,7 @@ class SerialCharger:
         self._register = PlausibleRegister(setup.power_w_max)
         self._limit_w, self._until_s = setup.fallback_w, float("inf")
         self._enabled = False
-        # The charger's start for which it has all orders; empty if that is in doubt.
+        # The charger's start for which it has all orders; empty if that is uncertain.
         self._told = ""
         self._counted = ""  # the charger's start at the latest meter reading
         self._turn = asyncio.Lock()

@@ -56,8 +56,9 @@ class Checkpoint:
                 )
         if not 0 <= self.size <= SIZE_MAX or len(self.root) != HASH_SIZE:
             raise CheckpointFormatError(
-                f"The checkpoint has {self.size} records and a root of {len(self.root)} bytes, but"
-                f" needs 0 to {SIZE_MAX} records and a root of {HASH_SIZE} bytes: fetch it again."
+                f"The checkpoint has {self.size} transactions and a root of {len(self.root)} bytes,"
+                f" but needs 0 to {SIZE_MAX} transactions and a root of {HASH_SIZE} bytes: fetch it"
+                " again."
             )
         if not self.size and self.root != EMPTY_ROOT:
             raise CheckpointFormatError(

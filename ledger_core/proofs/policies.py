@@ -59,7 +59,7 @@ class Policy:
     def __post_init__(self) -> None:
         if self.snapshot_every < 1:
             raise PolicyError(
-                f"snapshot_every = {self.snapshot_every} is too low: choose at least 1 record."
+                f"snapshot_every = {self.snapshot_every} is too low: choose at least 1 transaction."
             )
         if self.log.signature_type is not SignatureType.ED25519:
             raise PolicyError("The log's key is a key for cosignatures: use the log's own key.")

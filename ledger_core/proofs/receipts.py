@@ -138,7 +138,7 @@ class Receipt:
         """
         proof = LogProof.parse(data)
         if len(proof.extra) < RECORD_SIZE + _CHECKSUM_SIZE:
-            raise ReceiptFormatError("The proof contains no record, so it is not a receipt.")
+            raise ReceiptFormatError("The proof contains no transaction, so it is not a receipt.")
         parts = _read_parts(proof.extra[RECORD_SIZE:-_CHECKSUM_SIZE])
         return cls(
             record=proof.extra[:RECORD_SIZE],
@@ -281,7 +281,9 @@ def _check_bindings(receipt: Receipt, record: Records) -> None:
         hold = _read_record(receipt.hold)
         closes = int(record["kind"]) in _CLOSING and int(hold["kind"]) == Kind.HOLD
         if not closes or id_of_record(receipt.hold) != record["target"].tobytes():
-            raise ReceiptError("The HOLD in the receipt is not the one that the record closes.")
+            raise ReceiptError(
+                "The HOLD in the receipt is not the one that the transaction closes."
+            )
         _check_signature(hold, "HOLD")
     if receipt.terms and not receipt.binds_terms(receipt.terms):
         raise ReceiptError("The terms that the payer signed differ from those in the receipt.")

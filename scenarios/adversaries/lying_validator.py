@@ -70,7 +70,7 @@ def main(arguments: list[str] | None = None) -> int:
     (config,) = settings_files(
         arguments,
         does=f"A validator that signs false trees once there is a file {LIE_FILE!r} beside its"
-        " settings. It is only meant for stories and tests.",
+        " settings. It is only meant for scenarios and tests.",
         epilog=f"Example: {program} --config validator.toml",
         program=program,
     )

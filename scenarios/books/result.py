@@ -78,7 +78,7 @@ class UnsoldDialogueRow(msgspec.Struct, frozen=True, kw_only=True):
     """A dialogue without an agreement."""
 
     dialogue: str
-    """The dialogue's id."""
+    """The session's id."""
     service: str
     """`charge`, `park` or `toll`."""
     buyer: str
@@ -95,7 +95,7 @@ class Supply(msgspec.Struct, frozen=True, kw_only=True):
     """The distribution of all tokens, as the node reports it, in base units."""
 
     minted: int
-    """All tokens ever created, which is the amount of the genesis record."""
+    """All tokens ever created, which is the initial supply."""
     balances: int
     """Total balance of all accounts."""
     holds: int
@@ -165,17 +165,17 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
     schema: str = SCHEMA
     """Name and version of the format."""
     story: str
-    """The story's name."""
+    """The scenario's name."""
     seed: int
-    """The story's random seed."""
+    """The scenario's random seed."""
     ok: bool
     """Whether every invariant held."""
     processes: tuple[ProcessRow, ...]
     """All processes, the node first."""
     sessions: tuple[SessionRow, ...]
-    """Dialogues with an agreement, in the order of their start."""
+    """The sessions, in the order of their start."""
     dialogues: tuple[UnsoldDialogueRow, ...]
-    """Dialogues without an agreement."""
+    """Negotiations without an agreement."""
     skipped: tuple[SkippedStep, ...] = ()
     """The steps that vehicles gave up."""
     supply: Supply

@@ -24,7 +24,7 @@ TrustCheck: TypeAlias = Callable[[TrustEvidence], Finding]
 
 
 def finality_went_on(evidence: TrustEvidence) -> Finding:
-    """Check that every record became final in time, even if validators were offline or cheated."""
+    """Check that every transaction became final in time, despite offline or lying validators."""
     faults = list(evidence.faults)
     if evidence.final_size < evidence.size:
         faults.append(
@@ -80,7 +80,7 @@ def lies_are_refused(evidence: TrustEvidence) -> Finding:
     """Check that every cheating validator caused an alarm, and no honest validator did.
 
     After the first alarm about a validator, final checkpoints must not have its signature. Some
-    validators would have cheated only after the end of the story. These are not tested.
+    validators would have cheated only after the end of the scenario. These are not tested.
     """
     chosen = {books.name for books in evidence.books if books.lies}
     # Of those that the story has set to lie, only these have begun before the run ended.

@@ -44,7 +44,7 @@ class Chronicle:
             Incident(
                 kind="fault" if outage.wanted else "death",
                 whom=outage.name,
-                words="killed by the story" if outage.wanted else "died",
+                words="killed by the scenario" if outage.wanted else "died",
                 from_us=outage.from_us,
                 until_us=outage.until_us,
             )

@@ -113,8 +113,8 @@ def _run_details(picture: Picture) -> str:
     """Return the story, the seed, and the kind of run."""
     verb = "simulated" if picture.kind == "simulation" else "run live"
     return (
-        f'<p class="quiet">Story <code>{safe(picture.story)}</code>, seed {picture.seed}, {verb} in'
-        f" {picture.took_s:,.1f} s, {picture.speed:g} story seconds a second</p>"
+        f'<p class="quiet">Scenario <code>{safe(picture.story)}</code>, seed {picture.seed},'
+        f" {verb} in {picture.took_s:,.1f} s, {picture.speed:g} simulated seconds a second</p>"
     )
 
 
@@ -168,7 +168,7 @@ def _details(picture: Picture) -> str:
         parts.append("<p>No faults, no alarms.</p>")
     parts += [_figure_html(figure, look="full") for figure in wide]
     parts.append(
-        '<p class="quiet">All time axes show the time in the story.'
+        '<p class="quiet">All time axes show simulated time.'
         " Point at a mark to see its meaning.</p>"
     )
     parts.append(f'<div class="plots">{"".join(map(_figure_html, figures(picture)))}</div>')
@@ -189,7 +189,7 @@ def _details(picture: Picture) -> str:
 def _sessions_section(picture: Picture) -> str:
     """Return the table of sessions, and the number of dialogues without an agreement."""
     ends = ", ".join(f"{number:,} {safe(state)}" for state, number in picture.others.items())
-    others = f"Dialogues without an agreement: {ends}." if ends else ""
+    others = f"Negotiations without an agreement: {ends}." if ends else ""
     table = sessions_table(picture)
     if len(picture.sessions) > FOLD_FROM:
         number = count(len(picture.sessions), "session")

@@ -238,7 +238,7 @@ def finality(picture: Picture) -> Figure | None:
         chart.dot(place, look="park", title=f"{point.value:.0f} ms")
     return Figure(
         "Stored to final [ms]",
-        f"The latest record of each of {count(len(known), 'final checkpoint')}: median"
+        f"The latest transaction of each of {count(len(known), 'final checkpoint')}: median"
         f" {_median(values):,.0f} ms, at most {max(values):,.0f} ms.",
         chart.svg(),
     )
@@ -259,7 +259,7 @@ def ledger_rate(picture: Picture) -> Figure | None:
     before = len(picture.records_us) - len(times_us)
     began = f" {before:,} more came before, to fund the wallets." if before else ""
     return Figure(
-        "Records on the ledger [1/s]",
+        "Transactions on the ledger [1/s]",
         f"{count(len(times_us), 'record')}, at most {max(rates.values()):,.3g} in a second; each"
         f" bar is {wide_s:g} s.{began}",
         chart.svg(),

@@ -144,7 +144,7 @@ def _failed_session_details(picture: Picture, session: SessionPicture, *, is_ope
     )
     sums = (
         f"Delivered {safe(quantity(row.delivered.quantity, row.delivered.unit)) or 'nothing'},"
-        f" billed {tokens(row.billed)}, paid {tokens(row.paid)} {currency_in_use().unit}. Dialogue"
+        f" billed {tokens(row.billed)}, paid {tokens(row.paid)} {currency_in_use().unit}. Session"
         f" <code>{safe(row.dialogue)}</code>."
     )
     why = f"<p><b>Why:</b> {safe(row.reason)}</p>" if row.reason else ""

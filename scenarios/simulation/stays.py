@@ -8,7 +8,7 @@ Checks:
 
 - `nobody_locked_in`: no car that owes nothing waited over a minute at a working exit.
 - `one_car_a_bay`: no bay had two cars.
-- `no_stay_billed_twice`: no stay cost more than its time.
+- `no_stay_billed_twice`: no parking session cost more than its time.
 """
 
 from collections.abc import Sequence

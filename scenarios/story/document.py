@@ -71,9 +71,9 @@ class NetworkTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     currency: CurrencyCode | None = None
     """The network's currency, such as `EUR`; None for plain tokens."""
     number: Annotated[int, msgspec.Meta(gt=0, le=65_535)] = 1
-    """The network's number; a record is only valid on one network."""
+    """The network's number; a transaction is only valid on one network."""
     supply: Annotated[int, MONEY, msgspec.Meta(gt=0, le=SUPPLY_MAX)] = 10**12
-    """Total amount of tokens, which the genesis record creates. [base units]"""
+    """Total amount of tokens, which the genesis transaction creates. [base units]"""
     settle_by_payee: bool = True
     """Whether the node only accepts a SETTLE from the payee of its hold. This limits the loss from
     a cheating payer to one slice."""
@@ -92,11 +92,11 @@ class EndsWanted(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     """The final states of dialogues that a story requires, in addition to the invariants."""
 
     ends: dict[State, Annotated[int, msgspec.Meta(gt=0)]] = {}
-    """Minimum number of dialogues for each final state, counted in the journals of honest
-    agents."""
+    """Minimum number of negotiations and sessions for each final state, counted in the journals of
+    honest agents."""
     reasons: tuple[Annotated[str, msgspec.Meta(min_length=1)], ...] = ()
-    """Texts that must appear in the reasons of ended dialogues, in the journals of honest
-    agents."""
+    """Texts that must appear in the reasons of ended negotiations or sessions, in the journals of
+    honest agents."""
 
 
 # `Must` adds one key for each service. A type checker cannot follow that, and sees only the base.
@@ -121,13 +121,13 @@ LEDGER_OUTAGE_S = (90.0, 240.0)
 
 
 class TroubleTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """How often each kind of fault occurs when the story is simulated.
+    """How often each kind of fault occurs when the scenario is simulated.
 
     Live runs have no such faults.
     """
 
     over_s: Annotated[float, msgspec.Meta(gt=0, le=TIME_LIMIT_MAX_S)] = 3_600.0
-    """Until when faults occur, counted from the beginning of the story. [story s]"""
+    """Until when faults occur, counted from the beginning of the scenario. [story s]"""
     agent_crashes: Annotated[int, msgspec.Meta(ge=0, le=1_000)] = 0
     """Number of times that an agent loses its power supply."""
     seller_crashes: Annotated[int, msgspec.Meta(ge=0, le=1_000)] = 0
@@ -156,7 +156,7 @@ class TroubleTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     broker_outages: Annotated[int, msgspec.Meta(ge=0, le=1_000)] = 0
     """Number of outages of the broker that last longer than adverts are valid."""
     ledger_outages: Annotated[int, msgspec.Meta(ge=0, le=1_000)] = 0
-    """Number of outages of the node that last for hours of story time."""
+    """Number of outages of the node that last for hours of simulated time."""
     clock_steps: Annotated[int, msgspec.Meta(ge=0, le=1_000)] = 0
     """Number of times that a clock of the node, a validator or an agent is wrong by hours or
     days."""
@@ -177,11 +177,11 @@ class TroubleTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     """Number of times that the node's whole disk is replaced by an older snapshot, which the node
     cannot detect."""
     forgers: Annotated[int, msgspec.Meta(ge=0, le=1_000)] = 0
-    """Number of attackers that send the node forged and old records, and notes full of false
+    """Number of attackers that send the node forged and old transactions, and notes full of false
     signatures."""
     snapshot_every: Annotated[int, msgspec.Meta(ge=0, le=1_000_000)] = 0
-    """Number of records between two snapshots. Node and validators prune after each snapshot. If
-    this is 0, they never prune."""
+    """Number of transactions between two snapshots. Node and validators prune after each snapshot.
+    If this is 0, they never prune."""
     drift_ppm: Annotated[int, msgspec.Meta(ge=0, le=10_000)] = 0
     """Largest drift of a clock; each clock has its own. [parts per million]"""
 
@@ -189,34 +189,34 @@ class TroubleTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
 class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A simulated town with its agents, in one TOML file.
 
-    Times count from the beginning of the story. `starts_s`, `depart_s`, `by_s`, `leaves_s` and
+    Times count from the beginning of the scenario. `starts_s`, `depart_s`, `by_s`, `leaves_s` and
     `at_s` may also be a time of day, such as `"07:30"`: its next occurrence after the departure
     before it. They may also be an ISO date and time, with or without a zone.
 
-    What a driver decides counts in story time, while the network's delays and timeouts are real. At
-    a `speed` of 600, a second of them is ten minutes of the story, and a search for a seller that
-    is offline takes a day. Above that speed, payments no longer keep up with small slices: raise
-    the chargers' `slice_wh`. None of this affects the simulation of a story without faults, cheats,
-    sensors and feeders, which gives the same result at every speed.
+    What a driver decides counts in simulated time, while the network's delays and timeouts are
+    real. At a `speed` of 600, a second of them is ten simulated minutes, and a search for a seller
+    that is offline takes a day. Above that speed, payments no longer keep up with small slices:
+    raise the chargers' `slice_wh`. None of this affects the simulation of a scenario without
+    faults, cheats, sensors and feeders, which gives the same result at every speed.
 
     Raises:
         ValueError: The time of day is invalid.
     """
 
     title: str
-    """The story's name in the dashboard and in reports."""
+    """The scenario's name in the dashboard and in reports."""
     about: str = ""
-    """A description of the story."""
+    """A description of the scenario."""
     seed: Annotated[int, msgspec.Meta(ge=0)] = 1
     """Random seed; it also determines the agents' keys."""
     speed: Annotated[float, msgspec.Meta(gt=0, le=100_000)] = 60.0
-    """How much faster than real time the story runs: at 60, a minute passes in a second."""
+    """How much faster than real time the scenario runs: at 60, a minute passes in a second."""
     begins_at: str = BEGINS_AT
     """When the scenario begins: `07:30`, `2026-06-01 07:30` or `2026-06-01T07:30:00+02:00`. Without
     a date here or in an itinerary, it is Monday, 1 January 2024. Without a time, it is early enough
     for the first departure."""
     time_limit_s: Annotated[float, msgspec.Meta(gt=0, le=TIME_LIMIT_MAX_S)] = 0.0
-    """A run that takes longer is stopped, and fails. By default, it may last until a story day
+    """A run that takes longer is stopped, and fails. By default, it may last until a simulated day
     after the last time in an itinerary, and ten real minutes more. [real s]"""
     network: NetworkTable = NetworkTable()
     """The ledger's network and the broker."""
@@ -256,7 +256,8 @@ class Story(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     stranger: tuple[StrangerTable, ...] = ()
     """Attackers that send false, repeated and changed messages to all sockets."""
     validator: Annotated[tuple[ValidatorTable, ...], msgspec.Meta(max_length=VALIDATORS_MAX)] = ()
-    """The validators that check and sign the ledger; without any, accepted records are final."""
+    """The validators that check and sign the ledger; without any, accepted transactions are
+    final."""
     policy: PolicyTable = PolicyTable()
     """How many validators must agree."""
     fault: tuple[FaultTable, ...] = ()

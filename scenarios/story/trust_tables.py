@@ -37,7 +37,7 @@ class ValidatorTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     """
 
     name: Name
-    """The validator's name in the policy and in its signatures; unique in the story."""
+    """The validator's name in the policy and in its signatures; unique in the scenario."""
     operator: str = ""
     """The validator's operator, as text: a city, a charge point operator, a toll operator, an
     auditor."""
@@ -47,7 +47,7 @@ class ValidatorTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     """When a lying validator starts to lie. [story s]"""
     engine: EngineName = "sodium"
     """The engine that checks signatures, as in a validator's settings. The default is fast enough
-    for a story's few payments, and saves the 90 MB of the vector engine."""
+    for a scenario's few payments, and saves the 90 MB of the vector engine."""
 
     def __post_init__(self) -> None:
         if self.lies_from_s and not self.lies:
@@ -60,13 +60,13 @@ class ValidatorTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
 
 
 class PolicyTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The trust policy of a story."""
+    """The trust policy of a scenario."""
 
     quorum: Annotated[int, msgspec.Meta(gt=0, le=VALIDATORS_MAX)] | None = None
     """Number of validators that must agree; by default, the number that tolerates the most liars.
     With three of four, a kill and a lie at the same time stop finality."""
     final_within_s: Annotated[float, msgspec.Meta(gt=0)] = FINAL_WITHIN_S
-    """The longest time that any record may wait for the validators' signatures. [real s]"""
+    """The longest time that a transaction may wait for the validators' signatures. [real s]"""
     final_from: Annotated[int, MONEY, msgspec.Meta(ge=0, le=SUPPLY_MAX)] | None = None
     """Amount from which a settlement only counts when it is final. Smaller ones count as soon as
     they are durable. None: every settlement counts as soon as it is durable. [base units]"""
@@ -97,14 +97,14 @@ class FaultTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
         Literal["silent", "late", "disordered", "drops", "withholds", "denies", "forks"] | None
     ) = None
     """How the node cheats. It answers nobody (`silent`), seconds later (`late`) or in the wrong
-    order (`disordered`). It ignores submitted records (`drops`), publishes no events (`withholds`),
-    denies holds and payments (`denies`), or signs another history for the validator `to`
-    (`forks`)."""
+    order (`disordered`). It ignores submitted transactions (`drops`), publishes no events
+    (`withholds`), denies holds and payments (`denies`), or signs another history for the validator
+    `to` (`forks`)."""
     database: bool = False
     """Whether the primary server of the nodes' database fails, so that its replica takes over."""
     operator: bool = False
     """Whether the node's operator vanishes for good, with its broker. After `away_s`, the validator
-    with the most records takes over."""
+    with the most transactions takes over."""
     to: Name | None = None
     """The validator to which a cheating node sends a different history."""
     by_s: Annotated[float, msgspec.Meta(ge=-WRONG_MAX_S, le=WRONG_MAX_S)] = 0.0
@@ -112,7 +112,7 @@ class FaultTable(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     at_s: StoryTime
     """Start of the fault. [story s]"""
     vary_s: Annotated[float, msgspec.Meta(ge=0)] = 0.0
-    """Longest random delay of the fault's start; the story's seed decides. [story s]"""
+    """Longest random delay of the fault's start; the seed decides. [story s]"""
     away_s: Annotated[float, msgspec.Meta(gt=0)]
     """Duration of the fault; a killed process is restarted after this time, with the same data.
     [story s]"""

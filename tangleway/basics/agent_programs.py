@@ -42,7 +42,7 @@ AGENT_PROGRAMS: Mapping[str, AgentCommand] = {
     ),
     "toll": AgentCommand(
         "parking_agent.toll",
-        "Run a toll gate: it opens when the passage is paid.",
+        "Run a toll gate: it opens when a car has paid.",
         "examples/gates/toll.toml",
         has_site_ledger=True,
     ),

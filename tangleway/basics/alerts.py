@@ -10,7 +10,7 @@ import msgspec
 from msgspec.structs import replace
 
 NOTIFY_AFTER_S = 120
-"""How long an alert usually lasts before it is posted: longer than a restart. [s]"""
+"""How long an alert usually lasts before it is sent: longer than a restart. [s]"""
 
 NotifyDelay = Annotated[float, msgspec.Meta(ge=1, le=3_600)]
 

@@ -48,7 +48,7 @@ def _row(guard: Guard, most: int, what: str, **texts: str) -> Limit:
 LANE_RECORDS = _row(
     "node",
     8_192,
-    "{count} waiting records (`lane_records`)",
+    "{count} waiting transactions (`lane_records`)",
     whom="an issuer on a connection",
     counted=AT_ONCE,
     why="Two full submissions keep the node busy.",
@@ -57,7 +57,7 @@ LANE_RECORDS = _row(
 ROOM_RECORDS = _row(
     "node",
     65_536,
-    "{count} waiting records (`room_records`)",
+    "{count} waiting transactions (`room_records`)",
     whom="all; the last quarter is for issuers with none, and half of it for connections with few",
     counted=AT_ONCE,
     why="They take up to 64 MiB.",
@@ -66,7 +66,7 @@ ROOM_RECORDS = _row(
 FEW_RECORDS = _row(
     "node",
     8,
-    "{count} waiting records that may use the last eighth of that room",
+    "{count} waiting transactions that may use the last eighth of that room",
     whom="a connection",
     counted=AT_ONCE,
     why="A flood on a thousand connections must leave room for a car.",
@@ -141,7 +141,7 @@ STAKED_HOLDS = _row(
     "{count} further open holds",
     whom="all",
     counted=AT_ONCE,
-    why="Holds can stay open for ever, while stakes return every five minutes.",
+    why="Holds can stay open forever, while stakes return every five minutes.",
     beyond="A stake allows only one hold below 0.01 tokens in each 24 hours.",
 )
 FREE_PAYLOAD_BYTES = _row(
@@ -156,7 +156,7 @@ FREE_PAYLOAD_BYTES = _row(
 STAKE = _row(
     "node",
     100_000,
-    "one record that needs a stake for each {tokens} of the balance",
+    "one transaction that needs a stake for each {tokens} of the balance",
     whom="an account",
     counted="in each 5 minutes, by the balance at their start",
     why="Keys are free, but money is in only one account at a time.",
@@ -165,10 +165,11 @@ STAKE = _row(
 LENT_STAKES = _row(
     "node",
     200,
-    "{count} further stakes, or as many as it has, for the first eight records of fresh accounts",
+    "{count} further stakes, or as many as it has, for the first eight transactions of fresh"
+    " accounts",
     whom="the account that first paid them",
     counted="like its own stakes",
-    why="The account of a stay or a trip has no stake, but a till pays anybody. Payloads get none.",
+    why="A session's or trip's account has no stake, but a till pays anybody. Payloads get none.",
     beyond="`BUSY`",
 )
 DISK_KEPT_FREE = _row(
@@ -183,7 +184,7 @@ DISK_KEPT_FREE = _row(
 FULL_DISK_RECORDS = _row(
     "node",
     10_000,
-    "{count} records, once half of that last part of the disk is used",
+    "{count} transactions, once half of that last part of the disk is used",
     whom="all",
     counted="in each 24 hours from the node's start",
     why="One base unit, paid back and forth, would fill the rest within a minute.",
@@ -279,7 +280,7 @@ OFFERS_TO_PARKED_CARS = _row(
     whom="all; cars without a recorded stay count as one",
     counted="for ten seconds from an answer",
     why="An answer may open the exit, or fix a debt.",
-    beyond="The stay with the most loses its oldest answer.",
+    beyond="The session with the most loses its oldest answer.",
 )
 BUYER_DIALOGUES = _row(
     "seller",
@@ -338,7 +339,7 @@ WAITING_CARS = _row(
 WAITING_CANCELLATIONS = _row(
     "seller",
     100,
-    "{count} waiting cancellations of dialogues that have ended",
+    "{count} waiting cancellations of sessions that have ended",
     whom="all",
     counted=AT_ONCE,
     why="Each may name a hold, and needs the journal.",
@@ -405,7 +406,7 @@ KIOSK_SHARED_FOR_EXITS = _row(
     "{count} purchase of `up_to` that its account keeps for exits, beyond what drivers have paid",
     whom="all cars inside whose sales have ended, unless by a restart of the kiosk",
     counted=AT_ONCE,
-    why="A stranger can book a stay and stop it, and gets the money back.",
+    why="A stranger can book a session and stop it, and gets the money back.",
     beyond="Other visitors may spend the rest of the account.",
 )
 ADDRESS_BANK_PAGES = _row(

@@ -137,8 +137,8 @@ def refund(
 ) -> int:
     """Refund the payment of a session, once.
 
-    A receipt stands for all sessions of its stay. `tangleway gate show` lists the latest sessions.
-    A refund is never more than was paid.
+    A receipt covers a parking session with its extensions. `tangleway gate show` lists the latest
+    sessions. A refund is never more than was paid.
     """
     who = " ".join(_sessions_named(session, config))
     order: dict[str, Any] = {"verb": "refund", "who": who, "reason": _reason_or_ask(reason)}
@@ -167,7 +167,7 @@ def show(config: Config, *, json: Json = False) -> int:
 def unpaid(
     config: Config, *, output: TableFile = PRINTED, form: TableForm = None, json: Json = False
 ) -> None:
-    """List or export the passages under a gantry that are not paid, with their plates.
+    """List or export the unpaid crossings under a gantry, with their plates.
 
     This also works while the gantry is stopped. A car without reception may still pay later.
     """

@@ -22,8 +22,8 @@ PolicyFile = Annotated[
 StoryName = Annotated[
     str,
     Argument(
-        metavar="STORY",
-        help="A story's name, or the path of its TOML file.",
+        metavar="SCENARIO",
+        help="A scenario's name, or the path of its TOML file.",
         autocompletion=story_names,
     ),
 ]
@@ -46,7 +46,7 @@ Times = Annotated[
 ]
 Seed = Annotated[
     int | None,
-    Option(metavar="N", min=0, help="Random seed, to repeat a run; default: the story's."),
+    Option(metavar="N", min=0, help="Random seed, to repeat a run; default: the scenario's."),
 ]
 
 

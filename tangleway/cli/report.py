@@ -90,7 +90,7 @@ def summary_lines(result: RunResult) -> Iterable[str]:
     if result.ok:
         checkers = count(len(result.validators), "validator")
         checked = f" checked by {checkers}" if result.validators else ""
-        yield f"Each payment is an entry on the Tangle, a shared record{checked}."
+        yield f"Each payment is a transaction on the Tangle, a shared ledger{checked}."
         yield f"All {len(result.invariants)} checks passed; --tables lists them, and each purchase."
 
     yield ""
@@ -161,7 +161,7 @@ def closing_lines(result: RunResult) -> Iterable[str]:
     settled = sum(row.state == "settled" for row in result.sessions)
     yield (
         f"{count(settled, 'session')} settled in {result.took_s:.0f} s;"
-        f" {count(len(result.dialogues), 'other negotiation')} ended without a deal"
+        f" {count(len(result.dialogues), 'other negotiation')} ended without an agreement"
     )
     yield from skipped_lines(result.skipped)
 

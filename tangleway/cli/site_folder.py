@@ -151,7 +151,7 @@ def require_folder(folder: Path) -> None:
         refuse_unless_gone(
             folder,
             f"{folder} is {state}, although this site has run before",
-            otherwise="to begin anew without its keys, money and sales",
+            otherwise="to begin again without its keys, money and sales",
         )
 
 

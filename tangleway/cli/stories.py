@@ -18,7 +18,7 @@ def stories(
     story: Annotated[
         str | None,
         Argument(
-            metavar="[STORY]",
+            metavar="[SCENARIO]",
             help="Show this scenario's file instead of the list.",
             autocompletion=story_names,
         ),

@@ -79,4 +79,6 @@ async def _first_key(client: LedgerClient, folder: Path) -> bytes:
             return bytes(read_genesis(folder / name)["target"].tobytes())
     if invitation := Invitation.in_folder(folder):
         return bytes(parse_records(bytes.fromhex(invitation.genesis))[0]["target"].tobytes())
-    raise InputError("this node does not have the first record of the ledger: ask another node")
+    raise InputError(
+        "this node does not have the first transaction of the ledger: ask another node"
+    )

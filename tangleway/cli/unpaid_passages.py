@@ -35,10 +35,16 @@ def show_unpaid(config: Path, *, output: Path, form: TableFormat | None, json: b
         listed = [{"time": time.isoformat(), "plate": plate} for time, plate in rows]
         say_json({"schema": "tangleway.gate.unpaid/1", "passages": listed})
     elif output != PRINTED:
-        say(f"unpaid passages in {output}: {len(rows)}")
+        say(f"unpaid crossings in {output}: {len(rows)}")
     elif form is None:
         texts = [(f"{time:%Y-%m-%d %H:%M:%S}", plate) for time, plate in rows]
-        say(*(table_lines([HEAD, *texts], numbers=()) if rows else ["no passage is unpaid"]))
+        say(
+            *(
+                table_lines([HEAD, *texts], numbers=())
+                if rows
+                else ["there are no unpaid crossings"]
+            )
+        )
 
 
 def _list_of(config: Path) -> UnpaidPassages:

@@ -27,7 +27,7 @@ class Refusal:
 
     @property
     def coded_reason(self) -> str:
-        """The sentence with its codes, as dialogues and errors take it."""
+        """The sentence with its codes, as negotiations and errors take it."""
         if self.is_place_taken:
             return PlaceTakenReason(self.reason, self.cause)
         return self.reason if self.cause is None else CodedReason(self.reason, self.cause)

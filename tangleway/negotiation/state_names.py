@@ -53,7 +53,7 @@ class State(StrEnum):
     NO_SHOW = "no_show"
     """The buyer did not come; the place is free again."""
     FAILED = "failed"
-    """The dialogue failed, and nothing was paid."""
+    """The negotiation or session failed, and nothing was paid."""
     SETTLED = "settled"
     """Delivered and paid."""
     RELEASED = "released"

@@ -59,11 +59,11 @@ class LimitSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
     """The limits for the node's queues and memory; the defaults suit two cores and 256 MB."""
 
     lane_records: Annotated[int, msgspec.Meta(ge=1, le=1 << 24)] = LANE_COST_MAX
-    """The limit for waiting records of one issuer on one connection. [records]"""
+    """The limit for waiting transactions of one issuer on one connection. [records]"""
     room_records: Annotated[int, msgspec.Meta(ge=1, le=1 << 24)] = ROOM_COST_MAX
-    """The limit for all waiting records. [records]"""
+    """The limit for all waiting transactions. [records]"""
     turn_records: Annotated[int, msgspec.Meta(ge=64, le=BATCH_MAX)] = QUANTUM
-    """The number of records that one issuer may have in a batch while others are waiting.
+    """The number of transactions that one issuer may have in a batch while others are waiting.
     [records]"""
     window: Annotated[int, msgspec.Meta(ge=1_000, le=1 << 26)] = WINDOW
     """The number of recent ids kept in memory, about 50 bytes each; fewer than 4,096 count as
@@ -83,13 +83,13 @@ class LimitSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fi
 
 
 class PruneSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The limits for stored data; records are only pruned if a quorum's snapshot covers them."""
+    """Limits for stored data; transactions are only pruned if a quorum's snapshot covers them."""
 
     budget_bytes: Annotated[int, msgspec.Meta(ge=1_000_000)] | None = None
     """The limit for all files, including indexes and write-ahead logs; None means no limit.
     [bytes]"""
     age_s: Annotated[float, msgspec.Meta(gt=0)] | None = None
-    """The greatest age of a record; None means no limit. [s]"""
+    """The maximum age of a transaction; None means no limit. [s]"""
 
 
 class NodeSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -103,7 +103,7 @@ class NodeSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     key_file: FilePath
     """The file with the node's key, from which the key of its sockets is derived."""
     genesis_file: FilePath
-    """The file with the network's genesis record, 256 bytes."""
+    """The file with the network's genesis transaction, 256 bytes."""
     data: FilePath
     """The directory for all of the node's data."""
     store: str | None = None
@@ -112,8 +112,8 @@ class NodeSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     """Whether this node is a standby. While another node uses the ledger in `store`, it waits. When
     that node ends, it takes over. Both nodes have the same key."""
     policy_file: FilePath | None = None
-    """The file with the policy that says whose signatures make records final; without it only the
-    node's own signature counts."""
+    """The file with the policy that says whose signatures make transactions final; without it only
+    the node's own signature counts."""
     bind: str = "tcp://127.0.0.1:*"
     """The address for requests; port `*` selects a free port."""
     publish: str = "tcp://127.0.0.1:*"
@@ -159,7 +159,7 @@ class ValidatorSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
     key_file: FilePath
     """The file with the validator's key; it signs only checkpoints and snapshots."""
     genesis_file: FilePath
-    """The file with the network's genesis record, 256 bytes."""
+    """The file with the network's genesis transaction, 256 bytes."""
     data: FilePath
     """The directory for all of the validator's data."""
     store: str | None = None
@@ -175,7 +175,7 @@ class ValidatorSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
     """The file with the policy. It determines whose signatures make a snapshot valid. Without a
     policy, this validator neither starts from a snapshot nor prunes."""
     join: Literal["genesis", "snapshot"] = "genesis"
-    """How an empty data directory starts: with all records, or with the latest snapshot of a
+    """How an empty data directory starts: with all transactions, or with the latest snapshot of a
     quorum."""
     prune: PruneSettings = PruneSettings()
     """The limits for stored data on a small disk."""

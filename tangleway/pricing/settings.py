@@ -42,7 +42,7 @@ class CustomerPricing(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
     hook: Annotated[str, msgspec.Meta(pattern=r"^[\w.]+:\w+\Z")] | None = None
     """The site's own function that decides a buyer's tariff, as `module:function`."""
     first_day: dt.date | None = None
-    """The date of a story, which takes it from its `begins_at`. A real site needs none."""
+    """The date of a scenario, which takes it from its `begins_at`. A real site needs none."""
 
     if TYPE_CHECKING:  # Each kind of site declares these settings itself.
         time_zone: str = ""

@@ -28,7 +28,7 @@ def buy(
     watch: Watch | None = None,
     until: Watch | None = None,
 ) -> Bought:
-    """Buy a charge, a stay, a passage or an item. After a crash, the same call continues.
+    """Buy a charge, parking, a crossing or an item. After a crash, the same call continues.
 
     Args:
         seller: The seller's name.
@@ -42,8 +42,8 @@ def buy(
         item: What a shop must sell; empty for whatever it sells.
         vehicle_class: For tolls.
         is_my_car: Whether to pay for a car that was there before the call.
-        watch: Is called with the progress of a charge or stay.
-        until: Ends a charge or stay when it returns true for the progress. Without it, a stay
+        watch: Is called with the progress of a charging or parking session.
+        until: Ends a session when it returns true for the progress. Without it, parking
             ends after its `time`.
 
     Raises:

@@ -34,20 +34,20 @@ def run(
     headless: bool = False,
     data: str | os.PathLike[str] | None = None,
 ) -> None:
-    """Play a story with real processes in the dashboard, like `tangleway run`.
+    """Run a scenario with real processes in the dashboard, like `tangleway run`.
 
     Each process gets its own copy of the table's functions and sellers.
 
     Args:
-        story: A story's name, file or table. The table is not changed.
-        seed: The random seed; None for the story's own.
+        story: A scenario's name, file or table. The table is not changed.
+        seed: The random seed; None for the scenario's own.
         headless: Whether to print plain lines, as it does anyway without a terminal.
         data: The folder for the processes' data and logs, and the page; by default a new one.
 
     Raises:
-        InputError: The story has a mistake, or one of its functions cannot be copied.
-        CheckFailedError: An invariant does not hold, or the story's `must` is not met.
-        UnavailableError: The story could not be played; the command has printed why.
+        InputError: The scenario has a mistake, or one of its functions cannot be copied.
+        CheckFailedError: An invariant does not hold, or the scenario's `must` is not met.
+        UnavailableError: The scenario could not be played; the command has printed why.
     """
     functions: dict[str, object] = {}
     with TemporaryDirectory() as folder, ExitStack() as names:

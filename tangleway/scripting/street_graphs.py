@@ -38,7 +38,7 @@ class _Street(NamedTuple):
 
 
 def streets(graph: Any) -> dict[str, list[dict[str, Any]]]:  # noqa: ANN401 (of other packages)
-    """Return a story's `place` and `road` for a street graph: `simulate(streets(graph) | story)`.
+    """Return a scenario's `place` and `road` for a street graph: `streets(graph) | scenario`.
 
     Each junction becomes a place with its id as the name. Lengths, speeds and one-way streets are
     kept, and positions become metres. Speed limits that cannot be read give one `UserWarning`.

@@ -183,7 +183,7 @@ class Vehicle:
         return bought
 
     async def park(self, seller: str) -> Bought:
-        """Begin a stay without an end, and return when the entry opens."""
+        """Begin an open-ended parking session, and return when the entry opens."""
         places = self._car.places
         with self._telling_failure(seller):
             park = places.car_park(await self._find(seller, Service.PARK))
@@ -198,7 +198,7 @@ class Vehicle:
         return await bought_in(park.visit, self._runtime)
 
     async def leave(self, seller: str) -> Bought | None:
-        """Pay for a stay, whatever the limits are. The exit opens when the car is there.
+        """Pay for parking, whatever the limits are. The exit opens when the car is there.
 
         Returns:
             The whole stay; None if only the exit was opened again, for a stay that is forgotten.

@@ -36,7 +36,7 @@ def read_key(path: str | Path, *, needed_by: Path | None = None) -> KeyPair:
         raise KeyFileError(
             f"{path}: this key file does not exist: bring it back from your backup (tangleway"
             f" restore), because {needed_by} has data; if the key is lost or was never made, see"
-            " docs/operating/backups.md"
+            " the manual on backups"
         )
     return KeyPair.from_seed(_parse_seed(_read_private(Path(path)), path))
 

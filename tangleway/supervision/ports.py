@@ -51,7 +51,7 @@ def _bind_port(bound: ExitStack, port: int) -> int:
         bound.enter_context(_bound_socket(port, is_last_run_over=True))
     except OSError as error:
         raise StoryPortError(
-            f"port {port} of {HOST} is in use: end the program that uses it, or set the story's"
+            f"port {port} of {HOST} is in use: end the program that uses it, or set the scenario's"
             " port to 0 for any free one"
         ) from error
     return port

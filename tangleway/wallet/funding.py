@@ -112,6 +112,6 @@ def _check_accepted(answers: Sequence[Answer]) -> None:
     refused = next((answer for answer in answers if not answer.is_accepted), None)
     if refused is not None:
         raise FundingError(
-            f"the ledger refused to fund a wallet ({refused.verdict.name}): raise the story's"
+            f"the ledger refused to fund a wallet ({refused.verdict.name}): raise the scenario's"
             " supply or lower its funds"
         )

@@ -63,4 +63,4 @@ def test_one_command_ends_with_four_receipts(tmp_path):
     assert ", no. 1\n" in of_gantry
     assert "includes 19 % VAT 0.19 €" in " ".join(of_gantry.split())
     unpaid = run_here("gate", "unpaid", "--config", policy.with_name("ring.toml"))
-    assert unpaid.stdout == "no passage is unpaid\n"
+    assert unpaid.stdout == "there are no unpaid crossings\n"

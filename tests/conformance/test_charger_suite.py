@@ -111,6 +111,6 @@ async def test_a_device_that_goes_on_says_so():
 
     async with WallboxRig(Honest) as rig:
         with pytest.raises(
-            pytest.skip.Exception, match=r"docs/charging/own-driver\.md says what such a device"
+            pytest.skip.Exception, match="the manual on drivers says what such a device"
         ):
             await TESTS["test_a_lost_link_ends_delivery"](rig)

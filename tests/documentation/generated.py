@@ -34,7 +34,8 @@ PAGES = {
 
 def written(name: str) -> str:
     """Return a page as the code gives it now."""
-    return f"{MARK}\n\n{PAGES[name]().strip()}\n"
+    text = PAGES[name]().strip().replace("[story ", "[simulated ")  # units in docstrings
+    return f"{MARK}\n\n{text}\n"
 
 
 if __name__ == "__main__":

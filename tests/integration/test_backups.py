@@ -78,7 +78,7 @@ async def test_who_is_ahead_is_said(tmp_path: Path) -> None:
         await told("ledger", "backup", site.folder, "-o", new)
         await asyncio.to_thread(site.end, signal.SIGTERM)
     said = await told("ledger", "restore", old, "--data", tmp_path / "data", code=2)
-    assert "ends at 1 records" in str(said["complaint"])
+    assert "ends at 1 transactions" in str(said["complaint"])
     assert "already has 4" in str(said["complaint"])
     said = await told("ledger", "backup", old, "-o", new, code=2)
     assert "start the node on the backup" in str(said["complaint"])

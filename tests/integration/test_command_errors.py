@@ -95,7 +95,7 @@ def test_result_that_can_not_be_written(tmp_path: Path) -> None:
 @pytest.mark.parametrize("story", ["real_people", "two_nodes"])
 def test_a_story_that_no_simulation_can_play(story: str) -> None:
     """It is refused before the first seed."""
-    assert "run this story with tangleway run" in complaint("simulate", story, code=2)
+    assert "run this scenario with tangleway run" in complaint("simulate", story, code=2)
 
 
 @pytest.mark.parametrize("verb", ["vehicle", "charger", "parking", "toll", "node"])

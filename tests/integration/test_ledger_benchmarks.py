@@ -106,8 +106,8 @@ def test_a_story_measures_tolls(
 @pytest.mark.parametrize(
     ("command", "sentence"),
     [
-        (story(code="6"), "The story commute ended with 6"),
-        (story(settle="None"), "The story commute measured no settle_p99."),
+        (story(code="6"), "The scenario commute ended with 6"),
+        (story(settle="None"), "The scenario commute measured no settle_p99."),
     ],
 )
 def test_a_story_that_failed_is_no_figure(

@@ -118,7 +118,7 @@ async def test_a_takeover_from_a_pruned_copy_needs_the_longest_log_and_one_succe
         await pay(client)  # Only the old node has this one.
         operators.kill("street/node")
         waiting = asyncio.create_task(pay(client))
-        assert "city has 13 records, and the new node's copy only 10" in await sign(
+        assert "city has 13 transactions, and the new node's copy only 10" in await sign(
             "stale", "city", 4
         )
         assert "validator's copy" in await do("ledger change stale --new-key", 4)

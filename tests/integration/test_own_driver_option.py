@@ -67,7 +67,7 @@ def test_a_driver_that_mixes_up_its_seconds_fails(tmp_path) -> None:
     )
     done = run_web_example(tmp_path, mistake, "-k", "story_seconds or dies_by_itself")
     assert "1 failed, 1 passed" in done.stdout
-    assert "valid_for_s is story time" in done.stdout
+    assert "valid_for_s is simulated time" in done.stdout
 
 
 def test_a_gate_passes_the_suite() -> None:

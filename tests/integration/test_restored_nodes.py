@@ -46,7 +46,7 @@ async def test_a_node_from_yesterdays_backup(tmp_path: Path) -> None:
                 await client.submit(site.pay(ANN, CLEO, sequence=0))
         site.process.communicate(timeout=END_S)
         assert site.process.returncode == 5
-        assert "is an old copy: it ends at 1 records, but this node has signed 2" in site.log
+        assert "is an old copy: it ends at 1 transactions, but this node has signed 2" in site.log
 
 
 async def test_a_log_that_was_put_back_below_its_snapshots(tmp_path: Path) -> None:

@@ -156,7 +156,7 @@ def test_one_charge_while_the_node_is_killed(tmp_path: Path) -> None:
     [session] = result["sessions"]
     check_receipt(session["transactions"][-1], tmp_path)
     page = (tmp_path / "result.html").read_text("utf-8")
-    for title in ("Sessions by seller", "Power delivered", "one slice", "Records on"):
+    for title in ("Sessions by seller", "Power delivered", "one slice", "Transactions on"):
         assert title in page, title
     assert "all checks hold" in page
     for agent in ("anna", session["seller"]):

@@ -42,7 +42,7 @@ export class Ledger {
     const reply = await this.#ask({ type: "submit", payloads: [] }, [record, ""]);
     const verdict = reply.frames[0][0];
     const isAccepted = verdict === VERDICT.ACCEPTED || verdict === VERDICT.ALREADY_ACCEPTED;
-    check(isAccepted, `the ledger gave the verdict ${verdict}: see docs/reference/verdicts.md`);
+    check(isAccepted, `the ledger gave the verdict ${verdict}: see the manual's verdicts`);
   }
 
   /** Wait until a record is final, and return its ledger receipt. */

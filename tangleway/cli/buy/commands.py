@@ -101,7 +101,7 @@ def buy(
     inside: Inside = False,
     json: Json = False,
 ) -> int:
-    """Buy a charge, parking, a passage or an item, with a card file.
+    """Buy a charge, parking, a crossing or an item, with a card file.
 
     Ctrl+C ends a charge and pays for the delivered energy; from a car park it lets you out. After a
     crash, the same command continues the purchase.

@@ -86,7 +86,7 @@ async def _pay_until_exit(buyer: CardBuyer, order: PurchaseOrder, *, stay: bytes
     await buyer.decline(offer, "the buyer reads first")
     if not offer.terms.is_paid_later:
         raise OfferRefusedError(
-            f"{order.seller} has not seen your car leave: ask its staff to end the stay"
+            f"{order.seller} has not seen your car leave: ask its staff to end the session"
         )
 
     result = await _pay_debt(buyer, await buyer.ask(order, stay=stay), reason="the car has left")

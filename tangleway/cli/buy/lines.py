@@ -127,7 +127,7 @@ def result_lines(result: PurchaseResult, receipt: Path | None) -> list[str]:
     got = {
         Service.CHARGE: f"{result.energy_wh / WH_PER_KWH:.2f} kWh",
         Service.PARK: duration(result.time_s),
-        Service.TOLL: "the passage",
+        Service.TOLL: "the crossing",
         Service.ITEM: "the item",
     }[service]
     if not result.paid:

@@ -122,7 +122,7 @@ def check_clock() -> MachineFinding:
     answer = ask(ctypes.create_string_buffer(TIMEX_BYTES)) if ask else -1
     if answer == CLOCK_UNSET:
         return MachineFinding(
-            "no time service keeps this machine's clock right; records are refused if it is a"
+            "no time service keeps this machine's clock right; transactions are refused if it is a"
             " minute off",
             "install chrony, or run `timedatectl set-ntp true`",
             CheckStatus.WARNING,

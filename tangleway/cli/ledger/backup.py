@@ -58,7 +58,7 @@ def restore(
 
     Writes files or a PostgreSQL database, as the node's settings say. The data directory must be
     new or empty. Before the restored node starts, it asks its validators whether they know newer
-    records.
+    transactions.
     """
     log_to_stderr()
     if (config is None) == (data is None):
@@ -79,7 +79,7 @@ def restore(
     if not json:
         remark(
             "now start the node: it serves once its validators have confirmed that no newer"
-            " records exist"
+            " transactions exist"
         )
 
 
@@ -90,4 +90,4 @@ def _print_result(done: Backup, place: Path, *, json: bool) -> None:
         say_json({"place": str(place), "records": done.size, "new": done.added, "until": until})
         return
     end = f", until {until}" if until else ""
-    say(f"{place} has {done.size} records, {done.added} of them new{end}")
+    say(f"{place} has {done.size} transactions, {done.added} of them new{end}")

@@ -94,7 +94,7 @@ def card(
 ) -> None:
     """Make a card file, which has everything needed to buy.
 
-    It contains network, node, policy, broker, and a new key with the money: whoever has the file
+    It contains network, node, policy, broker, and a new key with the money: anyone with the file
     can spend it with tangleway buy. DIR is a network's folder, or the folder of a site that runs
     its own ledger (--with-ledger). If the validators do not sign the payment within seconds, the
     exit code is 3, and the file is kept.

@@ -103,14 +103,14 @@ def import_(
     *,
     data: Annotated[Path, Option(metavar="DIR", help="The new data directory.")],
     genesis: Annotated[
-        Path, Option(metavar="FILE", help="The file with the network's genesis record.")
+        Path, Option(metavar="FILE", help="The file with the network's genesis transaction.")
     ],
     policy: PolicyFile = None,
     json: Json = False,
 ) -> None:
     """Make a data directory from an export.
 
-    Every record is checked again. The directory must be new or empty; it is only created if
+    Every transaction is checked again. The directory must be new or empty; it is only created if
     everything is valid.
     """
     log_to_stderr()

@@ -16,7 +16,7 @@ REFERENCE_DIGITS = 12
 """Digits of a cash-out's or top-up's id that are its reference for the bank transfer."""
 
 PRUNED = (
-    "the node has pruned records of this month: ask for a later month, or use a node that was"
+    "the node has pruned transactions of this month: ask for a later month, or use a node that was"
     " restored from a backup"
 )
 

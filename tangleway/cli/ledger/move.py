@@ -95,7 +95,7 @@ def move(
     ] = None,
     before: Annotated[
         int | None,
-        Option(metavar="POSITION", min=1, help="Use the balances from before this record."),
+        Option(metavar="POSITION", min=1, help="Use the balances from before this transaction."),
     ] = None,
 ) -> None:
     """Move a stopped network to a new ledger, with the balances of the old one.

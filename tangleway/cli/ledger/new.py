@@ -98,7 +98,7 @@ def new(
         str, Option(metavar="NAME", help="Your name as the node's operator, for dashboards.")
     ] = "founder",
 ) -> None:
-    """Make a new network: keys, genesis record, policy and settings.
+    """Make a new network: keys, genesis transaction, policy and settings.
 
     The treasury gets all the money. With --currency EUR, an amount of 1 is one euro.
     """

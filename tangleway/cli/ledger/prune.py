@@ -39,16 +39,17 @@ def prune(
         str | None, Option(metavar="SIZE", help="Maximum size of all data, such as 200MB.")
     ] = None,
     age: Annotated[
-        str | None, Option(metavar="TIME", help="Maximum age of records, such as 7d.")
+        str | None, Option(metavar="TIME", help="Maximum age of transactions, such as 7d.")
     ] = None,
     policy: PolicyFile = None,
     json: Json = False,
 ) -> None:
-    """Delete old payloads and records.
+    """Delete old payloads and transactions.
 
-    Only deletes records that are older than the latest snapshot signed by a quorum. Keeps balances,
-    open holds and the tree. Without a budget and an age, it deletes as much as possible, and all
-    payloads. Stop the node or validator first: while it runs, it prunes by its own settings.
+    Only deletes transactions that are older than the latest snapshot signed by a quorum. Keeps
+    balances, open holds and the tree. Without a budget and an age, it deletes as much as possible,
+    and all payloads. Stop the node or validator first: while it runs, it prunes by its own
+    settings.
     """
     log_to_stderr()
     data = find_ledger(directory)
@@ -67,7 +68,7 @@ def prune(
         names = ("first", "payloads_from", "limit", "bytes_before", "bytes_after")
         say_json({name: getattr(done, name) for name in names})
         return
-    say(f"kept: records from position {done.first} on, payloads from {done.payloads_from}")
+    say(f"kept: transactions from position {done.first} on, payloads from {done.payloads_from}")
     say(f"{done.bytes_before} bytes before, {done.bytes_after} now")
     if not done.limit:
         deleted = "only payloads were" if done.payloads_from else "nothing was"

@@ -41,7 +41,7 @@ def verify(
     engine: Annotated[Engine, Option(help="Engine that verifies signatures.")] = Engine.AUTO,
     json: Json = False,
 ) -> int:
-    """Check every record and every signed checkpoint again.
+    """Check every transaction and every signed checkpoint again.
 
     The exit code is 0 if everything is valid. Otherwise, it is 6, and the first bad position is
     printed.

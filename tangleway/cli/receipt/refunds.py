@@ -23,8 +23,8 @@ from tangleway.node.client import successions, with_successors
 from tangleway.node.protocol import HISTORY_MAX
 
 PRUNED = (
-    "the records that could show a refund of this payment were pruned here: ask a node or validator"
-    " that still has them"
+    "the transactions that could show a refund of this payment were pruned here: ask a node or"
+    " validator that still has them"
 )
 
 OTHER_LEDGER = (

@@ -23,9 +23,9 @@ from tangleway.settings import CurrencyCode, doubts, from_table
 class SiteKeys(msgspec.Struct, frozen=True, kw_only=True):
     """The keys that `site.toml` has in addition to those of a charger.
 
-    The site provides what its parts need to work together: their keys and journals, the ledger and
-    the broker, and their position. Of a charger's required keys, it needs only `name`, `outlets`
-    and `pricing`. To join a network of others, set `ledger` and `broker`.
+    The site provides what its processes need to work together: their keys and journals, the ledger
+    and the broker, and their position. Of a charger's required keys, it needs only `name`,
+    `outlets` and `pricing`. To join a network of others, set `ledger` and `broker`.
     """
 
     currency: CurrencyCode | None = None

@@ -51,7 +51,8 @@ async def _final_amount(node: NodeAddress, payment: bytes) -> str:
             found = await client.transaction(payment)
         except PrunedError as error:  # Its exit code would mean "pay again".
             raise UnavailableError(
-                "the node has pruned the records that would show this payment: ask its operator"
+                "the node has pruned the transactions that would show this payment: ask its"
+                " operator"
             ) from error
         if found is None:
             raise RefusedError(

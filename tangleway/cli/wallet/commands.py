@@ -78,9 +78,9 @@ Network = Annotated[
 ]
 NewNetwork = Annotated[str, Option(metavar="NAME", help="Network of the wallet's addresses.")]
 PurseNumber = Annotated[
-    int, Option(metavar="N", min=0, help="Number of the vehicle's purse in the wallet.")
+    int, Option(metavar="N", min=0, help="Number of the vehicle's group of accounts in the wallet.")
 ]
-Index = Annotated[int, Option(metavar="N", min=0, help="Account of the purse; 0 is the main one.")]
+Index = Annotated[int, Option(metavar="N", min=0, help="Account in that group; 0 is the main one.")]
 NodeEndpoint = Annotated[
     str,
     Option(metavar="URL", envvar="TANGLEWAY_WALLET_NODE", help="The node, tcp://host:port."),

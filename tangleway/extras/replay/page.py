@@ -37,7 +37,7 @@ td small{display:inline-block;width:24ch;line-height:1.35}.plots{margin-top:28px
 ABOUT = {
     AT_ONCE: "Each car charges at full power as soon as it is plugged in.",
     FAIR: "The same, but all cars share the power of the connection.",
-    ALONE: "Each car uses the cheapest hours of its stay, whatever other cars do.",
+    ALONE: "Each car uses the cheapest hours while it is plugged in, whatever other cars do.",
     BOOKED: "Each car books capacity in the cheapest hours that are not full.",
 }
 """Explanations of the strategies."""

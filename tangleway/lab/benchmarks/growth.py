@@ -131,6 +131,6 @@ class _Growing:
     ) -> Iterator[bytes]:
         """Pass submissions on, and report the progress."""
         while part := list(islice(submissions, CHUNK // TOGETHER)):
-            self._options.progress(size, total, "sending records to the node")
+            self._options.progress(size, total, "sending transactions to the node")
             yield from part
             size += CHUNK

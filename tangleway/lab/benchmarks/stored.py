@@ -58,7 +58,7 @@ def run_verify(options: Options) -> list[Result]:
 
         sample = traffic.combined_payments(1_024)
         for done in range(runs):
-            tell(done, runs, f"judging {records:,} records")
+            tell(done, runs, f"judging {records:,} transactions")
             beside.append(verify_rate(sample))
             begin_s = time.perf_counter()
             result = audit(site.node.data, policy=site.policy, engine=options.engine)
@@ -91,7 +91,7 @@ def run_restart(options: Options) -> list[Result]:
             # refuse later ones, because their accounts' sequence numbers would have gaps.
             in_hand = traffic.combined_payments(IN_HAND)
             for done in range(runs):
-                tell(done, runs, f"restarting with {records:,} records")
+                tell(done, runs, f"restarting with {records:,} transactions")
                 beside.append(_time_restart_s(empty, []))
                 found.append(_time_restart_s(full, in_hand))
 
@@ -109,7 +109,7 @@ def _filled_node(
         LoadGenerator(site.endpoint, node_key=site.node_key) as load,
     ):
         site.wait_for_engines()
-        options.progress(0, options.runs, f"sending {records:,} records to a node")
+        options.progress(0, options.runs, f"sending {records:,} transactions to a node")
         load.send_all(traffic.funding())
         load.send_all(traffic.stream(records))
         yield site

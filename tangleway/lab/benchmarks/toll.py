@@ -50,7 +50,7 @@ def run(options: Options) -> list[Result]:
 
     found = []
     for done in range(runs):
-        options.progress(done, runs, f"running the story {story}")
+        options.progress(done, runs, f"running the scenario {story}")
         found.append(_measure_latencies_ms(story, seed=done + 1, place=options.folder))
     options.progress(runs, runs, "done")
 
@@ -80,12 +80,12 @@ def _measure_latencies_ms(story: str, *, seed: int, place: Path | None) -> dict[
         )
         if done.returncode:
             raise StoryFailedError(
-                f"The story {story} ended with {done.returncode}: {done.stderr[-300:]}"
+                f"The scenario {story} ended with {done.returncode}: {done.stderr[-300:]}"
             )
 
         document: dict[str, Any] = msgspec.json.decode(result.read_bytes())
     latency_ms: dict[str, float | None] = document["latency_ms"]
     known = {key: value for key, value in latency_ms.items() if value is not None}
     if missing := {"toll_p50", "toll_p99", "settle_p50", "settle_p99"} - set(known):
-        raise StoryFailedError(f"The story {story} measured no {', '.join(sorted(missing))}.")
+        raise StoryFailedError(f"The scenario {story} measured no {', '.join(sorted(missing))}.")
     return known

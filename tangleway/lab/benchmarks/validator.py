@@ -68,7 +68,7 @@ def run(options: Options, *, size: int = BATCH_MAX) -> list[Result]:
         ``validator.contended`` (the same, all records on one account) and ``rules.reference``
         (`apply_one` with signatures).
     """
-    options.progress(0, options.runs, "signing records")
+    options.progress(0, options.runs, "signing transactions")
     tasks = _prepare_tasks(size)
     with one_core(), chosen_engine("auto"):
         return _measure_tasks(tasks, options)
@@ -80,7 +80,7 @@ def run_rules(options: Options) -> list[Result]:
     Returns:
         ``rules.reference``.
     """
-    options.progress(0, options.runs, "signing records")
+    options.progress(0, options.runs, "signing transactions")
     peer, *_, reference = _prepare_tasks(_REFERENCE)
     with one_core():
         return _measure_tasks([peer, reference], options)

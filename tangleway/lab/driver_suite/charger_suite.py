@@ -278,7 +278,7 @@ class ChargerDriverSuite:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=60)
         limit_wh = (rig.power_w_max * 60 + rig.fallback_w * 90) / 3_600
         assert await rig.energy_wh_in(150) <= limit_wh + _step_wh(rig.driver), (
-            "valid_for_s is story time: measure it with clock.story_s() or clock.sleep_story()"
+            "valid_for_s is simulated time: measure it with clock.story_s() or clock.sleep_story()"
         )
 
     async def test_a_limit_is_renewed(self, rig: ChargerRig) -> None:
@@ -394,7 +394,7 @@ class ChargerDriverSuite:
         if ends is not None and ends.dies_by is LimitExpiry.AGENT:
             pytest.skip(
                 "what happens without a connection: it continues, according to the driver's"
-                " fail_safe; docs/charging/own-driver.md says what such a device needs"
+                " fail_safe; the manual on drivers says what such a device needs"
             )
 
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max, valid_for_s=60)

@@ -94,8 +94,8 @@ def _pruned_prefix(data: Path, log: LogView) -> PrunedPrefix | None:
     beginning = SnapshotFolder(data / "snapshots").beginning()
     if beginning is None or beginning.frontier.size != log.first:
         raise SnapshotDamagedError(
-            f"The hashes of the pruned records before position {log.first} are missing: start the"
-            " node once, or restore the data directory from a copy."
+            f"The hashes of the pruned transactions before position {log.first} are missing: start"
+            " the node once, or restore the data directory from a copy."
         )
     return beginning
 

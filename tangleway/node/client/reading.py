@@ -134,7 +134,7 @@ def one_batch(records: Records | Sequence[Records]) -> Records:
     is_single = isinstance(records, np.ndarray | np.void)
     rows = [np.asarray(record) for record in ([records] if is_single else records)]
     if not rows or any(row.dtype != RECORD for row in rows):
-        raise RequestError("There are no records to submit.")
+        raise RequestError("There are no transactions to submit.")
     return np.concatenate([row.reshape(-1) for row in rows])
 
 
@@ -150,7 +150,7 @@ def check_submission(batch: Records, payloads: list[tuple[int, bytes]]) -> None:
     """
     if not 1 <= len(batch) <= RECORDS_MAX:
         raise RequestError(
-            f"A submission may have 1 to {RECORDS_MAX} records, not {len(batch)}:"
+            f"A submission may have 1 to {RECORDS_MAX} transactions, not {len(batch)}:"
             " split larger ones."
         )
     size = sum(len(payload) for _, payload in payloads)

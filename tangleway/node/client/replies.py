@@ -134,7 +134,7 @@ class HoldStatus:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AcceptedEvent:
-    """Records were accepted and saved."""
+    """Transactions were accepted and saved."""
 
     first: int
     """Position of the first of the records."""

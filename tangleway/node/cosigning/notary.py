@@ -458,9 +458,9 @@ class Notary:
             names = [key.name for key in self.policy.validators if note.signatures_of(key)]
             signers = ", ".join(names) or "a validator"
             raise CheckpointMismatchError(
-                f"This ledger is an old copy: it ends at {self._tree.size} records, but this"
+                f"This ledger is an old copy: it ends at {self._tree.size} transactions, but this"
                 f" node has signed {checkpoint.size}, as {signers} confirms. Restore a newer copy,"
-                f" or that of {signers} (docs/operating/audit.md, Import).",
+                f" or that of {signers} (see tangleway ledger import --help).",
                 position=self._tree.size,
             )
 

@@ -106,7 +106,7 @@ class OldCopyGuard:
             message=(WAS_EMPTY if is_empty else WAS_COPIED)
             + (
                 f"The node accepts nothing until {self._needed} of its validators have answered"
-                f" how many records they know. If there is no newer copy, delete {place} and"
+                f" how many transactions they know. If there is no newer copy, delete {place} and"
                 " start again."
                 if self._number
                 else "There are no validators that could tell whether a newer copy exists."

@@ -302,8 +302,8 @@ class Tree:
         ids += self._read_logged_ids(first_logged, stop) if first_logged < stop else b""
         if len(ids) != (stop - start) * HASH_SIZE:
             raise LogDamagedError(
-                f"The log no longer has all records from position {start} to {stop - 1}: restore"
-                " the data directory from a copy."
+                f"The log no longer has all transactions from position {start} to {stop - 1}:"
+                " restore the data directory from a copy."
             )
         return ids
 

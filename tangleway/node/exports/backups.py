@@ -118,12 +118,12 @@ def _check_continues(log: LogReading, known: DatabaseLog, data: Path) -> None:
     """
     if known.size > log.size:
         raise ExportError(
-            f"{data} ends at {log.size} records, but the backup already has {known.size}: start"
-            " the node on the backup, or name a new folder."
+            f"{data} ends at {log.size} transactions, but the backup already has {known.size}:"
+            " start the node on the backup, or name a new folder."
         )
     if 0 < known.size < log.first:
         raise ExportError(
-            f"{data} has pruned its records before {log.first}, but this backup ends at"
+            f"{data} has pruned its transactions before {log.first}, but this backup ends at"
             f" {known.size}, so it cannot be extended: keep it, and name a new folder."
         )
     if known.size and log.digest_before(known.size) != known.digest:

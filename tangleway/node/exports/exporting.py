@@ -142,8 +142,8 @@ def _bounds(log: LogReading, wanted: Range) -> tuple[int, int]:
     stop = log.size if wanted.stop is None else wanted.stop
     if not log.first <= first < stop <= log.size:
         raise ExportError(
-            f"The log has the records from {log.first} to {log.size} (exclusive), not those from"
-            f" {first} to {stop}: name existing positions."
+            f"The log has the transactions from {log.first} to {log.size} (exclusive), not those"
+            f" from {first} to {stop}: name existing positions."
         )
     return first, stop
 

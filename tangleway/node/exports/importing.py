@@ -92,7 +92,7 @@ def open_source(path: Path) -> ImportSource:
     if export.manifest.first:
         raise ExportError(
             f"{path} starts at position {export.manifest.first}, but balances depend on earlier"
-            " records: make an export from position 0 on."
+            " transactions: make an export from position 0 on."
         )
 
     return ImportSource(
@@ -181,7 +181,7 @@ async def _check_and_write(
             await log.extend(batch.entries)
             progress(inspector.size)
         if not inspector.size:
-            raise ExportDamagedError("The export has no records: export again.")
+            raise ExportDamagedError("The export has no transactions: export again.")
         inspector.check_supply()
         for size, note in zip(sizes, source.notes.values(), strict=True):
             check_root(note, size=inspector.size, root=inspector.root_at(size))
@@ -198,12 +198,13 @@ def _checked_entries(entries: Iterator[LogEntry], genesis: Records) -> Iterator[
     for entry in entries:
         if not size and entry.records[: genesis.nbytes] != genesis.tobytes():
             raise GenesisFileError(
-                "The export and the genesis file begin with different genesis records: name the"
-                " genesis file of the export's network, or another export."
+                "The export and the genesis file begin with different genesis transactions: name"
+                " the genesis file of the export's network, or another export."
             )
         if entry.first != size:
             raise ExportDamagedError(
-                f"The records from position {size} to {entry.first - 1} are missing: export again."
+                f"The transactions from position {size} to {entry.first - 1} are missing: export"
+                " again."
             )
         size += entry.count
         yield entry

@@ -159,8 +159,8 @@ class TilePublisher:
         start = self._old_size - self._old_size % TILE_WIDTH
         if log.first > start and self.size > self._old_size:
             raise ExportError(
-                f"Tiles need the log from position {start} on, but records before {log.first} were"
-                " pruned: publish from a node that still has them."
+                f"Tiles need the log from position {start} on, but transactions before {log.first}"
+                " were pruned: publish from a node that still has them."
             )
         for first, records in _read_bundles(log, start, self.size):
             self._write_records(first, records)
@@ -170,7 +170,7 @@ class TilePublisher:
                 self._write_tile(level, bytes(edge))
         if self._tree.size != self.size or self._tree.root() != self._checkpoint.root:
             raise CheckpointMismatchError(
-                f"The log's first {self.size} records do not match the checkpoint: verify the "
+                f"The log's first {self.size} transactions do not match the checkpoint: verify the "
                 "ledger, and publish into an empty folder."
             )
         self._write_if_changed(CHECKPOINT_PATH, self._note.encode())
@@ -185,12 +185,13 @@ class TilePublisher:
         new = self._checkpoint
         if found.origin != new.origin or found.size > new.size:
             raise ExportError(
-                f"{self._folder} already has {found.size} records of {found.origin}, so {new.size}"
-                f" records of {new.origin} cannot replace them: name another folder."
+                f"{self._folder} already has {found.size} transactions of {found.origin}, so"
+                f" {new.size} transactions of {new.origin} cannot replace them: name another"
+                " folder."
             )
         if found.size == new.size and found.root != new.root:
             raise CheckpointMismatchError(
-                f"{self._folder} contains a different tree of {new.size} records that is also "
+                f"{self._folder} contains a different tree of {new.size} transactions that is also "
                 "signed: keep both checkpoints, because they prove that the log has two "
                 "histories."
             )
@@ -234,8 +235,8 @@ class TilePublisher:
         known = bytes(self._edges[0])
         if ids.tobytes()[: len(known)] != known:
             raise CheckpointMismatchError(
-                f"From position {first}, the log's records differ from the published ones: verify"
-                " the ledger, then publish into an empty folder.",
+                f"From position {first}, the log's transactions differ from the published ones:"
+                " verify the ledger, then publish into an empty folder.",
                 position=first,
             )
         self._edges[0].clear()

@@ -386,8 +386,8 @@ def check_time(ledger_us: int, *, now_us: int) -> None:
     if ahead_us > CLOCK_SKEW_MAX_US:
         raise WrongClockError(
             f"This machine's clock is {ahead_us / US_PER_S:,.0f} s behind the ledger's last"
-            " record: set the clock. If it is right, the ledger has records from the future:"
-            " see docs/operating/audit.md (Import)."
+            " transaction: set the clock. If it is right, the ledger has transactions from the"
+            " future: see the manual on importing a ledger."
         )
 
 

@@ -61,15 +61,15 @@ class NodeExposition:
     def _record_metrics(self) -> Iterable[Metric]:
         counts = self.counts
         named = {verdict: int(counts.verdicts[verdict]) for verdict in Verdict}
-        yield _counter("records_accepted", "Accepted records.", named[Verdict.ACCEPTED])
+        yield _counter("records_accepted", "Accepted transactions.", named[Verdict.ACCEPTED])
         yield _counter(
             "records_repeated",
-            "Records accepted before.",
+            "Transactions accepted before.",
             named[Verdict.ALREADY_ACCEPTED],
         )
 
         refused = CounterMetricFamily(
-            "tangleway_records_refused", "Refused records, by verdict.", labels=["verdict"]
+            "tangleway_records_refused", "Refused transactions, by verdict.", labels=["verdict"]
         )
         for verdict in Verdict:
             if verdict not in _NO_REFUSALS:
@@ -86,11 +86,11 @@ class NodeExposition:
 
     def _duration_metrics(self) -> Iterable[Metric]:
         counts = self.counts
-        yield _histogram("batch_records", "Records in a batch.", counts.batch_records)
+        yield _histogram("batch_records", "Transactions in a batch.", counts.batch_records)
         for name, text, histogram in (
             (
                 "submission_seconds",
-                "Time from a record's arrival to its durable answer.",
+                "Time from a transaction's arrival to its durable answer.",
                 counts.submission_us,
             ),
             (
@@ -106,20 +106,20 @@ class NodeExposition:
         admission = self.admission
         yield _gauge(
             "queue_cost_records",
-            "Waiting records; payloads also count, by their size.",
+            "Waiting transactions; payloads also count, by their size.",
             admission.cost,
         )
-        yield _gauge("queue_lanes", "Queues with waiting records.", admission.lanes)
+        yield _gauge("queue_lanes", "Queues with waiting transactions.", admission.lanes)
         yield _gauge(
             "queue_issuers",
-            "Issuers with waiting records; all unknown ones count as one.",
+            "Issuers with waiting transactions; all unknown ones count as one.",
             admission.issuers,
         )
 
     def _ledger_metrics(self) -> Iterable[Metric]:
         ledger = self.state.ledger
         for name, text, value in (
-            ("log_records", "Records in the log.", self.state.log.size),
+            ("log_records", "Transactions in the log.", self.state.log.size),
             ("supply_units", "Base units minted.", ledger.supply),
             ("balances_units", "Base units in accounts.", ledger.balances_total),
             ("holds_units", "Base units in open holds.", ledger.holds_total),
@@ -133,16 +133,20 @@ class NodeExposition:
         latest, final = self.notary.latest, self.notary.final
         final_size = 0 if final is None else final.size
         for name, text, value in (
-            ("checkpoint_lag_records", "Records after the latest checkpoint.", size - latest.size),
+            (
+                "checkpoint_lag_records",
+                "Transactions after the latest checkpoint.",
+                size - latest.size,
+            ),
             (
                 "checkpoint_age_seconds",
                 "Age of the latest checkpoint.",
                 (now_us - latest.signed_at_us) / _SECOND_US,
             ),
-            ("final_lag_records", "Records that are not final.", size - final_size),
+            ("final_lag_records", "Transactions that are not final.", size - final_size),
             (
                 "final_lag_seconds",
-                "Age of the oldest record that is not final, or 0.",
+                "Age of the oldest transaction that is not final, or 0.",
                 self._waiting_s(final_size, now_us),
             ),
         ):
@@ -184,20 +188,22 @@ class ValidatorExposition:
     def gather(self) -> list[Metric]:
         counts = self.counts
         return [
-            _gauge("judged_size_records", "Checked records.", counts.size),
+            _gauge("judged_size_records", "Checked transactions.", counts.size),
             _gauge(
                 "cosigned_size_records",
-                "Records in its latest signed checkpoint.",
+                "Transactions in its latest signed checkpoint.",
                 counts.cosigned_size,
             ),
             _gauge(
                 "behind_records",
-                "Records of the latest checkpoint still to check.",
+                "Transactions of the latest checkpoint still to check.",
                 max(counts.seen_size - counts.size, 0),
             ),
-            _counter("judged_records", "Records checked since the start.", counts.judged),
+            _counter("judged_records", "Transactions checked since the start.", counts.judged),
             _counter(
-                "judging_seconds", "Time spent on checking records.", counts.judging_us / _SECOND_US
+                "judging_seconds",
+                "Time spent on checking transactions.",
+                counts.judging_us / _SECOND_US,
             ),
             _counter("alarms", "Errors found in the log.", counts.alarms),
             _gauge(

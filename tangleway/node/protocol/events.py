@@ -52,7 +52,7 @@ class _EventHeader(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class AcceptedHeader(_EventHeader, frozen=True, kw_only=True):
-    """Records were accepted."""
+    """Transactions were accepted."""
 
     first: int
     """Position of the first accepted record."""
@@ -61,7 +61,7 @@ class AcceptedHeader(_EventHeader, frozen=True, kw_only=True):
 
 
 class RefusedHeader(_EventHeader, frozen=True, kw_only=True):
-    """Records were refused."""
+    """Transactions were refused."""
 
     at_us: int
     """The ledger's time at which the records were checked. [µs]"""

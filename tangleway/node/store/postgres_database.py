@@ -302,7 +302,7 @@ class PostgresDatabase(Database):
             )
         return StoreAwayError(
             f"{self.place} is offline ({first_line(error)}), and clients will repeat their"
-            " unanswered records: start the server, then start again."
+            " unanswered transactions: start the server, then start again."
         )
 
     def close(self) -> None:

@@ -139,7 +139,7 @@ class LagWatch:
         if waits_for == FOR_REPLICA and self._since_s == since_s:
             self.trouble = (
                 f"the synchronous replica has confirmed nothing for {LAG_S_MAX:g} s, so the last"
-                " records were not answered: start the replica, or remove it from"
+                " transactions were not answered: start the replica, or remove it from"
                 " synchronous_standby_names."
             )
             with socket.socket(fileno=os.dup(self._driver.fileno())) as connection:
@@ -149,5 +149,5 @@ class LagWatch:
         if notice.source_function == WAITING and not self.trouble:
             self.trouble = (
                 "the wait for the synchronous replica was cancelled on the server, so the last"
-                " records were not answered: start again."
+                " transactions were not answered: start again."
             )

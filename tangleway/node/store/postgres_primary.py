@@ -221,8 +221,8 @@ def _check_and_save_timeline(
         return  # no timeline is lower than the first
     if saved.cluster == timeline.cluster and saved.number > timeline.number:
         raise StoreAwayError(
-            f"{database.place} was replaced by a promoted replica and lacks the latest records:"
-            " start that one, and make this one its replica."
+            f"{database.place} was replaced by a promoted replica and lacks the latest"
+            " transactions: start that one, and make this one its replica."
         )
     promoted()
     note.write_text(f"{timeline.cluster} {timeline.number}\n", "ascii")

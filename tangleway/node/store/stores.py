@@ -77,8 +77,8 @@ def _check_together(
         )
     if notes and not log.size:
         raise LogDamagedError(
-            f"{directory.log} is missing or empty, although this node has signed records in it: "
-            "restore the data directory from a copy."
+            f"{directory.log} is missing or empty, although this node has signed transactions in"
+            " it: restore the data directory from a copy."
         )
 
 

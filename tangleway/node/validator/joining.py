@@ -59,7 +59,7 @@ async def join_from_snapshot(
     snapshot, note = found
     if snapshot.genesis_id != record_ids(genesis).tobytes():
         raise GenesisFileError(
-            "The node's ledger and the genesis file begin with different genesis records: name"
+            "The node's ledger and the genesis file begin with different genesis transactions: name"
             " the right genesis file, or another node."
         )
     first = Stored(0, int(genesis["issued_at"]), genesis.tobytes())

@@ -184,8 +184,9 @@ async def _find_node(
     settings = load(config, ValidatorSettings)
     if _size_of(Path(settings.data)) < change.size:
         raise UnavailableError(
-            f"{settings.name} has not checked all of the {change.size} records yet, and the node of"
-            f" this change does not answer at {everywhere}: have it started, or name it with --node"
+            f"{settings.name} has not checked all of the {change.size} transactions yet, and the"
+            f" node of this change does not answer at {everywhere}: have it started, or name it"
+            " with --node"
         )
     return _moved(node, everywhere)
 
@@ -199,13 +200,13 @@ def _check_records(settings: ValidatorSettings, change: PolicyChange, *, is_take
     name, data = settings.name, Path(settings.data)
     if is_takeover and (size := _size_of(data)) > change.size:
         raise RefusedError(
-            f"nothing was signed, because {name} has {size} records, and the new node's copy only"
-            f" {change.size}: take over from the copy with the most records"
+            f"nothing was signed, because {name} has {size} transactions, and the new node's copy"
+            f" only {change.size}: take over from the copy with the most transactions"
         )
     if stored_root(data, change.size) != change.root:
         raise CheckpointMismatchError(
-            f"nothing was signed, because the {change.size} records of this change are not those"
-            f" that {name} has checked: ask the node's operator"
+            f"nothing was signed, because the {change.size} transactions of this change are not"
+            f" those that {name} has checked: ask the node's operator"
         )
 
 

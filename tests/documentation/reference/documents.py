@@ -16,7 +16,7 @@ Amounts are integers in base units, of which 1,000,000 are one token. Ids are he
 
 RUN = """## Run
 
-`tangleway run STORY --json FILE` writes a document `tangleway.run/1`.
+`tangleway run SCENARIO --json FILE` writes a document `tangleway.run/1`.
 """
 
 STATUS = """## Status

@@ -33,9 +33,9 @@ meaning:"""
 CAUSES = """A `cause` only lets a buyer word the reason for its user. An unknown one counts as
 none."""
 
-VERDICTS = """For anybody whose payment was refused, and for programmers. Each record gets the first
-verdict that fits by the rules of [the ledger](../formats/ledger.md#verdicts). On the wire it is one
-byte. The last four come from the node."""
+VERDICTS = """For anybody whose payment was refused, and for programmers. Each transaction gets the
+first verdict that fits by the rules of [the ledger](../formats/ledger.md#verdicts). On the wire it
+is one byte. The last four come from the node."""
 
 
 def meanings(members: Iterable[Enum]) -> list[tuple[Enum, str]]:

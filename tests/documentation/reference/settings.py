@@ -38,7 +38,7 @@ A table that several keys have is described once, under the first of them.
 | time | `"90 min"`, `"1 h 30 min"` | s |
 
 An ambiguous value, such as `"1.234"`, or `"22"` for a power, is an error. Times follow the agent's
-clock, which a story may speed up; *real time* does not.
+clock, which a scenario may speed up; *real time* does not.
 """
 
 AGENTS = {

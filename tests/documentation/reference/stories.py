@@ -24,10 +24,10 @@ from tests.support.manual_pages import ROOT, anchor
 from tests.support.project import folder_of
 from vehicle_agent.policy import POLICIES, BuyingPolicy, Offer, Wish
 
-INTRODUCTION = """# Story files
+INTRODUCTION = """# Scenario files
 
-All keys of a [story](../start/stories.md), and what is checked at its end. Money, power, energy and
-time take [units](settings.md#quantities).
+All keys of a [scenario](../start/stories.md), and what is checked at its end. Money, power, energy
+and time take [units](settings.md#quantities).
 """
 
 CHECK = re.compile(r"^- `(\w+)`: (.*(?:\n  .*)*)", re.MULTILINE)
@@ -45,7 +45,7 @@ def stories() -> str:
     keys.links |= {shape: f"#{name}" for name, shape in members.items()}
     agents = {settings_class(verb): title for title, verb in AGENTS.items()}
 
-    parts = [INTRODUCTION, keys.section("## Story", Story), keys.section("## Members", Member)]
+    parts = [INTRODUCTION, keys.section("## Scenario", Story), keys.section("## Members", Member)]
     for name, shape in members.items():
         settings = getattr(shape, "settings_type", None)
         text, skip = field_texts(Story).get(name) or about(settings), set(Member.__struct_fields__)

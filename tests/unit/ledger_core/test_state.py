@@ -79,7 +79,7 @@ def test_others_can_not_begin_a_ledger(
     """Each fault is named, by both implementations."""
     with pytest.raises(
         GenesisError,
-        match=rf"cannot start a ledger \({reason}\): use the network's own genesis record.",
+        match=rf"cannot start a ledger \({reason}\): use the network's own genesis transaction.",
     ):
         made(record)
 
@@ -87,7 +87,7 @@ def test_others_can_not_begin_a_ledger(
 def test_one_record_begins_a_ledger() -> None:
     """Neither none nor two do."""
     for count in (0, 2):
-        with pytest.raises(GenesisError, match=f"one genesis record, not {count}"):
+        with pytest.raises(GenesisError, match=f"one genesis transaction, not {count}"):
             read_genesis(np.stack([GENESIS] * 2)[:count])
 
 
@@ -111,7 +111,7 @@ def test_facts_of_the_state() -> None:
 def test_one_record_at_a_time() -> None:
     """Two records at once are refused, and nothing happens."""
     state = PlainLedger(GENESIS)
-    with pytest.raises(BatchError, match="one record, not 2"):
+    with pytest.raises(BatchError, match="one transaction, not 2"):
         apply_one(state, np.stack([Wish().data(), Wish(sequence=1).data()]), START_US)
     assert state.size == 1
 

@@ -74,7 +74,9 @@ def test_other_texts_are_refused(text: str) -> None:
 @pytest.mark.parametrize("size", [-1, 1 << 63])
 def test_sizes_have_a_limit(size: int) -> None:
     """A size that no language could read is refused."""
-    with pytest.raises(CheckpointFormatError, match=f"has {size} records and a root of 32 bytes"):
+    with pytest.raises(
+        CheckpointFormatError, match=f"has {size} transactions and a root of 32 bytes"
+    ):
         Checkpoint("a", size, ROOT)
 
 

@@ -127,5 +127,5 @@ def test_an_ended_policy_does_not_speak_for_a_later_one() -> None:
         REKEYED,
         150,
     )
-    with pytest.raises(NoteSignatureError, match="only valid up to 100 records"):
+    with pytest.raises(NoteSignatureError, match="only valid up to 100 transactions"):
         check_by_terms(terms[:1], lambda _: 150, size_of=lambda size: size)

@@ -112,7 +112,7 @@ def test_other_parts_are_refused(parts: bytes, reason: str) -> None:
 @pytest.mark.parametrize("size", [1, 255, 287])
 def test_a_proof_without_a_record_is_no_receipt(size: int) -> None:
     """A standard proof of something else is refused by name."""
-    with pytest.raises(ReceiptFormatError, match="The proof contains no record"):
+    with pytest.raises(ReceiptFormatError, match="The proof contains no transaction"):
         Receipt.parse(with_extra(bytes(size)))
 
 

@@ -65,5 +65,5 @@ def test_help(capsys: pytest.CaptureFixture[str]) -> None:
         main(["--help"])
     assert caught.value.code == 0
     said = capsys.readouterr().out
-    assert "only meant for stories and tests" in " ".join(said.split())
+    assert "only meant for scenarios and tests" in " ".join(said.split())
     assert "Example: python -m scenarios.adversaries.lying_validator --config" in said

@@ -66,7 +66,7 @@ def test_page_stands_on_its_own() -> None:
     struck = Incident(
         kind="fault",
         whom="node",
-        words="killed by the story",
+        words="killed by the scenario",
         from_us=BEGAN_US + 2 * S,
         until_us=BEGAN_US + 4 * S,
     )
@@ -96,7 +96,7 @@ def test_page_says_what_there_is_to_see() -> None:
         "one slice",
         "Waiting times [ms]",
         "Stored to final [ms]",
-        "Records on the ledger [1/s]",
+        "Transactions on the ledger [1/s]",
         "supply_conserved",
         "Sessions that went wrong",
         "no voucher came",

@@ -74,7 +74,10 @@ def test_find_by_name_and_by_path(story_file: Path, monkeypatch: pytest.MonkeyPa
 @pytest.mark.parametrize(
     ("name", "words"),
     [
-        ("comute", r"no story 'comute' \(did you mean commute\?\): choose one of air_and_bays, "),
+        (
+            "comute",
+            r"no scenario 'comute' \(did you mean commute\?\): choose one of air_and_bays, ",
+        ),
         ("./mine.toml", "mine.toml: this file does not exist"),
         ("mine.toml", "mine.toml: this file does not exist"),
     ],
@@ -259,7 +262,7 @@ def test_spoilt_visitors(story_file: Path, sound: str, spoilt: str, words: str) 
 def test_a_kiosk_needs_its_packages(monkeypatch: pytest.MonkeyPatch) -> None:
     """The run is refused before anything starts; a simulation has no real time."""
     story = load_story(STORIES / "real_people.toml")
-    with pytest.raises(StoryError, match="run this story with tangleway run"):
+    with pytest.raises(StoryError, match="run this scenario with tangleway run"):
         check_simulated(story)
     monkeypatch.setattr(loading, "KIOSK_PACKAGES", ("a_missing_package",))
     with pytest.raises(StoryError, match=r"pip install .*\[kiosk\]"):

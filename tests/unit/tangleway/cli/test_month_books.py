@@ -69,5 +69,5 @@ def test_a_month_has_the_same_sums_however_much_was_pruned(first, known):
 
 
 def test_a_settlement_whose_payee_was_pruned_is_not_guessed():
-    with pytest.raises(RefusedError, match="has pruned records of this month"):
+    with pytest.raises(RefusedError, match="has pruned transactions of this month"):
         books_from(3, LATE)

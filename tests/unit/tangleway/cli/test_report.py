@@ -23,7 +23,7 @@ def test_plain_report() -> None:
         "OK  supply_conserved  all is there",
         "OK  paid_is_billed    as billed",
         "",
-        "1 session settled in 14 s; 1 other negotiation ended without a deal",
+        "1 session settled in 14 s; 1 other negotiation ended without an agreement",
         "earned, without any fees: mill-charger 1.52",
         "median waiting times: payment stored 4 ms after it is sent",
         "data and logs: /run",

@@ -70,6 +70,6 @@ def test_staff_list_and_export_the_unpaid_passages():
     assert [each[21:].strip() for each in lines] == ["plate", "MÜ-X 2", "=F-RE 1"]
     assert json.loads(run_here(*UNPAID, "--json").stdout)["passages"][0]["plate"] == "MÜ-X 2"
     assert run_here(*UNPAID, "--format", "csv").stdout.endswith(",'=F-RE 1\n")
-    assert run_here(*UNPAID, "-o", "list.xlsx").stdout == "unpaid passages in list.xlsx: 2\n"
+    assert run_here(*UNPAID, "-o", "list.xlsx").stdout == "unpaid crossings in list.xlsx: 2\n"
     with zipfile.ZipFile("list.xlsx") as workbook:
         assert "MÜ-X 2" in workbook.read("xl/sharedStrings.xml").decode()

@@ -61,7 +61,7 @@ async def test_every_wallet_is_filled() -> None:
 
 async def test_too_little_supply() -> None:
     """A refusal names the verdict and what to change."""
-    with pytest.raises(FundingError, match=r"INSUFFICIENT_FUNDS\): raise the story's supply"):
+    with pytest.raises(FundingError, match=r"INSUFFICIENT_FUNDS\): raise the scenario's supply"):
         await fund(LedgerInMemory(), TREASURY, grants(2, 600_000), now_us=NOW_US)
 
 

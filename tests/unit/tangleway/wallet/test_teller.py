@@ -217,7 +217,7 @@ async def test_an_account_that_nobody_paid(ledger: MemoryLedger, teller: Teller)
         (Verdict.EXPIRED, "clock is behind"),
         (Verdict.NOT_YET_VALID, "clock is ahead"),
         (Verdict.INVALID_TARGET, "the payee's key cannot have an account"),
-        (Verdict.UNKNOWN_PARENT, "docs/reference/verdicts.md"),
+        (Verdict.UNKNOWN_PARENT, "the manual's list of verdicts"),
     ],
 )
 async def test_refusals(

@@ -31,7 +31,7 @@ def test_a_pruned_ledger_is_kept(tmp_path: Path, capsys: pytest.CaptureFixture[s
         assert run_command(["ledger", "verify", kept, *policy]) == 0, capsys.readouterr().out
     assert run_command(["ledger", "restore", kept, "--data", back]) == 0
     assert run_command(["ledger", "verify", back, *policy]) == 0
-    assert f"{back} has {3 * EVERY + 1} records" in capsys.readouterr().out
+    assert f"{back} has {3 * EVERY + 1} transactions" in capsys.readouterr().out
 
 
 def test_a_backup_that_pruning_has_overtaken_says_so(
@@ -50,4 +50,7 @@ def test_a_backup_that_pruning_has_overtaken_says_so(
     assert run_command(backup) == 0
     asyncio.run(fill(EVERY, prunes=True))
     assert run_command(backup) == 2
-    assert "has pruned its records before 21, but this backup ends at 11" in capsys.readouterr().err
+    assert (
+        "has pruned its transactions before 21, but this backup ends at 11"
+        in capsys.readouterr().err
+    )

@@ -58,7 +58,9 @@ def test_it_prunes_by_the_policy_that_lies_there(
     found = json.loads(capsys.readouterr().out)
     assert (found["first"], found["limit"]) == (EVERY + 1, EVERY + 1)
     assert run_command(["ledger", "prune", str(tmp_path), "--age", "1d"]) == 0
-    assert f"kept: records from position {EVERY + 1} on, payloads from" in capsys.readouterr().out
+    assert (
+        f"kept: transactions from position {EVERY + 1} on, payloads from" in capsys.readouterr().out
+    )
 
 
 def test_it_says_when_nothing_may_go(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -16,7 +16,7 @@ def test_every_figure_stands_beside_the_peer(monkeypatch) -> None:
     steps = []
     options = Options(runs=2, is_quick=True, progress=lambda *step: steps.append(step))
     results = run(options, size=32)
-    assert (steps[0], steps[-1]) == ((0, 2, "signing records"), (2, 2, "done"))
+    assert (steps[0], steps[-1]) == ((0, 2, "signing transactions"), (2, 2, "done"))
     assert (1, 2, "validator.rules") in steps
     assert [result.name for result in results] == [
         "validator.signed",

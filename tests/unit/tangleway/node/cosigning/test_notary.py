@@ -97,7 +97,9 @@ async def test_an_old_copy_is_told_by_its_own_signature(tmp_path: Path) -> None:
         whole.grow(3)
         note = sign(whole.notary).note
         known = note.signed_by(cosign(ANN, "city", note, at_s=1_800_000_000))
-        with pytest.raises(CheckpointMismatchError, match=r"ends at 1 records, but .* signed 4"):
+        with pytest.raises(
+            CheckpointMismatchError, match=r"ends at 1 transactions, but .* signed 4"
+        ):
             copy.notary.add_cosignatures(known)
         with pytest.raises(RequestRefusedError):
             copy.notary.add_cosignatures(by("city", note))

@@ -153,7 +153,7 @@ async def test_missing_batches_are_named(records: Path, tmp_path: Path) -> None:
         await import_ledger(
             replace(source, entries=iter(entries)), tmp_path / "new", genesis=GENESIS
         )
-    with pytest.raises(ExportDamagedError, match="no record"):
+    with pytest.raises(ExportDamagedError, match="no transaction"):
         await import_ledger(replace(source, entries=iter([])), tmp_path / "new", genesis=GENESIS)
 
 
@@ -162,7 +162,7 @@ async def test_another_networks_export_is_refused(records: Path, tmp_path: Path)
     other = genesis(
         NETWORK_PAIR, network=NETWORK, target=ANN.public_key, amount=9, issued_at=START_US
     )
-    with pytest.raises(GenesisFileError, match="different genesis records"):
+    with pytest.raises(GenesisFileError, match="different genesis transactions"):
         await import_ledger(open_source(records), tmp_path / "new", genesis=other)
 
 

@@ -190,7 +190,7 @@ def test_a_history_that_was_rewritten_is_not_published(
 def test_a_log_shorter_than_its_checkpoint_is_not_published(tmp_path: Path) -> None:
     """Nothing is published that the records do not bear out."""
     publisher = TilePublisher(tmp_path, note_of(300))
-    with pytest.raises(CheckpointMismatchError, match="first 300 records do not match"):
+    with pytest.raises(CheckpointMismatchError, match="first 300 transactions do not match"):
         list(publisher.publish(log_of(200)))
     assert PublishedTiles(tmp_path).note() is None
 
@@ -199,7 +199,7 @@ def test_a_log_that_begins_too_late_is_not_published(tmp_path: Path) -> None:
     """A pruned log carries on what is published, but can not begin."""
     log = log_of(700)
     asyncio.run(log.prune(600))
-    with pytest.raises(ExportError, match="records before 600 were pruned"):
+    with pytest.raises(ExportError, match="transactions before 600 were pruned"):
         list(TilePublisher(tmp_path, note_of(700)).publish(log))
     published(tmp_path, 620)
     with pytest.raises(ExportError, match="Tiles need the log from position 512 on"):

@@ -130,7 +130,9 @@ def test_a_note_of_another_machine_says_nothing(tmp_path: Path) -> None:
 def test_no_ledger_begins_before_its_last_record() -> None:
     """A minute is what payments allow for."""
     check_time(60 * SECOND_US, now_us=0)
-    with pytest.raises(WrongClockError, match="clock is 3,600 s behind the ledger's last record"):
+    with pytest.raises(
+        WrongClockError, match="clock is 3,600 s behind the ledger's last transaction"
+    ):
         check_time(HOUR_S * SECOND_US, now_us=0)
 
 

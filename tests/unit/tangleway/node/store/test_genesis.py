@@ -25,7 +25,7 @@ def test_a_file_is_never_overwritten(tmp_path: Path) -> None:
 
 def test_only_a_genesis_is_written(tmp_path: Path) -> None:
     """Another record can not begin a ledger, and no file is left behind."""
-    with pytest.raises(GenesisFileError, match="This record cannot start a ledger"):
+    with pytest.raises(GenesisFileError, match="This transaction cannot start a ledger"):
         write_genesis(tmp_path / "genesis", pay(ANN, BEN))
     assert not (tmp_path / "genesis").exists()
 
@@ -43,7 +43,7 @@ def test_a_folder_that_is_not_there_is_named(tmp_path: Path) -> None:
         (GENESIS.tobytes() + b"\0", "not more than 256"),
         (b"", "not 0"),
         (GENESIS.tobytes()[:-1] + bytes([GENESIS.tobytes()[-1] ^ 1]), "signature"),
-        (pay(ANN, BEN).tobytes(), "This record cannot start a ledger"),
+        (pay(ANN, BEN).tobytes(), "This transaction cannot start a ledger"),
     ],
     ids=["cut short", "too long", "empty", "forged", "another kind"],
 )

@@ -90,7 +90,7 @@ async def test_another_genesis_is_refused(tmp_path: Path) -> None:
     with (
         DataDirectory(tmp_path) as directory,
         open_stores(directory, None) as stores,
-        pytest.raises(GenesisFileError, match="different genesis records"),
+        pytest.raises(GenesisFileError, match="different genesis transactions"),
     ):
         await open_state(stores, other, window=9, clock=HandClock())
     async with opened(tmp_path, HandClock()) as state:

@@ -123,7 +123,7 @@ async def test_a_newcomer_takes_no_other_state(tmp_path: Path) -> None:
         )
         with pytest.raises(ForgedRecordError, match="a snapshot that differs from the signed one"):
             await join_from_snapshot(client_of(street, flipped), log, snapshots, genesis=GENESIS)
-        with pytest.raises(GenesisFileError, match="different genesis records"):
+        with pytest.raises(GenesisFileError, match="different genesis transactions"):
             await join_from_snapshot(client_of(street), log, snapshots, genesis=other)
         assert (log.size, snapshots.sizes) == (0, [])
 

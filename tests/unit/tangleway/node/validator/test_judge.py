@@ -197,7 +197,7 @@ async def test_a_log_that_is_gone_behind_its_signature_is_refused(tmp_path: Path
         judge.cosign(signed_note(payments(1)))
     for path in tmp_path.glob("log.sqlite*"):
         path.unlink()
-    with pytest.raises(LogDamagedError, match="although this node has signed records"):
+    with pytest.raises(LogDamagedError, match="although this node has signed transactions"):
         async with judging(tmp_path):
             pass
 
