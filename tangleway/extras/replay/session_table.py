@@ -3,6 +3,7 @@
 import csv
 import io
 import math
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from datetime import datetime, timedelta
 from typing import Any
@@ -75,14 +76,14 @@ def _from_text(text: str, options: TableOptions, power_w: int) -> tuple[PastSess
 
 def _from_rows(rows: Iterable[Any], power_w: int) -> tuple[PastSessions, bool]:
     sessions, kinds, zones = [], set[TimeKind](), set[str]()
-    empty = too_fast = 0
+    left_out, too_fast = Counter[str](), 0
     for index, row in enumerate(rows):
         try:
             session = _session_of(row, index, kinds)
         except InputError as error:
             raise InputError(f"sessions[{index}]: {error}") from None
-        if session is None:
-            empty += 1
+        if isinstance(session, str):
+            left_out[session] += 1
             continue
         if not session.power_w_max:
             usual_wh = USUAL_W * (session.end_s - session.start_s) / S_PER_HOUR
@@ -92,7 +93,7 @@ def _from_rows(rows: Iterable[Any], power_w: int) -> tuple[PastSessions, bool]:
             zones.add(_zone_of(row["arrival"]))
         sessions.append(session)
     if not sessions:
-        raise InputError("sessions has no row with energy: give at least one")
+        raise InputError("sessions has no row with energy and a duration: give at least one")
 
     note = (
         f"{too_fast} of {len(sessions)} sessions need more than the default of"
@@ -100,7 +101,7 @@ def _from_rows(rows: Iterable[Any], power_w: int) -> tuple[PastSessions, bool]:
     )
     past = PastSessions(
         sessions=tuple(sorted(sessions, key=lambda each: each.start_s)),
-        left_out={"without energy": empty} if empty else {},
+        left_out=dict(left_out),
         columns={},
         is_zoned=TimeKind.ZONED in kinds,
         zone=zones.pop() if len(zones) == 1 else "",
@@ -109,8 +110,8 @@ def _from_rows(rows: Iterable[Any], power_w: int) -> tuple[PastSessions, bool]:
     return past, TimeKind.HOURS not in kinds
 
 
-def _session_of(row: object, index: int, kinds: set[TimeKind]) -> PastSession | None:
-    """Return a row's session, or None if it has no energy. Add its kinds of time to `kinds`."""
+def _session_of(row: object, index: int, kinds: set[TimeKind]) -> PastSession | str:
+    """Return a row's session, or why it is left out. Add its kinds of time to `kinds`."""
     if not isinstance(row, Mapping):
         raise InputError(f"a row must be a dict, not a {type(row).__name__}")
     if missing := KEYS.difference(row):
@@ -118,8 +119,11 @@ def _session_of(row: object, index: int, kinds: set[TimeKind]) -> PastSession | 
             f"{min(missing)!r} is missing: a row needs arrival, departure and kwh, and this one has"
             f" {', '.join(map(str, row)) or 'no keys'}"
         )
-    if (energy_wh := 1_000 * inputs.number(row["kwh"], "kwh", least=0)) < 1:
-        return None
+    energy_wh = 0 if _is_empty(row["kwh"]) else 1_000 * inputs.number(row["kwh"], "kwh", least=0)
+    if energy_wh < 1:
+        return "without energy"
+    if _is_empty(row["departure"]):
+        return "without a departure"
 
     start_s, start_kind = inputs.time_s(row["arrival"], "arrival")
     end_s, end_kind = inputs.time_s(row["departure"], "departure")
@@ -127,6 +131,8 @@ def _session_of(row: object, index: int, kinds: set[TimeKind]) -> PastSession | 
     if len(kinds) > 1:
         raise InputError(f"times mix {' and '.join(sorted(kinds))}: write all in the same way")
     is_hours = start_kind is TimeKind.HOURS
+    if end_s == start_s and not is_hours:  # Many exports have no seconds.
+        return "shorter than a minute"
     if end_s <= start_s:
         remedy = "add 24 hours for the next day" if is_hours else "correct or remove the row"
         raise InputError(
@@ -148,7 +154,9 @@ def _session_of(row: object, index: int, kinds: set[TimeKind]) -> PastSession | 
 
 
 def _is_empty(cell: object) -> bool:
-    return math.isnan(cell) if isinstance(cell, float) else cell is None or not str(cell)
+    if isinstance(cell, float):
+        return math.isnan(cell)
+    return cell is None or str(cell) in {"", "NaT", "<NA>"}  # The last two are from pandas.
 
 
 def _zone_of(time: object) -> str:

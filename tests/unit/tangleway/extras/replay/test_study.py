@@ -128,7 +128,7 @@ def test_a_dataframe_and_its_file_give_the_same_rows(tmp_path):
     assert tw.replay(tmp_path / "saved.csv", prices=prices) == run
 
     frame.loc[1, "departure"] = pd.NaT
-    with pytest.raises(InputError, match=r"sessions\[1\]: departure NaT is not a time"):
+    with pytest.warns(UserWarning, match="left out 1 session without a departure"):
         tw.replay(frame)
 
 
@@ -149,6 +149,8 @@ def test_an_ambiguous_file_names_the_argument_that_decides(tmp_path):
     ("rows", "more", "warning"),
     [
         ([CAR, CAR | {"kwh": 0}], {}, "left out 1 session without energy"),
+        ([CAR, CAR | {"kwh": np.nan}], {}, "left out 1 session without energy"),
+        ([DATED, DATED | {"departure": DATED["arrival"]}], {}, "1 session shorter than a minute"),
         ([CAR | {"kwh": 22_000}], {}, "check that their energy is in kWh"),
         ([CAR], {"prices": {8: 0.4, 9: 0.2}}, "prices ends 3 hours before the last departure"),
         ([CAR], {"limit_kw": 22, "building_kw": 5_000}, "check that both are in kW"),
