@@ -83,6 +83,14 @@ def test_a_nearly_full_car_is_not_paused():
     assert outcomes[night.stays[0]].kwh == pytest.approx(2.9)
 
 
+def test_a_full_car_is_not_paused_after_a_restart_and_pays_its_idle_fee():
+    stay = Stay(1, "member", 22, 26, 2, ready=24.5, named_kwh=6, minimum_kwh=0)
+    night = Night([stay], [Outage(22.6, "restart", 1)], fee=0.5)
+    outcomes, notes = controlled(night, lambda site: never(site) if site.hour > 22.5 else {})
+    assert failures(night, outcomes) == []
+    assert PAUSED not in notes
+
+
 def test_staff_see_what_the_function_does():
     async def observe(garage):
         await garage.until(22.2)
