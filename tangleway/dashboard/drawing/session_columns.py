@@ -1,12 +1,14 @@
 """The columns of the table of sessions. Hidden ones serve filters and exports."""
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, amounts
 from tangleway.dashboard.drawing.words import age, price_cell, price_unit, session_tone
-from tangleway.dashboard.model import Model, ShownSession, price, quantity, stage
+from tangleway.dashboard.model import Model, ShownSession, price, quantity, stage, tokens
+from tangleway.negotiation import describe, quantity as journal_quantity
 
 SessionColumn = Column[ShownSession]
 
@@ -14,7 +16,13 @@ SessionColumn = Column[ShownSession]
 def session_columns(model: Callable[[], Model]) -> tuple[SessionColumn, ...]:
     """Return all columns. By time, running sessions come after all that have ended."""
     return (
-        SessionColumn(name="sess", width=6, text=lambda each: each.number[:6], is_hidden=True),
+        SessionColumn(
+            name="sess",
+            width=6,
+            text=lambda each: each.number[:6],
+            key=lambda each: each.opened_us,
+            is_hidden=True,
+        ),
         SessionColumn(
             name="time",
             width=5,
@@ -46,6 +54,43 @@ def session_columns(model: Callable[[], Model]) -> tuple[SessionColumn, ...]:
         ),
         SessionColumn(name="why", width=16, text=lambda each: each.reason, rank=9, grows=True),
     )
+
+
+def export_columns(columns: tuple[SessionColumn, ...]) -> tuple[SessionColumn, ...]:
+    """Return the columns in the fixed order of exports, which have the figures of the bill."""
+    texts: dict[str, Callable[[ShownSession], str] | None] = {
+        "sess": None,
+        "buyer": None,
+        "seller": None,
+        "for": None,
+        "stage": _exported_stage,
+        "price": None,
+        "rnd": None,
+        "got": _billed_quantity,
+        "tokens": _billed_amount,
+        "last": None,
+        "why": None,
+        "receipt": None,
+    }
+    by_name = {each.name: each for each in columns}
+    return (
+        *(replace(by_name[name], export_text=text) for name, text in texts.items()),
+        *(replace(each, is_exported=False) for each in columns if each.name not in texts),
+    )
+
+
+def _exported_stage(session: ShownSession) -> str:
+    if session.state == "delivering":
+        return describe(session.service).under_way
+    return stage(session).replace("not agreed", "no deal")
+
+
+def _billed_quantity(session: ShownSession) -> str:
+    return journal_quantity(session.quantity, session.unit) if session.quantity else "-"
+
+
+def _billed_amount(session: ShownSession) -> str:
+    return tokens(amount) if (amount := session.paid or session.billed) else "-"
 
 
 def _price_columns() -> tuple[SessionColumn, ...]:

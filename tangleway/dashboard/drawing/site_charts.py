@@ -38,7 +38,7 @@ LOWEST_BAR = 0.25
 TICK_COLUMNS = 8
 """Smallest distance between two times on the axis."""
 
-STARTS_LABELLED_MAX, NAME_COLUMNS = 4, 8
+STARTS_LABELLED_MAX, NAME_COLUMNS = 4, 10
 
 
 def power_chart(
@@ -75,7 +75,7 @@ def power_legend(day: SiteDay, signs: Signs, *, columns: int) -> Line:
     line: Line = ()
     for name, tone, is_drawn in parts:
         if is_drawn:
-            line += (Span(PATTERNS[tone] if signs.uses_patterns else "■", tone), Span(f" {name}  "))
+            line += (_swatch(tone, signs), Span(f" {name}  "))
     line += (Span(signs.box[LEFT | RIGHT], LIMIT), Span(" limit"))
     tight = tuple(each._replace(text=each.text.replace("  ", " ")) for each in line)
     return next((each for each in (line, tight) if width(each) <= columns), tight[:-2])
@@ -101,6 +101,17 @@ def price_chart(day: SiteDay, signs: Signs, *, rows: int, unit: str) -> list[Lin
     _write_on_scale(canvas, rows - 1, _short_price(lowest))
     _write_on_scale(canvas, 0, _short_price(highest) if rows > 1 else unit[: AXIS - 1])
     return canvas.lines()
+
+
+def price_legend(day: SiteDay, signs: Signs) -> Line:
+    """Return the meaning of the highlighted prices, if there are any."""
+    if not any(each.cars_w for each in day.columns[day.past :]):
+        return ()
+    return _swatch(PLANNED, signs), Span(" charging planned", Tone.DIM)
+
+
+def _swatch(tone: Tone, signs: Signs) -> Span:
+    return Span(PATTERNS[tone] if signs.uses_patterns else "■", tone)
 
 
 def _short_price(price: float) -> str:
@@ -159,9 +170,9 @@ def _label_starts(canvas: Canvas, day: SiteDay, outlets: Sequence[OutletView]) -
 
     flags = list(by_column.items())[: min(STARTS_LABELLED_MAX, canvas.rows // 2)]
     for row, (column, cars) in enumerate(flags, 1):
-        names = ", ".join(f"#{each.name}" for each in cars)
-        who = cut(names, NAME_COLUMNS) if len(cars) == 1 or len(names) <= NAME_COLUMNS else ""
-        text = f" {who or f'{len(cars)} cars'} at {clock(cars[0].starts_at_us)[:MINUTES]} "
+        name = f"outlet {cars[0].name}" if cars[0].name.isdigit() else cars[0].name
+        who = cut(name, NAME_COLUMNS) if len(cars) == 1 else f"{len(cars)} cars"
+        text = f" {who}: {clock(cars[0].starts_at_us)[:MINUTES]} "
         fits = column + len(text) <= canvas.columns
         for below in range(row + 1, canvas.rows):
             if canvas.is_blank((column, below), 1):

@@ -80,7 +80,7 @@ def today_lines(view: SiteView, history: SiteHistory | None, *, columns: int) ->
     sales = "" if view.sales_today is None else count(view.sales_today, "sale")
     rows = [
         ("Revenue", tokens(view.sold_today), unit, sales),
-        ("Running", tokens(sum(it.cost for it in running)), unit, count(len(running), "session")),
+        ("Pending", tokens(sum(it.cost for it in running)), unit, count(len(running), "open sale")),
     ]
     if history is not None:
         peak_w = max(history.peak_today_w, present_column(view).total_w)
@@ -109,13 +109,16 @@ def revenue_chart(history: SiteHistory, signs: Signs) -> list[Line]:
     """Return a bar for each day's revenue, in three lines."""
     left, revenue = LABEL_COLUMNS + 1, history.revenue
     canvas = Canvas(left + DAY_COLUMNS * len(revenue), 2, signs)
-    canvas.write((0, 1), "By day", Tone.DIM)
+    canvas.write((0, 1), "Revenue", Tone.DIM)
     for index, (day, amount) in enumerate(revenue.items()):
         height = 1.6 * amount / max(1, *revenue.values())  # It leaves a gap below the text.
         for offset in range(DAY_COLUMNS - 1):
             tone = Tone.OK if day == max(revenue) else Tone.SHADE
             draw_bar(canvas, left + index * DAY_COLUMNS + offset, height, tone=tone)
-    return [*canvas.lines(), (Span(" " * left + " ".join(f"{it:%a}" for it in revenue), Tone.DIM),)]
+    return [
+        *canvas.lines(),
+        (Span("by day".ljust(left) + " ".join(f"{it:%a}" for it in revenue), Tone.DIM),),
+    ]
 
 
 def state_counts(view: SiteView, *, columns: int) -> Line:

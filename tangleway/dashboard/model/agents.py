@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from tangleway.dashboard.model.money import count, everyday
+from tangleway.dashboard.model.money import count
 from tangleway.dashboard.model.numbers import number, whole
 from tangleway.dashboard.model.series import Series
 from tangleway.dashboard.model.sources import SourceState
@@ -241,7 +241,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             counts = [int(number(value)) for key, value in fields.items() if key not in _TIMES]
             self.passages = sum(counts)
             self.places_out = int(fields.get("gate") == "faulted")
-            passed = count(self.passages, everyday(SELLERS[self.role].noun))
+            passed = count(self.passages, SELLERS[self.role].noun)
             self.doing = "out of service" if self.places_out else passed
 
     def _update_shop(self, fields: Mapping[str, Any]) -> None:

@@ -34,7 +34,7 @@ KEYS = (
 SITE_KEYS = {
     "Screens": ("Screens", "1 outlets   2 overview   3 to 8: the others, as the tabs show"),
     "Replay": ("Outlets", "Enter history  s stop  f free charge  c close, resume  b refund"),
-    "Run": ("Stations", "u unlock the cable   R reset   o OCPP messages   p report"),
+    "Run": ("Stations", "u unlock   R reset   o OCPP messages   p report   n next sale"),
 }
 """The lines that a charging site's dashboard has instead of some of those."""
 

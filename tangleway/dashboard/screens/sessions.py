@@ -12,10 +12,11 @@ from ledger_core.units import US_PER_S
 from tangleway.dashboard.drawing.followed_deal import STAYS_S
 from tangleway.dashboard.drawing.sale_figures import offer_lines, payment_lines
 from tangleway.dashboard.drawing.sequence import sequence_lines
-from tangleway.dashboard.drawing.session_columns import session_columns
+from tangleway.dashboard.drawing.session_columns import export_columns, session_columns
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.table import SortedTable
 from tangleway.dashboard.drawing.words import price_unit
+from tangleway.dashboard.export import View
 from tangleway.dashboard.model import ShownSession, count, money
 from tangleway.dashboard.model.numbers import whole
 from tangleway.dashboard.screens.pane import Dashboard, Pane
@@ -90,6 +91,20 @@ class SessionsPane(Pane):
         if session is not None and self._details.display:
             self._show_diagram(session)
             self._show_figures(session)
+
+    def view(self) -> View:
+        """Return all sessions that match the filter, hidden quotes included."""
+        shown = self._sessions
+        sort = shown.columns[shown.sort_index].name
+        table = SortedTable[ShownSession](
+            export_columns(shown.columns),
+            lambda session: session.dialogue,
+            sort="sess" if sort == "time" else sort,
+            descending=shown.descending,
+        )
+        table.wanted = shown.wanted
+        table.update_rows(self.model.sessions.values())
+        return self._table_view(table)
 
     def _listed(self) -> list[ShownSession]:
         return [it for it in self.model.sessions.values() if self._shows_quotes or not it.is_quote]

@@ -18,7 +18,7 @@ from tangleway.dashboard.site_link import SiteLink
 
 COMMAND_KEYS = {
     "s": ("Stop", "command('stop')"),
-    "f": ("Free", "command('start')"),
+    "f": ("Start", "command('start')"),
     "u": ("Unlock", "command('unlock')"),
     "R": ("Reset", "command('reset')"),
     "c": ("Close", "command('close')"),

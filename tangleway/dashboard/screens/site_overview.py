@@ -1,6 +1,9 @@
 """The first screen of a charging site: power, prices, today's figures, alerts and outlets."""
 
+from typing import ClassVar
+
 from textual.app import ComposeResult
+from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, Vertical
 
 from charger_agent.staff import OutletView, SiteHistory, SiteView
@@ -8,9 +11,16 @@ from ledger_core import currency_in_use
 from tangleway.dashboard.drawing import site_figures as figures
 from tangleway.dashboard.drawing.outlet_columns import NameWidths, OutletColumn, overview_columns
 from tangleway.dashboard.drawing.site_alerts import notice_lines, notices_of
-from tangleway.dashboard.drawing.site_charts import AXIS, power_chart, power_legend, price_chart
+from tangleway.dashboard.drawing.site_charts import (
+    AXIS,
+    power_chart,
+    power_legend,
+    price_chart,
+    price_legend,
+)
 from tangleway.dashboard.drawing.site_day import SiteDay, has_varying_price
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
+from tangleway.dashboard.export import View
 from tangleway.dashboard.model import money
 from tangleway.dashboard.screens.outlets import OutletTablePane
 from tangleway.dashboard.screens.pane import Dashboard
@@ -30,6 +40,9 @@ class SiteOverviewPane(OutletTablePane):
     """A site at a glance. Without its history, only the live values are shown."""
 
     NAME = "overview"
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("n", "next_purchase", "Next purchase", show=False)
+    ]
 
     def __init__(self, dashboard: Dashboard, site: SiteLink) -> None:
         super().__init__(dashboard, site)
@@ -58,6 +71,17 @@ class SiteOverviewPane(OutletTablePane):
         """The commands, unless the site takes none."""
         return ({} if self.site.trouble else self.key_names) | {"enter": "History", "slash": "Find"}
 
+    def action_next_purchase(self) -> None:
+        """Select the next outlet that has a sale."""
+        shown = self.query_one(LiveTable)
+        place, outlets = shown.table.place, shown.table.rows.values()
+        if steps := [index - place for index, each in enumerate(outlets) if each.receipt]:
+            shown.action_move(next((each for each in steps if each > 0), steps[0]))
+
+    def view(self) -> View:
+        """Return lines, like every overview; the outlets screen exports a table."""
+        return self._lines_view(*map("  ".join, self.query_one(LiveTable).table.texts()))
+
     def update_content(self) -> None:
         """Update everything."""
         super().update_content()
@@ -85,7 +109,7 @@ class SiteOverviewPane(OutletTablePane):
         below = price_chart(day, signs, rows=1, unit=unit) if has_prices and is_small else []
         foot = (*price, Span(", " if lowest else "", Tone.DIM), *lowest)
         if self._price.display:
-            self._price.show_edges(price, right=lowest)
+            self._price.show_edges(price, right=lowest, foot=price_legend(day, signs))
             self._price.show(price_chart(day, signs, rows=self._price.size.height, unit=unit))
             foot = ()
         title = figures.power_title(view)

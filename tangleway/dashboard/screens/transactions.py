@@ -55,7 +55,13 @@ def _status_columns(pane: Pane) -> tuple[Column[Tx], ...]:
             key=lambda tx: (tx.heard_us, tx.position),
             right=True,
         ),
-        Column[Tx](name="time", width=8, text=lambda tx: shown_time(pane.model, tx.at_us), rank=3),
+        Column[Tx](
+            name="time",
+            width=8,
+            text=lambda tx: shown_time(pane.model, tx.at_us),
+            rank=3,
+            is_exported=False,
+        ),
         Column[Tx](name="tx", head="id", width=8, text=lambda tx: short(tx.id)),
         Column[Tx](name="state", width=10, text=standing, tone=tone),
     )

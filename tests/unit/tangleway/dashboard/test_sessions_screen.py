@@ -64,3 +64,28 @@ async def test_quotes_are_hidden_until_a_key_but_failed_sales_are_not():
         await pilot.press("enter")
         assert f"sessions / {RECEIPT}" in picture(app)
         assert picture(app).count("Counter-offer") == 6
+
+
+@pytest.mark.heavy
+async def test_exports_keep_their_released_columns_and_values():
+    model = haggled(
+        "toll",
+        session(
+            1, "settled", service="toll", unit="passage", quantity=1, ended=True, unearned=10**6
+        ),
+        session(2, "rejected", dialogue="d2", ended=True),
+    )
+    app = DashboardApp(StillViewer(model), start="sessions")
+    async with app.run_test(size=(80, 24)) as pilot:
+        view = app.pane.view()
+        app.action_go("tangle")
+        await pilot.pause()
+        app.pane.add_class("listed")
+        assert " ".join(app.pane.view().columns) == "age tx state kind from to tokens parents"
+
+    assert (
+        " ".join(view.columns)
+        == "sess buyer seller for stage price rnd got tokens last why receipt"
+    )
+    quote, sale = view.rows
+    assert (view.sort, quote[4], *sale[7:9]) == ("sess", "no deal", "1 passage", "7.50")

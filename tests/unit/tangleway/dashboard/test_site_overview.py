@@ -41,6 +41,10 @@ async def test_a_site_without_history_shows_its_live_values():
         await pilot.press("enter", "escape")
 
         assert app.pane.NAME == "overview"
+        assert app.pane.view().columns == ("line",)
+        for receipt in ("2b" * 6, "1a" * 6):
+            await pilot.press("n")
+            assert app.pane.outlet.receipt == receipt
 
 
 def test_the_sessions_agree_with_the_outlets_and_appear_once():
