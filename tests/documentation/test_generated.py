@@ -24,12 +24,11 @@ def test_pages_are_up_to_date(name: str) -> None:
 
 
 def test_the_house_has_its_floors() -> None:
-    """The picture of the packages shows each of them, from the top down as pyproject.toml does."""
-    picture = (
-        (ROOT / "docs/concepts/architecture.md").read_text("utf-8").split("```")[1].splitlines()
-    )
-    names = [re.sub(r"(?<=\.lab)\..*", "", package) for package in PACKAGES]
-    floors = [next(no for no, line in enumerate(picture) if f" {name} " in line) for name in names]
+    """The table of the packages has each of them, from the top down as pyproject.toml does."""
+    page = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
+    table = page[page.index("| layer | packages |") :]
+    names = [re.sub(r"^tangleway|(?<=\.lab)\..*", "", package) for package in PACKAGES]
+    floors = [table.index(f"`{name}`") for name in names]
     assert floors == sorted(floors)
 
 
