@@ -27,6 +27,16 @@ async def test_ranks_hold_for_five_minutes():
     assert bench.limits_a == [32, 8]
 
 
+def test_a_car_shares_the_first_rank_until_it_has_its_minimum_charge():
+    bench, ranks = PowerBench(), OwnRanks(RULE, None)
+    bench.visit("a", demand_w=5_000)
+    member = bench.visit("b", demand_w=5_000, minimum_wh=4_000)
+    member.meter.add(3_999)
+    assert ranks.of(bench.visits, 100) == {"a": 0, "b": 0}
+    member.meter.add(1)
+    assert ranks.of(bench.visits, 101) == {"a": 0, "b": 1}
+
+
 def test_what_the_function_knows_of_the_cars(monkeypatch):
     monkeypatch.setitem(globals(), "rank", rule := mock.Mock(side_effect=[(1, 2), (1, 1.5)]))
     bench = PowerBench()
