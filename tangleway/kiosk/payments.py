@@ -151,5 +151,10 @@ class WishingPayments(Payments, Protocol):
     def wish_of(self, payer: str) -> ChargeWish | None:
         """Return a payer's wish; None to charge at once."""
 
+
+@runtime_checkable
+class OwnOutletPayments(Payments, Protocol):
+    """A provider whose payers may have outlets of their own."""
+
     def owns_outlet(self, payer: str, seller: str, outlet: str) -> bool:
         """Return whether an outlet is a payer's own, where the car may be idle for weeks."""

@@ -14,9 +14,12 @@ WISH_FIELDS = ("ready by", "kwh", "minimum kwh", "own outlet")
 
 ENERGY_WORDS = r"kwh|[eé]nerg(y|ie|[ií]a|i)"
 
+READY_WORDS = r"^(ready|fertig|bereit|prête?|klaar|klar|list[oa]|pront[oa]|gotow[ey])(by)?\b"
+"""These come before a "Departure", which may also be the day on which a member moves out."""
+
 WORDS = {
-    "ready by": r"^(ready|fertig|bereit|prête?|klaar|klar|list[oa]|pront[oa]|gotow[ey])(by)?\b"
-    r"|^(?!.*dat[eu])(usual |time of |heure de |hora de |ora di |godzina )?"
+    "ready by": rf"{READY_WORDS}|^(?!.*dat[eu])"
+    r"(usual |time of |heure de |hora de |ora di |godzina )?"
     r"(departure|d[eé]parts?\b|leav(es?|ing)\b|abfahrt|vertrek|avre[i]?s[ae]|salida|partenza"
     r"|(od|wy)jazd)",
     "minimum kwh": rf"^(({ENERGY_WORDS}|charge|carga|carica)\W*)?(m[ií]n(im\w+|dest)?)\W*"
@@ -36,7 +39,7 @@ WORDS = {
 }
 """The order matters: "Group name" and "Member card" are no names."""
 
-OTHER_LIMIT = re.compile(r"kwh|energ\w* ?limit$|da(y|ily)|week|year|annual|tages|woche|jahr")
+OTHER_LIMIT = re.compile(r"kwh|da(y|ily)|week|year|annual|tages|woche|jahr")
 """Matches the heading of a limit that is not money for a month."""
 
 BADGE_LIKE = re.compile(r"(VID:)?([0-9A-F][: ]?){7,}", re.IGNORECASE)
@@ -65,6 +68,10 @@ def column_places(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> dict
     """
     titles = [each.lower().replace("_", " ") for each in heading]
     with_ids = {at for row in rows for at, cell in enumerate(row) if BADGE_LIKE.fullmatch(cell)}
+    for at, title in enumerate(titles):  # The unit may be in the cells instead.
+        cells = [row[at].lower() for row in rows if at < len(row) and row[at]]
+        if cells and all(each.endswith("kwh") for each in cells) and "kwh" not in title:
+            titles[at] += " kwh"
     named = _named_places(titles, with_ids)
     first, last, name = (named.pop(each, None) for each in ("first name", "last name", "name"))
     # Beside only one of its two parts, "name" is the other one.
@@ -80,7 +87,7 @@ def column_places(heading: Sequence[str], rows: Sequence[Sequence[str]]) -> dict
 
     used = {place for each in places.values() for place in each}
     used |= {at for at, title in enumerate(titles) if at not in with_ids and NUMBER.search(title)}
-    used |= {at for at, title in enumerate(titles) if re.search(ENERGY_WORDS, title)}
+    used |= {at for at, title in enumerate(titles) if "kwh" in title}
     free = [each for each in range(len(USUAL_ORDER) + len(used)) if each not in used]
     ids = [at for at, title in enumerate(titles) if at in with_ids and not UNRELATED.search(title)]
     if names and ids and ids[0] != free[0]:  # The columns are not in the usual order.
@@ -95,6 +102,7 @@ def _named_places(titles: Sequence[str], with_ids: set[int]) -> dict[str, int]:
         ranks = {
             place: (
                 field == "badge" and place in with_ids,
+                field == "ready by" and bool(re.search(READY_WORDS, title)),
                 bool(re.fullmatch(words, title)),
                 not NUMBER.search(title),
                 field in title,

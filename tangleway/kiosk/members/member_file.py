@@ -46,6 +46,9 @@ GROUP_LIKE = re.compile(r"[^\W\d][\w -]*|\d+ ?%")
 
 TIME_LIKE = re.compile(r"\d\d?:\d\d(:\d\d)?( ?[ap]m)?", re.IGNORECASE)
 
+ENERGY_LIMIT = re.compile(r"energ\w*[ _]?limit$", re.IGNORECASE)
+"""Matches a heading that could mean either money or energy."""
+
 ADVICE = {
     "limit": 'nobody has a limit: name it "limit" if it is money for a month, or add an empty'
     ' column "limit"',
@@ -230,11 +233,16 @@ def _joined(row: Sequence[str], places: Sequence[int]) -> str:
 def _unread_columns(
     heading: Sequence[str], rows: Sequence[Sequence[str]], currency: Currency
 ) -> Iterator[str]:
-    """Yield a sentence for each unknown column that could hold a missing field."""
+    """Yield a sentence for each ambiguous column, and each that could hold a missing field."""
     places = column_places(heading, rows)
     used = {place for each in places.values() for place in each}
     for place in range(max(map(len, rows), default=0)):
         title = _joined(heading, [place])[:NAME_LENGTH_MAX]
+        if place in places.get("limit", ()) and ENERGY_LIMIT.search(title):
+            yield (
+                f"column {title!r} is read as money for a month, not as energy: add its unit to the"
+                " heading"
+            )
         if place in used or UNRELATED.search(title.lower()):
             continue
         fields = {_field_like(cell, currency) for cell in {_joined(row, [place]) for row in rows}}

@@ -115,7 +115,7 @@ class OnAccountPayments:
         return self.members.content().wishes.get(payer.removeprefix(MEMBER_PAYER))
 
     def owns_outlet(self, payer: str, seller: str, outlet: str) -> bool:
-        """See `WishingPayments`."""
+        """See `OwnOutletPayments`."""
         owners = self.members.content().own_outlets
         names = (outlet.casefold(), f"{seller}/{outlet}".casefold())
         return any(MEMBER_PAYER + owners[each] == payer for each in names if each in owners)

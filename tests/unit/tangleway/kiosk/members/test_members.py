@@ -79,7 +79,7 @@ def test_a_bad_row_is_named_and_the_others_work(row, problem):
         ("", "50", "column 3 is not understood, so nobody has a limit"),
         ("Max 2027", "50", "column 'Max 2027' is not understood, so nobody has a limit"),
         ("Limit kWh", "50", "column 'Limit kWh' is not understood, so it has no effect"),
-        ("Energy limit", "50", "column 'Energy limit' is not understood, so it has no effect"),
+        ("Energy limit", "50 kWh", "column 'Energy limit' is not understood, so it has no effect"),
         ("Ready;Amount", "7:00;20", "column 'Amount' is not understood, so it has no effect"),
         ("Off", "07:00", "column 'Off' is not understood, so all cars charge at once"),
         ("Department;Group;Departure date", "Sales;;2027-01-31", ""),
@@ -139,6 +139,22 @@ def test_a_wish_and_an_own_outlet_are_read(heading, cells):
 
     assert found.wishes == {"Anna": (dt.time(7), 20_500, 10_000)}
     assert (found.own_outlets, found.problems) == ({"left": "Anna"}, ())
+
+
+@pytest.mark.parametrize(
+    ("heading", "alerts"),
+    [
+        ("Name;Badge;Group;Energy limit", 1),
+        ("Name;Badge;Group;Energy limit (EUR)", 0),
+        ("Wer;Kennung;Energietarif;Energiekosten", 0),
+    ],
+)
+def test_similar_headings_displace_neither_the_limit_nor_the_time(heading, alerts):
+    row = "Anna;04AABB01;staff;50;2027-06-30;07:00;20 kWh"
+    found = read_members(f"{heading};Departure;Ready by;Energy\n{row}", EURO)
+
+    assert list(found.rows) == [("Anna", "staff", 50 * TOKEN)]
+    assert (found.wishes, len(found.problems)) == ({"Anna": (dt.time(7), 20_000, 10_000)}, alerts)
 
 
 def test_any_time_is_read_in_its_usual_notations():
