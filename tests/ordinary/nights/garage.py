@@ -215,6 +215,7 @@ class Garage:
         await self._start()
 
         self.bays = {number: self._new_bay(number) for number in self._numbers}
+        site.station = self.bays[1].station  # The stage checks its frames under OCPP 2.1.
         for stay in night.stays:
             if stay.payer == "visitor":
                 self.visitors[stay] = Person(site, await new_card(site.kiosk, 50 * TOKEN), 50)
@@ -296,7 +297,8 @@ def _write_files(night, folder):
         rows.append(f"Flat {stay.outlet},{badge_of(stay.outlet)},{wish},{minimum},{own}")
     (folder / "members.csv").write_text("\n".join(rows) + "\n")
 
-    text = Path(f"examples/{night.driver}/charger.toml").read_text()
+    example = "ocpp201" if night.driver == "ocpp21" else night.driver  # One driver serves both.
+    text = Path(f"examples/{example}/charger.toml").read_text()
     prices = f'prices_file = "prices.csv"\nprices_percent = {TAX * 100:.0f}\n'
     text = text.replace("[pricing]", f'[pricing]\n{prices}prices_plus = "{FEES_PER_KWH}"')
     if night.fee:

@@ -79,7 +79,9 @@ def test_every_car_is_full_at_a_fair_price(name):
     played_rightly(NIGHTS[name])
 
 
-@pytest.mark.parametrize(("driver", "taps_s"), [("ocpp16", -20), ("ocpp16", -90), ("ocpp201", -20)])
+@pytest.mark.parametrize(
+    ("driver", "taps_s"), [("ocpp16", -20), ("ocpp16", -90), ("ocpp201", -20), ("ocpp21", -20)]
+)
 def test_a_member_may_tap_before_plugging_in_at_an_own_outlet(driver, taps_s):
     night = alone("member", 17, 17.1, 8, has_own_outlet=True, taps_s=taps_s, driver=driver)
     assert played_rightly(night, is_exact=True).kwh > 0.8
