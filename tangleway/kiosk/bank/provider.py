@@ -4,7 +4,7 @@ A provider keeps no state in the kiosk. After each request, the kiosk reads the 
 and then does only what is missing. So a lost answer or a crash moves no money twice.
 
 A second provider needs one class like `stripe.Stripe`, its settings, and a line in
-`setup.py`. `docs/visitors/bank-cards.md` lists the requests that Mollie would need.
+`setup.py`.
 """
 
 from enum import StrEnum
