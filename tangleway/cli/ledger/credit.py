@@ -135,8 +135,8 @@ def account_of(typed: str, folder: Path, *, network: str) -> bytes:
 def supply(folder: NetworkFolder, *, json: Json = False) -> None:
     """Show how much money is in circulation.
 
-    Asks the network's node; `ledger verify` computes the same from all records. What a site pays
-    to its own kiosk is no credit, and is shown apart.
+    Asks the network's node; `ledger verify` computes the same from all transactions. What a site
+    pays to its own kiosk is no credit, and is shown apart.
     """
     network, folder = network_at(folder)
     adopt_currency(network.currency)
@@ -165,8 +165,8 @@ def supply(folder: NetworkFolder, *, json: Json = False) -> None:
     say(f"{'pay back to':<12} {address}")
     if found.first:
         say(
-            f"'handed out' and 'spent back' only include records from position {found.first} on,"
-            " because earlier ones were pruned"
+            f"'handed out' and 'spent back' only include transactions from position {found.first}"
+            " on, because earlier ones were pruned"
         )
         if not (folder / TREASURY_KEYS).exists():
             say(f"if the treasury's key was replaced before, ask its owner for {TREASURY_KEYS}")

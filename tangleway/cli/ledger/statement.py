@@ -146,7 +146,8 @@ async def _read_books(
     await keys.save_replaced(books.current_key)
     if unsigned:
         remark(
-            f"tangleway: records that the validators have not signed yet are left out: {unsigned}"
+            "tangleway: transactions that the validators have not signed yet are left out:"
+            f" {unsigned}"
         )
     return books
 
