@@ -127,3 +127,13 @@ def test_each_purchase_has_its_own_day(charge_of_two_purchases, limit, earlier_h
     next(sale for sale in sales if sale["kwh"] < 1)["start_h"] -= earlier_h
 
     assert list(Judge(story, dataclasses.replace(run, sales=sales)).faults) == causes
+
+
+def test_almost_free_energy_with_an_idle_fee_passes_all_checks():
+    fee = {"kind": "parking_time", "price": "3", "from_s": 900}
+    car = van(step={"energy_wh": 11_000, "leaves_s": "09:25"})
+
+    run, said = play(depot(car, pricing=pricing(fee, kwh="0.000001")))
+
+    assert run, said
+    assert run.steps[0]["paid"] == pytest.approx(0.5, abs=0.02)
