@@ -12,8 +12,8 @@ from typer import Argument, Option
 import tangleway
 from ledger_core import InputError
 from tangleway.basics.command_name import program_outside_path
-from tangleway.cli.lines import say
-from tangleway.cli.network_currency import CurrencyOption, add_currency, named_currency
+from tangleway.cli.files.network_currency import CurrencyOption, add_currency, named_currency
+from tangleway.cli.terminal.lines import say
 from tangleway.settings import read_table
 
 SITE = "tangleway charger charger.toml --with-ledger --data data"

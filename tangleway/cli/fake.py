@@ -12,8 +12,8 @@ from typing import Annotated, TextIO
 import typer
 from typer import Argument, Option
 
-from tangleway.cli.addresses import check_broker_address
-from tangleway.cli.lines import remark, say
+from tangleway.cli.arguments.addresses import check_broker_address
+from tangleway.cli.terminal.lines import remark, say
 from tangleway.lab.fakes import (
     FAKES,
     FakeDevice,

@@ -18,13 +18,13 @@ from typer import Argument, Option
 from ledger_core import Currency, InputError, currency_in_use, format_money, format_sum
 from ledger_core.units import US_PER_S
 from parking_agent import ALL_BARRIERS, OperatorCommand, Reply, door_of
-from tangleway.cli.lines import remark, say, say_json
-from tangleway.cli.network_currency import adopt_currency, settings_currency
-from tangleway.cli.options import Json, user_name
+from tangleway.cli.arguments.options import Json, user_name
+from tangleway.cli.files.network_currency import adopt_currency, settings_currency
 from tangleway.cli.processes import settings_class
 from tangleway.cli.site.layout import whole_site
-from tangleway.cli.site_zone import adopt_time_zone
-from tangleway.cli.table_output import PRINTED, TableFile, TableForm
+from tangleway.cli.terminal.lines import remark, say, say_json
+from tangleway.cli.terminal.site_zone import adopt_time_zone
+from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm
 from tangleway.runtime import ask_agent
 from tangleway.settings import load, read_table
 
@@ -171,7 +171,7 @@ def unpaid(
 
     This also works while the gantry is stopped. A car without reception may still pay later.
     """
-    from tangleway.cli.unpaid_passages import show_unpaid
+    from tangleway.cli.terminal.unpaid_passages import show_unpaid
 
     show_unpaid(config, output=output, form=form, json=json)
 
@@ -179,8 +179,8 @@ def unpaid(
 def _sessions_named(typed: str, config: Path) -> list[str]:
     """Return all sessions of a receipt if a text is its number or its id; otherwise that text."""
     # Commands that open a barrier start sooner without these modules.
+    from tangleway.cli.files.site_folder import site_folder
     from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
-    from tangleway.cli.site_folder import site_folder
     from tangleway.negotiation import Service
     from tangleway.runtime.accounts import receipt_id
 

@@ -15,7 +15,7 @@ from typer import Argument, Option
 
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
 from tangleway.basics.process_options import CONFIGS
-from tangleway.cli.options import JoinFile, LocationText
+from tangleway.cli.arguments.options import JoinFile, LocationText
 
 Files = Annotated[list[Path] | None, Argument(metavar="[FILE]...", help=CONFIGS)]
 Several = Annotated[
@@ -144,14 +144,14 @@ def _seller_verb(verb: str, module: str) -> Callable[..., int]:
     ) -> int:
         if data is not None and not with_ledger:
             raise typer.BadParameter("only valid with --with-ledger", param_hint="--data")
-        from tangleway.cli.earlier_sales import earlier_folder, refuse_whole_sites
+        from tangleway.cli.running.earlier_sales import earlier_folder, refuse_whole_sites
 
         paths = _settings_files(files, config)
         refuse_whole_sites(paths)
         folder = None if with_ledger else earlier_folder(paths)
         if not with_ledger and folder is None:
             return _run(verb, module, paths)
-        from tangleway.cli.local_ledger import run_site, run_without_ledger
+        from tangleway.cli.running.local_ledger import run_site, run_without_ledger
 
         find_modules_here()
         if folder is not None:
@@ -183,7 +183,7 @@ def _run_vehicle(
         ),
     ] = "",
 ) -> int:
-    from tangleway.cli.real_cars import are_real_cars, run_cars, write_car_file
+    from tangleway.cli.running.real_cars import are_real_cars, run_cars, write_car_file
 
     if from_card is not None:
         file = _single_file(files, config) if files or config else Path("car.toml")
@@ -232,7 +232,7 @@ def _run_toll_gate(
             " gantry = true or the table [offline]"
         )
     if join or name or price or location or heading is not None:
-        from tangleway.cli.toll_settings import TollOptions, join_as_toll_gate
+        from tangleway.cli.running.toll_settings import TollOptions, join_as_toll_gate
 
         options = TollOptions(
             price=price, location=location, heading=heading, is_gantry=gantry, offline=offline
@@ -260,7 +260,7 @@ def _run_car_park(
     join: JoinFile = None,
 ) -> int:
     if join or name or price or bays or location:
-        from tangleway.cli.parking_settings import join_as_car_park
+        from tangleway.cli.running.parking_settings import join_as_car_park
 
         member = _name_and_invitation(name, join, others=files or config or with_ledger or data)
         files = [join_as_car_park(*member, price=price, bays=bays, location=location)]

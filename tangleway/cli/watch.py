@@ -16,10 +16,15 @@ from typer import Option
 
 from ledger_core import CheckFailedError, InputError, UnavailableError
 from tangleway.basics.alerts import NOTIFY_AFTER_S
-from tangleway.cli.alert_options import Notify, NotifyAfter, Prometheus, check_alert_options
-from tangleway.cli.lines import say, say_encoded
-from tangleway.cli.options import Json
-from tangleway.cli.watch_targets import (
+from tangleway.cli.arguments.alert_options import (
+    Notify,
+    NotifyAfter,
+    Prometheus,
+    check_alert_options,
+)
+from tangleway.cli.arguments.options import Json
+from tangleway.cli.terminal.lines import say, say_encoded
+from tangleway.cli.watching.watch_targets import (
     Ledger,
     Mqtt,
     Network,
@@ -126,7 +131,9 @@ def watch(
         source.check_nothing_named()
         count_printed = relate(_opened(replay, first), wanted, heard=new_printer())
     elif notify or prometheus:
-        from tangleway.cli.watch_posts import listen_and_post  # It loads a database's libraries.
+        from tangleway.cli.watching.watch_posts import (
+            listen_and_post,  # It loads a database's libraries.
+        )
 
         networks = [_targets_of(each, first) for each in source.by_network()]
         post = partial(listen_and_post, notify=notify, after_s=notify_after, prometheus=prometheus)

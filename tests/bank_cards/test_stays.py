@@ -11,7 +11,7 @@ import pytest
 
 from ledger_core import TOKEN
 from parking_agent import ParkingPricing
-from tangleway.cli import bank_accounts
+from tangleway.accounting import bank_accounts
 from tangleway.kiosk.bank import sales
 from tangleway.kiosk.sales import refunds
 from tangleway.runtime import Refunds

@@ -7,7 +7,7 @@ import pytest
 
 import tangleway as tw
 from ledger_core import InputError, RefusedError
-from tangleway.cli.real_cars import _run_fleet
+from tangleway.cli.running.real_cars import _run_fleet
 from tangleway.runtime import end_tasks
 from tests.cars.road import AT_M, TOLL, entry_of, trip
 from tests.support.processes.servers import free_port

@@ -19,7 +19,7 @@ import pytest
 
 from ledger_core import TOKEN, KeyPair
 from tangleway.buying import read_card
-from tangleway.cli.in_use import is_ledger_in_use
+from tangleway.cli.files.in_use import is_ledger_in_use
 from tangleway.cli.wallet import secrets as wallet_secrets
 from tangleway.wallet import (
     Cost,

@@ -13,7 +13,7 @@ import pytest
 
 from ledger_core import KeyPair
 from tangleway.cli.command import run_command
-from tangleway.cli.network_folder import KnownNetwork
+from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.node import LedgerClient
 from tangleway.wallet import encode_address
 from tests.integration.example_site import config, said, site

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from charger_agent import ChargerSettings
 from ledger_core import TOKEN, Currency, parse_records, using_currency
 from tangleway.cli.example import examples_folder
-from tangleway.cli.own_sales import own_sellers
+from tangleway.cli.files.own_sales import own_sellers
 from tangleway.negotiation import DialogueState, Service
 from tangleway.runtime import ManualClock, SqlJournal
 from tangleway.runtime.accounts import (

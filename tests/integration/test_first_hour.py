@@ -15,7 +15,7 @@ from websockets.asyncio.client import connect
 from websockets.typing import Subprotocol
 
 from ledger_core import TOKEN, KeyPair
-from tangleway.cli.local_ledger import begin
+from tangleway.cli.running.local_ledger import begin
 from tangleway.node import LedgerClient
 from tangleway.runtime import AgentSettings, LedgerSettings, SystemClock
 from tangleway.settings import write_key

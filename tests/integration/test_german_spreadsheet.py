@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tangleway.basics.workbooks import SalesTable
-from tangleway.cli.table_output import write_table
+from tangleway.cli.terminal.table_output import write_table
 
 GERMAN = """<oor:items xmlns:oor="http://openoffice.org/2001/registry">
 <item oor:path="/org.openoffice.Setup/L10N"><prop oor:name="ooSetupSystemLocale" oor:op="fuse">

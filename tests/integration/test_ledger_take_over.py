@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from ledger_core import KeyPair
+from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.cli.ledger.validator_key import join_as_validator
-from tangleway.cli.network_folder import KnownNetwork
 from tangleway.node import LedgerClient, read_policy, write_policy
 from tangleway.node.audit import stored_facts
 from tangleway.node.operators import NetworkFollower

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from ledger_core import KeyPair
-from tangleway.cli import local_ledger
-from tangleway.cli.site_folder import site_folder
+from tangleway.cli.files.site_folder import site_folder
+from tangleway.cli.running import local_ledger
 from tangleway.node import NodeSettings
 from tangleway.node.errors import NoLedgerError
 from tangleway.node.store import check_place, note_place

@@ -20,7 +20,7 @@ from pathlib import Path
 import pytest
 
 from ledger_core import TOKEN, KeyPair
-from tangleway.cli.network_folder import KnownNetwork
+from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.kiosk import stored_gaps
 from tangleway.settings import write_key
 from tangleway.wallet import encode_address

@@ -21,12 +21,12 @@ from tangleway.buying import (
     find_sellers,
     read_card,
 )
+from tangleway.cli.arguments.options import Json
 from tangleway.cli.buy.left import report_left, take_back_left
 from tangleway.cli.buy.lines import result_lines, seller_facts, seller_lines
 from tangleway.cli.buy.steps import Checkout
-from tangleway.cli.lines import say, say_json
-from tangleway.cli.network_currency import adopt_currency, provisional_amount
-from tangleway.cli.options import Json
+from tangleway.cli.files.network_currency import adopt_currency, provisional_amount
+from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.wallet.node import node_of_card
 from tangleway.runtime import SystemClock
 from tangleway.scripting.checkout import (

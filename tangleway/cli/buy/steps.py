@@ -24,9 +24,9 @@ from tangleway.buying import (
 )
 from tangleway.cli.buy.left import left_question, report_left
 from tangleway.cli.buy.lines import duration, offer_lines, progress_line
-from tangleway.cli.elapsed_notice import elapsed_notice
-from tangleway.cli.lines import remark
-from tangleway.cli.typed_lines import TypedLines
+from tangleway.cli.terminal.elapsed_notice import elapsed_notice
+from tangleway.cli.terminal.lines import remark
+from tangleway.cli.terminal.typed_lines import TypedLines
 from tangleway.negotiation import CarDetails, Service
 from tangleway.scripting.checkout import PurchaseLoop
 

@@ -13,13 +13,13 @@ import typer
 from typer import Option
 
 from ledger_core import InputError
-from tangleway.cli.addresses import check_broker_address
+from tangleway.cli.arguments.addresses import check_broker_address
+from tangleway.cli.arguments.lazy_verbs import lazy_group
+from tangleway.cli.arguments.options import Json
 from tangleway.cli.doctor import environment_checks as place_checks, machine_checks
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
 from tangleway.cli.doctor.settings_checks import settings_warnings
-from tangleway.cli.lazy_verbs import lazy_group
-from tangleway.cli.lines import say, say_json
-from tangleway.cli.options import Json
+from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.wallet.commands import usual_keystore
 from tangleway.dashboard import state_folder
 

@@ -28,6 +28,7 @@ from ledger_core import (
 from ledger_core.units import US_PER_S
 from tangleway import kiosk
 from tangleway.basics.workbooks import Cell, SalesTable
+from tangleway.cli.arguments.options import Json, user_name
 from tangleway.cli.kiosk.desk import (
     CodeFile,
     Config,
@@ -41,9 +42,8 @@ from tangleway.cli.kiosk.desk import (
     write_printed,
 )
 from tangleway.cli.ledger.card import write_qr_code
-from tangleway.cli.lines import remark, say, say_json
-from tangleway.cli.options import Json, user_name
-from tangleway.cli.table_output import PRINTED, TableFile, TableForm, write_table
+from tangleway.cli.terminal.lines import remark, say, say_json
+from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm, write_table
 from tangleway.kiosk import (
     BlockCard,
     CardBook,

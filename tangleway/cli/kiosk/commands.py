@@ -32,9 +32,9 @@ from tangleway.cli.kiosk.desk import (
     write_printed,
 )
 from tangleway.cli.ledger.card import write_qr_code
-from tangleway.cli.lines import say
 from tangleway.cli.site.layout import whole_site
-from tangleway.cli.table_output import PRINTED, TableFile, TableForm, write_table
+from tangleway.cli.terminal.lines import say
+from tangleway.cli.terminal.table_output import PRINTED, TableFile, TableForm, write_table
 from tangleway.kiosk import FreeId, KioskSettings
 from tangleway.runtime import (
     PeerUnreachableError,
@@ -189,7 +189,7 @@ def export(
     form: TableForm = None,
 ) -> None:
     """Export the payments by bank card, each with its id at the provider."""
-    from tangleway.cli.bank_accounts import bank_payments_table
+    from tangleway.accounting.bank_accounts import bank_payments_table
 
     if since and until and until < since:
         raise InputError("--until is before --since: correct the dates")

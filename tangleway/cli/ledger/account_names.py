@@ -14,7 +14,7 @@ from sqlmodel import Field, Session, SQLModel, select
 
 from ledger_core import InputError
 from tangleway.basics.private_files import private_files
-from tangleway.cli.network_folder import NAMES
+from tangleway.cli.files.network_folder import NAMES
 from tangleway.wallet import address_prefix
 
 NAME_LENGTH_MAX = 80

@@ -10,9 +10,9 @@ from typer import Argument, Option
 
 from ledger_core import InputError
 from ledger_core.units import US_PER_S
-from tangleway.cli.check_output import AuditProgress, log_to_stderr
-from tangleway.cli.lines import remark, say, say_json
-from tangleway.cli.options import Directory, Json
+from tangleway.cli.arguments.options import Directory, Json
+from tangleway.cli.terminal.check_output import AuditProgress, log_to_stderr
+from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.node import NodeSettings
 from tangleway.node.audit import find_ledger
 from tangleway.node.exports import Backup, back_up, restore as give_back

@@ -16,14 +16,14 @@ from ledger_core import (
     currency_in_use,
     format_money,
 )
+from tangleway.accounting.month_books import REFERENCE_DIGITS
 from tangleway.buying import read_card
-from tangleway.cli.ledger.month_books import REFERENCE_DIGITS
-from tangleway.cli.lines import say, say_json
-from tangleway.cli.network_folder import KnownNetwork, node_in
-from tangleway.cli.options import Json
-from tangleway.cli.owners_network import joined_network
+from tangleway.cli.arguments.options import Json
+from tangleway.cli.files.network_folder import KnownNetwork, node_in
+from tangleway.cli.files.owners_network import joined_network
+from tangleway.cli.files.treasury_keys import treasury_keys
 from tangleway.cli.site.layout import whole_site
-from tangleway.cli.treasury_keys import treasury_keys
+from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.wallet.finality import NoWait, pay_finally
 from tangleway.cli.wallet.node import node_of_card, run_with_node
 from tangleway.cli.wallet.report import payment_facts

@@ -7,8 +7,8 @@ import typer
 from typer import Argument
 
 from ledger_core import InputError
-from tangleway.cli.lines import say
-from tangleway.cli.site_folder import LEDGER
+from tangleway.cli.files.site_folder import LEDGER
+from tangleway.cli.terminal.lines import say
 from tangleway.node import process
 from tangleway.node.store import has_ledger
 

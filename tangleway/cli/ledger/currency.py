@@ -6,10 +6,15 @@ import typer
 from typer import Argument
 
 from ledger_core import InputError
+from tangleway.cli.files.network_currency import (
+    AGENTS,
+    add_currency,
+    named_currency,
+    settings_currency,
+)
+from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.cli.ledger.credit import NetworkFolder
-from tangleway.cli.lines import say
-from tangleway.cli.network_currency import AGENTS, add_currency, named_currency, settings_currency
-from tangleway.cli.network_folder import KnownNetwork
+from tangleway.cli.terminal.lines import say
 
 NODE_FILE = "node.toml"
 

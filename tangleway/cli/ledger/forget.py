@@ -8,7 +8,7 @@ from typer import Argument, Option
 
 from ledger_core import InputError
 from tangleway.cli.ledger.known_sellers import KnownSellers
-from tangleway.cli.lines import say
+from tangleway.cli.terminal.lines import say
 
 verbs = typer.Typer(rich_markup_mode=None)
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from sqlalchemy.orm import registry
 from sqlmodel import Field, SQLModel, select
 
-from tangleway.cli.network_folder import KNOWN_SELLERS
+from tangleway.cli.files.network_folder import KNOWN_SELLERS
 from tangleway.supervision.small_database import transaction
 
 SELLERS_MAX = 1_000

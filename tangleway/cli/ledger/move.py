@@ -30,24 +30,11 @@ from ledger_core import (
 )
 from tangleway.basics.private_files import private_files
 from tangleway.buying import read_card
-from tangleway.cli import site_folder as site
-from tangleway.cli.backup_folder import copy_file, copy_journal
-from tangleway.cli.check_output import log_to_stderr
-from tangleway.cli.in_use import is_ledger_in_use
-from tangleway.cli.ledger.card import new_card
-from tangleway.cli.ledger.credit import NetworkFolder
-from tangleway.cli.ledger.new import (
-    create_folder_atomically,
-    first_record,
-    new_network_number,
-    write_settings,
-    write_validator,
-)
-from tangleway.cli.ledger.operators import NODE, write_invitation
-from tangleway.cli.lines import say
-from tangleway.cli.local_ledger import running_node
-from tangleway.cli.network_currency import adopt_currency
-from tangleway.cli.network_folder import (
+from tangleway.cli.files import site_folder as site
+from tangleway.cli.files.backup_folder import copy_file, copy_journal
+from tangleway.cli.files.in_use import is_ledger_in_use
+from tangleway.cli.files.network_currency import adopt_currency
+from tangleway.cli.files.network_folder import (
     AGENTS,
     BROKER,
     CUSTOMERS,
@@ -58,8 +45,21 @@ from tangleway.cli.network_folder import (
     has_invited_broker,
     write_agents,
 )
+from tangleway.cli.files.treasury_keys import owners_treasury_keys
+from tangleway.cli.ledger.card import new_card
+from tangleway.cli.ledger.credit import NetworkFolder
+from tangleway.cli.ledger.new import (
+    create_folder_atomically,
+    first_record,
+    new_network_number,
+    write_settings,
+    write_validator,
+)
+from tangleway.cli.ledger.operators import NODE, write_invitation
+from tangleway.cli.running.local_ledger import running_node
 from tangleway.cli.site.layout import whole_site
-from tangleway.cli.treasury_keys import owners_treasury_keys
+from tangleway.cli.terminal.check_output import log_to_stderr
+from tangleway.cli.terminal.lines import say
 from tangleway.node import (
     FollowedNode,
     LedgerClient,

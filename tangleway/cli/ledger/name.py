@@ -6,6 +6,7 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError
+from tangleway.cli.files.owners_network import network_at
 from tangleway.cli.ledger.account_names import (
     AccountKind,
     AccountNames,
@@ -14,8 +15,7 @@ from tangleway.cli.ledger.account_names import (
     is_address,
 )
 from tangleway.cli.ledger.credit import AccountText, NetworkFolder, account_of
-from tangleway.cli.lines import say
-from tangleway.cli.owners_network import network_at
+from tangleway.cli.terminal.lines import say
 from tangleway.runtime import SystemClock
 from tangleway.wallet import encode_address
 

@@ -33,6 +33,8 @@ from ledger_core import (
     quorum_size,
 )
 from tangleway.basics.private_files import FOLDER_MODE
+from tangleway.cli.files.network_currency import CurrencyOption, named_currency
+from tangleway.cli.files.network_folder import AGENTS, POLICY, TREASURY, network_name, write_agents
 from tangleway.cli.ledger.operators import (
     NODE,
     PORT_MAX,
@@ -47,9 +49,7 @@ from tangleway.cli.ledger.operators import (
     with_broker,
     write_invitation,
 )
-from tangleway.cli.lines import say
-from tangleway.cli.network_currency import CurrencyOption, named_currency
-from tangleway.cli.network_folder import AGENTS, POLICY, TREASURY, network_name, write_agents
+from tangleway.cli.terminal.lines import say
 from tangleway.node import (
     FollowedNode,
     NodeSettings,

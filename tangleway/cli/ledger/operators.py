@@ -11,9 +11,9 @@ import msgspec
 from typer import Option
 
 from ledger_core import KeyFormatError, KeyPair, VerifierKey, validator_key
-from tangleway.cli.addresses import check_broker_address
-from tangleway.cli.network_folder import POLICY, KnownNetwork, usual_broker
-from tangleway.cli.site_folder import NODE_SETTINGS
+from tangleway.cli.arguments.addresses import check_broker_address
+from tangleway.cli.files.network_folder import POLICY, KnownNetwork, usual_broker
+from tangleway.cli.files.site_folder import NODE_SETTINGS
 from tangleway.node import NodeSettings, read_genesis, read_policy
 from tangleway.node.cosigning import policy_settings
 from tangleway.node.operators import Invitation, with_login

@@ -7,9 +7,9 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import InputError
+from tangleway.cli.files.site_folder import NODE_SETTINGS
 from tangleway.cli.ledger.operators import new_login, node_folder, write_invitation
-from tangleway.cli.lines import say
-from tangleway.cli.site_folder import NODE_SETTINGS
+from tangleway.cli.terminal.lines import say
 from tangleway.node.operators import INVITATION, with_login
 from tangleway.runtime import BrokerSettings
 from tangleway.settings import read_password

@@ -10,10 +10,10 @@ import typer
 from typer import Option
 
 from ledger_core import InputError, Policy
-from tangleway.cli.check_output import log_to_stderr, read_trusted_policy
-from tangleway.cli.elapsed_notice import elapsed_notice
-from tangleway.cli.lines import say, say_json
-from tangleway.cli.options import Directory, Json, PolicyFile
+from tangleway.cli.arguments.options import Directory, Json, PolicyFile
+from tangleway.cli.terminal.check_output import log_to_stderr, read_trusted_policy
+from tangleway.cli.terminal.elapsed_notice import elapsed_notice
+from tangleway.cli.terminal.lines import say, say_json
 from tangleway.node import PruneSettings
 from tangleway.node.audit import find_ledger
 from tangleway.node.cosigning import known_policy

@@ -15,18 +15,22 @@ from typer import Argument
 from ledger_core import InputError, UnavailableError
 from tangleway.basics.alerts import NOTIFY_AFTER_S
 from tangleway.basics.private_files import FOLDER_MODE
-from tangleway.cli.alert_options import Notify, NotifyAfter, Prometheus, check_alert_options
-from tangleway.cli.alert_service import AlertService, serving_metrics
-from tangleway.cli.in_use import is_ledger_in_use
+from tangleway.cli.arguments.alert_options import (
+    Notify,
+    NotifyAfter,
+    Prometheus,
+    check_alert_options,
+)
+from tangleway.cli.arguments.linux_only import check_system
+from tangleway.cli.files.in_use import is_ledger_in_use
+from tangleway.cli.files.network_folder import AGENTS, POLICY, write_broker
+from tangleway.cli.files.site_folder import NODE_SETTINGS
 from tangleway.cli.ledger.operators import OwnBroker, node_folder, with_broker, write_invitation
 from tangleway.cli.ledger.town_watch import TownWatch
-from tangleway.cli.lines import say
-from tangleway.cli.linux_only import check_system
-from tangleway.cli.local_ledger import node_part
-from tangleway.cli.network_folder import AGENTS, POLICY, write_broker
-from tangleway.cli.part_runner import PartRunner, tell
-from tangleway.cli.runner_faults import RunnerFaults
-from tangleway.cli.site_folder import NODE_SETTINGS
+from tangleway.cli.running.local_ledger import node_part
+from tangleway.cli.running.part_runner import PartRunner, tell
+from tangleway.cli.terminal.lines import say
+from tangleway.cli.watching.alert_service import AlertService, serving_metrics
 from tangleway.dashboard.headless import BrokerTarget, LedgerTarget, Targets
 from tangleway.node import NodeSettings
 from tangleway.node.cosigning import read_changes, save_change
@@ -42,6 +46,7 @@ from tangleway.runtime import (
 from tangleway.settings import load
 from tangleway.supervision.notifier import Recipient
 from tangleway.supervision.post_book import PostBook
+from tangleway.supervision.runner_faults import RunnerFaults
 
 INVITATION_INTERVAL_S = 2.0
 """Interval for checking whether the broker has a new password. [s]"""

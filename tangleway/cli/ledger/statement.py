@@ -13,18 +13,19 @@ import typer
 from typer import Option
 
 from ledger_core import InputError, Policy, RefusedError, TanglewayError, log_key, parse_records
+from tangleway.accounting.month_books import PRUNED, MonthBooks
+from tangleway.accounting.sold_sessions import Days
+from tangleway.cli.arguments.options import Json
+from tangleway.cli.files.network_currency import adopt_currency
+from tangleway.cli.files.network_folder import current_broker
+from tangleway.cli.files.owners_network import network_at
+from tangleway.cli.files.treasury_keys import treasury_keys
 from tangleway.cli.ledger.account_names import AccountKind, AccountNames
 from tangleway.cli.ledger.credit import NetworkFolder
 from tangleway.cli.ledger.current_keys import CurrentKeys
-from tangleway.cli.ledger.month_books import PRUNED, MonthBooks
 from tangleway.cli.ledger.statement_tables import Statement
-from tangleway.cli.lines import remark, say, say_json
-from tangleway.cli.network_currency import adopt_currency
-from tangleway.cli.network_folder import current_broker
-from tangleway.cli.options import Json
-from tangleway.cli.owners_network import network_at
-from tangleway.cli.sold_sessions import Days
-from tangleway.cli.table_output import (
+from tangleway.cli.terminal.lines import remark, say, say_json
+from tangleway.cli.terminal.table_output import (
     PRINTED,
     TableFile,
     TableForm,
@@ -33,7 +34,6 @@ from tangleway.cli.table_output import (
     write_sheets,
     write_table,
 )
-from tangleway.cli.treasury_keys import treasury_keys
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
 from tangleway.runtime import Advert, BrokerNews, watch_network

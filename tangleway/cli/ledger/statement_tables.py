@@ -6,11 +6,11 @@ from decimal import Decimal
 from typing import NamedTuple
 
 from ledger_core import TOKEN, currency_in_use
+from tangleway.accounting.month_books import BookColumn, MonthBooks, TreasuryPayment
+from tangleway.accounting.sold_sessions import Days
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.workbooks import Cell, SalesTable
 from tangleway.cli.ledger.account_names import AccountKind, NamedAccount
-from tangleway.cli.ledger.month_books import BookColumn, MonthBooks, TreasuryPayment
-from tangleway.cli.sold_sessions import Days
 from tangleway.wallet import encode_address
 
 HEADINGS = tuple(each.replace("_", "-") for each in BookColumn)

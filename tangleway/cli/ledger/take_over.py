@@ -10,7 +10,8 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import Currency, InputError, KeyPair, Policy, log_key, quorum_size
-from tangleway.cli.check_output import log_to_stderr
+from tangleway.cli.files.network_currency import stored_ledger_currency
+from tangleway.cli.files.network_folder import POLICY
 from tangleway.cli.ledger.change import Leaving, changed_validators
 from tangleway.cli.ledger.new import create_folder_atomically, write_node
 from tangleway.cli.ledger.operators import (
@@ -22,9 +23,8 @@ from tangleway.cli.ledger.operators import (
     with_broker,
     write_invitation,
 )
-from tangleway.cli.lines import remark, say
-from tangleway.cli.network_currency import stored_ledger_currency
-from tangleway.cli.network_folder import POLICY
+from tangleway.cli.terminal.check_output import log_to_stderr
+from tangleway.cli.terminal.lines import remark, say
 from tangleway.node import ValidatorSettings, read_genesis, read_policy
 from tangleway.node.operators import INVITATION, Invitation, SavedNetwork
 from tangleway.node.protocol import OperatorAddress

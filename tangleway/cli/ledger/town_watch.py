@@ -11,11 +11,10 @@ import msgspec
 from ledger_core.units import US_PER_S
 from tangleway.basics.alerts import Alert, AlertCode, fault_alerts, merged
 from tangleway.basics.town_findings import FINDINGS_MAX, TOWN, TownFindings, unreachable_alert
-from tangleway.cli.alert_service import AlertService
 from tangleway.cli.ledger.dialing import SellerDialer
 from tangleway.cli.ledger.town_memory import TownMemory
-from tangleway.cli.part_runner import tell
-from tangleway.cli.runner_faults import RunnerFaults
+from tangleway.cli.running.part_runner import tell
+from tangleway.cli.watching.alert_service import AlertService
 from tangleway.dashboard.headless import LiveViewer, Targets
 from tangleway.dashboard.model import (
     BROKER,
@@ -26,6 +25,7 @@ from tangleway.dashboard.model import (
 )
 from tangleway.runtime import BrokerSettings, Clock, run_until_first_done
 from tangleway.runtime.links import Address, BrokerLink, TopicKind
+from tangleway.supervision.runner_faults import RunnerFaults
 
 UPDATE_INTERVAL_S = 1.0
 

@@ -8,10 +8,15 @@ from typer import Argument, Option
 
 from ledger_core import InputError, KeyPair, RefusedError, parse_records, validator_key
 from tangleway.basics.private_files import FOLDER_MODE
-from tangleway.cli.joining import own_host, read_invitation, refuse_other_network, save_invitation
 from tangleway.cli.ledger.new import write_validator
 from tangleway.cli.ledger.operators import VALIDATOR_PORT, check_name, operator_at
-from tangleway.cli.lines import remark, say
+from tangleway.cli.running.joining import (
+    own_host,
+    read_invitation,
+    refuse_other_network,
+    save_invitation,
+)
+from tangleway.cli.terminal.lines import remark, say
 from tangleway.node import FollowedNode
 from tangleway.settings import read_key, write_key
 

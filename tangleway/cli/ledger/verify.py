@@ -6,7 +6,9 @@ from typing import Annotated
 import typer
 from typer import Option
 
-from tangleway.cli.check_output import (
+from tangleway.cli.arguments.options import Directory, Json, PolicyFile
+from tangleway.cli.files.network_currency import adopt_currency, stored_ledger_currency
+from tangleway.cli.terminal.check_output import (
     AuditProgress,
     log_to_stderr,
     read_known_changes,
@@ -14,8 +16,6 @@ from tangleway.cli.check_output import (
     report_check,
     say_facts,
 )
-from tangleway.cli.network_currency import adopt_currency, stored_ledger_currency
-from tangleway.cli.options import Directory, Json, PolicyFile
 from tangleway.node import audit
 
 

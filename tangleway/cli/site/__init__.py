@@ -6,7 +6,7 @@ command with the functions of `sending`.
 
 import typer
 
-from tangleway.cli.lazy_verbs import lazy_group
+from tangleway.cli.arguments.lazy_verbs import lazy_group
 
 SITE_FILE = "site.toml"
 

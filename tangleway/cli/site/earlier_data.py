@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
+from tangleway.cli.files.site_folder import JOURNAL, folder_note, is_empty, require_folder
 from tangleway.cli.site.site_file import PartSettings
-from tangleway.cli.site_folder import JOURNAL, folder_note, is_empty, require_folder
 from tangleway.runtime import SystemClock, remove_marker
 from tangleway.runtime.accounts import (
     ReceiptBook,

@@ -18,9 +18,9 @@ import typer
 from typer import Argument
 
 from ledger_core import InputError
-from tangleway.cli.lines import say
 from tangleway.cli.site.finding import SitePath, find_layout
 from tangleway.cli.site.layout import OCPP_PORTS, SiteLayout
+from tangleway.cli.terminal.lines import say
 from tangleway.lab.fakes import FakeDevice, FakeSetup, find_fake, obey
 from tangleway.runtime import SystemClock, ask_agent, end_tasks, serve_operator_socket
 from tangleway.settings import read_password

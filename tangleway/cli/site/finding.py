@@ -9,8 +9,8 @@ from typer import Argument, Option
 
 from charger_agent.staff import site_socket
 from ledger_core import InputError
+from tangleway.cli.files.site_folder import JOURNAL, site_folder
 from tangleway.cli.site.layout import SiteLayout, site_file_at, whole_site
-from tangleway.cli.site_folder import JOURNAL, site_folder
 from tangleway.settings import FilePath, load, read_table
 
 SETTINGS_NAMES = ("site.toml", "charger.toml")

@@ -8,19 +8,19 @@ import typer
 from typer import Argument
 
 from ledger_core import Currency, InputError, UnavailableError
-from tangleway.cli.in_use import is_journal_in_use
-from tangleway.cli.joining import (
+from tangleway.cli.files.in_use import is_journal_in_use
+from tangleway.cli.files.site_folder import JOURNAL
+from tangleway.cli.running.joining import (
     join_again,
     listen_line,
     network_tables,
     read_invitation,
     write_membership,
 )
-from tangleway.cli.lines import say
 from tangleway.cli.site import SITE_FILE
 from tangleway.cli.site.finding import find_layout
 from tangleway.cli.site.layout import NETWORK_KEYS
-from tangleway.cli.site_folder import JOURNAL
+from tangleway.cli.terminal.lines import say
 from tangleway.node.operators import Invitation
 from tangleway.settings.editing import changed_text, read_text, replace_text
 

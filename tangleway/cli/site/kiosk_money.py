@@ -11,8 +11,8 @@ from pathlib import Path
 
 from ledger_core import SUPPLY_MAX, TanglewayError, UnavailableError, format_money
 from tangleway.buying import read_card
-from tangleway.cli.addresses import NodeAddress
-from tangleway.cli.network_folder import POLICY
+from tangleway.cli.arguments.addresses import NodeAddress
+from tangleway.cli.files.network_folder import POLICY
 from tangleway.kiosk import KioskSettings
 from tangleway.node import LedgerClient
 from tangleway.settings import read_key

@@ -6,7 +6,7 @@ import typer
 from typer import Option
 
 from ledger_core import InputError
-from tangleway.cli.options import Json
+from tangleway.cli.arguments.options import Json
 from tangleway.cli.site.finding import SitePath
 from tangleway.cli.site.sending import OutletName, Reason, act
 

@@ -9,11 +9,11 @@ from pathlib import Path
 from ledger_core import parse_records
 from tangleway.basics.private_files import private_files
 from tangleway.basics.whole_files import write_whole
+from tangleway.cli.files.network_folder import BROKER
+from tangleway.cli.files.site_folder import GENESIS
 from tangleway.cli.ledger.new import OWN_LEDGER_NUMBER
-from tangleway.cli.network_folder import BROKER
-from tangleway.cli.part_runner import tell, warn
+from tangleway.cli.running.part_runner import tell, warn
 from tangleway.cli.site.site_file import PartSettings, read_parts
-from tangleway.cli.site_folder import GENESIS
 from tangleway.kiosk import has_open_business
 from tangleway.node import read_genesis
 from tangleway.node.operators import INVITATION, SAVED_NETWORK, Invitation

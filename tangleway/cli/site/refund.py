@@ -6,11 +6,11 @@ import typer
 from typer import Argument
 
 from ledger_core import InputError
-from tangleway.cli.lines import say
-from tangleway.cli.options import Json
+from tangleway.cli.arguments.options import Json
 from tangleway.cli.receipt.refundable import find_receipt, sessions_to_refund
 from tangleway.cli.site.finding import FoundSite, SitePath, find_site
 from tangleway.cli.site.sending import Reason, act
+from tangleway.cli.terminal.lines import say
 from tangleway.negotiation import Service
 from tangleway.runtime.accounts import ON_ACCOUNT, SaleDocument, receipt_id
 

@@ -6,11 +6,11 @@ import typer
 from typer import Argument, Option
 
 from charger_agent.staff import frame_line
-from tangleway.cli.lines import remark, say
-from tangleway.cli.options import Json
+from tangleway.cli.arguments.options import Json
 from tangleway.cli.site.finding import SitePath, find_site
 from tangleway.cli.site.sending import OutletName, Reason, act, ask, print_reply
-from tangleway.cli.site_zone import adopt_time_zone
+from tangleway.cli.terminal.lines import remark, say
+from tangleway.cli.terminal.site_zone import adopt_time_zone
 
 StationName = Annotated[
     str, Argument(metavar="STATION", help="The station's name, or that of one of its outlets.")

@@ -9,8 +9,8 @@ import typer
 from typer import Argument, Option
 
 from ledger_core import Currency, InputError, RefusedError, UnavailableError
-from tangleway.cli.addresses import NodeAddress, node_address
-from tangleway.cli.lines import say
+from tangleway.cli.arguments.addresses import NodeAddress, node_address
+from tangleway.cli.terminal.lines import say
 from tangleway.cli.wallet.commands import NodeEndpoint, NodeKey
 from tangleway.cli.wallet.finality import becomes_final
 from tangleway.cli.wallet.node import open_client

@@ -13,8 +13,8 @@ from typing import Annotated
 from typer import Option
 
 from ledger_core import TanglewayError, UnavailableError, verify_receipt
-from tangleway.cli.addresses import NodeAddress
-from tangleway.cli.lines import remark
+from tangleway.cli.arguments.addresses import NodeAddress
+from tangleway.cli.terminal.lines import remark
 from tangleway.cli.wallet.node import run_with_node
 from tangleway.node import LedgerClient
 from tangleway.wallet import Payment, PaymentUnknownError, Teller

@@ -10,10 +10,10 @@ from ledger_core import KeyPair, currency_in_use
 from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.basics.whole_files import write_whole
 from tangleway.buying import PrepaidCard
-from tangleway.cli.addresses import NodeAddress
-from tangleway.cli.lines import remark
-from tangleway.cli.network_currency import adopt_currency
-from tangleway.cli.network_folder import POLICY
+from tangleway.cli.arguments.addresses import NodeAddress
+from tangleway.cli.files.network_currency import adopt_currency
+from tangleway.cli.files.network_folder import POLICY
+from tangleway.cli.terminal.lines import remark
 from tangleway.node import LedgerClient
 from tangleway.node.operators import NetworkFollower
 from tangleway.wallet import Payment, Teller

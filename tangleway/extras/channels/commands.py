@@ -27,10 +27,10 @@ from ledger_core import (
     UnavailableError,
 )
 from ledger_core.units import US_PER_S
-from tangleway.cli.addresses import NodeAddress, check_broker_address, node_address
-from tangleway.cli.check_output import log_to_stderr, read_trusted_policy
-from tangleway.cli.lines import remark, say, say_json
-from tangleway.cli.options import Config
+from tangleway.cli.arguments.addresses import NodeAddress, check_broker_address, node_address
+from tangleway.cli.arguments.options import Config
+from tangleway.cli.terminal.check_output import log_to_stderr, read_trusted_policy
+from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.extras.channels import (
     AccessLog,
     Channel,

@@ -14,8 +14,8 @@ from typer.main import get_command
 
 from ledger_core import CheckFailedError, UnavailableError
 from tangleway.cli import command
+from tangleway.cli.arguments.lazy_verbs import LazyVerb
 from tangleway.cli.command import run_command
-from tangleway.cli.lazy_verbs import LazyVerb
 from tests.support.project import ROOT
 
 VERBS = [

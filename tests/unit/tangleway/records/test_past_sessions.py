@@ -9,8 +9,8 @@ import openpyxl
 import pytest
 
 from ledger_core import TOKENS
+from tangleway.accounting.sales_accounts import AccountTables, Movement
 from tangleway.basics.workbooks import csv_text
-from tangleway.cli.sales_accounts import AccountTables, Movement
 from tangleway.negotiation import Service
 from tangleway.records import charge_records
 from tangleway.records.errors import PastFileError

@@ -17,8 +17,8 @@ from tangleway.cli.doctor import (
     machine_checks,
 )
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
-from tangleway.cli.port_holders import port_holder
 from tangleway.dashboard import RunCard, write_card
+from tangleway.supervision.port_holders import port_holder
 
 Output = pytest.CaptureFixture[str]
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from ledger_core import TOKEN
-from tangleway.cli.folder_argument import with_site_folder
+from tangleway.cli.arguments.folder_argument import with_site_folder
 from tangleway.cli.site.finding import find_layout
 from tangleway.cli.site.key_lines import line_of
 from tangleway.cli.site.preparing import checked_site

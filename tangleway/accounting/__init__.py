@@ -1,0 +1,1 @@
+"""Turns journals, receipts and the ledger into tables for accountants and treasurers."""

@@ -1,0 +1,282 @@
+"""Reads past sales from the journals and receipts of sellers, one at a time.
+
+All exports read their sales here, so that they have the same ones and the same days. A sale that a
+journal no longer has is read from its receipt, if one of that journal's seller keys has sold it.
+
+`SoldSessions` first makes an index of the sales, and reads each one whole only when it is yielded.
+A *period* says under which name, key and network a journal has sold; see `SellerPeriod`.
+"""
+
+import datetime as dt
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import ExitStack, suppress
+from typing import NamedTuple, Self
+
+import msgspec
+
+from ledger_core import InputError, ReceiptError, currency_in_use
+from tangleway.accounting.sales_files import SalesFiles
+from tangleway.negotiation import (
+    DialogueState,
+    Role,
+    Service,
+    SessionReceipt,
+    SessionReceiptError,
+    Terms,
+)
+from tangleway.records import FinishedSession
+from tangleway.runtime import JournalReader
+from tangleway.runtime.accounts import (
+    ACCOUNT_NOTES,
+    KEY_DIGITS,
+    BookedSale,
+    SaleOrigin,
+    SellerAccounts,
+    SellerPeriod,
+    proved_sales,
+    zone_named,
+)
+
+EPOCH = dt.datetime(1970, 1, 1, tzinfo=dt.UTC)
+"""Start of Unix time."""
+
+NEVER_US = 1 << 62
+"""A time after all sales. [µs since 1970]"""
+
+
+class Days(NamedTuple):
+    """A range of days in a time zone."""
+
+    first: dt.date | None = None
+    """The first day; None: from the beginning."""
+    last: dt.date | None = None
+    """The last day; None: until the end."""
+    zone: dt.tzinfo | None = None
+    """None: this machine's."""
+
+    @property
+    def times_us(self) -> range:
+        """All times on these days. [µs since 1970]"""
+        since_us = self._midnight_us(self.first) if self.first else 0
+        if self.last is None or self.last.year == dt.MAXYEAR:
+            return range(since_us, NEVER_US)
+        return range(since_us, self._midnight_us(self.last + dt.timedelta(days=1)))
+
+    def local(self, at_us: int) -> dt.datetime:
+        """Return a time in the zone. [µs since 1970]"""
+        return (EPOCH + dt.timedelta(microseconds=at_us)).astimezone(self.zone)
+
+    def _midnight_us(self, day: dt.date) -> int:
+        day = min(max(day, EPOCH.date()), dt.date(dt.MAXYEAR, 1, 1))
+        midnight = dt.datetime.combine(day, dt.time(), self.zone).astimezone(dt.UTC)
+        return (midnight - EPOCH) // dt.timedelta(microseconds=1)
+
+
+class StoredSale(NamedTuple):
+    """A sale as it was at the end of the exported days: without a later refund."""
+
+    sale: BookedSale
+    origin: SaleOrigin
+    files: SalesFiles
+    memory: DialogueState | None
+    """The dialogue's state; None if only the receipt is left."""
+
+    def finished_session(self) -> FinishedSession | None:
+        """Return the sale with its bill and signed meter values; None if it is incomplete."""
+        file, receipt = self.files.receipts / f"{self.sale.dialogue}.json", None
+        with suppress(OSError, SessionReceiptError):
+            receipt = SessionReceipt.parse(file.read_bytes())
+
+        if self.memory is not None:
+            signed = (receipt.signed_meter or ()) if receipt else ()
+            session = FinishedSession.of(
+                self.memory, closed_at_us=self.sale.ended_us, signed=signed
+            )
+        else:
+            session = None
+            with suppress(ReceiptError, SessionReceiptError):
+                session = FinishedSession.of_receipt(receipt) if receipt else None
+
+        refunded = self.sale.refund.amount if self.sale.refund else 0
+        return session and msgspec.structs.replace(session, credited=self.sale.advance + refunded)
+
+
+class _Seller(NamedTuple):
+    """The opened files of a seller."""
+
+    files: SalesFiles
+    journal: JournalReader | None
+    accounts: SellerAccounts
+
+
+class _IndexedSale(NamedTuple):
+    """A sale to read."""
+
+    began_us: int
+    dialogue: str
+    ended_us: int
+    seller: _Seller
+    from_receipt: BookedSale | None = None
+
+
+class SoldSessions:
+    """The sales that have ended or were refunded on some days. Their agents may be running.
+
+    Args:
+        sellers: The files of the sellers.
+        services: The services whose sales are wanted.
+        days: The days. Without a zone, they are in that of the first seller that has one.
+
+    Raises:
+        InputError: A seller's time zone does not exist.
+        JournalUnavailableError: A journal cannot be read.
+        JournalDamagedError: A journal is damaged.
+    """
+
+    def __init__(
+        self, sellers: Sequence[SalesFiles], services: Collection[Service], days: Days
+    ) -> None:
+        self._services = services
+        with ExitStack() as stack:
+            self._sellers = opened = [_open(files, stack) for files in sellers]
+            self.days = days if days.zone else days._replace(zone=_zone_of(opened))
+            self._times_us = self.days.times_us
+
+            self.missing = 0
+            """Number of sales whose journal entry and receipt are both missing."""
+            self._found = self._index(opened)
+            self.from_receipts = sum(each.from_receipt is not None for each in self._found)
+            """Number of sales read from receipts."""
+            self._opened = stack.pop_all()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        """Close the journals."""
+        self._opened.close()
+
+    def __len__(self) -> int:
+        """Return the number of sales, including a few that may turn out to be of other days."""
+        return len(self._found)
+
+    def __iter__(self) -> Iterator[StoredSale]:
+        """Yield each sale, oldest first."""
+        for found in self._found:
+            seller, sale, memory = found.seller, found.from_receipt, None
+            if sale is None:
+                entry = seller.journal.session(found.dialogue) if seller.journal else None
+                if entry is None:  # Deleted since the start: it is ten years old.
+                    continue
+                memory = DialogueState.decode(entry.snapshot)
+                sale = seller.accounts.booked(entry, memory)
+
+            if sale.refund and sale.refund.at_us >= self._times_us.stop:
+                sale = sale._replace(refund=None)
+            if self._is_of_these_days(sale):
+                yield StoredSale(sale, _origin(seller, sale), seller.files, memory)
+
+    def named(self, dialogue: str) -> StoredSale | None:
+        """Return a sale of any day, with all that has happened to it; None if it is unknown."""
+        for seller in self._sellers:
+            entry = seller.journal.session(dialogue) if seller.journal else None
+            if entry is None:
+                keys = {each.key for each in seller.accounts.periods} or seller.files.keys
+                for sale in proved_sales(seller.files.receipts, [dialogue], sellers=keys):
+                    return StoredSale(sale, _origin(seller, sale), seller.files, None)
+            elif entry.ended and entry.role == Role.SELLER:
+                sale = seller.accounts.booked(entry, memory := DialogueState.decode(entry.snapshot))
+                return StoredSale(sale, _origin(seller, sale), seller.files, memory)
+        return None
+
+    def _is_of_these_days(self, sale: BookedSale) -> bool:
+        is_refunded = sale.refund is not None and sale.refund.at_us in self._times_us
+        return is_refunded or sale.ended_us in self._times_us
+
+    def _index(self, sellers: Sequence[_Seller]) -> list[_IndexedSale]:
+        """Find the sales. If two journals contain one, its later state counts."""
+        found: dict[str, _IndexedSale] = {}
+        for seller in sellers:
+            for sale in self._sales_of_journal(seller):
+                known = found.get(sale.dialogue)
+                if known is None or known.ended_us <= sale.ended_us:
+                    found[sale.dialogue] = sale
+
+        for seller in sellers:
+            beside = (each for each in sellers if each.files.receipts == seller.files.receipts)
+            in_journals = set().union(
+                *(each.journal.dialogues() for each in beside if each.journal)
+            )
+            for sale in self._sales_of_receipts(seller, without=in_journals):
+                found.setdefault(sale.dialogue, sale)
+        return sorted(found.values(), key=lambda each: (each.began_us, each.dialogue))
+
+    def _sales_of_journal(self, seller: _Seller) -> Iterator[_IndexedSale]:
+        """Yield the sales of these days, and the earlier ones that may have a refund."""
+        if (journal := seller.journal) is None:
+            return
+        since_us, until_us = self._times_us.start, self._times_us.stop
+        for service in self._services:
+            earlier = journal.sales(service, since_us=0, until_us=since_us, may_be_refunded=True)
+            for sale in (*earlier, *journal.sales(service, since_us=since_us, until_us=until_us)):
+                yield _IndexedSale(*sale, seller)
+
+    def _sales_of_receipts(self, seller: _Seller, *, without: set[str]) -> Iterator[_IndexedSale]:
+        """Yield sales that only receipts prove, and count the deleted sales without a receipt."""
+        keys = seller.files.keys | {each.key for each in seller.accounts.periods}
+        unproved = 0  # Sales that the journal has deleted; each receipt found accounts for one.
+        if seller.journal is not None:
+            forgotten = seller.journal.forgotten()
+            unproved = forgotten.count if forgotten.until_us >= self._times_us.start else 0
+
+        folder = seller.files.receipts
+        names = ({file.stem for file in folder.glob("*.json")} - without) if keys else ()
+        for sale in proved_sales(folder, names, sellers=keys):
+            unproved -= 1
+            if self._is_of_these_days(sale) and sale.service in self._services:
+                yield _IndexedSale(sale.began_us, sale.dialogue, sale.ended_us, seller, sale)
+        self.missing += max(0, unproved)
+
+
+def _open(files: SalesFiles, stack: ExitStack) -> _Seller:
+    if not files.journal.is_file():
+        return _Seller(files, None, SellerAccounts.of({}))
+    journal = stack.enter_context(JournalReader(files.journal))
+    accounts = SellerAccounts.of(journal.named_notes(*ACCOUNT_NOTES))
+    if not accounts.periods and (terms := journal.latest_offer()) is not None:
+        accounts = accounts._replace(periods=[_assumed_period(files, terms)])
+    return _Seller(files, journal, accounts)
+
+
+def _origin(seller: _Seller, sale: BookedSale) -> SaleOrigin:
+    accounts = seller.accounts
+    if not accounts.periods and sale.terms is not None:
+        accounts = accounts._replace(periods=[_assumed_period(seller.files, sale.terms)])
+    if not accounts.periods:
+        return SaleOrigin(seller.files.settings.name, "", currency_in_use())
+
+    origin = accounts.origin(sale.ended_us, sale.terms)
+    # The network may have got its currency since the seller's last start.
+    is_current = origin.network == accounts.periods[-1].network
+    return origin._replace(currency=origin.currency or currency_in_use()) if is_current else origin
+
+
+def _assumed_period(files: SalesFiles, terms: Terms) -> SellerPeriod:
+    """Return the period of a seller whose journal has none, from its settings and a late offer."""
+    return SellerPeriod(
+        since_us=NEVER_US,  # So each sale is compared with it.
+        name=files.settings.name or terms.seller.hex()[:KEY_DIGITS],
+        key=terms.seller,
+        network=files.settings.network or f"number {terms.network}",
+        network_number=terms.network,
+    )
+
+
+def _zone_of(sellers: Sequence[_Seller]) -> dt.tzinfo | None:
+    """Return the first time zone that a seller has in its settings, or had at its last start."""
+    names = [each.files.settings.time_zone for each in sellers]
+    names += [each.accounts.periods[-1].time_zone for each in sellers if each.accounts.periods]
+    try:
+        return zone_named(next(filter(None, names), ""))
+    except ValueError as error:
+        raise InputError(str(error)) from error

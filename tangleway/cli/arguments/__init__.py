@@ -1,0 +1,1 @@
+"""Reads the command line: shared options, addresses, folders and groups of commands."""

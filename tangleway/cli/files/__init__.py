@@ -1,0 +1,1 @@
+"""Finds the files of sites, networks and backups from the paths that a user names."""

@@ -1,0 +1,1 @@
+"""Sets up and runs the sellers, cars and ledgers that commands start."""

@@ -1,0 +1,1 @@
+"""What commands print and ask: lines, tables, progress and reports."""

@@ -1,0 +1,1 @@
+"""Finds what `dashboard`, `status` and `watch` observe, and forwards their alerts."""

@@ -1,0 +1,77 @@
+"""Finds the reports that the cars and sellers in `--config` leave on this machine."""
+
+import os
+from collections import Counter
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+
+from charger_agent.staff import runner_alerts, runner_socket, site_socket
+from ledger_core import InputError
+from tangleway.basics.local_reports import CAR, LocalReport, read_local_report, report_file
+from tangleway.basics.visible_text import visible
+from tangleway.cli.files.own_sales import own_sellers, sales_files
+from tangleway.cli.site.layout import whole_site
+from tangleway.cli.watching.watched_site import card_in, is_car
+from tangleway.runtime import PeerUnreachableError, ask_agent
+
+
+def car_files(paths: Sequence[Path]) -> dict[str, Path]:
+    """Return the cars' files by name: `van-1` for `van-1.toml`; with its folder if two share it."""
+    files = list({each.resolve(): each for each in paths if is_car(each)}.values())
+    stems = Counter(each.stem for each in files)
+    return {
+        visible(each.stem if stems[each.stem] == 1 else str(each.with_suffix(""))): each
+        for each in files
+    }
+
+
+def report_readers(paths: Sequence[Path]) -> dict[str, Callable[[], LocalReport]]:
+    """Return the function that reads each agent's report, by its name."""
+    readers: dict[str, Callable[[], LocalReport]] = {}
+    for name, file in car_files(paths).items():
+        from tangleway.scripting.checkout import folder_of  # A seller's view starts without it.
+
+        readers[name] = partial(read_local_report, report_file(folder_of(card_in(file)), CAR))
+    for path in paths:
+        sellers = [each for each in own_sellers(path) if each.name and each.network]
+        journals = {each.name: Path(each.journal) for each in sellers}
+        with suppress(InputError):  # `--with-ledger` keeps its journal elsewhere, once it has run.
+            found = sales_files(path) if sellers else []
+            journals |= {each.settings.name: each.journal for each in found}
+        runs_sources = len(paths) == 1 and _runs_own_ledger(path)
+        for each in sellers:
+            is_host = runs_sources and each.role == "charger"
+            readers[each.name] = partial(
+                _read_seller, journals[each.name], each.name, is_host=is_host
+            )
+    return readers
+
+
+def _runs_own_ledger(path: Path) -> bool:
+    """Return whether `site run` provides the node and broker at which a site is watched."""
+    site = whole_site(path)
+    return (
+        site is not None
+        and (site.kept_ledger or site).has_own_ledger
+        and os.access(site.run_folder, os.R_OK)
+    )
+
+
+def _read_seller(journal: Path, name: str, *, is_host: bool) -> LocalReport:
+    socket = site_socket(journal, name)
+    return LocalReport(
+        faults=read_local_report(report_file(journal.parent, name)).faults,
+        runner_faults=runner_alerts(socket),
+        has_stopped=is_host and _is_closed(runner_socket(socket)),
+    )
+
+
+def _is_closed(socket: Path) -> bool:
+    """Return whether nobody listens at a socket; a runner that is slow to answer still does."""
+    try:
+        ask_agent(socket, b"alerts", within_s=1)
+    except PeerUnreachableError as error:
+        return isinstance(error.__cause__, FileNotFoundError | ConnectionRefusedError)
+    return False

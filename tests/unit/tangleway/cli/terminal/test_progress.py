@@ -1,0 +1,99 @@
+"""What is shown while a run goes on: lines with times, or a dashboard in their place."""
+
+import asyncio
+import re
+import signal
+from pathlib import Path
+
+import pytest
+
+from scenarios import LedgerMoved, StoryBegan, StoryStepBegan
+from tangleway.cli.terminal import progress
+from tangleway.cli.terminal.progress import EventLines, Window
+from tangleway.dashboard.run_window import STOP_THE_RUN
+
+BEGAN = StoryBegan("Test", (), {}, 2, Path("/run"))
+
+
+def test_lines(capsys: pytest.CaptureFixture[str]) -> None:
+    """Each thing that happens is a line with its time, on standard error."""
+    written = EventLines()
+    written.take(StoryStepBegan("starting the ledger"))
+    written.take(LedgerMoved(1, 0))
+    out, errors = capsys.readouterr()
+    assert out == ""
+    assert re.fullmatch(r"[ \d]{4}\.\d s  starting the ledger\n", errors)
+
+
+@pytest.mark.parametrize(
+    ("code", "words", "stops"),
+    [
+        (0, "the run continues", []),
+        (1, "the run continues", []),
+        (STOP_THE_RUN, "stopping all processes", [signal.SIGINT]),
+    ],
+)
+async def test_a_dashboard_is_left(
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
+    code: int,
+    words: str,
+    stops: list[int],
+) -> None:
+    """It says beforehand how to leave it; while it is there nothing is written, then lines are."""
+    left = asyncio.Event()
+    shown: list[Path] = []
+
+    async def dashboard(folder: Path) -> int:
+        shown.append(folder)
+        await left.wait()
+        return code
+
+    monkeypatch.setattr(progress, "_run_dashboard", dashboard)
+    stopped: list[int] = []
+    monkeypatch.setattr(signal, "raise_signal", stopped.append)
+    written = EventLines()
+    window = Window(written)
+    window.take(BEGAN)
+    window.take(StoryStepBegan("unseen"))
+    await asyncio.sleep(0)
+    errors = capsys.readouterr().err
+    assert "q closes it" in errors
+    assert "unseen" not in errors
+    left.set()
+    assert window._shown is not None
+    await window._shown
+    await window.close()
+    window.take(StoryStepBegan("seen"))
+    errors = capsys.readouterr().err
+    assert words in errors
+    assert "seen" in errors
+    assert (shown, stopped) == ([Path("/run")], stops)
+
+
+async def test_the_end_of_a_run_closes_it(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Somebody who still looks gets the terminal back, and no word about a run that goes on."""
+    ended = []
+
+    async def dashboard(folder: Path) -> int:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            ended.append(folder)
+        return 0
+
+    monkeypatch.setattr(progress, "_run_dashboard", dashboard)
+    written = EventLines()
+    window = Window(written)
+    window.take(BEGAN)
+    await asyncio.sleep(0)
+    await window.close()
+    assert (ended, written.is_silent) == ([Path("/run")], False)
+    assert "goes on;" not in capsys.readouterr().err
+
+
+def test_both_sides_mean_the_same_code() -> None:
+    """The runner, which never loads a screen, knows what the dashboard says by Ctrl+C."""
+    assert progress.STOP_THE_RUN == STOP_THE_RUN == 128 + signal.SIGINT
