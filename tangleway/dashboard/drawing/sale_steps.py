@@ -113,7 +113,8 @@ def _vouchers(session: ShownSession) -> Iterator[Step]:
     def step(move: Move) -> Step:
         index, amount = whole(move.body.get("index")), whole(move.body.get("amount"))
         goods = ""
-        if delivered := readings.get(index):
+        # Readings are the meter's registers, which include earlier sales.
+        if {0, index} <= readings.keys() and (delivered := readings[index] - readings[0]):
             goods = f" for {quantity(delivered, session.unit)}"
         elif not index:
             goods = " in advance" if amount else " to start"

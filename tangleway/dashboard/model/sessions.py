@@ -85,6 +85,11 @@ class Move(msgspec.Struct, kw_only=True, omit_defaults=True):
         """The reason that the message gives, if any."""
         return plain(self.body.get("reason"), LINE_LENGTH_MAX)
 
+    @property
+    def is_first_reading(self) -> bool:
+        """Whether it has the meter's registers at the start, from which quantities count."""
+        return self.name == "meter" and self.body.get("index") == 0 and "energy_wh" in self.body
+
     def price(self, service: str) -> int | None:
         """Return the price that this message contains for a service, or None. [base units]"""
         prices = self.body.get("prices")
@@ -311,7 +316,11 @@ class ShownSession(msgspec.Struct, kw_only=True):
     def _drop_oldest_message(self) -> None:
         """Delete the delivery's oldest message if there are too many; keep the negotiation."""
         if len(self.moves) > MOVES_KEPT:
-            indexes = (index for index, move in enumerate(self.moves) if move.name in SLICES)
+            indexes = (
+                index
+                for index, move in enumerate(self.moves)
+                if move.name in SLICES and not move.is_first_reading
+            )
             del self.moves[next(indexes, 0)]
             self.forgotten += 1
 

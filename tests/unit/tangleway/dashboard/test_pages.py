@@ -6,7 +6,9 @@ from textual.pilot import Pilot
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.drawing.agent_page import AGENT_PARTS
 from tangleway.dashboard.drawing.finder import found
+from tangleway.dashboard.drawing.sale_steps import sale_phases
 from tangleway.dashboard.drawing.session_page import SESSION_PARTS
+from tangleway.dashboard.drawing.slices import slices
 from tangleway.dashboard.drawing.spans import PageLink
 from tangleway.dashboard.model import Model, take
 from tangleway.dashboard.observed import AccountSeen
@@ -297,6 +299,15 @@ TRANSACTION = """\
  approved by later transactions: 2   accounts: 1
              anna"""
 
+
+def test_quantities_count_from_the_meters_first_reading() -> None:
+    model = city()
+    take(model, said(1.9, "meter", 9, agent="berta", index=0, total=0, energy_wh=100))
+    sale = model.sessions["d1"]
+    assert "for 0.20 kWh" in str(sale_phases(model, sale))
+    assert sorted(each.delivered for each in slices(sale)) == [0, 200, 500]
+
+
 SESSION = """\
  charging  anna at berta
    d1   delivering, last change 2s ago
@@ -310,7 +321,7 @@ SESSION = """\
                          │                                │           │
  22:13:22  Hold          ├──────── 1.50 set aside ───────────────────▶● final
                          │                                │           │
- 22:13:22  Voucher 2     ├────── 0.10 for 0.30 kWh ──────▶│           │
+ 22:13:22  Voucher 2     ├───────────── 0.10 ────────────▶│           │
 
  price       0.45 tokens a kWh
  delivered   0.60 kWh   billed 0.18 tokens   signed for 0.10
