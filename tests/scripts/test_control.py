@@ -46,6 +46,7 @@ def test_the_function_is_called_at_its_interval_with_the_present_energy():
     seen = []
     tw.simulate(yard(lambda site: seen.append(site) or {"1": 5_000}, control_every_s="1 h"))
     assert [int(site.hour) for site in seen] == [8, 9, 10]
+    assert seen[0].time_s == pytest.approx(8 * 3_600, abs=4)
     assert [site.cars[0].missing_wh for site in seen] == pytest.approx([12e3, 7e3, 2e3], abs=60)
     assert (seen[1].limit_w, seen[1].prices) == (11_000, (0.4,) * 192)
 
