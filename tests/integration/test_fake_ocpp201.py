@@ -1,12 +1,18 @@
 """The fake 2.0.1 station against a central system that nobody here wrote."""
 
+import asyncio
 from collections.abc import AsyncIterator
+from dataclasses import replace
 from typing import Any
 
 import pytest
 from ocpp.v201 import call
+from websockets.asyncio.server import ServerConnection, serve
+from websockets.http11 import Request, Response
 
-from tests.support.processes.fake_station import fake_station
+from tangleway.runtime import SystemClock
+from tests.support.drivers.setups import fake_setup
+from tests.support.processes.fake_station import KINDS, fake_station
 from tests.support.processes.ocpp_central import Central, central
 
 TOKEN = {"idToken": "TWAAAABBBBCCCCDDDDEE", "type": "Central"}
@@ -248,3 +254,23 @@ async def test_variables(office: Central) -> None:
         await office.stations["CP1"].call(call.GetBaseReport(1, "FullInventory"))
         (report,) = await office.diary.heard("NotifyReport")
         assert secret not in str(report)
+
+
+@pytest.mark.heavy
+async def test_refusal_is_printed_once() -> None:
+    """A refused station says so, and says it again only if the reason changes."""
+    statuses = [404, 404]
+    lines: asyncio.Queue[str] = asyncio.Queue()
+
+    def refuse(connection: ServerConnection, _: Request) -> Response:
+        return connection.respond(statuses.pop() if statuses else 401, "")
+
+    async with serve(ServerConnection.close, "127.0.0.1", 0, process_request=refuse) as server:
+        port = next(iter(server.sockets)).getsockname()[1]
+        setup = fake_setup(f"ws://127.0.0.1:{port}", name="CP1", clock=SystemClock())
+        station = KINDS["ocpp2.0.1"](replace(setup, tell=lines.put_nowait))
+        async with asyncio.TaskGroup() as tasks:
+            running = tasks.create_task(station.run())
+            assert "CP1 was refused (HTTP 404)" in await lines.get()
+            assert "CP1 was refused (HTTP 401)" in await lines.get()
+            running.cancel()
