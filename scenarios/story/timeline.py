@@ -4,6 +4,7 @@ A scenario has one clock: the local time of `begins_at`. Times of other zones ar
 """
 
 import datetime as dt
+import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -18,6 +19,8 @@ Table = dict[str, Any]
 
 MOMENT_KEYS = ("starts_s", "depart_s", "at_s", "by_s", "leaves_s")
 """The keys that name a moment, in the order in which these follow each other within a table."""
+
+_LIKE_TIME_OF_DAY = re.compile(r"\s*\d\d?(:\d\d|\s*[ap]\.?m)", re.IGNORECASE)
 
 
 class _Moment(NamedTuple):
@@ -44,7 +47,7 @@ def spell_times(story: Table) -> None:
     """Replace each moment by its seconds from the beginning, and give `begins_at` its usual form.
 
     Raises:
-        StoryError: The beginning is no time, or a car's moment is before it.
+        StoryError: A time is invalid, or a car's moment is before the beginning.
     """
     trips, events, faults = _trips(story), _events(story), _device_faults(story)
     zone = clock_zone(story)
@@ -72,6 +75,12 @@ def spell_times(story: Table) -> None:
                         f" {story['begins_at']}: correct it, or give begins_at an earlier date"
                         " and time"
                     )
+            elif isinstance(moment.value, str) and _LIKE_TIME_OF_DAY.match(moment.value):
+                raise StoryError(
+                    f"{moment.path}: write {moment.value!r} as a time of day from 00:00 (midnight)"
+                    " to 23:59, without AM or PM. A time zone needs a date, as in"
+                    " 2026-06-01 09:45+02:00"
+                )
             else:
                 continue
             moment.table[moment.key] = offset_s + max(0, after_s)

@@ -2,9 +2,12 @@
 
 import random
 
+import pytest
+
+from scenarios.errors import StoryError
 from scenarios.story.shorthand import spelled_out
 
-JUNK = [0, -1, 10**9, True, 0.5, "", "24:00", "7:5", "1 h", [], [[]], ["x", 1], {}, {"a": 1}]
+JUNK = [0, -1, 10**9, True, 0.5, "", "7:5", "1 h", [], [[]], ["x", 1], {}, {"a": 1}]
 
 
 def test_departures_keep_their_time_of_day_and_their_order():
@@ -18,6 +21,12 @@ def test_departures_keep_their_time_of_day_and_their_order():
         assert [(begins + each // 60) % (24 * 60) for each in times_s] == minutes
         assert 0 <= times_s[0] < 86_400
         assert times_s == sorted(times_s)
+
+
+@pytest.mark.parametrize("time", ["24:00", "9:45 AM", "9 pm", "09:45:41+02:00"])
+def test_an_unreadable_time_of_day_gets_advice(time):
+    with pytest.raises(StoryError, match=r"itinerary\[0\].leaves_s: write .* as a time of day"):
+        spelled_out({"vehicle": [{"itinerary": [{"leaves_s": time}]}]})
 
 
 def test_a_mistake_stays_as_it_is():
