@@ -8,7 +8,7 @@ import pytest
 from tests.ordinary.studies.generator import Study
 from tests.ordinary.studies.judge import Judge
 from tests.ordinary.studies.verdicts import play, verdict
-from tests.support.depot import depot, meter, pricing, van
+from tests.support.depot import depot, meter, outlets, pricing, van
 from tests.support.shares import slow_after
 
 
@@ -127,6 +127,31 @@ def test_each_purchase_has_its_own_day(charge_of_two_purchases, limit, earlier_h
     next(sale for sale in sales if sale["kwh"] < 1)["start_h"] -= earlier_h
 
     assert list(Judge(story, dataclasses.replace(run, sales=sales)).faults) == causes
+
+
+@pytest.mark.heavy
+def test_the_judge_counts_a_detour_and_still_notices_a_cheaper_rival(tmp_path):
+    """A car pays 6.49. With the detour's energy, the rival costs 6.81, or 6.35 at 0.46 a kWh."""
+    story = Study(83266).write(tmp_path).story
+    run = play(story)[0]
+    assert Judge(story, run).faults == {}
+
+    story["charger"][1]["pricing"]["tariff"]["elements"][0]["price"] = "0.46"
+
+    assert Judge(story, run).faults["choice: cheapest charge"].startswith("car0 step 4")
+
+
+@pytest.mark.parametrize(("step", "idle_h"), [({}, 0), ({"by_s": "11:00"}, 1)])
+def test_a_slowing_battery_pays_no_idle_fee_before_its_ready_by(step, idle_h):
+    car = van(step={"energy_wh": 29_000} | step, charge_percent=50, battery={"capacity_wh": 58_000})
+    prices = pricing({"kind": "parking_time", "price": "3"})
+    sun = {"surplus_w": [50_000] * 24}
+
+    run, said = play(depot(car, pricing=prices, sun=sun, outlets=outlets(50), site_power_w=50_000))
+
+    assert run, said
+    assert run.steps[0]["paid"] == pytest.approx(29 * 0.4 + 3 * idle_h, abs=0.03)
+    assert run.steps[0]["end_h"] == pytest.approx(12, abs=0.02)
 
 
 def test_almost_free_energy_with_an_idle_fee_passes_all_checks():
