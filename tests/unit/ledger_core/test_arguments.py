@@ -46,7 +46,7 @@ def test_ids_and_fields_can_be_passed_back():
         (lambda: hold(ALICE.public_key), "signer must be a KeyPair, not bytes"),
         (lambda: core.release(BOB, hold_id=hold(), **COMMON), "hold_id cannot be a whole"),
         (lambda: core.Ledger(FIRST).balance("ab" * 32), "convert it with bytes.fromhex"),
-        (lambda: core.Ledger(FIRST).apply([hold(), None], at=5), "Expected records"),
+        (lambda: core.Ledger(FIRST).apply([hold(), None], at=5), "Expected a list of records"),
         (lambda: core.Ledger(FIRST).apply(hold(), at="now"), "at must be an integer"),
         (lambda: core.KeyPair.from_seed(1), "seed must be bytes, not int"),
         (lambda: core.parse_amount(1.5), "must be text, not float"),
