@@ -162,3 +162,27 @@ def test_almost_free_energy_with_an_idle_fee_passes_all_checks():
 
     assert run, said
     assert run.steps[0]["paid"] == pytest.approx(0.5, abs=0.02)
+
+
+@pytest.mark.heavy
+def test_time_in_a_queue_does_not_shorten_the_stay_without_an_idle_fee(tmp_path):
+    """The car queues for 22 minutes, and then stays for the hour that it has announced."""
+    run = play(Study(86381).write(tmp_path).story)[0]
+
+    [row] = (row for row in run.steps if (row["vehicle"], row["kind"]) == ("car2", "charge"))
+    assert row["wait_h"] > 0.3
+    assert row["paid"] == pytest.approx(13 * 0.26, abs=0.01)
+
+
+@pytest.mark.heavy
+def test_the_judge_allows_one_hour_early_and_only_where_power_can_be_short(tmp_path):
+    story = Study(86240).write(tmp_path).story
+    run = play(story)[0]
+    assert Judge(story, run).faults == {}
+
+    roomy, later = copy.deepcopy(story), copy.deepcopy(story)
+    roomy["charger"][0]["site_power_w"] += 10_000
+    later["vehicle"][0]["itinerary"][1]["by_s"] = "05:01"
+
+    assert "choice: waits for cheap hours" in Judge(roomy, run).faults
+    assert "choice: waits for cheap hours" in Judge(later, run).faults
