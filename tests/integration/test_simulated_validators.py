@@ -139,7 +139,7 @@ def test_seconds_that_nobody_has_signed_cost_no_seller(
     monkeypatch.setattr("scenarios.simulation.play._all_troubles", lambda _: [*cuts, lost])
     until_done, found = World.until_done, list[ReceiptNote]()
 
-    async def until_paid(world: World, limit_s: float) -> bool:
+    async def until_paid(world: World, limit_s: float, *_) -> bool:
         assert await until_done(world, limit_s)
         clock = world.new_clock()
         await clock.sleep(HOLDS_END_S)
