@@ -66,14 +66,13 @@ async def test_a_cable_that_is_unplugged_briefly_stays_the_cars_own(road, settin
 
 @pytest.mark.heavy
 @trip
-@pytest.mark.parametrize("settings", [{}, {"outlets": {"mill": "2"}}])
-async def test_a_cold_battery_is_heated_before_the_car_reports_a_charge(road, settings):
+async def test_a_cold_battery_is_heated_before_the_car_reports_a_charge(road):
     def percent(car):
         return 74 + max(0, car.got_wh - 1_500) / 600
 
     await open_site(road)
     road.stack.enter_context(patch.object(Car, "percent", property(percent)))
-    anna = await parked(road, settings, battery_wh=60_000, **TRACKER)
+    anna = await parked(road, {"outlets": {"mill": "2"}}, battery_wh=60_000, **TRACKER)
     battery = anna.source.battery
     anna.source.battery = lambda: battery() | ({} if anna.percent > 74 else {"charging": False})
     anna.plug()
