@@ -98,7 +98,8 @@ def serve_own_customers(mill):
         mill.until_outlet(outlet, "free")
         mill.do(f"site plug {outlet}")
     start = "site start 2 --free --reason outage"
-    wait_for(lambda: "no cable is in" not in mill.attempt(start).stderr, "the guest's cable")
+    too_early = re.compile("no cable is in|no seller")  # The kiosk may still look for its site.
+    wait_for(lambda: not too_early.search(mill.attempt(start).stderr), "the guest's cable")
     mill.do("site tap 1 04A1B2C3")
     mill.until_outlet("2", "charging")
     mill.until_charged("1")

@@ -171,7 +171,7 @@ class Swap(tw.Seller):
             pathlib.Path("crashed").touch()
             os.kill(os.getpid(), signal.SIGKILL)
 
-tw.sell(Swap, name="depot", card="foam.toml")
+tw.sell(Swap, name="swap", card="foam.toml")
 """
 
 
@@ -179,13 +179,13 @@ def buy_once_online(seller):
     while True:
         assert seller.poll() is None
         with suppress(SellerAwayError):
-            return tw.buy("depot", at_most="20", card="anna.toml")
+            return tw.buy("swap", at_most="20", card="anna.toml")
 
 
 def test_a_sellers_state_changes_once_for_each_sale_despite_a_crash(stack):
     seller = start(stack, sys.executable, "-c", OWN_SELLER, 2)
     assert buy_once_online(seller).paid == 5
-    buyer = start(stack, sys.executable, "-c", BUYER)
+    buyer = start(stack, sys.executable, "-c", BUYER.replace("depot", "swap"))
     seller.wait()
     buyer.kill()
     buyer.wait()

@@ -65,7 +65,13 @@ async def test_a_page_reads_only_the_stay_of_its_own_visitor(
                 asked.extend((beginning, *others))
                 return await notes(beginning, *others)
 
+            class CountedNotes(dict):
+                def get(self, name):
+                    asked.append(name)
+                    return super().get(name)
+
             monkeypatch.setattr(journal, "notes", count)
+            monkeypatch.setattr(journal, "_notes", CountedNotes(journal._notes))
             sale = await at.kiosk.parked_by(cards[-1], "square")
             assert sale is not None
             assert asked == [SALE_NOTE + sale.number]
