@@ -113,8 +113,6 @@ def main(wheel):
         install(wheel, folder)
         run("tangleway demo")
         run_readme_code()
-        for example in ("one_charge", "ledger"):
-            run(f"tangleway example {example} && python {example}/*.py")
         run("tangleway example one_charge && python one_charge/one_charge.py")
         run("tangleway example ledger && python ledger/payments.py")
         with ExitStack() as programs:
