@@ -5,6 +5,7 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 
 from ledger_core import Note, NoteFormatError, UnavailableError
+from tangleway.basics.python_versions import time_limit
 from tangleway.node import Finality, LedgerClient
 from tangleway.node.cosigning import HEARTBEAT_EVERY_S
 
@@ -47,7 +48,7 @@ async def wait_for_last_checkpoint(client: LedgerClient, names: frozenset[str]) 
     """
     answer: Finality | None = None
     with suppress(TimeoutError):
-        async with asyncio.timeout(PATIENCE_S):
+        async with time_limit(PATIENCE_S):
             while answer is None or not _is_signed(answer, names):
                 await asyncio.sleep(POLL_INTERVAL_S)
                 with suppress(UnavailableError):

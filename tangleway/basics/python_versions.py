@@ -1,11 +1,12 @@
-"""Two tools of the standard library, with the same behaviour on every supported Python."""
+"""Tools of the standard library, with the same behaviour on every supported Python."""
 
 import sys
 import typing
-from collections.abc import Awaitable
+from collections.abc import AsyncIterator, Awaitable
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import TypeVar
 
-__all__ = ["runtime_checkable", "shielded"]
+__all__ = ["runtime_checkable", "shielded", "time_limit"]
 
 _ResultT = TypeVar("_ResultT")
 
@@ -26,6 +27,35 @@ async def shielded(work: Awaitable[_ResultT]) -> _ResultT:
         if future.done() and not future.cancelled():
             future.exception()  # It may have failed just as the caller was cancelled.
     return future.result()
+
+
+def time_limit(seconds: float | None) -> AbstractAsyncContextManager[object]:
+    """Return `asyncio.timeout` in a form that also works while a cancelled task cleans up.
+
+    Before Python 3.11.3, which includes Debian 12, it raises `CancelledError` there instead of
+    `TimeoutError`. A device that does not answer would then make the task skip its other clean-up.
+    """
+    import asyncio
+
+    if sys.hexversion < 0x030B0300 and (task := asyncio.current_task()) and task.cancelling():
+        return _limit_during_cleanup(seconds)
+    return asyncio.timeout(seconds)
+
+
+@asynccontextmanager
+async def _limit_during_cleanup(seconds: float | None) -> AsyncIterator[None]:
+    import asyncio
+
+    task, limit = asyncio.current_task(), asyncio.timeout(seconds)
+    assert task is not None
+    requests = task.cancelling()
+    try:
+        async with limit:
+            yield
+    except asyncio.CancelledError as error:
+        if limit.expired() and task.cancelling() <= requests:
+            raise TimeoutError from error
+        raise
 
 
 if sys.version_info < (3, 12):

@@ -1,6 +1,5 @@
 """One purchase with a card from start to end: the loop of `tangleway.buy` and of its command."""
 
-import asyncio
 import os
 from abc import ABC, abstractmethod
 from collections.abc import Callable
@@ -11,6 +10,7 @@ import msgspec
 
 from ledger_core import InputError, UnavailableError, format_cost
 from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.basics.python_versions import time_limit
 from tangleway.buying import (
     CardBuyer,
     OfferRefusedError,
@@ -230,7 +230,7 @@ class ProgramPurchase(PurchaseLoop):
             # A parked car stays parked, because stopping would open the exit for whoever is there.
             if service is Service.CHARGE:
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(STOP_S):
+                    async with time_limit(STOP_S):
                         await purchase.stop("stopped by the buyer")
                         await purchase.result()
                         await self._buyer.forget()

@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from ledger_core import InputError, RefusedError, UnavailableError
 from ledger_core.units import US_PER_DAY
 from tangleway.basics.platforms import HANGUP_SIGNALS
+from tangleway.basics.python_versions import time_limit
 from tangleway.buying import (
     CardBuyer,
     Ending,
@@ -165,7 +166,7 @@ class Checkout(PurchaseLoop):
 
         question = f"Power flows. Is your car charging? [Y/n, within {PROOF_S:.0f} s] "
         try:
-            async with asyncio.timeout(PROOF_S):
+            async with time_limit(PROOF_S):
                 is_right = await ask_yes_or_no(question, usual=True)
         except TimeoutError:
             remark("")

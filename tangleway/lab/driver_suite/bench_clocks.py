@@ -9,6 +9,7 @@ import contextlib
 from contextlib import AbstractAsyncContextManager
 
 from ledger_core.units import US_PER_S
+from tangleway.basics.python_versions import time_limit
 from tangleway.runtime import SystemClock, pass_turns
 
 BEGAN_US = 1_800_000_000_000_000
@@ -71,7 +72,7 @@ class WireClock:
 
     def timeout(self, real_s: float) -> AbstractAsyncContextManager[object]:
         """Return a context manager that raises `TimeoutError` after a given time. [real s]"""
-        return asyncio.timeout(real_s)
+        return time_limit(real_s)
 
     def next_due_s(self) -> float | None:
         """Return when the next sleeping task is due, or None. [story s]"""
@@ -107,7 +108,7 @@ class WireClock:
         self._all_asleep.clear()
         if self._awake:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(ACT_S):
+                async with time_limit(ACT_S):
                     await self._all_asleep.wait()
             self._awake.clear()
         await pass_turns()  # lets tasks continue that waited for them

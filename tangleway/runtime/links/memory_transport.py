@@ -11,6 +11,7 @@ from typing import Generic, Self, TypeVar
 
 from ledger_core import KeyPair
 from tangleway.basics.old_names.renamed import with_old_names
+from tangleway.basics.python_versions import time_limit
 from tangleway.runtime.errors import (
     ConnectionClosedError,
     EndpointInUseError,
@@ -194,7 +195,7 @@ class MemoryConnection:
     async def ready(self, timeout_s: float) -> None:
         """Wait until the seller has proved that it owns its key."""
         try:
-            async with asyncio.timeout(timeout_s):
+            async with time_limit(timeout_s):
                 while self._find_listener() is None:
                     self.inbox.check_open()
                     await self._network.changed.wait()

@@ -1,9 +1,11 @@
 import asyncio
+import contextlib
 from types import SimpleNamespace
 
 import pytest
 
 from tangleway.basics.python_versions import shielded
+from tangleway.runtime import SystemClock
 from tangleway.runtime.ledger.port import LinkedLedger
 
 
@@ -32,3 +34,25 @@ async def test_work_outlasts_its_caller_and_its_handled_error_is_not_reported():
     with pytest.raises(ValueError, match="late"):
         await shielded(work)
     assert not reported
+
+
+@pytest.mark.parametrize("is_cancelled_again", [False, True])
+async def test_a_timeout_does_not_end_the_cleanup_of_a_cancelled_task(is_cancelled_again):
+    cleaned = []
+
+    async def work():
+        try:
+            task.cancel()
+            await asyncio.Future()
+        finally:
+            with contextlib.suppress(TimeoutError):
+                async with SystemClock().timeout(0):
+                    if is_cancelled_again:
+                        task.cancel()
+                    await asyncio.Future()
+            cleaned.append(True)
+
+    task = asyncio.create_task(work())
+    await asyncio.wait({task})
+    assert task.cancelled()
+    assert bool(cleaned) is not is_cancelled_again
