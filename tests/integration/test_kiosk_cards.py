@@ -8,7 +8,7 @@ from pathlib import Path
 from tangleway.settings import dump
 from tests.integration.mill import Mill
 from tests.support.processes.kiosk_at_the_mill import kiosk_settings, running_kiosk
-from tests.support.processes.running_command import run_here
+from tests.support.processes.running_command import run_command
 
 
 async def test_a_lost_card_is_replaced_and_paid_out(mill: Mill, tmp_path: Path) -> None:
@@ -16,7 +16,7 @@ async def test_a_lost_card_is_replaced_and_paid_out(mill: Mill, tmp_path: Path) 
     file.write_text(dump(settings))
 
     async def kiosk(verb, *arguments, code=0) -> str:
-        ran = await asyncio.to_thread(run_here, "kiosk", verb, file, *arguments)
+        ran = await asyncio.to_thread(run_command, "kiosk", verb, *map(str, (file, *arguments)))
         assert ran.returncode == code, ran.stderr
         return ran.stdout + ran.stderr
 
