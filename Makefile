@@ -24,13 +24,13 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help setup demo test check second-tier plain installed lint manual pictures rates format \
 	translations audit clean python
 
-help:  ## say what there is to make
+help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "make %-12s %s\n", $$1, $$2}' Makefile
 
 setup: $(SETUP)  ## set everything up in .venv
 
 # The demo needs a fifth of what the tests need. `--inexact` keeps all that is installed already.
-demo: | python $(filter .uv/bin/uv,$(UV))  ## run the main story: cars charge, park and pay tolls
+demo: | python $(filter .uv/bin/uv,$(UV))  ## run the demo: cars charge, park and pay tolls
 	@test -x $(BIN)/tangleway || echo "Installing what the demo needs into .venv ..."
 	@$(UV) sync --frozen --no-dev --inexact
 	@echo "Starting the demo ..."
@@ -43,7 +43,7 @@ BY_FILE := --dist loadfile --no-loadscope-reorder
 test: $(SETUP)  ## run the quick tests: every package, and one whole sale of each service
 	@$(BIN)/pytest -n 2 $(BY_FILE) --tier first
 
-check: lint manual test second-tier plain  ## run all that decides about a change
+check: lint manual test second-tier plain  ## run every check that a change must pass
 
 # Runs pytest ($1) with options ($2) in several processes ($3). If only tests in real time have
 # failed, the machine may have been too busy: they are named, and repeated alone.
@@ -83,7 +83,7 @@ rates: $(SETUP)  ## measure how often ordinary days, nights and studies work (an
 	-$(BIN)/python -m tests.ordinary.nights $(SEED) 60
 	-$(BIN)/python -m tests.ordinary.studies $(SEED) 500
 
-lint: $(SETUP)  ## check style, types and import arrows
+lint: $(SETUP)  ## check style, types and import rules
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
@@ -100,15 +100,15 @@ pictures: $(SETUP)  ## draw the manual's pictures from real runs (needs chromium
 translations: $(SETUP)  ## add new texts of the kiosk's pages to its catalogues
 	$(BIN)/python -m tests.support.kiosk.catalogues
 
-format: $(SETUP)  ## let ruff order and lay out the sources
+format: $(SETUP)  ## sort imports and format the code
 	$(BIN)/ruff check --fix
 	$(BIN)/ruff format
 
 # No release of ecdsa fixes this one; it concerns signing, and here ecdsa only verifies.
-audit: $(SETUP)  ## ask osv.dev for known faults of all packages (needs a recent uv)
+audit: $(SETUP)  ## ask osv.dev for known vulnerabilities of all packages (needs a recent uv)
 	@$(UV) audit --frozen --ignore-until-fixed CVE-2024-23342
 
-clean:  ## remove all that was set up or cached here
+clean:  ## remove everything that was set up or cached here
 	rm -rf tests/foreign/node_modules
 	rm -rf .venv .uv build dist .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 	find $(SOURCES) -name __pycache__ -type d -prune -exec rm -rf {} +

@@ -29,4 +29,4 @@ class HomeWish(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 
     def __post_init__(self) -> None:
         if CarValue.PLUGGED not in self.data.topics():
-            raise ValueError("a wish needs the cable's state: set plugged and charging in data")
+            raise ValueError("[wish] needs the cable's state: set plugged and charging in data")

@@ -1,4 +1,4 @@
-"""Publishes on an open data channel of Tangleway, as docs/formats/channel-format.md describes it.
+"""Publishes on an open data channel of Tangleway, as the manual's channel-format.md describes it.
 
 Each message is a *slice* of its own: the sensor sends the slice's signed key, the encrypted
 message, and the signed note. So it stores nothing between two readings, and writes nothing to its

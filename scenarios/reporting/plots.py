@@ -10,6 +10,7 @@ from scenarios.reporting.axes import linear_axis, log_axis
 from scenarios.reporting.figures import Figure, chart_over_time, seconds
 from scenarios.reporting.picture import Picture, SessionPicture
 from scenarios.reporting.words import tokens
+from tangleway.basics.wording import reworded
 from tangleway.dashboard.headless import count
 from tangleway.negotiation import SERVICES, Service
 
@@ -58,7 +59,10 @@ def under_way(picture: Picture) -> Figure | None:
         chart.steps(_chart_points(picture, places), look=service)
 
     numbers = ", ".join(
-        count(sum(session.row.service == service for session in picture.sessions), about.noun)
+        count(
+            sum(session.row.service == service for session in picture.sessions),
+            reworded(about.noun),
+        )
         for service, about in SERVICES.items()
         if lines[service]
     )
@@ -67,7 +71,9 @@ def under_way(picture: Picture) -> Figure | None:
         f"{count(len(picture.sessions), 'session')} ({numbers}), at most {peak:.0f} at a time. The"
         " shaded area is all of them.",
         chart.svg(),
-        tuple((service, about.noun) for service, about in SERVICES.items() if lines[service]),
+        tuple(
+            (service, reworded(about.noun)) for service, about in SERVICES.items() if lines[service]
+        ),
     )
 
 
@@ -133,9 +139,8 @@ def _price_maker(service: Service) -> Callable[[Picture], Figure | None]:
         if not known:
             return None
         about = SERVICES[service]
-        title = (
-            f"Price of {about.goods} [{f'{currency_in_use().unit} {about.price_unit}'.rstrip()}]"
-        )
+        unit = f"{currency_in_use().unit} {about.price_unit}".rstrip()
+        title = f"Price of {reworded(about.goods)} [{unit}]"
         low, high = min(price for _, price in known), max(price for _, price in known)
         chart = chart_over_time(title, picture, high)
         by_seller: dict[str, list[tuple[float, float]]] = {}
@@ -150,7 +155,9 @@ def _price_maker(service: Service) -> Callable[[Picture], Figure | None]:
             chart.dot((seconds(picture, session.opened_us), price), look=service, title=dot_title)
         span = f"all at {low:.4g}" if low == high else f"from {low:.4g} to {high:.4g}"
         lines = " A line joins the prices of one seller." if is_one_price else ""
-        return Figure(title, f"{count(len(known), about.noun)}, {span}.{lines}", chart.svg())
+        return Figure(
+            title, f"{count(len(known), reworded(about.noun))}, {span}.{lines}", chart.svg()
+        )
 
     return prices
 
@@ -183,7 +190,7 @@ def exposure(picture: Picture) -> Figure | None:
         " show the unpaid amount over time.",
         chart.svg(),
         tuple(
-            (service, about.noun)
+            (service, reworded(about.noun))
             for service, about in SERVICES.items()
             if any(session.row.service == service for session in known)
         ),
@@ -255,7 +262,7 @@ def ledger_rate(picture: Picture) -> Figure | None:
     rates = {at: number / wide_s for at, number in numbers.items()}
     chart = chart_over_time("Ledger rate", picture, max(rates.values()))
     places = [(at * wide_s, rate) for at, rate in sorted(rates.items())]
-    chart.bars(places, wide=wide_s, look="all", unit="records/s")
+    chart.bars(places, wide=wide_s, look="all", unit="transactions/s")
     before = len(picture.records_us) - len(times_us)
     began = f" {before:,} more came before, to fund the wallets." if before else ""
     return Figure(

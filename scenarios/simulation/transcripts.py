@@ -45,7 +45,7 @@ async def transcript(world: World, beginning: str) -> list[str]:
 
 def _dialogue_lines(dialogue: str, messages: list[TimedMessage], ends: list[str]) -> Iterator[str]:
     """Yield the lines of one dialogue."""
-    yield f"dialogue {dialogue}"
+    yield f"negotiation {dialogue}"
     for at_s, agent, text in sorted(messages):
         yield f"  {at_s:10.3f} s  {agent:14} {text}"
     yield from (f"  {end}" for end in ends)

@@ -8,6 +8,7 @@ import stat
 import sys
 from collections.abc import AsyncIterator
 from typing import Annotated, TextIO
+from urllib.parse import unquote
 
 import typer
 from typer import Argument, Option
@@ -59,7 +60,7 @@ def fake(
     url: Url = None,
     name: Annotated[
         str | None,
-        Option(metavar="NAME", help="The device's name in its protocol, such as a serial number."),
+        Option(metavar="NAME", help="The device's name in its protocol, such as an OCPP identity."),
     ] = None,
     speed: Annotated[
         float,
@@ -81,7 +82,8 @@ def fake(
     """Emulate a charger or barrier, with its exact protocol.
 
     It prints its address and kind, and then reads commands from standard input, such as plug 11000,
-    unplug, fault, repair, cut (the connection), join. Ctrl+C ends it.
+    unplug, fault, repair, cut (the connection), join. An OCPP station takes the connector first,
+    as in `plug 1` and `tap 1 CARD`, and its password from `--set password=TEXT`. Ctrl+C ends it.
     """
     if device is None:
         width = max((len(each) for each in FAKES), default=0)
@@ -94,6 +96,8 @@ def fake(
         raise FakeOptionError(f"{device} needs an address like {kind.url}")
     if url.startswith(MQTT):
         check_broker_address(url, given="--url")
+    elif url.startswith("ws"):
+        url = _without_identity(url, name or kind.name)
 
     setup = FakeSetup(
         name=name or kind.name,
@@ -107,6 +111,18 @@ def fake(
     made = kind.load()(setup)
     remark(f"type {usage(made.controls)}")
     return asyncio.run(_run_device(made))
+
+
+def _without_identity(url: str, name: str) -> str:
+    """Accept the address that a site prints for a station, which already ends with its identity.
+
+    >>> _without_identity("ws://127.0.0.1:9016/ocpp/left%20one", "left one")
+    'ws://127.0.0.1:9016/ocpp'
+    >>> _without_identity("ws://mill", "mill")
+    'ws://mill'
+    """
+    base, _, last = url.rstrip("/").rpartition("/")
+    return base if unquote(last) == name and "://" in base else url
 
 
 def _parse_option(text: str) -> tuple[str, str]:

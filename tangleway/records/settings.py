@@ -190,7 +190,7 @@ class RecordSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
             elif rate > highest:
                 yield f"{key}: {rate} % is very high: write the rate alone, such as 19 or 8.1"
         if self.taxes and not self.address_lines:
-            yield "address is missing, but a receipt with VAT needs the seller's address: add it"
+            yield "address is missing: add your postal address, which a receipt with VAT needs"
 
     def for_partners(self, network: Currency) -> Self:
         """Return the settings with everything that OCPI and APDS need.

@@ -58,8 +58,10 @@ async def test_the_exit_code_opens_the_exit_from_another_phone(street: Street) -
     other = await street.visitor()
     assert code not in await other.load(f"/sale/{(await street.sale()).number}")
     await other.load("/at/square")
-    assert "This code is not known here" in await other.tap("Show my stay", code="AAA-AAA-AAA")
-    await other.tap("Show my stay", code=code.lower().replace("-", " "))
+    assert "This code is not known here" in await other.tap(
+        "Show my parking session", code="AAA-AAA-AAA"
+    )
+    await other.tap("Show my parking session", code=code.lower().replace("-", " "))
     await other.tap("I am at the exit")
     await check_left(street, other)
     assert len(street.stripe.sessions) == 1
@@ -76,7 +78,7 @@ async def test_a_second_payment_pays_the_rest_at_the_exit(street: Street) -> Non
     code = re.search(r"exit code is ([\w-]+)", await visitor.load("/at/square"))[1]
     other = await street.visitor()
     await other.load(f"/sale/{(await street.sale()).number}")
-    assert "You owe" in await other.tap("Show my stay", code=code)
+    assert "You owe" in await other.tap("Show my parking session", code=code)
     await other.tap("Pay by card")
     await other.pay()
     await check_left(street, other)
@@ -266,7 +268,7 @@ async def test_the_exit_code_can_be_typed_while_the_ledger_is_offline(street: St
     street.town.ledger.away = FOREVER
     other = await street.visitor()
     await other.load("/at/square")
-    assert "I am at the exit" in await other.tap("Show my stay", code=code)
+    assert "I am at the exit" in await other.tap("Show my parking session", code=code)
 
 
 async def test_the_exit_code_finds_the_second_opening(street: Street) -> None:
@@ -277,7 +279,7 @@ async def test_the_exit_code_finds_the_second_opening(street: Street) -> None:
 
     other = await street.visitor()
     await other.load("/at/square")
-    assert "Open it again" in await other.tap("Show my stay", code=code)
+    assert "Open it again" in await other.tap("Show my parking session", code=code)
 
 
 async def test_a_false_code_gives_no_driver_a_strangers_stay(street: Street) -> None:

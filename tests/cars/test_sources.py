@@ -237,7 +237,10 @@ async def test_the_last_try_leaves_a_cable_that_takes_nothing(road):
 @trip
 @pytest.mark.parametrize(
     ("settings", "cause"),
-    [({"purse": {"daily_spend_max": "40"}}, "the purse's limits"), ({"money": 40}, "the card has")],
+    [
+        ({"purse": {"daily_spend_max": "40"}}, "the spending limits"),
+        ({"money": 40}, "the card has"),
+    ],
 )
 async def test_a_fast_charge_leaves_the_money_for_two_tolls(road, settings, cause):
     await road.toll_gate()

@@ -230,7 +230,7 @@ def test_the_unit_copies_everything_and_a_newer_ledger_is_not_given_up(street: S
     (street.folder / "street/node/data/lock").unlink()  # Another machine cannot see it.
     assert "its node answers" in refusal(street, restore, 4)
     street.stop()
-    assert "later records in its ledger: 1" in refusal(street, restore, 4)
+    assert "later transactions in its ledger: 1" in refusal(street, restore, 4)
     assert not new.exists()
 
     assert f"tangleway ledger run {new}/street\n" in street.do(f"{restore} --older")

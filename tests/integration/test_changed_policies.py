@@ -92,7 +92,7 @@ def test_old_receipts_survive_a_new_key_and_another_validator(
     assert verdict("new", "street/policy.toml") == 0
     capsys.readouterr()
     assert run_command(["ledger", "verify", "street/node"]) == 0
-    assert "the policy was changed after the first 2 records" in capsys.readouterr().out
+    assert "the policy was changed after the first 2 transactions" in capsys.readouterr().out
 
 
 def test_a_sites_own_ledger_becomes_a_shared_one(

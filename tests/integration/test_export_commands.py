@@ -49,7 +49,7 @@ def test_a_ledger_is_carried_elsewhere(folder: Path, tmp_path: Path, form: str) 
         *("--genesis", folder / "genesis", "--policy", folder / "policy.toml", "--json"),
     )
     assert code == 0, complaint
-    assert re.fullmatch(r"(\d+ of 31 records judged\n)*", complaint), "progress, if slow"
+    assert re.fullmatch(r"(\d+ of 31 transactions judged\n)*", complaint), "progress, if slow"
     found = json.loads(output)
     assert (found["format"], found["records"]) == (form, 31)
     assert bool(found["checked"]) == (form != "jsonl")

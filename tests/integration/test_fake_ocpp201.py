@@ -14,6 +14,7 @@ from tangleway.runtime import SystemClock
 from tests.support.drivers.setups import fake_setup
 from tests.support.processes.fake_station import KINDS, fake_station
 from tests.support.processes.ocpp_central import Central, central
+from tests.support.processes.servers import free_port
 
 TOKEN = {"idToken": "TWAAAABBBBCCCCDDDDEE", "type": "Central"}
 
@@ -274,3 +275,12 @@ async def test_refusal_is_printed_once() -> None:
             assert "CP1 was refused (HTTP 404)" in await lines.get()
             assert "CP1 was refused (HTTP 401)" in await lines.get()
             running.cancel()
+
+
+async def test_a_station_reports_that_nothing_listens() -> None:
+    lines: asyncio.Queue[str] = asyncio.Queue()
+    setup = fake_setup(f"ws://127.0.0.1:{free_port()}", name="CP1", clock=SystemClock())
+    async with asyncio.TaskGroup() as tasks:
+        running = tasks.create_task(KINDS["ocpp2.0.1"](replace(setup, tell=lines.put_nowait)).run())
+        assert "CP1 cannot connect" in await lines.get()
+        running.cancel()

@@ -21,7 +21,7 @@ def test_the_ledger_is_right(run: Path, capsys: pytest.CaptureFixture[str]) -> N
     """Every record, and every signature by the policy of that time."""
     assert run_command(["ledger", "verify", str(run), "--policy", str(run / "policy.toml")]) == 0
     said = capsys.readouterr().out
-    assert "valid: 6 records are valid" in said
+    assert "valid: 6 transactions are valid" in said
     assert "checkpoint 6 (final) signed by tangleway/one-charge" in said
 
 

@@ -95,7 +95,7 @@ def test_the_command_has_the_same_rows(tmp_path):
     assert done.returncode == 0
     assert (document["sales"], document["skipped"]) == (run.sales, run.skipped)
     assert [(sale["place"], sale["paid"]) for sale in run.sales] == [("wash", 8)]
-    assert "story_ended: the story ended in time, but 1 step was given up" in done.stderr
+    assert "story_ended: the scenario ended in time, but 1 step was given up" in done.stderr
     assert "but eva gave up step 1 (buy)" in done.stderr
 
 

@@ -1,4 +1,4 @@
-// A bill that only takes correct chunks: "Bills and vouchers" in docs/formats/protocol.md.
+// A bill that only takes correct chunks: "Bills and vouchers" in the manual's protocol.md.
 
 import { isDeepStrictEqual } from "node:util";
 import { check } from "./bytes.mjs";

@@ -1,4 +1,4 @@
-// The files of a card and of a policy: docs/formats/card-format.md.
+// The files of a card and of a policy: the manual's card-format.md.
 
 import { readFileSync } from "node:fs";
 import { parse } from "smol-toml";

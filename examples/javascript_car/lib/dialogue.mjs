@@ -1,4 +1,4 @@
-// One dialogue with a seller: "Repetitions and deadlines" in docs/formats/protocol.md.
+// One dialogue with a seller: "Repetitions and deadlines" in the manual's protocol.md.
 
 import { randomBytes } from "node:crypto";
 import { check, join, same } from "./bytes.mjs";

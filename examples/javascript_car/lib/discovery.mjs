@@ -1,4 +1,4 @@
-// Finding a seller by its advert on the MQTT broker: docs/formats/discovery.md.
+// Finding a seller by its advert on the MQTT broker: the manual's discovery.md.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import mqtt from "mqtt";

@@ -1,4 +1,4 @@
-// The signed frames between buyer and seller: "Frames" in docs/formats/protocol.md.
+// The signed frames between buyer and seller: "Frames" in the manual's protocol.md.
 
 import { decode, encode } from "@msgpack/msgpack";
 import { check, isSigned, join, same, sign } from "./bytes.mjs";

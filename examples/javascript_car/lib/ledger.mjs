@@ -1,4 +1,4 @@
-// A client of the ledger's node: docs/formats/node-protocol.md.
+// A client of the ledger's node: the manual's node-protocol.md.
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { decode, encode } from "@msgpack/msgpack";

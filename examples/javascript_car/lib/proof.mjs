@@ -1,4 +1,4 @@
-// The proof that a record is on the ledger: "Ledger receipts" in docs/formats/receipt-format.md.
+// The proof that a record is on the ledger: "Ledger receipts" in the manual's receipt-format.md.
 
 import { check, fromBase64, isSigned, join, same, sha256, toBase64 } from "./bytes.mjs";
 import { RECORD_SIZE, readRecord } from "./records.mjs";

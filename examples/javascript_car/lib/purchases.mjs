@@ -1,4 +1,4 @@
-// The steps of a toll and of a charge: docs/formats/protocol.md.
+// The steps of a toll and of a charge: the manual's protocol.md.
 //
 // Both return the `terms`, the id of the closing `transaction`, and the frames of the paid bill as
 // `meters`.

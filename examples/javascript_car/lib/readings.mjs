@@ -1,4 +1,4 @@
-// The readings of a packed receipt: "Packed readings" in docs/formats/receipt-format.md.
+// The readings of a packed receipt: "Packed readings" in the manual's receipt-format.md.
 
 import { inflateRawSync } from "node:zlib";
 import { decode } from "@msgpack/msgpack";

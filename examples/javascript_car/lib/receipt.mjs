@@ -1,4 +1,4 @@
-// Verifying terms, bill and payment: "Verify a session receipt" in docs/formats/receipt-format.md.
+// Verifying terms, bill and payment: "Verify a session receipt" in the manual's receipt-format.md.
 
 import { isDeepStrictEqual } from "node:util";
 import { Bill } from "./bill.mjs";

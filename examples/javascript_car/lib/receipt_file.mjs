@@ -1,4 +1,4 @@
-// The three file formats of session receipts: docs/formats/receipt-format.md.
+// The three file formats of session receipts: the manual's receipt-format.md.
 
 import { deflateSync, gzipSync, inflateSync } from "node:zlib";
 import { decode, encode } from "@msgpack/msgpack";

@@ -1,4 +1,4 @@
-// The ledger's records of 256 bytes: docs/formats/ledger.md.
+// The ledger's records of 256 bytes: the manual's ledger.md.
 
 import { check, isSigned, join, sha256, sign } from "./bytes.mjs";
 

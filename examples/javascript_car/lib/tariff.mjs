@@ -1,4 +1,4 @@
-// The arithmetic of prices: docs/formats/tariff-format.md. Products use BigInt, to stay exact.
+// The arithmetic of prices: the manual's tariff-format.md. Products use BigInt, to stay exact.
 
 import { check } from "./bytes.mjs";
 

@@ -9,10 +9,13 @@ from ledger_core import InputError
 from tangleway.basics.alerts import check_notify
 
 Notify = Annotated[
-    str, Option(metavar="URL", help="Post lasting alerts to this address, such as a topic of ntfy.")
+    str, Option(metavar="URL", help="Send lasting alerts to this webhook, such as an ntfy topic.")
 ]
 NotifyAfter = Annotated[
-    float, Option(metavar="S", min=1, max=3_600, help="Post an alert after so many seconds.")
+    float,
+    Option(
+        metavar="S", min=1, max=3_600, help="Send an alert once it has lasted this many seconds."
+    ),
 ]
 Prometheus = Annotated[
     str, Option(metavar="HOST:PORT", help="Serve the alerts as the metric tangleway_fault.")

@@ -52,7 +52,10 @@ async def report_left(buyer: CardBuyer, seller: str, visit: Visit | None) -> str
         await visit.record_exit()
         await buyer.forget()
     due = f"the rest of it has cost {format_cost(paid)}" if paid else "nothing more is due"
-    return f"Your stay at {seller} has ended, and {due}. If your car is still there, use --inside."
+    return (
+        f"Your parking session at {seller} has ended, and {due}."
+        " If your car is still there, use --inside."
+    )
 
 
 async def take_back_left(buyer: CardBuyer, seller: str, *, at_most: int | None) -> str:
@@ -77,7 +80,7 @@ async def take_back_left(buyer: CardBuyer, seller: str, *, at_most: int | None) 
     paid = format_cost(result.paid)
     if result.is_inside or offer.terms.is_paid_later:
         raise OfferRefusedError(f"{paid} paid, but the exit is still shut: run the command again")
-    return f"The rest of your stay has cost {paid}: drive to the exit."
+    return f"The rest of your parking has cost {paid}: drive to the exit."
 
 
 async def _pay_until_exit(buyer: CardBuyer, order: PurchaseOrder, *, stay: bytes) -> int:

@@ -9,6 +9,7 @@ from typing import Any
 import structlog
 
 from ledger_core import CheckFailedError, Note, Policy
+from tangleway.basics.wording import reworded
 from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.node.cosigning import read_changes, read_policy
 
@@ -24,7 +25,7 @@ class AuditProgress:
         of: The noun for the records in these lines.
     """
 
-    def __init__(self, what: str, *, of: str = "records") -> None:
+    def __init__(self, what: str, *, of: str = "transactions") -> None:
         self._what = f"{of} {what}"
         self._next_s = time.monotonic() + PROGRESS_EVERY_S
 
@@ -73,10 +74,10 @@ def report_check(found: dict[str, Any], *, as_json: bool) -> int:
         say_json(found)
     else:
         verdict = "valid" if found["ok"] else "unknown" if found.get("unknown") else "invalid"
-        say(f"{verdict}: {found['reason']}")
+        say(f"{verdict}: {reworded(found['reason'])}")
         for name, label in (("checked", "checked"), ("unchecked", "not checked")):
             for text in found.get(name, ()):
-                say(f"  {label}: {text}")
+                say(f"  {label}: {reworded(text)}")
     return 0 if found["ok"] else CheckFailedError.exit_code
 
 

@@ -2,12 +2,12 @@
 
 from itertools import chain
 
+from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.bars import gauge
 from tangleway.dashboard.drawing.paragraphs import paragraph
 from tangleway.dashboard.drawing.signs import Sign, Signs
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone, cut, width
 from tangleway.dashboard.model import Model, ShownSession, quantity
-from tangleway.dashboard.model.money import everyday
 from tangleway.dashboard.model.purchase_words import PurchaseFacts, PurchaseStep, purchase_steps
 from tangleway.dashboard.model.sessions import STAGES, stage
 from tangleway.negotiation import SERVICES, describe
@@ -89,7 +89,7 @@ def _facts(model: Model, session: ShownSession) -> PurchaseFacts:
         parts=0 if session.forgotten else len(session.vouchers),
         paid=session.paid,
         is_over=session.ended,
-        failure=(session.reason or stage(session)) if has_failed else "",
+        failure=(reworded(session.reason) or stage(session)) if has_failed else "",
     )
 
 
@@ -108,7 +108,7 @@ def _heading(session: ShownSession, columns: int) -> Line:
     seller = cut(session.seller, columns - len(f"{buyer} pays "))
     link = PageLink("session", session.dialogue)
     line = (Span(buyer, Tone.FOLLOWED), Span(" pays "), Span(seller, Tone.STRONG, link))
-    whole = (*line, Span(f" for {everyday(describe(session.service).goods)}"))
+    whole = (*line, Span(f" for {reworded(describe(session.service).goods)}"))
     return whole if session.service and width(whole) <= columns else line
 
 

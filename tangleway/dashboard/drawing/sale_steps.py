@@ -3,11 +3,12 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.slices import DELIVERIES
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.words import price_unit
 from tangleway.dashboard.model import Model, Move, ShownSession, Tx, money_in_sentence, quantity
-from tangleway.dashboard.model.money import everyday, exact
+from tangleway.dashboard.model.money import exact
 from tangleway.dashboard.model.numbers import whole
 from tangleway.dashboard.model.sessions import SLICES
 from tangleway.negotiation import Service, describe
@@ -87,7 +88,7 @@ def _content(session: ShownSession, move: Move) -> Line:
                 text = f"up to {text}"
         case "cfp":
             text = session.place if session.service == Service.ITEM else ""
-            text = text or everyday(service.goods)
+            text = text or reworded(service.goods)
         case "accept" if session.price is not None:
             text = f"{exact(session.price)} {unit}"
         case "confirm" if service.place and session.place:
@@ -98,7 +99,7 @@ def _content(session: ShownSession, move: Move) -> Line:
         case "receipt":
             text = session.number
         case _:
-            text = move.reason
+            text = reworded(move.reason)
     return (Span(text),)
 
 

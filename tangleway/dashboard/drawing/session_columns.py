@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, amounts
@@ -52,7 +53,9 @@ def session_columns(model: Callable[[], Model]) -> tuple[SessionColumn, ...]:
             text=lambda each: age((model().now_us - each.heard_us) / 1e6),
             is_hidden=True,
         ),
-        SessionColumn(name="why", width=16, text=lambda each: each.reason, rank=9, grows=True),
+        SessionColumn(
+            name="why", width=16, text=lambda each: reworded(each.reason), rank=9, grows=True
+        ),
     )
 
 
@@ -69,7 +72,7 @@ def export_columns(columns: tuple[SessionColumn, ...]) -> tuple[SessionColumn, .
         "got": _billed_quantity,
         "tokens": _billed_amount,
         "last": None,
-        "why": None,
+        "why": lambda each: each.reason,
         "receipt": None,
     }
     by_name = {each.name: each for each in columns}

@@ -1,6 +1,7 @@
 """Formats amounts and quantities for people, using integers only."""
 
 from ledger_core import currency_in_use
+from tangleway.basics.wording import reworded
 from tangleway.negotiation import count as count, quantity as quantity_text
 
 TOKEN = 1_000_000
@@ -31,14 +32,9 @@ def tokens(amount: int, *, digits: int = DIGITS, group: str = " ") -> str:
     return f"{sign}{text}.{fraction * 10**digits // TOKEN:0{digits}}"
 
 
-def everyday(text: str) -> str:
-    """Return a service's description for a screen; journals call a crossing a `passage`."""
-    return text.replace("passage", "crossing")
-
-
 def quantity(amount: int, unit: str) -> str:
     """Return a quantity such as `5.20 kWh`, given its unit in the journal."""
-    return quantity_text(amount, everyday(unit))
+    return quantity_text(amount, reworded(unit))
 
 
 def money(amount: int) -> str:

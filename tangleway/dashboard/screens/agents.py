@@ -2,6 +2,7 @@
 
 from textual.app import ComposeResult
 
+from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.signs import ACTIVITIES, SOURCES
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, SortedTable, amounts
@@ -27,7 +28,8 @@ class AgentsPane(Pane):
             Column[ShownAgent](
                 name="does",
                 width=25,
-                text=self._activity_text,
+                text=lambda agent: reworded(self._activity_text(agent)),
+                export_text=self._activity_text,
                 tone=_activity_tone,
                 rank=2,
                 grows=True,

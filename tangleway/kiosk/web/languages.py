@@ -24,6 +24,7 @@ from markupsafe import Markup, escape
 
 from ledger_core import TOKENS, Currency, TanglewayError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
+from tangleway.basics.wording import reworded
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.kiosk.settings import LANGUAGES
 
@@ -122,7 +123,8 @@ class Wording:
 
     def gettext(self, english: str, **values: object) -> Markup:
         """Return a translated text as HTML, with its placeholders filled in."""
-        text = escape(self._translations.gettext(english))
+        translated = self._translations.gettext(english)
+        text = escape(reworded(translated) if translated == english else translated)
         return text % values if "%" in text else text
 
     def reason(self, cause: TanglewayError | str, *, stopped: str = "", seller: str = "") -> Markup:

@@ -36,7 +36,9 @@ def price_texts(
     if tariff.minimum:
         amount = words.amount(tariff.minimum)
         if service is Service.PARK:
-            lines.append(words.gettext("at least %(amount)s for each stay", amount=amount))
+            lines.append(
+                words.gettext("at least %(amount)s for each parking session", amount=amount)
+            )
         else:
             lines.append(words.gettext("at least %(amount)s for each charge", amount=amount))
     return tuple(lines) or (words.gettext("free"),)

@@ -87,7 +87,7 @@ class FinalWatch:
             if not self._changed.wait_for(lambda: self._final_size() > last, FINAL_S):
                 raise UnexpectedVerdictError(
                     f"Position {last} was not final within {FINAL_S:.0f} s: only the first"
-                    f" {self._final_size()} records are."
+                    f" {self._final_size()} transactions are."
                 )
             found = list(self._found)
         return [

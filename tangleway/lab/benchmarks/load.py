@@ -249,6 +249,6 @@ class LoadGenerator:
         codes, positions = further[0][:count], further[0][count:]
         if codes.count(Verdict.ACCEPTED) != len(codes):
             refused = Verdict(next(code for code in codes if code != Verdict.ACCEPTED))
-            raise UnexpectedVerdictError(f"The node refused a record ({refused.name}).")
+            raise UnexpectedVerdictError(f"The node refused a transaction ({refused.name}).")
         number: int = header["request"]
         return number, int.from_bytes(positions[:8], "little", signed=True)

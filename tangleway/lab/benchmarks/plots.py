@@ -1,7 +1,7 @@
 """The chart of benchmark results and their targets, drawn as SVG.
 
-Each row shows how many times better than its promise a result is, on a logarithmic scale. To the
-right of the line, the promise is kept, so colours are not needed to read the chart.
+Each row shows how many times better than its target a result is, on a logarithmic scale. To the
+right of the line, the target is met, so colours are not needed to read the chart.
 """
 
 import math
@@ -26,7 +26,7 @@ def draw_bars(shortfalls: Mapping[str, float]) -> str:
     """Return the chart as an SVG document.
 
     Args:
-        shortfalls: The factor by which each result misses its promise; 1 or less if it is kept.
+        shortfalls: The factor by which each result misses its target; 1 or less if it is met.
     """
     height = TOP + ROW * len(shortfalls) + 10
     marks = "".join(_draw_mark(share, height) for share in (0.1, 0.5, 1, 2, 10))
@@ -36,7 +36,7 @@ def draw_bars(shortfalls: Mapping[str, float]) -> str:
     )
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {WIDTH} {height}" role="img">'
-        f"<title>Each figure beside its promise</title><style>{STYLE}</style>"
+        f"<title>Each figure beside its target</title><style>{STYLE}</style>"
         f"{marks}{drawn}</svg>\n"
     )
 
@@ -50,7 +50,7 @@ def _position_px(share: float) -> float:
 
 def _draw_mark(share: float, height: int) -> str:
     x, dash = _position_px(share), "" if share == 1 else ' stroke-dasharray="2 4"'
-    label = "promise" if share == 1 else f"{share:g}x"
+    label = "target" if share == 1 else f"{share:g}x"
     return (
         f'<line x1="{x}" y1="{TOP - 12}" x2="{x}" y2="{height - 8}" stroke="{QUIET}"{dash}/>'
         f'<text x="{x}" y="{TOP - 18}" text-anchor="middle">{label}</text>'

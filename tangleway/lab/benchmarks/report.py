@@ -10,6 +10,7 @@ from statistics import median
 import msgspec
 
 from tangleway.basics.text_table import table_lines
+from tangleway.basics.wording import reworded
 
 SCHEMA = "tangleway.bench/1"
 """Name and version of the document's format; an incompatible format gets a new version."""
@@ -186,7 +187,7 @@ def _result_cells(result: Result) -> tuple[str, ...]:
     peer = f"{result.peer.name} {_format_number(result.peer.median)}" if result.peer else "-"
     ratio = f"{result.ratio:.2f}x" if result.ratio is not None else "-"
     figures = (_format_number(figure) for figure in (result.median, result.min, result.max))
-    return (result.name, *figures, result.unit, str(result.runs), peer, ratio)
+    return (result.name, *figures, reworded(result.unit), str(result.runs), peer, ratio)
 
 
 def _format_number(value: float) -> str:

@@ -53,8 +53,8 @@ def stored_receipt(data: Path, transaction_id: bytes) -> Receipt:
         size = 0 if note is None else Checkpoint.parse(note.text).size
         if note is None or position >= size:
             raise NotFinalError(
-                f"Position {position} is not final yet, only the first {size} records are: wait"
-                " for the validators."
+                f"Position {position} is not final yet, only the first {size} transactions are:"
+                " wait for the validators."
             )
         record = _read_record(log, position)
         return Receipt(

@@ -160,7 +160,7 @@ def check_submission(batch: Records, payloads: list[tuple[int, bytes]]) -> None:
         )
     if any(not 0 <= index < len(batch) for index, _ in payloads):
         raise RequestError(
-            "A payload belongs to a record that is not in the submission: count records from 0."
+            "A payload belongs to a transaction that is not in the submission: count from 0."
         )
 
 
@@ -179,7 +179,7 @@ def answers(verdicts: Verdicts, frames: list[bytes], *, count: int) -> list[Answ
     if len(body) != (1 + POSITION_SIZE) * count:
         raise ForgedRecordError(
             f"The node's answer does not have one result for each of the {count} submitted"
-            " records: ask another node."
+            " transactions: ask another node."
         )
     positions = np.frombuffer(body, "<i8", offset=count).tolist()
     return [
@@ -206,7 +206,7 @@ def record_with_id(frames: list[bytes], record_id: bytes) -> Records:
     records = whole_records(frames[0]) if frames else whole_records(b"")
     if len(records) != 1 or id_of_record(frames[0]) != record_id:
         raise ForgedRecordError(
-            "The node did not send the requested record, but a different one: ask another node."
+            "The node sent a different transaction from the requested one: ask another node."
         )
     return records.reshape(())
 

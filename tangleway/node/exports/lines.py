@@ -141,7 +141,7 @@ def _read_lines(file: BinaryIO, path: Path) -> Iterator[tuple[RecordLine, bytes]
             record = _parse_record(line)
         except (*UNREADABLE, ValueError, KeyError, OverflowError) as error:
             raise ExportDamagedError(
-                f"{path}: line {number} is not a record of a ledger ({error}): export again."
+                f"{path}: line {number} is not a transaction of a ledger ({error}): export again."
             ) from error
         yield line, record.tobytes()
 

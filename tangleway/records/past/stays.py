@@ -57,8 +57,8 @@ class Stays:
             positions |= clocks.positions
         if len(names) == 1 and not {"end_clock", "duration"} & positions.keys():
             raise PastFileError(
-                "no column seems to contain when stays end, or how long they are: name the column"
-                " with --column end=NAME"
+                "no column seems to contain when sessions end, or how long they are: name the"
+                " column with --column end=NAME"
             )
 
         self._length = _length_reader(sheet, positions, options)

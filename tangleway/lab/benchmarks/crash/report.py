@@ -50,15 +50,21 @@ def crash_text(report: CrashReport) -> str:
         f"{report.rounds} rounds in {report.took_s:.0f} s, seed {report.seed}",
         *(f"killed {name}: {_kills_text(moments)}" for name, moments in report.kills.items()),
         f"{report.starts_killed} starts were interrupted",
-        f"{report.records} records accepted, {again}, {report.repeated} with one",
+        f"{report.records} transactions accepted, {again}, {report.repeated} with one",
         f"{report.signatures} checkpoints and cosignatures compared",
-        f"stores audited from the first record on: {', '.join(report.audited) or 'none'}",
-        *(f"{name} had pruned {count} records" for name, count in report.pruned.items() if count),
+        f"stores audited from the first transaction on: {', '.join(report.audited) or 'none'}",
+        *(
+            f"{name} had pruned {count} transactions"
+            for name, count in report.pruned.items()
+            if count
+        ),
         *(f"WRONG: {finding}" for finding in report.findings),
     ]
     if report.data is not None:
         lines.append(f"all data is in {report.data}")
-    lines.append("no record was lost or duplicated" if report.ok else f"{report.found} findings")
+    lines.append(
+        "no transaction was lost or duplicated" if report.ok else f"{report.found} findings"
+    )
     return "\n".join(lines)
 
 

@@ -132,7 +132,7 @@ def run(
             kills = list(islice(planned_kills(seed, names), rounds))
             asyncio.run(trial.play(kills, bank, record_ids(origin).tobytes(), progress=progress))
             site.stop()
-        progress(trial.played, rounds, "auditing every store from its first record on")
+        progress(trial.played, rounds, "auditing every store from its first transaction on")
         audited = trial.audit_stores(is_cut_off=trial.played < rounds)
     progress(rounds, rounds, "done")
 
@@ -244,7 +244,7 @@ class _Trial:
 
     async def _play_rounds(self, kills: list[Kill], progress: ProgressListener) -> None:
         for number, kill in enumerate(kills):
-            activity = f"{self._witness.size} records, killing {kill.victim} ({kill.moment})"
+            activity = f"{self._witness.size} transactions, killing {kill.victim} ({kill.moment})"
             progress(number, len(kills), activity)
             try:
                 await self._play_round(kill)

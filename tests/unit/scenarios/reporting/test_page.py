@@ -91,7 +91,7 @@ def test_page_says_what_there_is_to_see() -> None:
         "Power delivered [kW]",
         "Price of a charge [tokens a kWh]",
         "Price of parking [tokens an hour]",
-        "Price of a passage [tokens]",
+        "Price of a crossing [tokens]",
         "Delivered but not paid [% of one slice]",
         "one slice",
         "Waiting times [ms]",

@@ -115,7 +115,7 @@ def test_crash(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[st
     assert run_command(["bench", "crash", "--rounds", "3", "--seed", "7"]) == 0
     out, errors = capsys.readouterr()
     assert (asked, errors) == ([(3, 7)], "seed 7\n")
-    assert out.endswith("no record was lost or duplicated\n")
+    assert out.endswith("no transaction was lost or duplicated\n")
     broken = CrashReport(
         **{**{f: getattr(REPORT, f) for f in REPORT.__struct_fields__}, "ok": False}
     )

@@ -37,35 +37,29 @@ def test_every_figure_has_its_row() -> None:
     for name in set(MEANINGS) - {"node.throughput"}:
         assert row(text, name)[1] == "not measured"
     assert row(text, "node.throughput")[1:] == [
-        "40,000 records/s (runs: 1)",
+        "40,000 transactions/s (runs: 1)",
         "2x p (40,000 ÷ 20,000)",
-        "≥ 5x: no, 2.5 times off",
+        "≥ 5x: missed by 2.5 times",
     ]
 
 
 @pytest.mark.parametrize(
     ("result", "machine", "verdict"),
     [
-        (times("node.throughput", 6.4), {}, "≥ 5x: kept"),
-        (times("node.throughput", 6.4), {"vectors": "AVX-512 IFMA"}, "≥ 8x: no, 25.0% off"),
-        (times("node.throughput", 6.4), {"vectors": "AVX-512 IFMA", "cpu": "Intel"}, "≥ 6x: kept"),
+        (times("node.throughput", 6.4), {}, "≥ 5x: met"),
+        (times("node.throughput", 6.4), {"vectors": "AVX-512 IFMA"}, "≥ 8x: missed by 25.0%"),
+        (times("node.throughput", 6.4), {"vectors": "AVX-512 IFMA", "cpu": "Intel"}, "≥ 6x: met"),
         (times("node.throughput", 1), {"vectors": ""}, "nothing for this processor"),
-        (times("site.processor_s", 2.5), {"vectors": ""}, "≤ 3x: kept"),
-        (times("site.processor_s", 6), {}, "≤ 3x: no, 2 times off"),
-        (times("site.syncs", 0.5), {"is_quick": True}, "≤ 1x: not judged: quick (kept)"),
+        (times("site.processor_s", 2.5), {"vectors": ""}, "≤ 3x: met"),
+        (times("site.processor_s", 6), {}, "≤ 3x: missed by 2 times"),
+        (times("site.syncs", 0.5), {"is_quick": True}, "≤ 1x: not judged: quick (met)"),
         (summarize("node.singly", [1.0], unit="1/s"), {}, "not judged: no reference"),
     ],
 )
 def test_a_ratio_is_judged_for_the_processor_at_hand(result, machine, verdict) -> None:
     text = page_text({"any": document(result, **machine)}, Notes(), folder="performance")
     assert row(text, result.name)[-1] == verdict
-    assert ("What is missed" in text) is verdict.endswith(" off")
-
-
-def test_the_page_begins_with_what_a_machine_serves() -> None:
-    first = page_text({"node": document(RATE)}, Notes(), folder="f").split("## ")[1]
-    assert "On 2 cores of Abacus 3 with AVX2" in first
-    assert "40,000 a second" in first
+    assert ("Missed targets" in text) is ("missed" in verdict)
 
 
 def test_misses_are_explained() -> None:
@@ -75,9 +69,9 @@ def test_misses_are_explained() -> None:
     )
     documents = {"node": document(RATE)}
     text = page_text(documents, notes, folder="performance")
-    assert "Missed by 2.5 times. Signatures take it." in text
+    assert "`node.throughput`:** Signatures take it." in text
     assert "*Tried and next:* Lanes." in text
-    assert "not explained yet" in page_text(documents, Notes(), folder="performance")
+    assert "The cause is not known" in page_text(documents, Notes(), folder="performance")
 
 
 def test_a_disturbed_machine_is_named() -> None:
@@ -94,7 +88,7 @@ def test_the_benchmark_that_a_figure_is_named_after_has_it() -> None:
     documents = {"ant": document(other), "node": document(RATE), "zoo": document(other)}
     assert (
         row(page_text(documents, Notes(), folder="f"), "node.throughput")[1]
-        == "40,000 records/s (runs: 1)"
+        == "40,000 transactions/s (runs: 1)"
     )
 
 

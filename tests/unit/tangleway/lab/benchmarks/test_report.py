@@ -98,9 +98,9 @@ def test_table_is_aligned_plain_text() -> None:
         summarize("toll", [0.1234], unit="ms", peer_name="echo", peer_figures=[0.0617]),
     ]
     assert table(Document(machine=MACHINE, results=results)).splitlines() == [
-        "what              median      min      max  unit       runs  peer         ratio",
-        "validator.rules  800,123  800,123  800,123  records/s     1  -                -",
-        "toll               0.123    0.123    0.123  ms            1  echo 0.0617  2.00x",
+        "what              median      min      max  unit            runs  peer         ratio",
+        "validator.rules  800,123  800,123  800,123  transactions/s     1  -                -",
+        "toll               0.123    0.123    0.123  ms                 1  echo 0.0617  2.00x",
         "Abacus 3, 2 cores, CPython 3.11.7, Linux 6.1",
     ]
 

@@ -1,0 +1,53 @@
+"""Shows released sentences in the words of the manual.
+
+Programs read the sentences in messages, journals and JSON, so those keep the names that the code
+uses, such as `record` and `dialogue`. Screens pass them through `reworded`. Text that only people
+read is written in the manual's words from the start.
+"""
+
+import re
+
+WORDS = {
+    "record": "transaction",
+    "story": "scenario",
+    "dialogue": "negotiation",
+    "stay": "parking session",
+    "passage": "crossing",
+    "posted": "list",
+}
+"""The manual's word for each name in the code."""
+
+PHRASES = (
+    r"\d records?",
+    r"[Rr]ecords? (?:(?:at|before|has) position|(?:from )?\d+|[0-9a-f]{8,}|by record|were)",
+    r"(?:its|fewer|other|with the) records",
+    r"the record (?:is|was|names)",
+    r"records/s|us/record",
+    r"the story ended|the story's first day",
+    r"(?:this|another) dialogue",
+    r"(?:this|its|a|no|shorter) stay",
+    r"(?:\d|a|earlier|unpaid) passages?|passage is free|^passage$",
+    r"posted price",
+)
+"""Where these names occur. A word alone is not enough, because a user may have chosen it."""
+
+_QUOTED = r"""'[^']*'|"[^"]*"|`[^`]*`"""
+_PHRASE = rf"(?<![^\W\d])(?:(?P<quoted>{_QUOTED})|{'|'.join(PHRASES)})(?![./-]?\w)"
+
+
+def reworded(sentence: str) -> str:
+    """Return a sentence in the words of the manual. Quoted text and file names do not change.
+
+    >>> reworded("12 records are valid")
+    '12 transactions are valid'
+    """
+    return re.sub(_PHRASE, _reworded_phrase, sentence)
+
+
+def _reworded_phrase(found: re.Match[str]) -> str:
+    phrase = found[0]
+    if found["quoted"]:
+        return phrase
+    for old, new in WORDS.items():
+        phrase = phrase.replace(old, new).replace(old.capitalize(), new.capitalize())
+    return phrase
