@@ -14,20 +14,22 @@ WORDS = {
     "stay": "parking session",
     "passage": "crossing",
     "posted": "list",
+    "purse's": "spending",
 }
 """The manual's word for each name in the code."""
 
 PHRASES = (
     r"\d records?",
-    r"[Rr]ecords? (?:(?:at|before|has) position|(?:from )?\d+|[0-9a-f]{8,}|by record|were)",
+    r"[Rr]ecords? (?:(?:at|before|has) position|from \d+|by record|were)",
+    r"record (?:\d+|[0-9a-f]{8,})",
     r"(?:its|fewer|other|with the) records",
     r"the record (?:is|was|names)",
     r"records/s|us/record",
     r"the story ended|the story's first day",
     r"(?:this|another) dialogue",
-    r"(?:this|its|a|no|shorter) stay",
-    r"(?:\d|a|earlier|unpaid) passages?|passage is free|^passage$",
-    r"posted price",
+    r"(?:this|its|a|no|shorter|[Tt]he) stay",
+    r"(?:\d|a|earlier|unpaid) passages?(?! [A-Z])|passage is free|^passage$",
+    r"posted price|purse's limits",
 )
 """Where these names occur. A word alone is not enough, because a user may have chosen it."""
 
@@ -36,7 +38,9 @@ _PHRASE = rf"(?<![^\W\d])(?:(?P<quoted>{_QUOTED})|{'|'.join(PHRASES)})(?![./-]?\
 
 
 def reworded(sentence: str) -> str:
-    """Return a sentence in the words of the manual. Quoted text and file names do not change.
+    """Return a sentence in the words of the manual. Quoted text does not change.
+
+    Do not pass errors about the user's input, which may repeat that input without quotes.
 
     >>> reworded("12 records are valid")
     '12 transactions are valid'

@@ -76,7 +76,10 @@ async def test_a_car_that_stops_just_behind_a_gate_is_not_sent_to_the_staff(road
 @trip
 @pytest.mark.parametrize(
     ("has_paid", "stops_m", "words"),
-    [(False, AT_M["exit"] - 2, "has no session there"), (True, 1_400, "has not ended at its exit")],
+    [
+        (False, AT_M["exit"] - 2, "has no parking session there"),
+        (True, 1_400, "has not ended at its exit"),
+    ],
 )
 async def test_a_passage_on_another_cars_opening_is_explained(road, has_paid, stops_m, words):
     await road.car_park(has_camera=False)

@@ -27,7 +27,7 @@ def test_nested_line(tmp_path: Path) -> None:
     """An export with a nest in it is damaged, and the line is named."""
     path = tmp_path / "ledger.jsonl"
     path.write_bytes(b'{"?":' + b"[" * DEPTH)
-    with pytest.raises(ExportDamagedError, match="line 1 is not a record"):
+    with pytest.raises(ExportDamagedError, match="line 1 is not a transaction"):
         list(entries_of_lines(path))
 
 

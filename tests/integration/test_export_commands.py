@@ -108,7 +108,7 @@ def test_a_forged_export_is_refused(folder: Path, tmp_path: Path) -> None:
     words = ("ledger", "import", path, "--data", tmp_path / "new", "--genesis", folder / "genesis")
     path.write_text("\n".join([lines[0], lines[1].replace('"amount":5', '"amount":6')]))
     code, _, complaint = tangleway(*words)
-    assert (code, "line 2 is not a record" in complaint) == (5, True)
+    assert (code, "line 2 is not a transaction" in complaint) == (5, True)
     path.write_text("\n".join([*lines[:5], *(line for line in lines[10:11])]))
     code, _, complaint = tangleway(*words)
     assert code == 5

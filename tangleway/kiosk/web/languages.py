@@ -140,7 +140,7 @@ class Wording:
         """
         code, sentence = reason_of(cause, stopped=stopped), str(cause).removesuffix(".")
         if code is None and self.language == ENGLISH and not re.search("token|base unit", sentence):
-            return escape(sentence)
+            return escape(reworded(sentence))
         general = Reason.ENDED if isinstance(cause, str) else Reason.REFUSED
         return self.gettext(code or general, seller=seller)
 

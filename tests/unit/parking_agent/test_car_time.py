@@ -74,7 +74,7 @@ async def test_gate_show_prints_the_list(park: SensedPark) -> None:
 
     unpaid, missing = (line for line in _status_lines(answer["facts"]) if "CHECK" in line)
     assert unpaid.endswith(f"bay-1 {terms.dialogue.hex()[:8]}: this car has not paid since")
-    assert missing.endswith("  a car has left without ending a stay")
+    assert missing.endswith("  a car has left without ending a parking session")
 
 
 async def test_a_miscount_that_no_car_can_explain_is_listed_for_a_day(park: SensedPark) -> None:

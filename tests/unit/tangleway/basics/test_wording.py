@@ -23,6 +23,7 @@ def test_released_sentences_are_shown_in_the_words_of_the_manual(released, shown
     [
         "name its records.toml, or 2026 records/march.csv",
         "outlet 'a stay' has no record of this session",
+        "12 passage Verdeau/records 2026 anna.toml",
         "north-passage lets anna stay",
     ],
 )

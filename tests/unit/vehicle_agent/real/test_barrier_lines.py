@@ -187,7 +187,7 @@ def test_no_stay_is_missed_unless_the_car_waits_at_a_listed_exit(car, why_not):
     car.stand(at_m)
     car.report(at_m, speed_kmh=5 * (why_not == "moves"), heading=0 if why_not == "turned" else 90)
     car.wait(30)
-    assert not car.told("has no session")
+    assert not car.told("has no parking session")
 
 
 @pytest.mark.parametrize("stops_s", [0, 5])

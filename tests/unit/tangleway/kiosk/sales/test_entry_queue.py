@@ -66,7 +66,9 @@ async def test_hard_passback_tells_a_driver_that_the_car_has_a_stay(tmp_path: Pa
         async with at.phones(tmp_path) as settings, phone_of(settings) as phone:
             await phone.load("/at/square")
             await phone.tap(code=code)
-            await phone.until("car already has a stay here: pay for it, or call the staff")
+            await phone.until(
+                "car already has a parking session here: pay for it, or call the staff"
+            )
         assert (shop.trade._entry.pulses, len(shop.trade.cars)) == (1, 1)
         await shop.trade.close()
 

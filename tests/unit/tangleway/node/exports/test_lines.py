@@ -82,7 +82,7 @@ def changed(file: Path, change: Callable[[list[dict[str, Any]]], object]) -> Non
 def test_altered_lines_are_named(file: Path, key: str, value: object) -> None:
     """A record that does not have the id that its line says is refused, by its number."""
     changed(file, lambda lines: lines[2].update({key: value}))
-    with pytest.raises(ExportDamagedError, match=r": line 3 is not a record of a ledger"):
+    with pytest.raises(ExportDamagedError, match=r": line 3 is not a transaction of a ledger"):
         list(entries_of_lines(file))
 
 
