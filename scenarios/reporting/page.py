@@ -150,7 +150,7 @@ def _key_numbers(picture: Picture) -> str:
         ("sessions settled", f"{settled:,}", f"of {len(rows):,}"),
         ("paid", f"{earnings(rows).total() / TOKEN:,.2f}", currency_in_use().unit),
         ("energy", f"{energy_wh / WH_PER_KWH:,.1f}", "kWh"),
-        ("on the ledger", f"{len(picture.records_us):,}", "records"),
+        ("on the ledger", f"{len(picture.records_us):,}", "transactions"),
         ("struck", f"{struck:,}", "times"),
         ("alarms", f"{alarms:,}", "about others"),
     )

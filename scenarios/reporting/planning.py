@@ -102,7 +102,7 @@ def _waits_text(visits: list[Row]) -> str:
     if not (waited := sum(each >= 1 for each in minutes)):
         return "no car waited for an outlet or a bay."
     return (
-        f"{waited:,} of {count(len(visits), 'visit')} began with a wait. The mean of all is"
+        f"{waited:,} of {count(len(visits), 'session')} began with a wait. The mean of all is"
         f" {mean(minutes):,.0f} min, the longest {max(minutes):,.0f} min."
     )
 

@@ -267,8 +267,8 @@ def ledger_rate(picture: Picture) -> Figure | None:
     began = f" {before:,} more came before, to fund the wallets." if before else ""
     return Figure(
         "Transactions on the ledger [1/s]",
-        f"{count(len(times_us), 'record')}, at most {max(rates.values()):,.3g} in a second; each"
-        f" bar is {wide_s:g} s.{began}",
+        f"{count(len(times_us), 'transaction')}, at most {max(rates.values()):,.3g} in a second;"
+        f" each bar is {wide_s:g} s.{began}",
         chart.svg(),
     )
 

@@ -19,7 +19,7 @@ WORDS = {
 """The manual's word for each name in the code."""
 
 PHRASES = (
-    r"\d records?",
+    r"\d (?:record|dialogue|stay)s?",
     r"[Rr]ecords? (?:(?:at|before|has) position|from \d+|by record|were)",
     r"record (?:\d+|[0-9a-f]{8,})",
     r"(?:its|fewer|other|with the) records",
@@ -27,7 +27,7 @@ PHRASES = (
     r"records/s|us/record",
     r"the story ended|the story's first day",
     r"(?:this|another) dialogue",
-    r"(?:this|its|a|no|shorter|[Tt]he) stay",
+    r"(?:this|its|a|no|shorter|[Tt]he) stay|^stay$",
     r"(?:\d|a|earlier|unpaid) passages?(?! [A-Z])|passage is free|^passage$",
     r"posted price|purse's limits",
 )
