@@ -78,7 +78,7 @@ installed: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel and the quick t
 # The first of the seeds that are played: `make rates SEED=9000` tries other days.
 SEED ?= 10000
 
-rates: $(SETUP)  ## measure how often ordinary days, nights and studies work (an hour)
+rates: $(SETUP)  ## measure how often ordinary days, nights and studies work (20 minutes)
 	-$(BIN)/python -m tests.ordinary.days $(SEED) 200
 	-$(BIN)/python -m tests.ordinary.nights $(SEED) 60
 	-$(BIN)/python -m tests.ordinary.studies $(SEED) 500

@@ -10,8 +10,8 @@ from tests.support.manual_pages import ROOT
 from tests.support.project import PACKAGES
 
 README_FIGURES = {
-    "node.json": {"node.throughput": "51,800 signed", "node.singly": "6,870 singly"},
-    "site.json": {"site.processor_s": "3.07 s"},
+    "node.json": {"node.throughput": "96,200 signed", "node.singly": "17,500 singly"},
+    "site.json": {"site.processor_s": "1.77 s"},
 }
 """README's figures by the document and the name that they come from."""
 
