@@ -62,7 +62,7 @@ class PlateMatching:
         faults = {"unpaid passages": self._file_fault} if self._file_fault else {}
         if not self.camera.is_online:
             faults["camera"] = (
-                "it is offline, so unpaid passages are not listed: check its power and broker"
+                "it is offline, so unpaid crossings are not listed: check its power and broker"
             )
         return faults
 

@@ -99,12 +99,14 @@ class StaffList:
             overdue: The cars that should have paid long ago.
         """
         lines = [
-            ToCheck(at_us=at_us, text="the entry has opened twice: a car may have no stay")
+            ToCheck(
+                at_us=at_us, text="the entry has opened twice: a car may have no parking session"
+            )
             for at_us in self._stays.site.strangers_us
         ]
         for each in self._exits:
             if not each.stay:
-                how = "on a lost ticket" if each.is_paid else "without ending a stay"
+                how = "on a lost ticket" if each.is_paid else "without ending a parking session"
                 lines.append(ToCheck(at_us=each.at_us, text=f"a car has left {how}"))
 
         cars = {

@@ -158,7 +158,7 @@ class ParkingTrade(BarrierRequests):
 
     def _parked_from_memory(self, memory: DialogueState, terms: Terms) -> ParkedCar:
         """Create the record of a car that entered before agents saved stays in their journals."""
-        assert memory.first is not None, "its stay had begun"
+        assert memory.first is not None, "its parking session had begun"
         since_us = memory.first.at_us
         return ParkedCar(
             stay=memory.dialogue,

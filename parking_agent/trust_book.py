@@ -126,7 +126,7 @@ class TrustBook:
         """Return why an account may not owe a further amount; None if it may."""
         limits, open_sum = self._settings, _sum_of(payer, self._pending) + amount
         if owed := self.owed_by(payer):
-            return Refusal(f"it owes {format_sum(owed)} for an earlier passage")
+            return Refusal(f"it owes {format_sum(owed)} for an earlier crossing")
         if self.known is not None and open_sum > self.known.paid_by(payer):
             return Refusal(f"an account may owe only what it has paid here in {KNOWN_DAYS} days")
         if open_sum > limits.max_account:

@@ -30,7 +30,7 @@ UNSEEN_MAX = 3
 """Number of consecutive missed cars at which the entry's sensor is reported as possibly faulty."""
 
 CAR_IN_FRONT = CodedReason(
-    "the car in front has a stay already: let it pass, then drive up to the barrier",
+    "the car in front has a parking session already: let it pass, then drive up to the barrier",
     Cause.NO_CAR_AT_BARRIER,
 )
 """The refusal of a second stay for a car for which the entry is opening."""
@@ -167,7 +167,9 @@ class WayIn:
             return False
 
         self._stays.site.strangers_us.append(self._now_us())
-        self._ports.log.warning("the entry opens again: a car may be inside without a stay")
+        self._ports.log.warning(
+            "the entry opens again: a car may be inside without a parking session"
+        )
         parked.plate = plate
         return True
 

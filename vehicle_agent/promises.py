@@ -12,7 +12,7 @@ def promise_of(record: VisitRecord) -> DebtEntry:
     Args:
         record: The visit that pays the promise; its `order.at_most` is the promised amount.
     """
-    assert record.stay is not None, "a promise names its stay"
+    assert record.stay is not None, "a promise names its parking session"
     return DebtEntry(
         kind=DebtKind.PROMISE,
         subject=record.stay.entry.hex(),

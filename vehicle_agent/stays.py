@@ -185,7 +185,7 @@ class ParkingStays:
             if is_still_open and not memory.has_left:
                 failed_exits += 1
             if failed_exits == STUCK_MAX:
-                raise LockedInError("the car park does not end the stay")
+                raise LockedInError("the car park does not end the parking session")
 
             # The agreement has ended at once, and the car is still inside: renew ever more slowly.
             if visit.stay is not None and physics_s(self._clock) - began_s < CLOSE_S:
@@ -206,7 +206,7 @@ class ParkingStays:
         """
         await adopt_promises(self._runtime)
         for debt in await self._runtime.debts.open(DebtKind.PROMISE):
-            self._car.doing = "paying for a stay"
+            self._car.doing = "paying for a parking session"
             record = debt.read_details(VisitRecord)
             visit = await Visit.load(
                 record, self._runtime.journal, save=self._save_visit, resumed=resumed
@@ -233,7 +233,7 @@ class ParkingStays:
     async def _try_to_pay(self, promise: Visit) -> bool:
         """Try once to pay for a stay that is over; return whether nothing more is due."""
         stay, promised = promise.record.stay, promise.record.order.at_most
-        assert stay is not None, "a promise names its stay"
+        assert stay is not None, "a promise names its parking session"
         assert promised is not None, "a promise names its amount"
         if not promise.is_settled:
             return False  # The cost is not known yet.

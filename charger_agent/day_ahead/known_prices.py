@@ -82,7 +82,7 @@ class KnownPrices:
     def alert(self) -> str:
         """What is wrong with the prices, and what the owner can do; empty if all is well."""
         is_missing = math.isnan(self.price(self._quarters.now(), self.refresh()))
-        holds = "the posted price holds" if is_missing else "its earlier prices hold"
+        holds = "the list price holds" if is_missing else "its earlier prices hold"
         if self._problem:
             return f"{self._name} cannot be read, so {holds}: {self._problem}"
         if is_missing or self._is_outdated:

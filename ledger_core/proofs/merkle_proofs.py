@@ -143,7 +143,9 @@ def verify_inclusion(
         computed = node_hash(*pair)
         node, last = node >> 1, last >> 1
     if computed != root:
-        raise InclusionError(f"The record at position {index} is not in the signed checkpoint.")
+        raise InclusionError(
+            f"The transaction at position {index} is not in the signed checkpoint."
+        )
 
 
 def verify_consistency(

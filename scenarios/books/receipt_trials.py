@@ -23,7 +23,7 @@ def trial_of(transaction: str, receipt: bytes, policy: Policy) -> ReceiptTrial:
     return ReceiptTrial(
         transaction=transaction,
         proved=True,
-        reason=f"the record has position {position}",
+        reason=f"the transaction has position {position}",
         altered_refused=_is_refused(receipt, policy),
     )
 

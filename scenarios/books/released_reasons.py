@@ -1,4 +1,4 @@
-"""The first releases' wording of the reasons why dialogues ended.
+"""Earlier releases' wordings of the reasons why dialogues ended.
 
 A story may require a reason by some of its words (`must.reasons`), so those words stay valid.
 """
@@ -19,7 +19,7 @@ RELEASED_REASONS = {
     "this meter reading is impossible": "its registers are no reading",
     "its meter shows impossible values": "its meter shows what can not be",
     "somebody has pressed the emergency stop": "somebody has hit the emergency stop",
-    "agreement for this stay is not closed": "agreement on this stay is not closed",
+    "agreement for this parking session is not closed": "agreement on this stay is not closed",
     "staff have let this car out": "somebody has let this car out",
     "no car has entered for bay": "nobody has come in for bay",
     "this car is already inside: let it leave before it enters again": (
@@ -35,7 +35,7 @@ RELEASED_REASONS = {
     "this gate does not open while the node is offline": (
         "this gate opens for nobody while it has no link to the node"
     ),
-    "no car has arrived for this dialogue yet": (
+    "no car has arrived for this negotiation yet": (
         "no car was seen for this dialogue: let it arrive first"
     ),
     "the toll cannot be paid now": "the toll can not be paid now",
@@ -48,14 +48,14 @@ RELEASED_REASONS = {
     "the offer is for another buyer or seller": "the offer is between other parties",
     "the hold is for another buyer or seller": "the hold is between other parties",
     "the offer would lock the money": "the offer locks the money",
-    "the message belongs to another dialogue": "the message belongs to somebody else's dialogue",
+    "the message belongs to another negotiation": "the message belongs to somebody else's dialogue",
     "the transfer's amount differs from the agreed amount": (
         "the transfer is not over the agreed amount"
     ),
-    "the record was issued by another account, not by the buyer": (
+    "the transaction was issued by another account, not by the buyer": (
         "the record is not issued by the buyer"
     ),
-    "the record names the same parent twice": "the record names one parent twice",
+    "the transaction names the same parent twice": "the record names one parent twice",
     "it may cost more than the account has": "it may cost more than there is",
     "it is above this car's limit": "that is more than I pay",
     "no data has arrived": "no count has come",
@@ -97,14 +97,43 @@ SHORTFALL = re.compile(r"(?<=\d) \S+ too little\b")
 the word `short` there."""
 
 
+SENT_UNTIL_0_5 = {
+    "parking session": "stay",
+    "the crossing is free in": "passage is free in",
+    "crossing": "passage",
+    "negotiation": "dialogue",
+    "transaction": "record",
+    "list price": "posted price",
+    "spending limits": "purse's limits",
+}
+"""Words that reasons had until version 0.5, by today's words."""
+
+SHOWN_BY_0_5 = {
+    "has a stay here": "has a parking session here",
+    "this stay costs": "this parking session costs",
+}
+"""How the screens of version 0.5 showed the two phrases that stay, because kiosks match them."""
+
+
+def wordings(reason: str) -> tuple[str, ...]:
+    """Return a reason as it is sent today, and as each earlier release sent or showed it."""
+    earlier = (_replaced(reason, words) for words in (SENT_UNTIL_0_5, SHOWN_BY_0_5))
+    return reason, *earlier, released_words(reason)
+
+
+def _replaced(reason: str, words: dict[str, str]) -> str:
+    for now, before in words.items():
+        reason = reason.replace(now, before)
+    return reason
+
+
 def released_words(reason: str) -> str:
-    """Return a reason in its released words.
+    """Return a reason in the words of the first releases.
 
     >>> released_words("tolls are not negotiable")
     'a toll is not bargained for'
     >>> released_words("the meter jumped by 900 Wh, but only 20 Wh are possible")
     'the meter jumped by 900 Wh where 20 Wh are possible'
     """
-    for now, before in RELEASED_REASONS.items():
-        reason = reason.replace(now, before)
+    reason = _replaced(_replaced(reason, RELEASED_REASONS), SENT_UNTIL_0_5)
     return MEASURED.sub(r" where \1", SHORTFALL.sub(" short", reason))

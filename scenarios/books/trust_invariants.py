@@ -28,12 +28,12 @@ def finality_went_on(evidence: TrustEvidence) -> Finding:
     faults = list(evidence.faults)
     if evidence.final_size < evidence.size:
         faults.append(
-            f"only {evidence.final_size} of {evidence.size} records became final:"
+            f"only {evidence.final_size} of {evidence.size} transactions became final:"
             f" {evidence.quorum} validators must sign, so check that enough of them run"
         )
     faults += [
-        f"record {wait.position} waited {wait.wait_us / US_PER_S:.1f} s for its quorum, more than"
-        f" {evidence.within_s:g} s"
+        f"transaction {wait.position} waited {wait.wait_us / US_PER_S:.1f} s for its quorum, more"
+        f" than {evidence.within_s:g} s"
         for wait in evidence.waits
         if wait.wait_us - _time_without_quorum_us(evidence, wait) > evidence.within_s * US_PER_S
     ]
@@ -46,7 +46,7 @@ def finality_went_on(evidence: TrustEvidence) -> Finding:
             else f"not tested while {disturbance}: there were no payments then"
         )
         if accepted and not final:
-            faults.append(f"records were accepted while {disturbance}, but none became final")
+            faults.append(f"transactions were accepted while {disturbance}, but none became final")
 
     figures = ""
     if waits_s := [wait.wait_us / US_PER_S for wait in evidence.waits]:
@@ -54,7 +54,7 @@ def finality_went_on(evidence: TrustEvidence) -> Finding:
     return finding_of(
         "finality_went_on",
         faults,
-        f"all {evidence.size} records are final{figures}"
+        f"all {evidence.size} transactions are final{figures}"
         + "".join(f"; {disturbance}" for disturbance in meanwhile),
     )
 
@@ -62,16 +62,16 @@ def finality_went_on(evidence: TrustEvidence) -> Finding:
 def final_is_true(evidence: TrustEvidence) -> Finding:
     """Check that each validator's tree has the root of the final checkpoint."""
     faults = [
-        f"the first {evidence.final_size} records of {books.name} differ from the final ones"
+        f"the first {evidence.final_size} transactions of {books.name} differ from the final ones"
         if books.root
-        else f"{books.name} has fewer than {evidence.final_size} records"
+        else f"{books.name} has fewer than {evidence.final_size} transactions"
         for books in evidence.books
         if books.root != evidence.root
     ]
     return finding_of(
         "final_is_true",
         faults,
-        f"{counted(evidence.books, 'store')} agree on {evidence.final_size} records, signed by"
+        f"{counted(evidence.books, 'store')} agree on {evidence.final_size} transactions, signed by"
         f" {_join_names(evidence.signers)}",
     )
 
@@ -103,8 +103,8 @@ def lies_are_refused(evidence: TrustEvidence) -> Finding:
             )
         elif evidence.signed_last.get(name, 0) > (size := alarms[0].position):
             faults.append(
-                f"{name} signed a false ledger of {size} records, but its signature is on a later"
-                f" final checkpoint, of {evidence.signed_last[name]}"
+                f"{name} signed a false ledger of {size} transactions, but its signature is on a"
+                f" later final checkpoint, of {evidence.signed_last[name]}"
             )
 
     refused = ", ".join(
@@ -127,7 +127,7 @@ def validators_caught_up(evidence: TrustEvidence) -> Finding:
     """
     honest = [books for books in evidence.books if books.name != NODE and not books.lies]
     faults = [
-        f"{books.name} has cosigned {books.signed_size} of {evidence.final_size} records"
+        f"{books.name} has cosigned {books.signed_size} of {evidence.final_size} transactions"
         for books in honest
         if books.signed_size != evidence.final_size
     ]
@@ -148,7 +148,7 @@ def stores_pass_audit(evidence: TrustEvidence) -> Finding:
     return finding_of(
         "stores_pass_audit",
         faults,
-        f"{counted(evidence.books, 'store')} checked again, record by record:"
+        f"{counted(evidence.books, 'store')} checked again, transaction by transaction:"
         f" {_join_names([books.name for books in evidence.books])}",
     )
 

@@ -17,7 +17,6 @@ from scenarios.reporting.tables import failed_sessions, findings_table, sessions
 from scenarios.reporting.words import safe
 from tangleway.basics.add_ons import load_add_on
 from tangleway.basics.command_name import command_name
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.headless import count
 
 FOLD_FROM = 60
@@ -130,8 +129,7 @@ def _verdict(picture: Picture) -> str:
     broken = [finding for finding in picture.findings if not finding.ok]
     result = _checks_sign(picture)
     details = "".join(
-        f"<br><code>{safe(finding.name)}</code> {safe(reworded(finding.detail))}"
-        for finding in broken
+        f"<br><code>{safe(finding.name)}</code> {safe(finding.detail)}" for finding in broken
     )
     if picture.steps and not broken:
         details = "<br>They concern payments and safety, not how well the cars were served."

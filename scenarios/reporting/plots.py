@@ -10,7 +10,6 @@ from scenarios.reporting.axes import linear_axis, log_axis
 from scenarios.reporting.figures import Figure, chart_over_time, seconds
 from scenarios.reporting.picture import Picture, SessionPicture
 from scenarios.reporting.words import tokens
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.headless import count
 from tangleway.negotiation import SERVICES, Service
 
@@ -61,7 +60,7 @@ def under_way(picture: Picture) -> Figure | None:
     numbers = ", ".join(
         count(
             sum(session.row.service == service for session in picture.sessions),
-            reworded(about.noun),
+            about.noun,
         )
         for service, about in SERVICES.items()
         if lines[service]
@@ -71,9 +70,7 @@ def under_way(picture: Picture) -> Figure | None:
         f"{count(len(picture.sessions), 'session')} ({numbers}), at most {peak:.0f} at a time. The"
         " shaded area is all of them.",
         chart.svg(),
-        tuple(
-            (service, reworded(about.noun)) for service, about in SERVICES.items() if lines[service]
-        ),
+        tuple((service, about.noun) for service, about in SERVICES.items() if lines[service]),
     )
 
 
@@ -140,7 +137,7 @@ def _price_maker(service: Service) -> Callable[[Picture], Figure | None]:
             return None
         about = SERVICES[service]
         unit = f"{currency_in_use().unit} {about.price_unit}".rstrip()
-        title = f"Price of {reworded(about.goods)} [{unit}]"
+        title = f"Price of {about.goods} [{unit}]"
         low, high = min(price for _, price in known), max(price for _, price in known)
         chart = chart_over_time(title, picture, high)
         by_seller: dict[str, list[tuple[float, float]]] = {}
@@ -155,9 +152,7 @@ def _price_maker(service: Service) -> Callable[[Picture], Figure | None]:
             chart.dot((seconds(picture, session.opened_us), price), look=service, title=dot_title)
         span = f"all at {low:.4g}" if low == high else f"from {low:.4g} to {high:.4g}"
         lines = " A line joins the prices of one seller." if is_one_price else ""
-        return Figure(
-            title, f"{count(len(known), reworded(about.noun))}, {span}.{lines}", chart.svg()
-        )
+        return Figure(title, f"{count(len(known), about.noun)}, {span}.{lines}", chart.svg())
 
     return prices
 
@@ -190,7 +185,7 @@ def exposure(picture: Picture) -> Figure | None:
         " show the unpaid amount over time.",
         chart.svg(),
         tuple(
-            (service, reworded(about.noun))
+            (service, about.noun)
             for service, about in SERVICES.items()
             if any(session.row.service == service for session in known)
         ),

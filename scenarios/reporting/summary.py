@@ -7,7 +7,6 @@ from scenarios.books.data_worth import data_worth
 from scenarios.books.result import SessionRow, earnings
 from scenarios.reporting.picture import Picture
 from scenarios.reporting.words import safe
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.headless import count
 from tangleway.negotiation import SERVICES
 
@@ -25,9 +24,7 @@ def sentences(picture: Picture) -> str:
     buyers, sellers = {row.buyer for row in rows}, {row.seller for row in rows}
     bought = Counter(row.service for row in rows)
     purchases = ", ".join(
-        count(bought[service], reworded(about.noun))
-        for service, about in SERVICES.items()
-        if bought[service]
+        count(bought[service], about.noun) for service, about in SERVICES.items() if bought[service]
     )
     if not rows:
         return "<p>Nobody bought anything.</p>"

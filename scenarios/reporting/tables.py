@@ -7,7 +7,6 @@ from ledger_core.units import US_PER_S
 from scenarios.reporting.figures import seconds
 from scenarios.reporting.picture import Picture, SessionPicture, TranscriptLine
 from scenarios.reporting.words import safe, tokens
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.headless import count, quantity
 from tangleway.negotiation import Role
 
@@ -48,7 +47,7 @@ def findings_table(picture: Picture) -> str:
         (
             sign(finding.ok, "holds", "broken"),
             f"<code>{safe(finding.name)}</code>",
-            safe(reworded(finding.detail)),
+            safe(finding.detail),
         )
         for finding in ordered
     )
@@ -114,7 +113,7 @@ def _delivery_text(line: TranscriptLine, *, has_one_journal: bool) -> str:
 
 def _session_cells(picture: Picture, session: SessionPicture) -> tuple[str, ...]:
     row = session.row
-    reason = f": {reworded(row.reason)}" if row.reason and not session.is_good else ""
+    reason = f": {row.reason}" if row.reason and not session.is_good else ""
     share = (
         f"{HUNDRED * session.open_max / session.slice_amount:.0f} % of a slice"
         if session.slice_amount and session.pieces
@@ -127,7 +126,7 @@ def _session_cells(picture: Picture, session: SessionPicture) -> tuple[str, ...]
         safe(row.service),
         f"{seconds(picture, session.opened_us):,.1f} s",
         f"{(session.closed_us - session.opened_us) / US_PER_S:,.1f} s",
-        safe(quantity(row.delivered.quantity, reworded(row.delivered.unit))),
+        safe(quantity(row.delivered.quantity, row.delivered.unit)),
         tokens(row.billed),
         tokens(row.paid),
         share,
@@ -143,13 +142,13 @@ def _failed_session_details(picture: Picture, session: SessionPicture, *, is_ope
         f"{sign(False, '', row.state)} {safe(row.buyer)} with {safe(row.seller)}, {row.service},"
         f" began at {began_s:.1f} s"
     )
-    delivered = quantity(row.delivered.quantity, reworded(row.delivered.unit))
+    delivered = quantity(row.delivered.quantity, row.delivered.unit)
     sums = (
         f"Delivered {safe(delivered) or 'nothing'},"
         f" billed {tokens(row.billed)}, paid {tokens(row.paid)} {currency_in_use().unit}. Session"
         f" <code>{safe(row.dialogue)}</code>."
     )
-    why = f"<p><b>Why:</b> {safe(reworded(row.reason))}</p>" if row.reason else ""
+    why = f"<p><b>Why:</b> {safe(row.reason)}</p>" if row.reason else ""
     table = (
         transcript_table(session) if session.transcript else "<p>No journal has its messages.</p>"
     )

@@ -13,7 +13,6 @@ from ledger_core import TOKEN, currency_in_use
 from ledger_core.units import US_PER_S
 from scenarios.reporting.city import PlayedWay, way_along
 from scenarios.reporting.picture import Picture, SessionPicture
-from tangleway.basics.wording import reworded
 from tangleway.dashboard import Streets
 from tangleway.dashboard.headless import PurchaseFacts, entry_words, purchase_steps, quantity
 from tangleway.negotiation import SERVICES, Service, describe
@@ -83,7 +82,7 @@ class StageTimeline:
             service=row.service, price=session.price, asked=session.asked, fee=session.fee
         )
         held = replace(agreed, held=first.amount if first and first.kind == "hold" else 0)
-        failure = "" if row.state in {"settled", "released"} else reworded(row.reason) or row.state
+        failure = "" if row.state in {"settled", "released"} else row.reason or row.state
         over = replace(held, paid=row.paid, is_over=True, failure=failure)
         vouchers = [
             (self._story_s(point.at_us), _money(int(point.value)), number)
@@ -93,7 +92,7 @@ class StageTimeline:
             "buyer": row.buyer,
             "seller": row.seller,
             "service": row.service,
-            "goods": reworded(service.goods),
+            "goods": service.goods,
             "rank": list(SERVICES).index(Service(row.service)),
             "begins": self._story_s(session.opened_us),
             "held": self._story_s(first.at_us if first else session.closed_us),
@@ -121,7 +120,7 @@ class StageTimeline:
             (
                 self._story_s(at_us),
                 100 * got // whole,
-                quantity(got, reworded(delivered.unit)) if got else "",
+                quantity(got, delivered.unit) if got else "",
             )
             for at_us, got in [(pieces[0].from_us, 0), *moments]
         ]

@@ -4,7 +4,6 @@ import unicodedata
 from html import escape
 
 from ledger_core import currency_in_use, format_amount
-from tangleway.basics.wording import reworded
 from tangleway.negotiation import (
     Accept,
     Body,
@@ -101,7 +100,7 @@ def body_words(body: Body) -> str:
         case ReceiptMessage(position=position, amount=amount):
             return f"{tokens(amount)} paid, at position {position:,} of the ledger"
         case Refuse() | Reject() | Stop() | Cancel() | Failure():
-            return reworded(body.reason)
+            return body.reason
     return str(body)
 
 

@@ -35,7 +35,7 @@ def in_story_terms(alerts: Mapping[str, str], story: Story) -> Mapping[str, str]
     if (text := alerts.get("price file")) is None:
         return alerts
     day = place_time(UTC, first_day=story.first_day).date()
-    return {**alerts, "price file": f"{text} (by begins_at, the story's first day is {day})"}
+    return {**alerts, "price file": f"{text} (by begins_at, the scenario's first day is {day})"}
 
 
 def _listed(names: list[str]) -> str:

@@ -110,7 +110,7 @@ class StayWatch:
             for parked in await parked_cars(car_park):
                 self._stays += 1
                 billed_twice += self._overbilling_faults(car_park.name, parked, entries)
-        good = f"{self._stays} stays"
+        good = f"{self._stays} parking sessions"
         return (
             finding_of("nobody_locked_in", _as_texts(self._locked_in, "waits to get out"), good),
             finding_of("one_car_a_bay", _as_texts(self._twice_taken, "at one time"), good),
@@ -145,7 +145,7 @@ class StayWatch:
         if paid <= amount_max:
             return []
         sums = f"{format_amount(paid)} instead of {format_amount(amount_max)} at most"
-        return [f"a stay of {lasted_s * speed:.0f} s at {name} was paid {sums}"]
+        return [f"a parking session of {lasted_s * speed:.0f} s at {name} was paid {sums}"]
 
     async def _last_entry(self, vehicle: AgentProcess) -> tuple[DialogueState | None, bool]:
         """Return the last dialogue with which a car entered a car park, and whether it may leave.

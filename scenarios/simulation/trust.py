@@ -170,7 +170,7 @@ class TrustWatch:
         yield finding_of(
             "signed_is_true",
             [
-                f"{name} signed another ledger of {size} records than the node has at the end"
+                f"{name} signed another ledger of {size} transactions than the node has at the end"
                 for name, size, root in (*signed, *final)
                 if true_roots.get(size) != root
             ],
@@ -195,7 +195,7 @@ def _check_signed_once(honest: list[ValidatorProcess]) -> Finding:
         for checkpoint in validator.signed:
             trees[validator.name, checkpoint.size].add(checkpoint.root)
     faults = [
-        f"{name} has signed {len(signed)} different ledgers of {size} records"
+        f"{name} has signed {len(signed)} different ledgers of {size} transactions"
         for (name, size), signed in trees.items()
         if len(signed) > 1
     ]

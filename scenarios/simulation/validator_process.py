@@ -189,8 +189,8 @@ class ValidatorProcess:
         must_remember = not (self.table.lies or self.machine.is_copy)
         if self.signed_size < max(sizes, default=0) and must_remember:
             self.forgotten.append(
-                f"{self.name} has signed {max(sizes)} records, but since its restart it knows only"
-                f" {self.signed_size}"
+                f"{self.name} has signed {max(sizes)} transactions, but since its restart it knows"
+                f" only {self.signed_size}"
             )
 
         self._life = asyncio.create_task(self._run(self._client))

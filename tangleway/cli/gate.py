@@ -18,7 +18,6 @@ from typer import Argument, Option
 from ledger_core import Currency, InputError, currency_in_use, format_money, format_sum
 from ledger_core.units import US_PER_S
 from parking_agent import ALL_BARRIERS, OperatorCommand, Reply, door_of
-from tangleway.basics.wording import reworded
 from tangleway.cli.arguments.options import Json, user_name
 from tangleway.cli.files.network_currency import adopt_currency, settings_currency
 from tangleway.cli.processes import settings_class
@@ -272,7 +271,7 @@ def _status_lines(facts: Mapping[str, Any]) -> list[str]:
         lines.append(f"  {car['bay'] or '?':<8} {car['session'][:8]}{debt}")
     for line in facts.get("to_check", ()):
         car = f"{line['bay'] or '?'} {line['session'][:8]}: " if line["session"] else ""
-        lines.append(f"CHECK     {_time_text(line['at_us'])}  {car}{reworded(line['text'])}")
+        lines.append(f"CHECK     {_time_text(line['at_us'])}  {car}{line['text']}")
 
     for toll in facts.get("uncollected", ()):
         text = f"{toll['session'][:8]}  {_time_text(toll['at_us'])}  {format_money(toll['amount'])}"

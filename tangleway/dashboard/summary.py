@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Iterator
 
 from ledger_core import format_sum
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.words import age_in_words
 from tangleway.dashboard.model import Model, SourceState, count, money, money_in_sentence, stage
 from tangleway.dashboard.status import car_statuses
@@ -56,7 +55,7 @@ def summary(model: Model) -> Iterator[str]:
 
     yield from _car_lines(model)
     for alert in model.alerts.open:
-        yield f"alert     {alert.id} {alert.level} {alert.subject}: {reworded(alert.text)}"
+        yield f"alert     {alert.id} {alert.level} {alert.subject}: {alert.text}"
     if not model.alerts.open:
         yield "alerts    none"
 

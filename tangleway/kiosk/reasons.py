@@ -92,8 +92,10 @@ class Reason(StrEnum):
     SALE_IS_OVER = translatable("this purchase has ended: begin a new one")
     DEARER = translatable("the price has changed: check the new one")
     MORE_IS_DUE = translatable("more is due by now: check the new price")
-    OVER_LIMIT = translatable("this costs more than one purchase may: choose a shorter stay")
-    BEING_PAID = translatable("this stay is being paid already")
+    OVER_LIMIT = translatable(
+        "this costs more than one purchase may: choose a shorter parking session"
+    )
+    BEING_PAID = translatable("this parking session is being paid already")
 
     # Places.
     NO_TOLLS = translatable("the kiosk only sells charging and parking")
@@ -137,7 +139,9 @@ class Reason(StrEnum):
     TIME_IS_OVER = translatable("the agreed time is over")
     NO_CAR_AT_BARRIER = translatable("no car is detected: drive up to the barrier")
     NOT_ENTERED = translatable("this car has not entered")
-    HAS_STAY = translatable("this car already has a stay here: pay for it, or call the staff")
+    HAS_STAY = translatable(
+        "this car already has a parking session here: pay for it, or call the staff"
+    )
     LET_OUT = translatable("staff have let this car out")
     EXIT_OPENED = translatable(
         "the exit has opened for this car: call the staff if it is still inside"

@@ -6,14 +6,14 @@ SMALL_WH = 100
 
 
 def count(number: int, noun: str) -> str:
-    """Return a number with its noun: `1 passage`, `1,200 passages`, `2 washes`."""
+    """Return a number with its noun: `1 crossing`, `1,200 passages`, `2 washes`."""
     if number == 1:
         return f"1 {noun}"
     return f"{number:,} {noun}{'es' if noun.endswith(('s', 'sh', 'ch', 'x')) else 's'}"
 
 
 def quantity(amount: int, unit: str) -> str:
-    """Return a quantity in an everyday unit: `5.20 kWh`, `10 min`, `1 passage`.
+    """Return a quantity in an everyday unit: `5.20 kWh`, `10 min`, `1 crossing`.
 
     Args:
         amount: The number.
@@ -24,6 +24,8 @@ def quantity(amount: int, unit: str) -> str:
             return f"{amount} Wh" if 0 < amount < SMALL_WH else f"{amount / 1000:,.2f} kWh"
         case "s":
             return f"{amount // 60:,} min" if amount >= 60 else f"{amount} s"
+        case "passage":
+            return count(amount, "crossing")
         case "":
             return str(amount)
     return count(amount, unit.removesuffix("s"))

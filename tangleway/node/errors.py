@@ -189,7 +189,7 @@ class OtherTreeError(RequestRefusedError):
     def __init__(self, names: str, *, size: int) -> None:
         super().__init__(
             "OTHER_TREE",
-            f"{names} signed another ledger of {size} records than this node has: ask the"
+            f"{names} signed another ledger of {size} transactions than this node has: ask the"
             " operator to compare the two.",
         )
         self.names = names
@@ -208,7 +208,7 @@ class PrunedError(RequestRefusedError):
         super().__init__(
             "PRUNED",
             message
-            or f"Records before position {first} were deleted here: ask a node that has them,"
+            or f"Transactions before position {first} were deleted here: ask a node that has them,"
             " or use an existing receipt.",
         )
         self.first = first

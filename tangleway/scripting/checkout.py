@@ -35,7 +35,7 @@ STOP_S = 10.0
 """How long an interrupted program waits for the payment of what was delivered. After that, its next
 purchase completes the payment. [real s]"""
 
-FREE_PASSAGE = "the passage is free"
+FREE_PASSAGE = "the crossing is free"
 
 Watch = Callable[[PurchaseProgress], object]
 

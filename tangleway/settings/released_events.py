@@ -78,7 +78,7 @@ RELEASED_EVENTS = {
     "could not pause an outlet": ("an outlet was not paused"),
     "could not process a frame": ("a frame could not be taken in"),
     "could not record a command": ("an order could not be written down"),
-    "could not record a stay": ("a stay is not written down"),
+    "could not save a parking session": ("a stay is not written down"),
     "could not save the proof of a shortfall": ("the proof of a shortfall is not kept"),
     "could not save the record of the grid operator's limits": ("a record fails"),
     "could not send a command to the device": ("the device could not be told"),
@@ -253,5 +253,18 @@ RELEASED_EVENTS = {
     ),
     "the station refuses to stop a transaction": ("the end is refused"),
     "ignoring an answer that belongs to no request": ("an answer that nobody waits for is ignored"),
+    "a parking session was paid twice: check its refund": "a stay was paid twice: check its refund",
+    "a parking session is not paid yet": "a stay is not paid yet",
+    "a car has paid and not left: its parking session continues": (
+        "a car has paid and not left: its stay continues"
+    ),
+    "the entry opens again: a car may be inside without a parking session": (
+        "the entry opens again: a car may be inside without a stay"
+    ),
+    "a car park has refused the payment of a visitor who has left, so the visitor got the money"
+    " back: ask the car park's staff whether the parking session is still unpaid": (
+        "a car park has refused the payment of a visitor who has left, so the visitor got the money"
+        " back: ask the car park's staff whether the stay is still unpaid"
+    ),
 }
 """The wording of each log event in the first releases, by its current wording."""

@@ -97,14 +97,16 @@ class BarrierLines:
         if any(map(self._car.faces, approach.barriers)):
             self._lines.tell_once(
                 f"If the car waits at the exit of {advert.agent}, pay by phone or call the staff:"
-                f" the agent has no stay there; {self._why_unnoticed(advert)}.",
+                f" the agent has no parking session there; {self._why_unnoticed(advert)}.",
                 advert.agent,
             )
 
     def tell_unnoticed_exit(self, advert: Advert) -> None:
         """Explain a stay that has only ended when the car was seen far away."""
         cause = self._why_unnoticed(advert)
-        self._lines.tell(f"The stay at {advert.agent} has not ended at its exit: {cause}.")
+        self._lines.tell(
+            f"The parking session at {advert.agent} has not ended at its exit: {cause}."
+        )
 
     def _why_unnoticed(self, advert: Advert) -> str:
         if not advert.details.get("reads_plates"):

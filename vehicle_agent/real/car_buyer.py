@@ -212,7 +212,7 @@ class CarBuyer(CardBuyer):
         detail = f", and {format_cost(kept)} must stay for the way home" if kept else ""
         if balance <= left:
             raise LowCardError.of(balance, detail)
-        raise OverLimitError(f"the purse's limits leave only {format_cost(left)}{detail}")
+        raise OverLimitError(f"the spending limits leave only {format_cost(left)}{detail}")
 
     async def _negotiate_within_limit(
         self, deal: BuyerSession, order: PurchaseOrder, *, balance: int
@@ -270,7 +270,7 @@ def _allowed_for(offer: PricedOffer, budget: CarBudget) -> int:
         )
     if price > left:
         raise OverLimitError(
-            f"the purse's limits leave only {format_cost(left)}; money on hold counts"
+            f"the spending limits leave only {format_cost(left)}; money on hold counts"
         )
     if terms.service is Service.ITEM and offer.order.at_most is None:
         return min(left, ITEM_MAX)

@@ -6,7 +6,6 @@ from collections.abc import Callable
 from ledger_core import format_cost
 from ledger_core.units import S_PER_MINUTE, US_PER_S, WH_PER_KWH
 from tangleway.basics.visible_text import visible
-from tangleway.basics.wording import reworded
 from tangleway.buying import Ending, Visit
 from tangleway.negotiation import Service
 from tangleway.runtime import Clock
@@ -34,7 +33,7 @@ class OwnerLines:
 
     def tell(self, line: str) -> None:
         """Show a line."""
-        self._show(visible(reworded(line)))  # It may contain a seller's words.
+        self._show(visible(line))  # It may contain a seller's words.
 
     def tell_once(self, line: str, seller: str = "") -> None:
         """Show a line, unless it was shown since the latest `allow_repeats` for its seller."""

@@ -149,7 +149,7 @@ class CarParkVisit:
             await self._buyer.decline(offer, "the car asks for less time")
         if money == balance:
             raise LowCardError.of(balance)
-        raise OverLimitError(f"the purse's limits leave only {format_cost(money)}")
+        raise OverLimitError(f"the spending limits leave only {format_cost(money)}")
 
     async def _begin(self, offer: PricedOffer) -> None:
         purchase = await self._buyer.buy(offer, visit=self.visit)
@@ -158,7 +158,7 @@ class CarParkVisit:
                 self._lines.end_trouble(self._order.seller)
                 return
         if not offer.deal.memory.stands_inside:
-            raise OfferRefusedError(offer.deal.memory.reason or "the stay has not begun")
+            raise OfferRefusedError(offer.deal.memory.reason or "the parking session has not begun")
 
     # The way out.
 
@@ -207,7 +207,9 @@ class CarParkVisit:
         is_inside = self.visit.entry or (is_at_exit and not self.is_seen_out)
         if offer.terms.place == NO_BAY and not is_inside:
             await self._buyer.decline(offer, "the car wants no lost ticket")
-            raise OfferRefusedError("this card has no stay there: pay with the ticket, or by phone")
+            raise OfferRefusedError(
+                "this card has no parking session there: pay with the ticket, or by phone"
+            )
         if not await self._buyer.reaches_ledger():
             await self.visit.want(self._with(place=PAID_LATER))
             if not await self._buyer.promise(offer):

@@ -162,7 +162,7 @@ class CarBudget:
         terms, purchase = offer.terms, offer.deal.memory
         assert purchase.call is not None, "an offer follows a call"
         if terms.limits.amount_max > self.left() and not may_exceed:
-            raise OverLimitError("the purse's limits leave too little money")
+            raise OverLimitError("the spending limits leave too little money")
         if terms.service is Service.CHARGE:
             needed = needed_usage(terms, purchase.call.needs)
             self._expenses.check_risk(terms.seller, at_stake(terms, needed))

@@ -9,7 +9,6 @@ from typing import Any
 import structlog
 
 from ledger_core import CheckFailedError, Note, Policy
-from tangleway.basics.wording import reworded
 from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.node.cosigning import read_changes, read_policy
 
@@ -74,10 +73,10 @@ def report_check(found: dict[str, Any], *, as_json: bool) -> int:
         say_json(found)
     else:
         verdict = "valid" if found["ok"] else "unknown" if found.get("unknown") else "invalid"
-        say(f"{verdict}: {reworded(found['reason'])}")
+        say(f"{verdict}: {found['reason']}")
         for name, label in (("checked", "checked"), ("unchecked", "not checked")):
             for text in found.get(name, ()):
-                say(f"  {label}: {reworded(text)}")
+                say(f"  {label}: {text}")
     return 0 if found["ok"] else CheckFailedError.exit_code
 
 

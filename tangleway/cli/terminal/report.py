@@ -25,7 +25,6 @@ from scenarios import (
 from tangleway.basics.command_name import command_name
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.visible_text import visible
-from tangleway.basics.wording import reworded
 from tangleway.cli.terminal.lines import say
 from tangleway.dashboard import state_folder
 from tangleway.dashboard.headless import count, quantity
@@ -77,11 +76,9 @@ def print_summary(result: RunResult) -> None:
 def summary_lines(result: RunResult) -> Iterable[str]:
     """Yield what was bought and earned, the checks that failed, and what to try next."""
     paid = [row for row in result.sessions if row.paid]
-    bought = Counter(reworded(describe(row.service).noun) for row in paid)
+    bought = Counter(describe(row.service).noun for row in paid)
     yield verdict(result)
-    yield from (
-        f"BROKEN {each.name}: {reworded(each.detail)}" for each in result.invariants if not each.ok
-    )
+    yield from (f"BROKEN {each.name}: {each.detail}" for each in result.invariants if not each.ok)
     yield from skipped_lines(result.skipped)
 
     if paid:
@@ -131,12 +128,12 @@ def verdict(result: RunResult) -> str:
 
 def session_cells(row: SessionRow) -> tuple[str, ...]:
     """Return the cells of a session; "agreed" is the bill that both sides confirmed."""
-    reason = f": {reworded(row.reason)}" if row.reason and row.state not in GOOD_STATES else ""
+    reason = f": {row.reason}" if row.reason and row.state not in GOOD_STATES else ""
     return (
         row.buyer,
         row.seller,
         row.service,
-        quantity(row.delivered.quantity, reworded(row.delivered.unit)),
+        quantity(row.delivered.quantity, row.delivered.unit),
         f"{currency_in_use().round(row.billed) / TOKEN:,.2f}",
         f"{currency_in_use().round(row.paid) / TOKEN:,.2f}",
         f"{row.state}{reason}",
@@ -154,7 +151,7 @@ def operator_cells(result: RunResult) -> list[tuple[str, ...]]:
 def check_cells(result: RunResult) -> list[tuple[str, ...]]:
     """Return the cells of the invariants, each with OK or BROKEN."""
     return [
-        ("OK" if finding.ok else "BROKEN", finding.name, reworded(finding.detail))
+        ("OK" if finding.ok else "BROKEN", finding.name, finding.detail)
         for finding in result.invariants
     ]
 
@@ -185,7 +182,7 @@ def closing_lines(result: RunResult) -> Iterable[str]:
     for alarm in result.alarms:
         yield (
             f"ALARM by {alarm.by} about {alarm.about}, {_times_text(alarm.count)}; the first: "
-            f"{reworded(alarm.reason)}"
+            f"{alarm.reason}"
         )
 
     yield from _receipt_lines(result)

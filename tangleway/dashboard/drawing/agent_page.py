@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterator
 from itertools import chain, islice
 
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.bars import bars, bars_below
 from tangleway.dashboard.drawing.messages import entry, messages_of, value_lines
 from tangleway.dashboard.drawing.page import Entry, Look, row, tabs, wanted
@@ -85,7 +84,7 @@ def _heading_lines(model: Model, agent: ShownAgent, look: Look) -> Iterator[Line
     yield ()
     doing = (
         Span(f"{look.signs.of(activity_sign)} ", activity_sign.tone),
-        Span(reworded(activity.text)),
+        Span(activity.text),
     )
     yield row("does", *doing)
 

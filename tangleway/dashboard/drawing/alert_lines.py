@@ -4,7 +4,6 @@ import textwrap
 from collections.abc import Sequence
 
 from tangleway.basics.alerts import Alert, AlertCode, Level
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.signs import CHECKED, SOURCES, Sign, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, fit, width
@@ -86,9 +85,9 @@ def alert_lines(
         Span(f" {fit(age, AGE_WIDTH, right=True)}  "),
     )
     room = max(10, columns - width(start))
-    cause, remedy = map(reworded, alert.parts)
+    cause, remedy = alert.parts
     if not is_chosen:
-        rest = f": {remedy}" if remedy and len(reworded(alert.text)) <= room else ""
+        rest = f": {remedy}" if remedy and len(alert.text) <= room else ""
         return [(*start, Span(cut(cause, room)), Span(rest, Tone.DIM))]
 
     sentence = remedy and f"{remedy[0].upper()}{remedy[1:].rstrip('.')}."

@@ -2,7 +2,6 @@
 
 from itertools import chain
 
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.bars import gauge
 from tangleway.dashboard.drawing.paragraphs import paragraph
 from tangleway.dashboard.drawing.signs import Sign, Signs
@@ -89,7 +88,7 @@ def _facts(model: Model, session: ShownSession) -> PurchaseFacts:
         parts=0 if session.forgotten else len(session.vouchers),
         paid=session.paid,
         is_over=session.ended,
-        failure=(reworded(session.reason) or stage(session)) if has_failed else "",
+        failure=(session.reason or stage(session)) if has_failed else "",
     )
 
 
@@ -108,7 +107,7 @@ def _heading(session: ShownSession, columns: int) -> Line:
     seller = cut(session.seller, columns - len(f"{buyer} pays "))
     link = PageLink("session", session.dialogue)
     line = (Span(buyer, Tone.FOLLOWED), Span(" pays "), Span(seller, Tone.STRONG, link))
-    whole = (*line, Span(f" for {reworded(describe(session.service).goods)}"))
+    whole = (*line, Span(f" for {describe(session.service).goods}"))
     return whole if session.service and width(whole) <= columns else line
 
 

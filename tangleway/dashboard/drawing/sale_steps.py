@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.slices import DELIVERIES
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.words import price_unit
@@ -88,7 +87,7 @@ def _content(session: ShownSession, move: Move) -> Line:
                 text = f"up to {text}"
         case "cfp":
             text = session.place if session.service == Service.ITEM else ""
-            text = text or reworded(service.goods)
+            text = text or service.goods
         case "accept" if session.price is not None:
             text = f"{exact(session.price)} {unit}"
         case "confirm" if service.place and session.place:
@@ -99,7 +98,7 @@ def _content(session: ShownSession, move: Move) -> Line:
         case "receipt":
             text = session.number
         case _:
-            text = reworded(move.reason)
+            text = move.reason
     return (Span(text),)
 
 

@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from itertools import islice
 
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.page import row
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone, fit
@@ -43,7 +42,7 @@ def _seller_line(seller: ShownAgent, columns: int) -> Line:
         Span(" "),
         Span(fit(seller.name, NAME), Tone.PLAIN, PageLink("agent", seller.name)),
         Span(f"{tokens(seller.sold_today):>9}  ", Tone.STRONG),
-        Span(f"now {reworded(activity_of(seller).text)}   "),
+        Span(f"now {activity_of(seller).text}   "),
     )
     room = columns - sum(len(each.text) for each in start)
     places = list(_outlet_earnings(seller))

@@ -3,13 +3,12 @@
 from collections.abc import Callable
 from dataclasses import replace
 
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, amounts
 from tangleway.dashboard.drawing.words import age, price_cell, price_unit, session_tone
 from tangleway.dashboard.model import Model, ShownSession, price, quantity, stage, tokens
-from tangleway.negotiation import describe, quantity as journal_quantity
+from tangleway.negotiation import describe
 
 SessionColumn = Column[ShownSession]
 
@@ -53,9 +52,7 @@ def session_columns(model: Callable[[], Model]) -> tuple[SessionColumn, ...]:
             text=lambda each: age((model().now_us - each.heard_us) / 1e6),
             is_hidden=True,
         ),
-        SessionColumn(
-            name="why", width=16, text=lambda each: reworded(each.reason), rank=9, grows=True
-        ),
+        SessionColumn(name="why", width=16, text=lambda each: each.reason, rank=9, grows=True),
     )
 
 
@@ -89,7 +86,7 @@ def _exported_stage(session: ShownSession) -> str:
 
 
 def _billed_quantity(session: ShownSession) -> str:
-    return journal_quantity(session.quantity, session.unit) if session.quantity else "-"
+    return quantity(session.quantity, session.unit) if session.quantity else "-"
 
 
 def _billed_amount(session: ShownSession) -> str:

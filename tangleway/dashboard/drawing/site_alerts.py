@@ -7,7 +7,6 @@ from typing import NamedTuple
 from charger_agent.staff import SiteView
 from ledger_core.units import US_PER_DAY, US_PER_S
 from tangleway.basics.alerts import AlertCode, cause_and_remedy
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.alert_lines import WARNING, sign_of
 from tangleway.dashboard.drawing.bar import MINUTES, SiteBar, clock
 from tangleway.dashboard.drawing.signs import CHECKED, SOURCES, Sign, Signs
@@ -35,7 +34,7 @@ def notices_of(view: SiteView, model: Model) -> list[Notice]:
     """Return the site's alerts, then those about its node and broker, then unknown badges."""
     outlets, notices = {each.name for each in view.outlets}, []
     for alert in view.alerts:
-        problem, remedy = cause_and_remedy(reworded(alert.text))
+        problem, remedy = cause_and_remedy(alert.text)
         about = ", ".join(alert.about)
         if len(alert.about) > OUTLETS_NAMED_MAX:
             about = count(len(alert.about), "outlet")

@@ -15,7 +15,6 @@ from charger_agent.staff import (
     moment_text,
 )
 from ledger_core.units import W_PER_KW
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.model import money
 
@@ -64,7 +63,7 @@ def notices(view: SiteView) -> Iterator[Span]:
     shown = {each.name for each in view.outlets if not each.state.is_up}
     for alert in view.alerts:
         if set(alert.about) - shown:
-            yield Span(f"! {reworded(alert.sentence)}", Tone.ERROR)
+            yield Span(f"! {alert.sentence}", Tone.ERROR)
     for each in reversed(view.unknown_badges):
         moment = moment_text(each.at_us, now_us=view.as_of_us)
         yield Span(

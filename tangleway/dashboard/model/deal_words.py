@@ -1,7 +1,6 @@
 """Sentences about purchases: who buys what from which seller, and for how much."""
 
 from ledger_core import currency_in_use
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.model.money import exact, money, price, quantity
 from tangleway.dashboard.model.sessions import ShownSession
 from tangleway.negotiation import describe
@@ -38,12 +37,12 @@ def deal_words(session: ShownSession) -> str:
         return ""  # What is paid at once is reported after the payment.
     return SENTENCES[session.state].format(
         pays="pays" if service.paid_at_once else "has paid",
-        goods=reworded(service.goods),
+        goods=service.goods,
         seller=session.seller or "a seller",
         price=_price_text(session),
         paid=money(session.paid),
         quantity=quantity(session.quantity, session.unit),
-        reason=reworded(session.reason) or "no reason given",
+        reason=session.reason or "no reason given",
     )
 
 

@@ -1,8 +1,7 @@
 """Formats amounts and quantities for people, using integers only."""
 
 from ledger_core import currency_in_use
-from tangleway.basics.wording import reworded
-from tangleway.negotiation import count as count, quantity as quantity_text
+from tangleway.negotiation import count as count, quantity as quantity
 
 TOKEN = 1_000_000
 """Number of base units in a token. This is a copy of the ledger's constant, because importing the
@@ -30,11 +29,6 @@ def tokens(amount: int, *, digits: int = DIGITS, group: str = " ") -> str:
     if not digits:
         return f"{sign}{text}"
     return f"{sign}{text}.{fraction * 10**digits // TOKEN:0{digits}}"
-
-
-def quantity(amount: int, unit: str) -> str:
-    """Return a quantity such as `5.20 kWh`, given its unit in the journal."""
-    return quantity_text(amount, reworded(unit))
 
 
 def money(amount: int) -> str:

@@ -2,7 +2,6 @@
 
 from textual.app import ComposeResult
 
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.signs import ACTIVITIES, SOURCES
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, SortedTable, amounts
@@ -28,7 +27,7 @@ class AgentsPane(Pane):
             Column[ShownAgent](
                 name="does",
                 width=25,
-                text=lambda agent: reworded(self._activity_text(agent)),
+                text=lambda agent: self._activity_text(agent),
                 export_text=self._activity_text,
                 tone=_activity_tone,
                 rank=2,

@@ -9,7 +9,6 @@ from textual.containers import Horizontal, Vertical
 
 from ledger_core import currency_in_use
 from ledger_core.units import US_PER_S
-from tangleway.basics.wording import reworded
 from tangleway.dashboard.drawing.followed_deal import STAYS_S
 from tangleway.dashboard.drawing.sale_figures import offer_lines, payment_lines
 from tangleway.dashboard.drawing.sequence import sequence_lines
@@ -146,7 +145,7 @@ class SessionsPane(Pane):
             Span(f" {verb} "),
             Span(session.seller, Tone.STRONG),
         )
-        note = f"ended: {reworded(session.reason)}" if session.ended and session.reason else ""
+        note = f"ended: {session.reason}" if session.ended and session.reason else ""
         note = "Enter shows the rest" if len(lines) > rows else note
         frame.show_edges(title, foot=(Span(note, Tone.DIM),))
         frame.show(lines)

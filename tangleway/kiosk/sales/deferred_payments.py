@@ -49,7 +49,7 @@ been an outage, and a car park that has just started may refuse once."""
 
 BY_HAND = (
     "the car park has refused the payment for days, so the visitor got the money back: settle this"
-    " stay with its staff by hand"
+    " parking session with its staff by hand"
 )
 """The obstacle of such a promise. It is shown for as long as sales are kept."""
 
@@ -233,7 +233,7 @@ class DeferredPayments:
         quote, reserved = live.sale.quote, await self._reservations.reserve(live.sale)
         await save_changes(self._journal, live, reserved=reserved)
         if live.sale.is_taken_over:  # A crash has interrupted `Reservations.take_over`.
-            raise UnavailableError("a later sale pays for this stay")
+            raise UnavailableError("a later sale pays for this parking session")
         order = self._offers.order(quote.seller, PAID_LATER, time_s=WAY_OUT_S, at_most=reserved)
 
         async with self._accounts.buyer() as buyer:
@@ -261,7 +261,7 @@ class DeferredPayments:
         """Tell the staff that a car park did not get its money for a car that has left."""
         self._log.error(
             "a car park has refused the payment of a visitor who has left, so the visitor got the"
-            " money back: ask the car park's staff whether the stay is still unpaid",
+            " money back: ask the car park's staff whether the parking session is still unpaid",
             seller=sale.quote.seller,
             at_most=format_sum(sale.quote.at_most),
             reason=reason,

@@ -72,5 +72,5 @@ class NetworkRefunds(SellerRefunds):
             deadline_us = runtime.clock.now_us() + COLLECT_US
             await stay.pay(kiosk, balance, digest=ZERO, deadline_us=deadline_us)
             if await stay.balance():
-                raise UnavailableError("the refund is still in the account of its stay")
+                raise UnavailableError("the refund is still in the account of its parking session")
         await self._debts.save(replace(debt, is_accepted=True))

@@ -24,7 +24,6 @@ from markupsafe import Markup, escape
 
 from ledger_core import TOKENS, Currency, TanglewayError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.basics.wording import reworded
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.kiosk.settings import LANGUAGES
 
@@ -123,8 +122,7 @@ class Wording:
 
     def gettext(self, english: str, **values: object) -> Markup:
         """Return a translated text as HTML, with its placeholders filled in."""
-        translated = self._translations.gettext(english)
-        text = escape(reworded(translated) if translated == english else translated)
+        text = escape(self._translations.gettext(english))
         return text % values if "%" in text else text
 
     def reason(self, cause: TanglewayError | str, *, stopped: str = "", seller: str = "") -> Markup:
@@ -140,7 +138,7 @@ class Wording:
         """
         code, sentence = reason_of(cause, stopped=stopped), str(cause).removesuffix(".")
         if code is None and self.language == ENGLISH and not re.search("token|base unit", sentence):
-            return escape(reworded(sentence))
+            return escape(sentence)
         general = Reason.ENDED if isinstance(cause, str) else Reason.REFUSED
         return self.gettext(code or general, seller=seller)
 

@@ -10,7 +10,6 @@ from statistics import median
 import msgspec
 
 from tangleway.basics.text_table import table_lines
-from tangleway.basics.wording import reworded
 
 SCHEMA = "tangleway.bench/1"
 """Name and version of the document's format; an incompatible format gets a new version."""
@@ -46,6 +45,10 @@ class Machine(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Whether this was a quick run, whose figures are too inaccurate to quote."""
 
 
+UNIT_NAMES = {"records/s": "transactions/s", "us/record": "us/transaction"}
+"""The names in tables of those units that have another one in JSON."""
+
+
 class Peer(msgspec.Struct, frozen=True, kw_only=True):
     """The reference that a result is compared with."""
 
@@ -77,6 +80,11 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
     ratio: float | None = None
     """The result divided by the reference's value, as the median over all runs. Noise that slows
     both cancels out."""
+
+    @property
+    def unit_name(self) -> str:
+        """The unit as tables show it."""
+        return UNIT_NAMES.get(self.unit, self.unit)
 
 
 class Document(msgspec.Struct, frozen=True, kw_only=True):
@@ -187,7 +195,7 @@ def _result_cells(result: Result) -> tuple[str, ...]:
     peer = f"{result.peer.name} {_format_number(result.peer.median)}" if result.peer else "-"
     ratio = f"{result.ratio:.2f}x" if result.ratio is not None else "-"
     figures = (_format_number(figure) for figure in (result.median, result.min, result.max))
-    return (result.name, *figures, reworded(result.unit), str(result.runs), peer, ratio)
+    return (result.name, *figures, result.unit_name, str(result.runs), peer, ratio)
 
 
 def _format_number(value: float) -> str:

@@ -166,7 +166,7 @@ def audit(
     except (CheckFailedError, DamagedError, CheckpointFormatError, SnapshotFormatError) as error:
         position: int | None = getattr(error, "position", None)
         return AuditResult(ok=False, reason=str(error), position=position, size=auditor.size)
-    reason = f"{auditor.size - auditor.first} records are valid"
+    reason = f"{auditor.size - auditor.first} transactions are valid"
     if auditor.first:
         reason += f", from position {auditor.first} on"
     return AuditResult(
@@ -264,12 +264,12 @@ class _Auditor:
 
         for size in snapshots.sizes:
             if size < self.first:
-                yield AuditFinding(False, f"snapshot {size}: its records were pruned")
+                yield AuditFinding(False, f"snapshot {size}: its transactions were pruned")
                 continue
             state, tiles = inspector.state_at(size), inspector.tiles_at(size)
             snapshots.check(size, state=state, tiles=tiles)
             if size > self.first:
-                yield AuditFinding(True, f"snapshot {size} agrees with the records")
+                yield AuditFinding(True, f"snapshot {size} agrees with the transactions")
 
     def _entries_until_damage(self, log: LogReading) -> Iterator[LogEntry]:
         """Yield the log's entries. At the first damaged entry, stop and record the damage."""
@@ -303,7 +303,9 @@ def _record_findings(
         first_stored: The first stored position.
         treasury: The treasury's current account, None if the genesis was pruned.
     """
-    records = f"{inspector.size - first} records" + (f" from position {first} on" if first else "")
+    records = f"{inspector.size - first} transactions" + (
+        f" from position {first} on" if first else ""
+    )
     yield AuditFinding(True, f"{records}: signatures, parents, rules, times and their chain")
     yield AuditFinding(True, f"balances and holds add up to the supply, {inspector.ledger.supply}")
     if treasury is not None:
@@ -311,15 +313,16 @@ def _record_findings(
         yield AuditFinding(True, f"in circulation: {format_money(circulating)}")
     if first_stored < first:
         yield AuditFinding(
-            True, f"records from {first_stored} to {first}, because snapshot {first} replaces them"
+            True,
+            f"transactions from {first_stored} to {first}, because snapshot {first} replaces them",
         )
     if first_stored:
         yield AuditFinding(
-            False, f"records before position {first_stored}, because they were pruned"
+            False, f"transactions before position {first_stored}, because they were pruned"
         )
     if inspector.assumed_parents:
         yield AuditFinding(
-            False, f"parents of {inspector.assumed_parents} records, because they were pruned"
+            False, f"parents of {inspector.assumed_parents} transactions, because they were pruned"
         )
 
 
@@ -346,7 +349,9 @@ def _checkpoint_findings(
     if not notes:
         yield AuditFinding(False, "checkpoints: none are stored")
     elif signed < inspector.size:
-        yield AuditFinding(False, f"records from {signed} on: no stored checkpoint covers them yet")
+        yield AuditFinding(
+            False, f"transactions from {signed} on: no stored checkpoint covers them yet"
+        )
 
 
 def _change_findings(
@@ -357,16 +362,20 @@ def _change_findings(
     for change in {change.text(): change for change in changes}.values():
         root = inspector.root_at(change.size)
         if root is None and change.size <= inspector.size:
-            text = f"the change of policy after {change.size} records, because these were pruned"
+            text = (
+                f"the change of policy after {change.size} transactions, because these were pruned"
+            )
             yield AuditFinding(False, text)
             continue
         if root != change.root:
             raise CheckpointMismatchError(
-                f"The log does not start with the {change.size} records that existed when the"
+                f"The log does not start with the {change.size} transactions that existed when the"
                 " policy was changed: check that it belongs to this policy and is not an old copy.",
                 position=min(change.size, inspector.size),
             )
-        yield AuditFinding(True, f"the policy was changed after the first {change.size} records")
+        yield AuditFinding(
+            True, f"the policy was changed after the first {change.size} transactions"
+        )
 
 
 def _with_exact_position(damage: LogDamagedError, log: LogReading) -> LogDamagedError:
@@ -385,6 +394,7 @@ def _with_exact_position(damage: LogDamagedError, log: LogReading) -> LogDamaged
         return damage
     position = damage.position + int(np.flatnonzero(~is_valid)[0])
     return LogDamagedError(
-        f"The record at position {position} was changed: restore the data directory from a copy.",
+        f"The transaction at position {position} was changed: restore the data directory from a"
+        " copy.",
         position=position,
     )

@@ -44,14 +44,14 @@ def check_root(note: Note, *, size: int, root: bytes | None) -> Checkpoint:
     checkpoint = Checkpoint.parse(note.text)
     if checkpoint.size > size:
         raise CheckpointMismatchError(
-            f"A checkpoint of {checkpoint.size} records was signed, but the log ends at {size}; "
-            "restore the data directory from a copy.",
+            f"A checkpoint of {checkpoint.size} transactions was signed, but the log ends at"
+            f" {size}; restore the data directory from a copy.",
             position=size,
         )
     if checkpoint.size and checkpoint.root != root:
         raise CheckpointMismatchError(
-            f"The log's first {checkpoint.size} records differ from the signed ones: restore the"
-            " data directory from a copy."
+            f"The log's first {checkpoint.size} transactions differ from the signed ones: restore"
+            " the data directory from a copy."
         )
     return checkpoint
 

@@ -210,8 +210,8 @@ class Inspector:
             yield JoinedEntries([entry]), records
         if self._tree.size != snapshot.size or self._tree.root() != snapshot.root:
             raise SnapshotDamagedError(
-                f"The snapshot of {snapshot.size} records does not match the log, which has other"
-                " records or fewer: restore the data directory from a copy."
+                f"The snapshot of {snapshot.size} transactions does not match the log, which has"
+                " other transactions or fewer: restore the data directory from a copy."
             )
         self._ledger = Ledger.restore(
             snapshot, recent=np.concatenate(recent), window=self._window, archive=self._seen
@@ -261,7 +261,7 @@ class Inspector:
         if len(refused):
             position, verdict = batch.first + int(refused[0]), Verdict(codes[refused[0]])
             raise DivergedError(
-                f"The record at position {position} breaks the rules ({verdict.name}).",
+                f"The transaction at position {position} breaks the rules ({verdict.name}).",
                 position=position,
             )
 

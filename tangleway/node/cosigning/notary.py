@@ -253,7 +253,7 @@ class Notary:
             pending = self._final
         if pending is None or pending.note.text != note.text:
             raise _refusal(
-                f"No signatures are needed for a checkpoint of {checkpoint.size} records."
+                f"No signatures are needed for a checkpoint of {checkpoint.size} transactions."
             )
         self._record_start_proof(start_proof, note, checkpoint.size)
         return self._add_signatures(pending, signatures)
@@ -473,7 +473,7 @@ class Notary:
         if checkpoint.origin != self._key.name or not 0 < checkpoint.size <= self._latest.size:
             raise _refusal(
                 f"{self._key.name} has signed no checkpoint of {checkpoint.origin} with "
-                f"{checkpoint.size} records."
+                f"{checkpoint.size} transactions."
             )
         return checkpoint
 

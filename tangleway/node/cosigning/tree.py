@@ -203,7 +203,7 @@ class Tree:
         """
         if checkpoint.size > self.size:
             raise CheckpointMismatchError(
-                f"A checkpoint of {checkpoint.size} records was signed, but the log ends at "
+                f"A checkpoint of {checkpoint.size} transactions was signed, but the log ends at "
                 f"{self.size}; restore the data directory from a copy.",
                 position=self.size,
             )
@@ -211,7 +211,7 @@ class Tree:
         size = checkpoint.size
         if size and self.base <= size and self.root_at(size) != checkpoint.root:
             raise CheckpointMismatchError(
-                f"The log's first {size} records differ from the signed ones: restore the data"
+                f"The log's first {size} transactions differ from the signed ones: restore the data"
                 " directory from a copy."
             )
 

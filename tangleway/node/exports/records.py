@@ -159,8 +159,8 @@ class RecordExport:
             _check_file(file_path, getattr(self.manifest, name))
         if self.manifest.records.bytes != self.manifest.count * RECORD_SIZE:
             raise ExportDamagedError(
-                f"{path} does not have the {self.manifest.count} records of its manifest: export"
-                " again."
+                f"{path} does not have the {self.manifest.count} transactions of its manifest:"
+                " export again."
             )
 
     def notes(self) -> dict[CheckpointRole, Note]:

@@ -235,8 +235,8 @@ class PrunedIds:
             reason = str(error)
         structlog.get_logger().warning(
             "ids lost",
-            message=f"The ids of pruned records before position {part.first + part.count} are lost"
-            f" ({reason}), so vouchers that name them are refused.",
+            message=f"The ids of pruned transactions before position {part.first + part.count} are"
+            f" lost ({reason}), so vouchers that name them are refused.",
         )
         return None
 

@@ -50,8 +50,8 @@ class StoredLog(LogReading):
             raise self._reading_error(self.size, error) from error
         if problem != "ok":
             raise LogDamagedError(
-                f"{self._path} is damaged outside its records ({str(problem).splitlines()[-1]}); "
-                "restore the data directory from a copy.",
+                f"{self._path} is damaged outside its transactions"
+                f" ({str(problem).splitlines()[-1]}); restore the data directory from a copy.",
                 position=self.size,
             )
 

@@ -299,7 +299,7 @@ def receive_submission(
     if len(records) > RECORDS_MAX * RECORD_SIZE:
         raise RequestRefusedError(
             RequestRefusal.TOO_MANY_RECORDS,
-            f"The submission has {len(records) // RECORD_SIZE} records; "
+            f"The submission has {len(records) // RECORD_SIZE} transactions; "
             f"send at most {RECORDS_MAX} at a time.",
         )
 
@@ -309,7 +309,8 @@ def receive_submission(
     if max(payloads, default=0) >= len(records) // RECORD_SIZE:
         raise RequestRefusedError(
             RequestRefusal.PAYLOADS_MISPLACED,
-            "A payload belongs to a record that is not in the submission: count records from 0.",
+            "A payload belongs to a transaction that is not in the submission: count transactions"
+            " from 0.",
         )
     return PendingSubmission(peer, header.request, records, payloads)
 

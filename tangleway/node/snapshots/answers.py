@@ -80,7 +80,7 @@ class SnapshotAnswers:
         if question.size > tree.size:
             raise RequestRefusedError(
                 RequestRefusal.MALFORMED_REQUEST,
-                f"The log has {tree.size} records, not {question.size}; ask for less.",
+                f"The log has {tree.size} transactions, not {question.size}; ask for less.",
             )
 
         positions: list[int] = []

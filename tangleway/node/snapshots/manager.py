@@ -178,8 +178,8 @@ class SnapshotManager:
         known = self._notes.get(head.size, Note(head.text()))
         if known.text != head.text():
             raise SnapshotDamagedError(
-                f"The snapshot computed from the log's {head.size} records differs from the signed"
-                " one: restore the data directory from a copy."
+                f"The snapshot computed from the log's {head.size} transactions differs from the"
+                " signed one: restore the data directory from a copy."
             )
 
         note = known.signed_by(sign_snapshot(signer.key_pair, signer.name, head))
@@ -243,7 +243,7 @@ class SnapshotManager:
         with self._notes_lock:
             known = self._notes.get(head.size)
             if known is None:
-                raise _refusal(f"There is no snapshot of {head.size} records here.")
+                raise _refusal(f"There is no snapshot of {head.size} transactions here.")
             if known.text != note.text:
                 raise OtherTreeError(", ".join(key.name for key in keys), size=head.size)
             merged = known.signed_by(

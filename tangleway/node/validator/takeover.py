@@ -67,7 +67,7 @@ async def propose_takeover(
     source = find_ledger(Path(settings.data))
     size = (await back_up(source, data, progress=lambda *_: None)).size
     root = stored_root(data, size)
-    assert root is not None, "the copy has all of its records"
+    assert root is not None, "the copy has all of its transactions"
 
     signed = read_changes(_policy_file(config, settings).parent)
     for earlier in (*signed, *unpack_changes(SavedNetwork.read(source).changes)):

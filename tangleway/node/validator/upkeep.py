@@ -70,7 +70,7 @@ class ValidatorUpkeep:
             if error.name == RequestRefusal.OTHER_TREE:
                 latest_size = self._snapshots.sizes[0]
                 raise DivergedError(
-                    f"The node's snapshot of {latest_size} records differs from this"
+                    f"The node's snapshot of {latest_size} transactions differs from this"
                     " validator's: this validator does not sign it.",
                     position=latest_size,
                 ) from error

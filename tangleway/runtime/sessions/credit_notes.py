@@ -63,8 +63,9 @@ async def earlier_credit_note(
         case Forgotten() if not knows_all:
             raise RefusedError(
                 "cannot find out whether this payment was refunded: the journal may come from a"
-                " backup, and the node has pruned its records. Look for the refund in a copy of the"
-                f" ledger; if it is missing, send the {money_noun()} with `tangleway wallet send`"
+                " backup, and the node has pruned its transactions. Look for the refund in a copy"
+                f" of the ledger; if it is missing, send the {money_noun()} with `tangleway wallet"
+                " send`"
             )
         case Absent() | Forgotten():
             return None

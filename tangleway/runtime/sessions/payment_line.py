@@ -1,7 +1,7 @@
 """The log message for a paid purchase or sale."""
 
 from ledger_core import format_cost
-from tangleway.negotiation import SERVICES, DialogueState, Role, quantity, unearned
+from tangleway.negotiation import SERVICES, DialogueState, Role, count, quantity, unearned
 from tangleway.runtime.journal.journal import quantity as delivered
 
 CENT = 10_000
@@ -19,7 +19,8 @@ def payment_line(memory: DialogueState, seller: str = "") -> str:
     paid = memory.paid - (memory.credited if memory.role is Role.BUYER else unearned(memory))
     amount = paid if paid < CENT else (paid + CENT // 2) // CENT * CENT
     verb = "paid" if memory.role is Role.BUYER else "earned"
-    got = quantity(delivered(memory), service.unit)
+    # The line is a log event, so it counts tolls in the unit of the journal.
+    got = (count if service.paid_at_once else quantity)(delivered(memory), service.unit)
     name = memory.terms.place if service.place and memory.terms else ""
     if name and not name.startswith(service.place):
         name = f"{service.place} {name}"

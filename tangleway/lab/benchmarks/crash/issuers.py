@@ -157,19 +157,19 @@ class Issuer:
         """Submit records until each has its verdict; return whether all are accepted."""
         records = np.stack(batch.records)
         ids = record_ids(records)
-        self.waits_for = f"an answer to {len(records)} records"
+        self.waits_for = f"an answer to {len(records)} transactions"
 
         while True:
             try:
                 answers = await self._client.submit(records, batch.payloads)
             except NodeSilentError as error:
                 self.unanswered += 1
-                self.waits_for = f"{len(records)} records, {error}"
+                self.waits_for = f"{len(records)} transactions, {error}"
                 continue
             for row, answer in zip(ids, answers, strict=True):
                 if answer.position is not None:
                     self._witness.receive(row.tobytes(), answer.position, source="an answer")
-            self.waits_for = f"{len(records)} records, last {answers[-1].verdict.name}"
+            self.waits_for = f"{len(records)} transactions, last {answers[-1].verdict.name}"
             if not any(answer.verdict in TRY_LATER for answer in answers):
                 break
             await asyncio.sleep(max(answer.retry_after_s or 0.0 for answer in answers))

@@ -307,7 +307,7 @@ class _Trial:
         self._witness.check_size(info.size, source="the node")
         if info.size != self._witness.size:
             self._witness.record_finding(
-                f"the node reports {info.size} records, but its log has {self._witness.size}"
+                f"the node reports {info.size} transactions, but its log has {self._witness.size}"
             )
         if info.balances + info.holds != info.supply:
             self._witness.record_finding(
@@ -343,7 +343,7 @@ class _Trial:
                 self._witness.receive_note(Note.parse(content), source="the node's answer")
             if time.monotonic() > deadline_s:
                 self._witness.record_finding(
-                    f"{', '.join(missing)} did not sign the {size} records within "
+                    f"{', '.join(missing)} did not sign the {size} transactions within "
                     f"{RECOVERY_TIMEOUT_S:.0f} s"
                 )
                 return
@@ -360,7 +360,7 @@ class _Trial:
         except PrunedError:
             return
         if found is None:
-            self._witness.record_finding(f"record {record_id.hex()} cannot be found by its id")
+            self._witness.record_finding(f"transaction {record_id.hex()} cannot be found by its id")
         elif not found.payload_pruned and found.payload != payload:
             self._witness.record_finding(f"the payload of {record_id.hex()} is lost")
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.books.released_reasons import RELEASED_REASONS, released_words
+from scenarios.books.released_reasons import RELEASED_REASONS, released_words, wordings
 
 ROOT = Path(__file__).parents[4]
 
@@ -43,3 +43,19 @@ def test_each_reason_is_one_of_today() -> None:
 )
 def test_words_of_a_release(now: str, released: str) -> None:
     assert released_words(now) == released
+
+
+@pytest.mark.parametrize(
+    ("now", "earlier"),
+    [
+        ("a parking session is limited to 90 minutes here", "a stay is limited"),
+        ("the crossing is free in an emergency", "passage is free in an emergency"),
+        ("the message belongs to another negotiation", "another dialogue"),
+        ("the message belongs to another negotiation", "somebody else's dialogue"),
+        ("the transaction is not valid now", "the record is not valid"),
+        ("this stay costs 2.00: raise the budget", "this parking session costs"),
+        ("no stay longer than 2 h", "no stay longer than 2 h"),
+    ],
+)
+def test_a_scenario_may_require_any_released_wording(now, earlier):
+    assert any(earlier in text for text in wordings(now))
