@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 from ledger_core import InputError
 from tangleway.basics.progress_bars import hidden_progress
 from tangleway.scripting.copying import pickled_with_code
-from tangleway.scripting.simulating import ONE_AT_A_TIME, Row, simulate
+from tangleway.scripting.frames import Row
+from tangleway.scripting.simulating import ONE_AT_A_TIME, simulate
 
 
 class Study(NamedTuple):

@@ -11,7 +11,8 @@ from typing import Any
 
 from ledger_core import CheckFailedError, InputError
 from tangleway.basics.progress_bars import progress_bar
-from tangleway.scripting.simulating import Row, read_scenario
+from tangleway.scripting.frames import Row
+from tangleway.scripting.simulating import read_scenario
 from tangleway.scripting.sweeps.case import CaseResult, Study, packed
 from tangleway.scripting.sweeps.grid import SweepCase, cases_of
 from tangleway.scripting.sweeps.workers import CaseRunner

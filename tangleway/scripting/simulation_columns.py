@@ -1,0 +1,32 @@
+"""The columns of a simulation's tables, which their DataFrames have even without rows."""
+
+from collections.abc import Mapping
+
+SIMULATION_COLUMNS: Mapping[str, Mapping[str, type]] = {
+    "sales": {
+        **dict.fromkeys(("buyer", "seller", "service", "place", "state"), str),
+        **dict.fromkeys(("start_h", "end_h", "kwh", "price", "paid"), float),
+        "reason": str,
+        **dict.fromkeys(("sold_kwh", "earned"), float),
+    },
+    "power": {"seller": str, "hour": float, "kw": float},
+    "steps": {
+        "vehicle": str,
+        "step": int,
+        **dict.fromkeys(("kind", "place", "seller"), str),
+        **dict.fromkeys(("arrival_h", "wait_h", "start_h", "charged_h", "end_h"), float),
+        **dict.fromkeys(("wanted_kwh", "kwh", "charge_percent", "paid"), float),
+        "late": bool,
+        "reason": str,
+        **dict.fromkeys(("km", "sold_kwh", "earned"), float),
+    },
+    "skipped": {"vehicle": str, "step": int, "kind": str, "hour": float, "reason": str},
+    "negotiations": {
+        "negotiation": int,
+        "round": int,
+        "hour": float,
+        **dict.fromkeys(("buyer", "seller", "service"), str),
+        **dict.fromkeys(("ask", "bid"), float),
+        **dict.fromkeys(("outcome", "reason"), str),
+    },
+}
