@@ -115,11 +115,9 @@ class KnownPrices:
 
         new, since_s = delivery.by_start_s, self._now().timestamp() - PAST_KEPT_S
         self._secondary = {at_s for at_s in self._secondary if at_s >= since_s}
-        if delivery.is_secondary:
-            new = {at_s: new[at_s] for at_s in new.keys() - self.confirmed.keys()}
-            self._secondary |= new.keys()
-        else:
-            self._secondary -= new.keys()
+        outranked = delivery.secondary_s & self.confirmed.keys()
+        new = {at_s: price for at_s, price in new.items() if at_s not in outranked}
+        self._secondary = (self._secondary - new.keys()) | (delivery.secondary_s - outranked)
         if new.items() <= self.latest.items():
             return
 

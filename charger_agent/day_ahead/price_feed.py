@@ -101,8 +101,8 @@ class PriceFeed(KnownPrices):
             return "its answer is damaged"
 
         notes = tuple(map(hide_token, delivery.notes))
-        is_secondary = delivery.is_secondary and not self._address.chooses_auction
-        self._add(replace(delivery, notes=notes, is_secondary=is_secondary))
+        secondary_s = frozenset() if self._address.chooses_auction else delivery.secondary_s
+        self._add(replace(delivery, notes=notes, secondary_s=secondary_s))
         return ""
 
     def _start_download(self, url: str, now: dt.datetime) -> Future[PriceDelivery]:

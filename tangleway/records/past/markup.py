@@ -21,6 +21,9 @@ CONTRACT, DAY_AHEAD = "contract_marketagreement.type", "A01"
 SEQUENCE = "classificationsequence_attributeinstancecomponent.position"
 """Numbers the auctions of one day. The first is the common one of Europe's exchanges."""
 
+HOUR_LENGTH = len("2027-01-15T22")
+"""How many characters of a time in ISO format name its hour."""
+
 POINTS_MAX = 10_000
 """Maximum number of values in a period. This is enough for three months with a value for each
 quarter of an hour."""
@@ -36,9 +39,7 @@ def markup_text(text: str) -> str:
     with suppress(AssertionError):  # The library raises this for a damaged declaration.
         reader.feed(text)
         reader.close()
-    # If a time has prices in several resolutions, the first one counts, so the finest comes first.
-    by_step = reader.auctions[min(reader.auctions, default=(False, False))]
-    rows = reader.rows + [row for step_s in sorted(by_step) for row in by_step[step_s]]
+    rows = reader.rows + reader.price_rows()
     if not any(rows):
         raise PastFileError(
             "this is XML or a web page without a table: save it as CSV, JSON or a workbook"
@@ -57,13 +58,23 @@ class _Reader(HTMLParser):
         self.auctions: defaultdict[tuple[bool, bool], dict[int, list[list[str]]]] = defaultdict(
             dict
         )
-        """The rows with prices, by their auction's rank and resolution. The lowest rank is used."""
+        """The rows with prices, by their auction's rank and resolution."""
         self._is_cell = False
         self._texts: dict[str, str] = {}
         """The latest text of each element."""
         self._tag = ""
         self._points: dict[int, str] = {}
         """The prices in the current period, by position from 1."""
+
+    def price_rows(self) -> list[list[str]]:
+        """Return the rows of the best auction that has prices for their hour."""
+        rows: list[list[str]] = []
+        for _, by_step in sorted(self.auctions.items()):
+            covered = {row[0][:HOUR_LENGTH] for row in rows}
+            # If a time has several resolutions, the first row counts, so the finest comes first.
+            auction = (row for step_s in sorted(by_step) for row in by_step[step_s])
+            rows += [row for row in auction if row[0][:HOUR_LENGTH] not in covered]
+        return rows
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
         self._tag = tag = tag.rpartition(":")[2]

@@ -3,8 +3,9 @@
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from itertools import compress
 
-from ledger_core.units import S_PER_DAY
+from ledger_core.units import S_PER_DAY, S_PER_HOUR
 from tangleway.records.errors import PastFileError
 from tangleway.records.past.day_hours import AUTUMN, HOURS_A_DAY, changes_clock
 from tangleway.records.past.price_columns import first_time
@@ -28,6 +29,9 @@ DATE_PARTS = tuple(
 SECONDARY = "secondary auction"
 _SECONDARY_NAME = re.compile(rf"{SECONDARY}|(sequence )+[2-9]", re.IGNORECASE)
 """Matches the cells that mark a price as not being from the main day-ahead auction."""
+
+USUAL_PAYMENT, OTHER_PAYMENT = "DIRECT_DEBIT", "NON_DIRECT_DEBIT"
+"""Octopus lists a variable tariff once for each of these payment methods, in either order."""
 
 StartTimes = Sequence[int | None]
 """The time of each row."""
@@ -88,7 +92,7 @@ def one_series(
     """Return the rows of one area or auction, if a file has several.
 
     The column that names the area is found by its contents: among the rows with the same value, no
-    time occurs twice.
+    time occurs twice. Secondary auctions fill the hours that the main auction lacks.
 
     Args:
         sheet: The table.
@@ -102,6 +106,10 @@ def one_series(
     Raises:
         PastFileError: No row has the chosen value.
     """
+    if not wanted and _has_both_payment_methods(sheet):
+        return sheet.with_rows(
+            lambda: (row for row in sheet.rows() if OTHER_PAYMENT not in row)
+        ), ""
     if not wanted and not unexpectedly_repeated_times(Counter(start_times)):
         return sheet, ""
 
@@ -125,10 +133,28 @@ def one_series(
         f" {others}: --column series=VALUE chooses another"
     )
 
-    def rows() -> Iterator[Sequence[str]]:
-        return (row for row in sheet.rows() if len(row) > column and row[column].strip() == chosen)
+    names = [row[column].strip() if column < len(row) else "" for row in sheet.rows()]
+    is_used = _rows_used(names, start_times, chosen, fills_gaps=not wanted)
+    return sheet.with_rows(lambda: compress(sheet.rows(), is_used)), "" if wanted else note
 
-    return sheet.with_rows(rows), "" if wanted else note
+
+def _has_both_payment_methods(sheet: TextTable) -> bool:
+    methods = {USUAL_PAYMENT, OTHER_PAYMENT}
+    return methods == {cell for row in sheet.rows() for cell in methods.intersection(row)}
+
+
+def _rows_used(
+    names: Sequence[str], start_times: StartTimes, chosen: str, *, fills_gaps: bool
+) -> list[bool]:
+    """Return for each row whether it is of the chosen series, or fills one of its gaps."""
+    rows = [
+        (name, (at_s or 0) // S_PER_HOUR) for name, at_s in zip(names, start_times, strict=True)
+    ]
+    covered = {hour for name, hour in rows if name == chosen}
+    return [
+        name == chosen or (fills_gaps and hour not in covered and names_secondary_auction(name))
+        for name, hour in rows
+    ]
 
 
 def names_secondary_auction(cell: str) -> bool:

@@ -136,6 +136,48 @@ async def test_a_secondary_auction_only_fills_gaps(site_with, other):
     assert "secondary auction" in site.alert
 
 
+def auctions_as_xml(today, tomorrow):
+    first = layouts.entsoe_xml(DAY, [("A01", each) for each in today], days=1)
+    second = layouts.entsoe_xml(NEXT_DAY, [("A01", each) for each in tomorrow], days=1)
+    return first[: first.rindex("</")] + second[second.index("<TimeSeries>") :]
+
+
+def auctions_as_csv(today, tomorrow):
+    return "Time,Sequence,Price (EUR/MWh)\n" + "".join(
+        f"{layouts.utc(at_s)},Sequence {each},{layouts.eur_mwh(at_s) + 9 * (each - 1):.2f}\n"
+        for day, sequences in ((DAY, today), (NEXT_DAY, tomorrow))
+        for each in sequences
+        for at_s in layouts.times(day, 1)
+    )
+
+
+@pytest.mark.parametrize("layout", [auctions_as_xml, auctions_as_csv])
+@pytest.mark.parametrize("today", [[1], [1, 2], [2, 1]], ids=str)
+async def test_a_day_with_only_the_secondary_auction_gets_its_prices(site_with, layout, today):
+    midnight_s = layouts.times(NEXT_DAY)[0]
+    site = site_with(layout(today, [2]))
+    site.check(lambda at_s: market(plus=0.009 * (at_s >= midnight_s))(at_s))
+    assert not site.alert
+
+    site_with(layout(today, [1]), layout(today, [2])).check()
+    assert "secondary auction" in site_with(layout([2], today)).alert
+
+
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize("other_since", ["2027-01-01T00:00:00Z", "2027-01-10T00:00:00Z"])
+async def test_of_two_payment_methods_direct_debit_counts(site_with, order, other_since):
+    rates = [(26.5, "2027-01-01T00:00:00Z", "DIRECT_DEBIT"), (28, other_since, "NON_DIRECT_DEBIT")]
+    rows = [
+        {"value_exc_vat": pence / 1.05, "value_inc_vat": pence, "valid_from": since}
+        | {"valid_to": None, "payment_method": method}
+        for pence, since, method in rates[::order]
+    ]
+    text = json.dumps({"results": rows})
+    site = site_with(text, currency="GBP", prices_column="value_inc_vat", prices_unit="p/kWh")
+    site.check(lambda _at_s: 0.265 + 0.18)
+    assert not site.alert
+
+
 @pytest.mark.parametrize(
     "rates",
     [
