@@ -11,12 +11,13 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from cryptography.x509.oid import NameOID
 
 
-def make_certificate(folder: Path, *, days: int = 90) -> tuple[Path, Path]:
+def make_certificate(folder: Path, *, days: float = 90, age_days: float = 9) -> tuple[Path, Path]:
     """Write a certificate that signs itself and its key; return both files.
 
     Args:
         folder: Where.
         days: When it expires.
+        age_days: How long ago it became valid.
     """
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "stations")])
@@ -27,7 +28,7 @@ def make_certificate(folder: Path, *, days: int = 90) -> tuple[Path, Path]:
         .issuer_name(name)
         .public_key(key.public_key())
         .serial_number(x509.random_serial_number())
-        .not_valid_before(now - timedelta(days=9))
+        .not_valid_before(now - timedelta(days=age_days))
         .not_valid_after(now + timedelta(days=days))
         .add_extension(
             x509.SubjectAlternativeName([x509.IPAddress(ip_address("127.0.0.1"))]), critical=False

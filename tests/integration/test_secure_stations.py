@@ -21,7 +21,7 @@ from websockets.typing import Subprotocol
 
 from charger_agent import DriverSetup, UnknownDriverError, load_driver
 from charger_agent.drivers.ocpp import handshakes
-from charger_agent.drivers.ocpp.certificate import ServerCertificate, expiry_of
+from charger_agent.drivers.ocpp.certificate import ServerCertificate, validity_of
 from charger_agent.drivers.ocpp.charger import OcppCharger
 from tests.integration.certificates import make_certificate
 from tests.support.drivers.setups import driver_setup
@@ -130,7 +130,7 @@ async def test_a_renewed_certificate_is_served_without_a_restart(site, tmp_path)
 
 
 async def test_expiry_and_a_failed_renewal_raise_alerts(tmp_path):
-    certificate, key = make_certificate(tmp_path, days=15)
+    certificate, key = make_certificate(tmp_path, days=15, age_days=75)
     old_key = key.read_bytes()
     served = ServerCertificate(str(certificate), str(key), structlog.get_logger())
 
@@ -146,14 +146,28 @@ async def test_expiry_and_a_failed_renewal_raise_alerts(tmp_path):
     assert "the key belongs to another certificate" in alert(0)
 
 
+@pytest.mark.parametrize("lifetime_days", [1, 160 / 24, 45])
+def test_a_short_lived_certificate_alerts_only_after_its_renewal_was_due(tmp_path, lifetime_days):
+    files = make_certificate(tmp_path, days=lifetime_days, age_days=0)
+    served = ServerCertificate(*map(str, files), structlog.get_logger())
+
+    def alert(share):
+        return served.alert(round((time.time() + share * lifetime_days * 86_400) * 1e6))
+
+    assert not alert(0)
+    assert not alert(0.7)
+    assert "expires on" in alert(0.8)
+
+
 def test_the_expiry_agrees_with_a_library_and_damage_is_a_value_error(tmp_path):
     chance = Random(1)
     for _ in range(40):
         pem = make_certificate(tmp_path, days=chance.randrange(20_000))[0].read_bytes()
-        assert expiry_of(pem) == x509.load_pem_x509_certificate(pem).not_valid_after_utc
+        read = x509.load_pem_x509_certificate(pem)
+        assert validity_of(pem) == (read.not_valid_before_utc, read.not_valid_after_utc)
         for at in range(200):
             with suppress(ValueError):
-                expiry_of(pem[:at] + bytes([chance.choice(b"A/g-")]) + pem[at + 1 :])
+                validity_of(pem[:at] + bytes([chance.choice(b"A/g-")]) + pem[at + 1 :])
 
 
 def distrust(plain):

@@ -16,6 +16,11 @@ RSA_CIPHER_SUITES = "AES128-GCM-SHA256:AES256-GCM-SHA384"
 (security whitepaper and 2.0.1, A00.FR.317 and 318). Python does not enable them by default."""
 
 ALERT_BEFORE_EXPIRY = dt.timedelta(days=14)
+"""The earliest alert, for a certificate with a long lifetime."""
+
+ALERT_SHARE = 0.25
+"""A short-lived certificate alerts in this last share of its lifetime. ACME clients renew when a
+half or a third is left, so the alert means that a renewal has failed."""
 
 _PEM = re.compile(rb"-----BEGIN (?:\w+ )?CERTIFICATE-----([^-]+)")
 _VERSION_TAG, _UTC_TIME_TAG, _LONG_LENGTH = 0xA0, 0x17, 0x80
@@ -32,7 +37,7 @@ class ServerCertificate:
         self._file, self._key_file, self._log = Path(certificate), Path(key), log
         self._stamp, self._problem = self._read_stamp(), ""
         try:
-            self._context, self._expires = self._load()
+            self._context, (self._begins, self._expires) = self._load()
         except (OSError, ValueError) as error:
             reason = f"cannot use certificate and key: {_cause(error)}"
             raise UnknownDriverError("ocpp", reason=reason, known=()) from error
@@ -53,7 +58,7 @@ class ServerCertificate:
                 f"{self._file.name} cannot be loaded ({self._problem}), and the certificate in use"
                 f" {expiry}: check the files of certificate and certificate_key"
             )
-        if left <= ALERT_BEFORE_EXPIRY:
+        if left <= min(ALERT_BEFORE_EXPIRY, (self._expires - self._begins) * ALERT_SHARE):
             return f"{self._file.name} {expiry}, which locks stations out: renew it"
         return ""
 
@@ -62,7 +67,7 @@ class ServerCertificate:
             return
         self._stamp = stamp
         try:
-            self._context, self._expires = self._load()
+            self._context, (self._begins, self._expires) = self._load()
         except (OSError, ValueError) as error:
             self._problem = _cause(error)
             self._log.warning("cannot load the new certificate", reason=self._problem)
@@ -78,14 +83,14 @@ class ServerCertificate:
             return []
         return [(each.st_ino, each.st_size, each.st_mtime_ns, each.st_ctime_ns) for each in found]
 
-    def _load(self) -> tuple[ssl.SSLContext, dt.datetime]:
+    def _load(self) -> tuple[ssl.SSLContext, tuple[dt.datetime, dt.datetime]]:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
         usual = ":".join(str(each["name"]) for each in context.get_ciphers())
         context.set_ciphers(f"{usual}:{RSA_CIPHER_SUITES}")
         # A key with a password is refused, since nobody is there to type it.
         context.load_cert_chain(self._file, self._key_file, password="")
-        return context, expiry_of(self._file.read_bytes())
+        return context, validity_of(self._file.read_bytes())
 
 
 def _cause(error: OSError | ValueError) -> str:
@@ -96,8 +101,8 @@ def _cause(error: OSError | ValueError) -> str:
     return (error.reason or "").replace("_", " ").lower() or "both must be PEM, without a password"
 
 
-def expiry_of(pem: bytes) -> dt.datetime:
-    """Return when the first certificate in a file expires (RFC 5280, 4.1).
+def validity_of(pem: bytes) -> tuple[dt.datetime, dt.datetime]:
+    """Return when the first certificate in a file begins and expires (RFC 5280, 4.1).
 
     The module `ssl` only reveals this for a peer's certificate.
 
@@ -110,9 +115,13 @@ def expiry_of(pem: bytes) -> dt.datetime:
     (_, signed), *_ = _der_values(certificate)
     fields = [content for tag, content in _der_values(signed) if tag != _VERSION_TAG]
     _serial, _algorithm, _issuer, validity, *_ = fields
-    _, (tag, not_after) = _der_values(validity)
+    not_before, not_after = _der_values(validity)
+    return _der_time(*not_before), _der_time(*not_after)
+
+
+def _der_time(tag: int, content: bytes) -> dt.datetime:
     year = "%y" if tag == _UTC_TIME_TAG else "%Y"
-    return dt.datetime.strptime(not_after.decode(), f"{year}%m%d%H%M%S%z")
+    return dt.datetime.strptime(content.decode(), f"{year}%m%d%H%M%S%z")
 
 
 def _der_values(data: bytes) -> list[tuple[int, bytes]]:
