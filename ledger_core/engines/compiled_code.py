@@ -9,10 +9,14 @@ compiled code only if its source was neither moved nor installed again. So the f
 digest of all sources with their place and time, the versions and the processor's features: if one
 of them changes, there is a new folder.
 
+Numba's files have no checksum, and damaged machine code kills the process that runs it. So the
+compiler records each file's digest, and a cache is used only if all its files match.
+
 This is the only module of `ledger_core` that uses files, processes or the clock.
 """
 
 import hashlib
+import json
 import os
 import shutil
 import signal
@@ -67,6 +71,9 @@ _PACKAGES = ("numba", "llvmlite", "numpy")
 _DONE = "compiled"
 """Name of a file. It exists if the folder contains all compiled code."""
 
+_DIGESTS = "digests.json"
+"""Name of the file that has the SHA-256 digest of each compiled file, by its relative path."""
+
 
 def find_folder(base: Path | None = None) -> Path:
     """Return the private folder for compiled code of this version; create it if necessary.
@@ -97,8 +104,10 @@ def find_folder(base: Path | None = None) -> Path:
 
 
 def is_compiled(folder: Path) -> bool:
-    """Return whether a folder contains all compiled code."""
-    return (folder / _DONE).exists()
+    """Return whether a folder contains all compiled code, undamaged."""
+    if not (folder / _DONE).exists() or (recorded := _recorded_digests(folder)) is None:
+        return False
+    return all(_digest_of(folder / name) == digest for name, digest in recorded.items())
 
 
 def name_to_numba(folder: Path) -> None:
@@ -165,11 +174,12 @@ class BackgroundCompiler:
             EngineError: The compiler has ended without completing it.
         """
         has_ended = not self._waiting.is_alive()
-        if has_ended and not is_compiled(self.folder):
+        is_complete = is_compiled(self.folder)
+        if has_ended and not is_complete:
             raise EngineError(
                 f"The faster engines could not be compiled: run `python -m {__name__}` to see why."
             )
-        return is_compiled(self.folder)
+        return is_complete
 
 
 def compile_everything(folder: Path) -> None:
@@ -183,11 +193,49 @@ def compile_everything(folder: Path) -> None:
     with (folder / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not is_compiled(folder):
+            _delete_unverified_files(folder)
             name_to_numba(folder)
             use_judging("kernels")
+            _record_digests(folder)  # If the compiler is stopped, the next one continues here.
             with suppress(EngineError):  # the same error is raised again when the engine is loaded
                 use_engine("lanes")
+            _record_digests(folder)
             (folder / _DONE).touch()
+
+
+def _compiled_files(folder: Path) -> dict[str, Path]:
+    """Return Numba's indexes and machine code, by their relative paths."""
+    return {str(file.relative_to(folder)): file for file in folder.glob("*/*.nb[ic]")}
+
+
+def _digest_of(file: Path) -> str:
+    """Return a file's digest; empty if it cannot be read."""
+    try:
+        return hashlib.sha256(file.read_bytes()).hexdigest()
+    except OSError:
+        return ""
+
+
+def _record_digests(folder: Path) -> None:
+    digests = {name: _digest_of(file) for name, file in _compiled_files(folder).items()}
+    (folder / _DIGESTS).write_text(json.dumps(digests), encoding="utf-8")
+
+
+def _recorded_digests(folder: Path) -> dict[str, str] | None:
+    """Return the digests that the compiler has recorded; None if they are missing or damaged."""
+    try:
+        return dict(json.loads((folder / _DIGESTS).read_bytes()))
+    except (OSError, TypeError, ValueError):
+        return None
+
+
+def _delete_unverified_files(folder: Path) -> None:
+    """Delete the files that do not match a recorded digest, so that Numba compiles them again."""
+    (folder / _DONE).unlink(missing_ok=True)
+    recorded = _recorded_digests(folder) or {}
+    for name, file in _compiled_files(folder).items():
+        if _digest_of(file) != recorded.get(name):
+            file.unlink(missing_ok=True)
 
 
 def main(arguments: Sequence[str] = ()) -> int:

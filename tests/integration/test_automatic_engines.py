@@ -2,12 +2,13 @@
 
 import json
 import os
+import shutil
 import subprocess
 import sys
 
 import pytest
 
-from ledger_core.engines.compiled_code import find_folder, start_compiler
+from ledger_core.engines.compiled_code import find_folder, is_compiled, start_compiler
 from tests.support.ledger.compiled_kernels import needs_numba
 
 pytestmark = needs_numba
@@ -70,5 +71,54 @@ def test_the_first_run_starts_the_compiler_and_ends_before_it(tmp_path, monkeypa
     assert (engine, cache) == ("numpy", None)
     assert "being compiled" in reason
 
+    lock.with_name("digests.json").write_text("{}")
     lock.with_name("compiled").touch()
     assert lock.read_text() == ""
+
+
+NODE = """
+import ledger_core
+from tangleway.node.process.engine_start import EngineStart
+with EngineStart("auto") as start:
+    start.wait_briefly()
+    print(ledger_core.judging_in_use())
+    start.wait()
+print(ledger_core.judging_in_use())
+"""
+
+
+def zero_a_block(file):
+    with file.open("r+b") as opened:
+        opened.seek(8_192)
+        opened.write(bytes(4_096))
+
+
+@pytest.fixture
+def cache_copy(tmp_path, monkeypatch):
+    good = find_folder()
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+    shutil.copytree(good, find_folder(), dirs_exist_ok=True)
+    assert is_compiled(find_folder())
+    return find_folder()
+
+
+@pytest.mark.parametrize("pattern", ["*/*.nbc", "*/*.nbi", "digests.json"])
+@pytest.mark.parametrize("damage", [zero_a_block, lambda file: file.write_bytes(b""), os.unlink])
+def test_any_damage_is_noticed_before_loading(cache_copy, pattern, damage):
+    recorded = (cache_copy / "digests.json").read_text()
+    files = (file for file in cache_copy.glob(pattern) if file.name in recorded + "digests.json")
+    damage(next(files))
+    assert not is_compiled(cache_copy)
+
+
+@pytest.mark.parametrize("program", ["node", "script"])
+def test_damaged_machine_code_is_rebuilt_while_the_plain_engine_runs(cache_copy, program):
+    zero_a_block(max(cache_copy.glob("kernels_*/tables.*.nbc"), key=os.path.getsize))
+    if program == "node":
+        done = subprocess.run([sys.executable, "-c", NODE], capture_output=True, check=True)
+        assert (done.stdout.split(), done.stderr) == ([b"numpy", b"kernels"], b"")
+    else:
+        assert run_script()[:2] == ["numpy", None]
+        assert start_compiler(is_watched=False).wait() == 0  # It waits for the script's compiler.
+        assert run_script()[0] == "kernels"
+    assert is_compiled(cache_copy)

@@ -135,7 +135,7 @@ class EngineStart:
         except EngineMissingError as error:
             advised = EngineMissingError(error.cause, install_advice("fast"))
             return EngineChoice("sodium", str(advised))
-        except (EngineError, ImportError) as error:
+        except Exception as error:  # Such as a cache that was damaged after its check.
             if self._name == "lanes":
                 raise EngineError(str(error)) from error
             return EngineChoice("sodium", str(error))
