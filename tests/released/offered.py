@@ -3,11 +3,14 @@
 `PYTHONPATH=. python tests/released/offered.py FILE`, in the sources of a version, writes them.
 """
 
+import ast
 import importlib
 import inspect
 import json
 import sys
+import textwrap
 from enum import EnumType
+from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -53,6 +56,22 @@ def parameters(offered):
     )
 
 
+@cache
+def assigned_in_init(cls):
+    """Return the attributes that a class's own `__init__` assigns."""
+    try:
+        tree = ast.parse(textwrap.dedent(inspect.getsource(vars(cls)["__init__"])))
+    except (KeyError, OSError, TypeError):  # It has none, or a generated one.
+        return []
+    return [
+        node.attr
+        for node in ast.walk(tree)
+        if isinstance(node, ast.Attribute)
+        and isinstance(node.ctx, ast.Store)
+        and ast.unparse(node.value) == "self"
+    ]
+
+
 def described(offered):
     """Return the parameters of a name, as "", and of each public member that the project wrote."""
     found = {"": None if isinstance(offered, EnumType) else offered}  # Python makes their calls.
@@ -60,7 +79,11 @@ def described(offered):
         roots = {package.partition(".")[0] for package in PACKAGES}
         for base in offered.__mro__:
             if base.__module__.partition(".")[0] in roots:
-                names = {**vars(base), **getattr(base, "__annotations__", {})}
+                names = [
+                    *vars(base),
+                    *getattr(base, "__annotations__", {}),
+                    *assigned_in_init(base),
+                ]
                 found |= {name: getattr(offered, name, None) for name in names if name[0] != "_"}
     return {name: parameters(found[name]) for name in sorted(found)}
 

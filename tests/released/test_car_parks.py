@@ -20,8 +20,8 @@ LEFT = recorded("car_parks")
 LISTED = {"in doubt", "presumed gone", "said left, claimed", "slipped in, with cameras"}
 """The stories that leave something for staff to check."""
 
-LISTED_BY_RELEASE = "said left, counted at c509a979"
-"""That release has itself saved an entry for staff."""
+LISTED_BY_RELEASE = {"said left, counted at c509a979", "said left, counted at 38c4e5b8"}
+"""These releases have themselves saved an entry for staff."""
 
 
 def saved_stays(name: str) -> list[dict]:
@@ -54,7 +54,7 @@ async def test_the_car_gets_out(name: str) -> None:
                 parked = square.trade._stays.find(saved["stay"])
                 assert (parked.bay, parked.since_us) == (saved["bay"], saved["since_us"])
                 assert parked.paid >= saved["paid"]
-        is_listed = name.rpartition(" at ")[0] in LISTED or name == LISTED_BY_RELEASE
+        is_listed = name.rpartition(" at ")[0] in LISTED or name in LISTED_BY_RELEASE
         assert bool(ParkingByHand(square.trade).to_check) is is_listed
 
         await square.sleep(30)

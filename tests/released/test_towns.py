@@ -1,14 +1,27 @@
 """A town that a release has left goes on: its network, validator, joined site, gate and car."""
 
 import asyncio
+import sqlite3
+import time
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from charger_agent.staff.messages import QUARTER_US
+from ledger_core import RefusedError
+from tangleway.cli.site.finding import find_site
+from tangleway.dashboard.site_link import SiteLink
 from tests.integration.town_owners import TownOwners
 from tests.integration.whole_site import Owner
 from tests.released.sites import put_folders_back
-from tests.released.towns import JOIN, car_pays_gantry, car_pays_toll_and_energy, member_charges
+from tests.released.towns import (
+    JOIN,
+    buy_a_pack,
+    car_pays_gantry,
+    car_pays_toll_and_energy,
+    member_charges,
+)
 
 
 @pytest.fixture
@@ -20,9 +33,16 @@ def town(tmp_path, monkeypatch):
     owners.stop()
 
 
-@pytest.mark.parametrize(("release", "gantries"), [("7744058d", 0), ("c509a979", 1)])
+@pytest.mark.parametrize(
+    ("release", "gantries"), [("7744058d", 0), ("c509a979", 1), ("38c4e5b8", 1)]
+)
 def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release, gantries):
     before = put_folders_back(f"town_{release}.jsonl", tmp_path, home=tmp_path)
+    of_the_shop = {
+        proof
+        for own in Path("state").glob("*/sellers/*/receipts/*.json")
+        for proof in Path("state").rglob(own.name)
+    }
     site = Owner(tmp_path / "mill", tmp_path / "mill.log")
     town.type("ledger run street &")
     town.type("validator --config city/validator.toml &")
@@ -42,7 +62,26 @@ def test_all_keep_their_money_and_sales_and_trade_again(town, tmp_path, release,
     assert town.facts("wallet show --key-file bridge/toll.key")["balance"] == 500_000
     sums = {each["receipt"]: each["EUR"] for each in site.sales()}
     assert {each["receipt"]: each["EUR"] for each in before["sales"]}.items() < sums.items()
-    proofs = list(Path("state").rglob("receipts/*.json"))
+    proofs = set(Path("state").rglob("receipts/*.json")) - of_the_shop
     assert len(proofs) == 4 + 2 * gantries
     for proof in proofs:
         town.type(f"receipt verify {proof} --policy street/policy.toml")
+
+
+def test_a_seller_keeps_its_state_and_a_site_its_quarter_hours(town, tmp_path):
+    put_folders_back("town_38c4e5b8.jsonl", tmp_path, home=tmp_path)
+    an_hour_ago_us = (time.time_ns() // 1000 // QUARTER_US - 4) * QUARTER_US  # Old ones expire.
+    with closing(sqlite3.connect("mill/data/journal.db")) as journal, journal:
+        journal.execute("UPDATE site_quarter SET start_us = ?", [an_hour_ago_us])
+    town.type("ledger run street &")
+    town.type("validator --config city/validator.toml &")
+    town.type("site run mill &")
+
+    assert asyncio.run(buy_a_pack()) == 2
+    with pytest.raises(RefusedError, match="sold out"):
+        asyncio.run(buy_a_pack())
+
+    site = SiteLink("mill", socket=find_site(Path("mill")).socket)
+    asyncio.run(site.refresh())
+    quarter = site.history.quarters[0]
+    assert (quarter.start_us, quarter.cars_wh, quarter.limit_w) == (an_hour_ago_us, 26, 22_000)

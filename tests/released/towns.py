@@ -1,4 +1,4 @@
-"""The folders of a town: its treasury, a validator, a joined site, two tolls, and a real car.
+"""The folders of a town: its treasury, a validator, a joined site, two tolls, a shop and a car.
 
 Run `python tests/released/towns.py FILE` with the sources of a version on `PYTHONPATH`. The town's
 keys were made for it, and guard nothing.
@@ -9,13 +9,15 @@ import json
 import os
 import sys
 import tempfile
-from contextlib import chdir
+from contextlib import chdir, suppress
 from pathlib import Path
 
 import tangleway as tw
+from tangleway.buying import SellerAwayError
 from tests.integration.town_owners import TownOwners
 from tests.integration.whole_site import Owner
 from tests.released.sites import PASSING, as_json
+from tests.support.patience import PATIENCE_S
 
 JOIN = "--join street/invitation.toml"
 
@@ -31,6 +33,34 @@ async def car_pays_toll_and_energy(town):
 async def car_pays_gantry():
     async with tw.Vehicle.open("car.toml") as car:
         await car.toll("ring")
+
+
+class Swap(tw.Seller):
+    """Its price is the number of packs that it has sold, plus one."""
+
+    item = "pack"
+    stock = 2
+    sold = ()
+
+    def quote(self, request):
+        return 1 + len(self.sold)
+
+    def deliver(self, sale):
+        self.sold += (sale.id,)
+
+
+async def buy_a_pack():
+    """Open the shop for one purchase, and return its price."""
+    selling = asyncio.create_task(tw.sell_async(Swap, name="swap", card="swap.toml"))
+    try:
+        async with asyncio.timeout(PATIENCE_S):
+            while True:
+                with suppress(SellerAwayError):
+                    return (await tw.buy_async("swap", at_most="5", card="ben.toml")).paid
+    finally:
+        selling.cancel()
+        with suppress(asyncio.CancelledError):
+            await selling
 
 
 def member_charges(site):
@@ -55,6 +85,9 @@ def trade(town, site):
     asyncio.run(car_pays_toll_and_energy(town))
     site.until_sales(1)
     member_charges(site)
+    town.type("ledger card street 1 -o swap.toml")
+    town.type("ledger card street 10 -o ben.toml")
+    asyncio.run(buy_a_pack())
 
 
 def recorded_town(folder):
