@@ -1,9 +1,15 @@
+from .account_statement import (
+    Entry as Entry,
+    Event as Event,
+    StatementLine as StatementLine,
+    statement as statement,
+)
 from .addresses import (
     address_prefix as address_prefix,
     decode_address as decode_address,
     encode_address as encode_address,
 )
-from .circulation import (
+from .circulating_money import (
     Circulation as Circulation,
     circulation as circulation,
 )
@@ -62,12 +68,6 @@ from .secret_files import (
     check_absent as check_absent,
     read_secret as read_secret,
     write_secret as write_secret,
-)
-from .statement import (
-    Entry as Entry,
-    Event as Event,
-    StatementLine as StatementLine,
-    statement as statement,
 )
 from .teller import (
     Payment as Payment,

@@ -12,8 +12,8 @@ from collections import Counter
 from dataclasses import dataclass
 
 from tangleway.node.client import successions
+from tangleway.wallet.account_statement import Event, StatementLine, statement
 from tangleway.wallet.ledger_port import WalletLedger
-from tangleway.wallet.statement import Event, StatementLine, statement
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
