@@ -164,7 +164,7 @@ async def test_a_call_that_makes_no_sense_buys_nothing(road):
     anna = await silent_car(road)
     with pytest.raises(InputError, match="square sells parking: name a toll gate"):
         await anna.agent.toll("square")
-    with pytest.raises(RefusedError, match="this card has no stay there"):
+    with pytest.raises(RefusedError, match="this card has no parking session there"):
         await anna.agent.leave("square")
     with pytest.raises(RefusedError, match="no free cable"):
         await anna.agent.charge("mill")

@@ -252,4 +252,4 @@ async def test_a_call_at_a_free_gate_pays_nothing(road):
     car = await known_car(road)
     for call in (car.agent.toll, car.agent.buy):
         bought = await call("bridge")
-        assert (bought.paid, bought.reason) == (0, "the passage is free")
+        assert (bought.paid, bought.reason) == (0, "the crossing is free")

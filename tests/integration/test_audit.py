@@ -50,7 +50,7 @@ def test_every_operators_ledger_is_right(town: Path, place: str) -> None:
     """The node's ledger passes, and so does each validator's own."""
     code, found = checked("ledger", "verify", town / place, "--policy", town / "policy.toml")
     assert (code, found["ok"], found["position"]) == (0, True, None)
-    assert found["reason"] == f"{PAYMENTS + 1} records are valid"
+    assert found["reason"] == f"{PAYMENTS + 1} transactions are valid"
 
 
 def copied(town: Path, tmp_path: Path) -> Path:

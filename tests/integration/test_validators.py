@@ -102,7 +102,7 @@ async def test_a_liar_is_shown(tmp_path: Path) -> None:
             async for event in events:
                 if isinstance(event, AlarmEvent):
                     assert (event.names, event.size) == ("toll", 1)
-                    assert "toll signed another ledger of 1 records" in event.reason
+                    assert "toll signed another ledger of 1 transactions" in event.reason
                     assert Note.parse(event.note) == lie
                     break
         finally:
@@ -155,7 +155,7 @@ async def test_a_lying_log_is_refused(tmp_path: Path) -> None:
             assert "position 2" in str(new["auditor"].alarms()[0]["message"])
             assert "BAD_SIGNATURE" in str(new["auditor"].alarms()[0]["message"])
             told = str(old["city"].alarms()[0]["message"])
-            assert "The checkpoint of 4 records does not agree with the log" in told
+            assert "The checkpoint of 4 transactions does not agree with the log" in told
             async with site.client() as client:
                 assert (await client.checkpoint()).final_size == 0
 
@@ -222,7 +222,7 @@ async def test_what_was_signed_is_compared_at_the_start(tmp_path: Path) -> None:
         (tmp_path / "data" / "checkpoints.sqlite").write_bytes(kept)
         code, said = await asyncio.to_thread(site.fail)
         assert code == 5
-        assert "first 4 records differ from the signed ones" in said
+        assert "first 4 transactions differ from the signed ones" in said
 
 
 def test_a_policy_of_strangers_proves_nothing() -> None:

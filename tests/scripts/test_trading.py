@@ -106,7 +106,7 @@ def test_a_price_function_asks_the_same_at_a_real_charger(street, stack, monkeyp
     bought = tw.buy(SITE, energy="13 Wh", is_my_car=True, **order)
     assert bought.paid / bought.energy_wh * 1_000 == pytest.approx(0.4, abs=0.05)
     alerts = json.loads(run_command("status", "--config", str(street.data), "--json").stdout)
-    assert "the posted price holds, because pricing.hook failed" in str(alerts["alerts"])
+    assert "the list price holds, because pricing.hook failed" in str(alerts["alerts"])
 
 
 def test_the_car_wash_sells_and_refunds(street, stack):

@@ -105,7 +105,7 @@ async def test_a_driver_takes_back_that_the_car_has_left() -> None:
     town = await town_of("square")
     order = PurchaseOrder(seller="square", time_s=7_200)
     async with town.playing(step_s=0.1), open_shop(town, car_park()) as shop, anna(town) as buyer:
-        with pytest.raises(OfferRefusedError, match="no stay that could resume"):
+        with pytest.raises(OfferRefusedError, match="no parking session that could resume"):
             await take_back_left(buyer, "square", at_most=None)
         visit, purchase = await begin(buyer, order)
         await presume_gone(shop, ending=visit)

@@ -82,7 +82,9 @@ def test_a_stranger_is_not_heard(make: Callable[[], Transcript]) -> None:
     for changes in ({"sender": STRANGER.public_key}, {"dialogue": bytes(16)}):
         message = Hears(Cancel(reason="go away"), changes=changes)
         assert (
-            scene >> message << Fails(IllegalMoveError, "the message belongs to another dialogue")
+            scene
+            >> message
+            << Fails(IllegalMoveError, "the message belongs to another negotiation")
         )
 
 

@@ -153,8 +153,8 @@ def test_bargaining_has_an_end() -> None:
 @pytest.mark.parametrize(
     ("terms", "words"),
     [
-        (changed(dialogue=bytes(16)), "another dialogue or service"),
-        (changed(service=Service.PARK), "another dialogue or service"),
+        (changed(dialogue=bytes(16)), "another negotiation or service"),
+        (changed(service=Service.PARK), "another negotiation or service"),
         (changed(buyer=STRANGER.public_key), "another buyer or seller"),
         (changed(seller=STRANGER.public_key), "another buyer or seller"),
         (changed(network=8), "another ledger network"),

@@ -162,17 +162,20 @@ def test_a_fee_beyond_the_slice_is_vouched_for_first() -> None:
         (voucher(200_000, 1, valid_for=599), "the voucher expires before its hold"),
         (voucher(200_000, 1, issued_at=NOW_US + 63_000_000), "not valid now"),
         (voucher(200_000, 1, issued_at=NOW_US - 700_000_000), "not valid now"),
-        (voucher(200_000, 1, network=NETWORK + 1), "the record is not a SETTLE of this network"),
+        (
+            voucher(200_000, 1, network=NETWORK + 1),
+            "the transaction is not a SETTLE of this network",
+        ),
         (
             voucher(200_000, 1, parents=(PARENTS[1], PARENTS[1])),
-            "the record names the same parent twice",
+            "the transaction names the same parent twice",
         ),
         (
             voucher(200_000, 1, STRANGER),
-            "the record was issued by another account, not by the buyer",
+            "the transaction was issued by another account, not by the buyer",
         ),
         (voucher(200_000, 1)[:-1] + b"\x7f", "not signed by the buyer"),
-        (toll_transfer(), "the record is not a SETTLE of this network"),
+        (toll_transfer(), "the transaction is not a SETTLE of this network"),
     ],
 )
 def test_a_bad_voucher_ends_the_delivery(record: bytes, words: str) -> None:

@@ -36,13 +36,13 @@ class AlertService:
     def posts_text(self) -> str:
         """Whether the present alerts have been posted, in a few words."""
         if not self._is_posting:
-            return "nothing is posted: see --notify"
+            return "no notifications are sent: see --notify"
         if self.notifier.faults:
             return "posts fail"
         alerts = [each for each in self.alerts() if each.about != NOTIFY]
         if waiting := sum(not self.notifier.has_posted(each) for each in alerts):
-            return f"{waiting} not posted yet"
-        return "all posted" if alerts else "lasting alerts are posted"
+            return f"{waiting} not sent yet"
+        return "all sent" if alerts else "lasting alerts are sent"
 
     async def run(self, model: Model) -> None:
         """Serve until cancelled."""

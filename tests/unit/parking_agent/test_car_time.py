@@ -45,7 +45,7 @@ async def test_a_miscount_is_listed_and_stops_no_bill(park: SensedPark) -> None:
     await park.story(600)
     assert (await park.trade.read(running)).time_s >= billed_s + 600
     assert park.trade.status["owed"] > owed
-    assert listed(park) == [("", "a car has left without ending a stay")]
+    assert listed(park) == [("", "a car has left without ending a parking session")]
     assert park.trade.faults == {"books": "cars to check: 1; list them with tangleway gate show"}
 
 

@@ -71,7 +71,9 @@ async def test_a_stay_costs_what_its_hour_says(hour: int, cost: int) -> None:
     )
     terms = offered(trade, Service.PARK, Needs(time_s=7_200))
     assert terms.tariff.cost(Usage(time_s=7_200)) == cost
-    with pytest.raises(ValueError, match="a stay is limited to 120 minutes here: book less time"):
+    with pytest.raises(
+        ValueError, match="a parking session is limited to 120 minutes here: book less time"
+    ):
         offered(trade, Service.PARK, Needs(time_s=7_201))
 
 

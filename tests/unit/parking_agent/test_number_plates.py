@@ -358,7 +358,7 @@ async def test_the_car_in_front_pays_for_its_own_stay(park: CameraPark, *, buys:
 async def test_two_drivers_do_not_pay_for_the_same_car(park: CameraPark) -> None:
     await park.arrives(ANNA, "entry")
     await park.buys()
-    with pytest.raises(PassbackError, match="the car in front has a stay already"):
+    with pytest.raises(PassbackError, match="the car in front has a parking session already"):
         await park.buys()
     assert (park.openings("entry"), len(park.stays)) == (1, 1)
 

@@ -71,7 +71,7 @@ async def site() -> Site:
 async def test_lets_one_car_through(site: Site) -> None:
     """The barrier opens for its pulse, and the order is noted with who, when and why."""
     before_us = site.clock.now_us()
-    assert "passage is free in an emergency" in await site.order(
+    assert "crossing is free in an emergency" in await site.order(
         Verb.OPEN, "gate", reason="no battery"
     )
     assert await site.position() is Position.OPEN

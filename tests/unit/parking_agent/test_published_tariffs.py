@@ -310,7 +310,9 @@ def test_manchester_sells_two_hours_and_owes_ten_minutes(tmp_path: Path) -> None
     Sources: manchester.gov.uk, zone 2; the ten minutes are those that English councils owe.
     """
     pricing = site(tmp_path, MANCHESTER)
-    with pytest.raises(ValueError, match="a stay is limited to 120 minutes here: book less time"):
+    with pytest.raises(
+        ValueError, match="a parking session is limited to 120 minutes here: book less time"
+    ):
         price(pricing, "2026-03-02 10:00", 121)
     tariff = agreed(pricing, "2026-03-02 10:00", 60)
     costs = [tariff.cost(Usage(time_s=3600, idle_s=idle_s)) for idle_s in (0, 600, 601, 1801)]

@@ -106,7 +106,7 @@ def test_a_decision_stands(gate: TollGate, first: str, second: str) -> None:
 def test_a_car_must_have_been_seen(move: Callable[[TollGate], TollPassage]) -> None:
     """Nothing is decided about a car that is not there."""
     gate = TollGate()
-    with pytest.raises(UnknownPassageError, match="no car has arrived for this dialogue yet"):
+    with pytest.raises(UnknownPassageError, match="no car has arrived for this negotiation yet"):
         move(gate)
     assert gate.passages == ()
 
@@ -211,7 +211,7 @@ def test_a_loss_counts_until_it_is_made_good() -> None:
     ended(book, trusted(book, passage(ANNA, 1)), State.UNPAID)
     assert (book.exposure, book.lost, book.owed_by(ANNA.public_key)) == (FEE, FEE, FEE)
     assert book.trust_or_refuse(passage(ANNA, 2)) == Refusal(
-        "it owes 0.0001 for an earlier passage"
+        "it owes 0.0001 for an earlier crossing"
     )
     good = passage(ANNA, 3, state=State.SETTLED, arrears=FEE)
     assert arrears_in(good) == FEE

@@ -446,7 +446,9 @@ async def test_a_car_that_follows_without_a_payment_is_counted() -> None:
     await park.drives_off()
     await park.comes()
     await park.drives_off()
-    assert [line.text for line in park.trade.to_check] == ["a car has left without ending a stay"]
+    assert [line.text for line in park.trade.to_check] == [
+        "a car has left without ending a parking session"
+    ]
 
 
 async def test_a_car_that_has_left_still_owes_its_time_until_then() -> None:

@@ -171,7 +171,7 @@ def test_honest_run(honest: RunEvidence) -> None:
     assert details["paid_is_billed"] == (
         "2 sessions settled, each paid as billed on both sides: 0.00035"
     )
-    assert details["every_dialogue_ended"] == "3 dialogues ended: 2 settled, 1 rejected"
+    assert details["every_dialogue_ended"] == "3 negotiations ended: 2 settled, 1 rejected"
 
 
 def test_empty_run() -> None:
@@ -188,9 +188,9 @@ PLANTED: list[tuple[Callable[[RunEvidence], Finding], Lie, str]] = [
     (
         supply_conserved,
         with_field(replayed=Totals(minted=1_000_000, balances=999_999, holds=1)),
-        "the node's sums differ from a replay of its records",
+        "the node's sums differ from a replay of its transactions",
     ),
-    (supply_conserved, with_field(refused_by_replay=("s1",)), r"record s1 breaks the rules"),
+    (supply_conserved, with_field(refused_by_replay=("s1",)), r"transaction s1 breaks the rules"),
     (
         paid_is_billed,
         with_side(0, paid=299),
@@ -209,13 +209,13 @@ PLANTED: list[tuple[Callable[[RunEvidence], Finding], Lie, str]] = [
     (
         books_agree_with_ledger,
         with_side(1, transactions=("h1", "h1", "s1")),
-        r"mill .* counts record h1 2 times, probably after a restart",
+        r"mill .* counts transaction h1 2 times, probably after a restart",
     ),
-    (books_agree_with_ledger, with_record(3, issuer=MILL), r"record s1 of other parties"),
-    (books_agree_with_ledger, with_record(3, target="h9"), r"record s1 of other parties"),
-    (books_agree_with_ledger, with_record(4, target=MILL), r"record t1 of other parties"),
-    (books_agree_with_ledger, with_record(2, digest="x"), r"record h1 of another agreement"),
-    (books_agree_with_ledger, with_record(4, digest=""), r"record t1 of another agreement"),
+    (books_agree_with_ledger, with_record(3, issuer=MILL), r"transaction s1 of other parties"),
+    (books_agree_with_ledger, with_record(3, target="h9"), r"transaction s1 of other parties"),
+    (books_agree_with_ledger, with_record(4, target=MILL), r"transaction t1 of other parties"),
+    (books_agree_with_ledger, with_record(2, digest="x"), r"transaction h1 of another agreement"),
+    (books_agree_with_ledger, with_record(4, digest=""), r"transaction t1 of another agreement"),
     (
         books_agree_with_ledger,
         with_record(3, amount=299),
@@ -225,23 +225,23 @@ PLANTED: list[tuple[Callable[[RunEvidence], Finding], Lie, str]] = [
     (
         books_agree_with_ledger,
         with_more(record("t9", Kind.TRANSFER, (ANNA, MILL), amount=7)),
-        r"anna paid 0.000007 by record t9, which is missing in a journal",
+        r"anna paid 0.000007 by transaction t9, which is missing in a journal",
     ),
     (
         books_agree_with_ledger,
         with_side(3, transactions=(), paid=0),
-        r"record t1, which is missing in a journal",
+        r"transaction t1, which is missing in a journal",
     ),
     (
         no_hold_left_open,
         with_field(open_holds=(UnclosedHold(id="h7", payer=ANNA, amount=5),)),
         "hold h7 of anna still reserves 0.000005",
     ),
-    (no_verdict_missing, with_field(heard=frozenset({"x1"})), r"announced record x1"),
+    (no_verdict_missing, with_field(heard=frozenset({"x1"})), r"announced transaction x1"),
     (
         no_verdict_missing,
         with_side(0, transactions=("h1", "x2")),
-        r"relies on record x2, which is not",
+        r"relies on transaction x2, which is not",
     ),
 ]
 

@@ -67,7 +67,7 @@ def flip(data: Path, position: int) -> None:
 async def test_sound_store(store: Path) -> None:
     """A store that is right has its root at the final size, and passes the audit."""
     books = audit_store("node", store, policy=POLICY, size=SIZE)
-    assert (books.is_right, books.reason) == (True, f"{SIZE} records are valid")
+    assert (books.is_right, books.reason) == (True, f"{SIZE} transactions are valid")
     assert len(books.root) == 64
     assert audit_store("node", store, policy=POLICY, size=SIZE - 1).root not in ("", books.root)
     assert audit_store("node", store, policy=POLICY, size=SIZE + 1).root == ""
@@ -88,7 +88,7 @@ async def test_receipt_elsewhere(store: Path, tmp_path: Path) -> None:
     write_policy(policy_file, POLICY)
     trial = try_receipt(store, id_of(payments(4)[3]).hex(), policy_file)
     assert (trial.proved, trial.altered_refused) == (True, True)
-    assert trial.reason == "the record has position 4"
+    assert trial.reason == "the transaction has position 4"
 
 
 @pytest.mark.parametrize(

@@ -21,7 +21,7 @@ def books(name: str, **more: Any) -> JudgedStore:
     fields: dict[str, Any] = {
         "name": name,
         "is_right": True,
-        "reason": "9 records are right",
+        "reason": "9 transactions are right",
         "root": ROOT,
         "signed_size": 0 if name == "node" else 9,
     }
@@ -67,7 +67,7 @@ def test_all_holds(evidence: TrustEvidence) -> None:
     assert list(findings) == [check.__name__ for check in TRUST_CHECKS]
     assert [finding.detail for finding in findings.values() if not finding.ok] == []
     went_on = findings["finality_went_on"].detail
-    assert "all 9 records are final, in 0.10 s (median, 0.10 s at most)" in went_on
+    assert "all 9 transactions are final, in 0.10 s (median, 0.10 s at most)" in went_on
     assert "2 while operator was offline; 3 while toll lied" in went_on
     assert "city, operator and auditor" in findings["final_is_true"].detail
     assert "4 false signatures by toll refused" in findings["lies_are_refused"].detail
@@ -97,11 +97,11 @@ def spoilt(evidence: TrustEvidence, name: str, **more: Any) -> TrustEvidence:
 
 
 PLANTED: list[tuple[str, str, dict[str, Any]]] = [
-    ("finality_went_on", "only 7 of 9 records became final: 3 validators", {"final_size": 7}),
+    ("finality_went_on", "only 7 of 9 transactions became final: 3 validators", {"final_size": 7}),
     ("finality_went_on", "no quorum", {"faults": ("no quorum",)}),
     (
         "finality_went_on",
-        "record 8 waited 6.0 s for its quorum, more than 5 s",
+        "transaction 8 waited 6.0 s for its quorum, more than 5 s",
         {
             "waits": (
                 FinalityDelay(3, 3 * SECOND_US, 10),
@@ -111,13 +111,13 @@ PLANTED: list[tuple[str, str, dict[str, Any]]] = [
     ),
     (
         "finality_went_on",
-        "records were accepted while operator was offline, but none became final",
+        "transactions were accepted while operator was offline, but none became final",
         {"waits": (FinalityDelay(3, 3 * SECOND_US, 2 * SECOND_US),)},
     ),
     ("lies_are_refused", "toll was set to sign a false ledger, but no alarm", {"alarms": ()}),
     (
         "lies_are_refused",
-        "toll signed a false ledger of 6 records, but its signature is on a later",
+        "toll signed a false ledger of 6 transactions, but its signature is on a later",
         {"signed_last": {"toll": 8}},
     ),
     (
@@ -152,7 +152,7 @@ def test_absences_of_one_count_together(evidence: TrustEvidence) -> None:
 @pytest.mark.parametrize(
     ("check", "words", "name", "change"),
     [
-        ("final_is_true", "the first 9 records of city differ", "city", {"root": "00" * 32}),
+        ("final_is_true", "the first 9 transactions of city differ", "city", {"root": "00" * 32}),
         ("final_is_true", "auditor has fewer than 9", "auditor", {"root": ""}),
         ("stores_pass_audit", "node: bit", "node", {"is_right": False, "reason": "bit"}),
         ("validators_caught_up", "operator has cosigned 4 of 9", "operator", {"signed_size": 4}),

@@ -88,4 +88,4 @@ async def test_exports_keep_their_released_columns_and_values():
         == "sess buyer seller for stage price rnd got tokens last why receipt"
     )
     quote, sale = view.rows
-    assert (view.sort, quote[4], *sale[7:9]) == ("sess", "no deal", "1 passage", "7.50")
+    assert (view.sort, quote[4], *sale[7:9]) == ("sess", "no deal", "1 crossing", "7.50")

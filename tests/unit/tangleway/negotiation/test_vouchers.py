@@ -70,7 +70,7 @@ def test_a_voucher_is_valid_while_the_hold_lives(now_us: int) -> None:
 @pytest.mark.parametrize("now_us", [NOW_US - CLOCK_SKEW_US - 1, HOLD_UNTIL_US])
 def test_a_voucher_out_of_its_time(now_us: int) -> None:
     """The ledger would refuse it now, so it is worth nothing now."""
-    with pytest.raises(ImplausibleError, match="the record is not valid now"):
+    with pytest.raises(ImplausibleError, match="the transaction is not valid now"):
         check_voucher(TERMS, DUE, GOOD, now_us=now_us)
 
 

@@ -187,7 +187,7 @@ def test_only_a_car_that_is_left_behind_at_the_exit_buys_a_lost_ticket(car, squa
         leave(car, second)
         assert car.told("Paid 1.06")
     else:
-        with pytest.raises(RefusedError, match="has no stay there"):
+        with pytest.raises(RefusedError, match="has no parking session there"):
             leave(car, second)
 
 

@@ -36,7 +36,7 @@ def test_a_good_receipt_of_a_session(
     assert re.match(sale, str(told["reason"]))
     code, told = verified(tmp_path, receipt.ledger.encode(), capsys)
     assert (code, told["ok"]) == (0, True)
-    assert str(told["reason"]).startswith("the record has position 1")
+    assert str(told["reason"]).startswith("the transaction has position 1")
 
 
 def test_an_altered_receipt_of_a_session(

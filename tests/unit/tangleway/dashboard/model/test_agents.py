@@ -80,7 +80,7 @@ def test_a_vehicle() -> None:
         ),
         ("charger", {"outlets": {"1": "free"}, "faults": {"1": "hot"}}, "0 of 1", "trouble"),
         ("car_park", {"bays": {"7": "occupied"}, "bays_total": 9}, "1 of 9 bays taken", "serve"),
-        ("toll", {"opened": 3, "at_us": 5, "story_s": 1.5}, "3 passages", "idle"),
+        ("toll", {"opened": 3, "at_us": 5, "story_s": 1.5}, "3 crossings", "idle"),
     ],
 )
 def test_sellers(role: str, fields: dict[str, object], words: str, activity: str) -> None:

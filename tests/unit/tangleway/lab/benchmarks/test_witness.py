@@ -76,7 +76,7 @@ def test_a_lost_record_is_found(witness: Witness) -> None:
     witness.receive(bytes(32), 6, source="an answer")
     witness.check_size(6, source="the node")
     [finding] = witness.findings
-    assert finding == "the node: the log has 6 records, but one at 6 was told to be accepted"
+    assert finding == "the node: the log has 6 transactions, but one at 6 was reported as accepted"
 
 
 def test_a_gap_in_the_log_is_found() -> None:
@@ -119,7 +119,7 @@ def test_a_tree_of_another_log_is_found(witness: Witness) -> None:
     witness.check_roots()
     assert witness.findings == [
         "tangleway/street signed a tree of size 4 that is not the log's",
-        "tangleway/street signed a tree of 9 records, but the log has 5",
+        "tangleway/street signed a tree of 9 transactions, but the log has 5",
     ]
 
 

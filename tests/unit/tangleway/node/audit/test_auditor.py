@@ -35,9 +35,9 @@ def unchecked(result: AuditResult) -> list[str]:
 def test_everything_is_checked_and_said(tmp_path: Path) -> None:
     """A sound ledger passes, and the findings say what that means."""
     result = audit(put_down(lived(), tmp_path), policy=POLICY)
-    assert (result.ok, result.reason, result.position) == (True, "16 records are valid", None)
+    assert (result.ok, result.reason, result.position) == (True, "16 transactions are valid", None)
     assert checked(result) == [
-        "16 records: signatures, parents, rules, times and their chain",
+        "16 transactions: signatures, parents, rules, times and their chain",
         "balances and holds add up to the supply, 1000000",
         "in circulation: 0.000035 tokens",
         "payloads: 1",
@@ -114,7 +114,7 @@ def test_what_nobody_has_signed_yet_is_said(tmp_path: Path) -> None:
     town.batch(town.pay(2))
     result = audit(put_down(town, tmp_path, {CheckpointRole.SIGNED: note}), policy=POLICY)
     assert result.ok
-    assert "records from 16 on: no stored checkpoint covers them yet" in unchecked(result)
+    assert "transactions from 16 on: no stored checkpoint covers them yet" in unchecked(result)
 
 
 def test_a_ledger_at_work_is_read_beside_it(tmp_path: Path) -> None:

@@ -99,7 +99,7 @@ def test_another_snapshot_does_not_stand_in() -> None:
     snapshot = other.ledger.snapshot(at_us=other.now_us, frontier=tree_of(other.entries))
     inspector = Inspector(Shelf(town.entries), start=InspectionStart(Frontier(), snapshot))
     with pytest.raises(
-        SnapshotDamagedError, match="The snapshot of 16 records does not match the log"
+        SnapshotDamagedError, match="The snapshot of 16 transactions does not match the log"
     ):
         judged(inspector, town.entries)
 

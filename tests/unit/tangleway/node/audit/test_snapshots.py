@@ -45,7 +45,7 @@ def test_a_snapshot_is_made_anew_and_compared(town: Town, tmp_path: Path) -> Non
     """With all records there, every byte of the state and of the hashes is checked."""
     result = audit(stored(town, tmp_path, *NAMES), policy=POLICY)
     assert (result.ok, result.first) == (True, 0)
-    assert "snapshot 316 agrees with the records" in texts(result, checked=True)
+    assert "snapshot 316 agrees with the transactions" in texts(result, checked=True)
     assert "snapshot 316 signed by tangleway/street, city, toll" in texts(result, checked=True)
     unchecked = texts(audit(tmp_path), checked=False)
     assert "the signatures under snapshot 316: no key known" in unchecked
@@ -59,7 +59,7 @@ def test_another_state_is_named(town: Town, tmp_path: Path) -> None:
     result = audit(put_down(town, tmp_path), policy=POLICY)
     assert not result.ok
     assert (
-        "Snapshot 316 does not agree with the records: restore the data directory from a"
+        "Snapshot 316 does not agree with the transactions: restore the data directory from a"
         " copy." in result.reason
     )
 
@@ -106,12 +106,12 @@ def test_a_pruned_ledger_is_judged_from_its_snapshot_on(town: Town, tmp_path: Pa
     """What is gone is said; what is there before the snapshot has to be its records."""
     result = audit(pruned(town, tmp_path, *NAMES), policy=POLICY)
     assert (result.ok, result.first, result.size) == (True, 316, 320)
-    assert result.reason == "4 records are valid, from position 316 on"
-    assert "records from 7 to 316, because snapshot 316 replaces them" in texts(
+    assert result.reason == "4 transactions are valid, from position 316 on"
+    assert "transactions from 7 to 316, because snapshot 316 replaces them" in texts(
         result, checked=True
     )
     assert texts(result, checked=False) == [
-        "records before position 7, because they were pruned",
+        "transactions before position 7, because they were pruned",
         "payloads: 1 are not stored here",
     ]
 
@@ -123,7 +123,7 @@ def test_an_older_snapshot_without_a_quorum_is_passed_over(town: Town, tmp_path:
     town.batch(town.pay(4))
     result = audit(pruned(town, tmp_path, *NAMES), policy=POLICY)
     assert (result.ok, result.first) == (True, 320)
-    assert "snapshot 316: its records were pruned" in texts(result, checked=False)
+    assert "snapshot 316: its transactions were pruned" in texts(result, checked=False)
 
 
 def test_pruned_up_to_the_snapshot(town: Town, tmp_path: Path) -> None:
@@ -151,7 +151,7 @@ def test_records_before_the_snapshot_have_to_be_its_own(town: Town, tmp_path: Pa
     SnapshotFolder(data / "snapshots").save_beginning(beginning)
     result = audit(data, policy=POLICY)
     assert not result.ok
-    assert "The snapshot of 316 records does not match the log" in result.reason
+    assert "The snapshot of 316 transactions does not match the log" in result.reason
 
 
 def test_a_lost_beginning_is_named(town: Town, tmp_path: Path) -> None:

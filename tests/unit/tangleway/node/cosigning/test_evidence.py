@@ -146,7 +146,7 @@ async def test_a_lie_is_told_to_everybody(tmp_path: Path) -> None:
         header = event_header(alarm)
         assert isinstance(header, AlarmHeader)
         assert (header.names, header.size) == ("city", 1)
-        assert "city signed another ledger of 1 records" in header.reason
+        assert "city signed another ledger of 1 transactions" in header.reason
         assert Note.parse(alarm[2]).text == lie.text
 
 

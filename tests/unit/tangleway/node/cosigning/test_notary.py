@@ -215,7 +215,7 @@ async def test_a_shorter_log_is_not_served(tmp_path: Path) -> None:
     async with open_notary(tmp_path) as bench:
         bench.grow(3)
         sign(bench.notary)
-    with pytest.raises(CheckpointMismatchError, match="of 4 records was signed") as caught:
+    with pytest.raises(CheckpointMismatchError, match="of 4 transactions was signed") as caught:
         async with open_notary(tmp_path):
             pass
     assert caught.value.position == 1
@@ -230,7 +230,7 @@ async def test_another_log_is_not_served(tmp_path: Path) -> None:
     async with opened(tmp_path, HandClock()) as state:
         state.tree.append(record_ids(joined(payments(2, first=5))))
         with (
-            pytest.raises(CheckpointMismatchError, match="first 3 records"),
+            pytest.raises(CheckpointMismatchError, match="first 3 transactions"),
             notary_of(state, tmp_path),
         ):
             pass

@@ -125,7 +125,7 @@ async def test_a_record_that_nobody_signed_is_named(
 ) -> None:
     """What is altered anywhere is refused at its position, and nothing is left."""
     source = altered(open_source(records), place=9, byte=byte)
-    with pytest.raises(DivergedError, match="The record at position 9 breaks the rules"):
+    with pytest.raises(DivergedError, match="The transaction at position 9 breaks the rules"):
         await import_ledger(source, tmp_path / "new", genesis=GENESIS)
     assert sorted(path.name for path in tmp_path.glob("new*")) == []
 

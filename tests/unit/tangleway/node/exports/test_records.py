@@ -132,7 +132,7 @@ def rewritten(file: Path, suffix: str, content: bytes) -> None:
 @pytest.mark.parametrize(
     ("suffix", "content", "said"),
     [
-        ("", bytes(256), "does not have the 16 records of its manifest: export again."),
+        ("", bytes(256), "does not have the 16 transactions of its manifest: export again."),
         (".batches", b"", "do not begin where the records do"),
         (".batches", np.array([(0, 1), (9, 1), (9, 1)], BATCH_ROW).tobytes(), "position 9 has no"),
         (".batches", np.array([(0, 1), (99, 1)], BATCH_ROW).tobytes(), "has no records"),

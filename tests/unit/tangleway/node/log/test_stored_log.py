@@ -96,7 +96,7 @@ def test_damage_around_the_records_is_named(tmp_path: Path) -> None:
     path.write_bytes(content)
     with closing(StoredLog(path)) as log:
         assert [entry.first for entry in log.entries()][-1] == 15
-        with pytest.raises(LogDamagedError, match="damaged outside its records"):
+        with pytest.raises(LogDamagedError, match="damaged outside its transactions"):
             log.check_file()
 
 

@@ -130,7 +130,7 @@ async def test_what_is_no_signature_is_refused(tmp_path: Path) -> None:
         forged = Note(Note(other.text()).text, (line,))
         for wrong, reason in (
             (stranger, "No validator of this node's policy has signed this snapshot"),
-            (signed_by(Note(unknown.text()), "city"), "no snapshot of 12 records"),
+            (signed_by(Note(unknown.text()), "city"), "no snapshot of 12 transactions"),
             (forged, "does not fit this snapshot"),
             (Note("hello\n", (line,)), "Not a snapshot note"),
         ):

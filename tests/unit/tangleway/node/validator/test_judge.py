@@ -130,8 +130,8 @@ async def test_wrong_batches_are_named(
         (
             signed_note(payments(1), root=bytes([7]) * 32),
             (
-                "The checkpoint of 2 records does not agree with the log: this validator does not"
-                " sign it."
+                "The checkpoint of 2 transactions does not agree with the log: this validator does"
+                " not sign it."
             ),
         ),
         (signed_note(payments(2)), "log ends at 2"),
@@ -185,7 +185,7 @@ async def test_a_log_behind_its_signature_is_refused(tmp_path: Path) -> None:
         await judge.take([batch(1, payments(1))])
         judge.cosign(signed_note(payments(1)))
     (tmp_path / "log.sqlite").write_bytes(earlier)
-    with pytest.raises(CheckpointMismatchError, match="of 2 records was signed"):
+    with pytest.raises(CheckpointMismatchError, match="of 2 transactions was signed"):
         async with judging(tmp_path):
             pass
 
