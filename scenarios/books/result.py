@@ -7,13 +7,13 @@ Amounts are integers in base units (1 token = 1,000,000), ids are hexadecimal.
 import math
 import os
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 
 import msgspec
 
-from ledger_core import currency_in_use
-from ledger_core.units import US_PER_MS
+from ledger_core import TOKEN, currency_in_use
+from ledger_core.units import US_PER_MS, WH_PER_KWH
 from scenarios.books.invariants import Finding
 from scenarios.books.observer import Linked
 from scenarios.books.skipped import SkippedStep
@@ -72,6 +72,12 @@ class SessionRow(msgspec.Struct, frozen=True, kw_only=True):
     """Amount paid on the ledger. [base units]"""
     transactions: tuple[str, ...] = ()
     """Ids of the session's records on the ledger, in order."""
+    sold_wh: int = 0
+    """The energy that the car has sold to the site meanwhile. [Wh]"""
+    earned: int = 0
+    """What the site has paid the car for it; `paid` is not reduced by this. [base units]"""
+    owner: str = ""
+    """The car to which the seller belongs, and whose account has received the payment."""
 
 
 class UnsoldDialogueRow(msgspec.Struct, frozen=True, kw_only=True):
@@ -211,11 +217,30 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def earnings(sessions: Iterable[SessionRow]) -> Counter[str]:
-    """Return the earnings of each seller that has any, in whole cents if there are cents."""
+    """Return the earnings of each seller and car, in whole cents if there are cents."""
     earned: Counter[str] = Counter()
-    for row in sessions:
-        earned[row.seller] += currency_in_use().round(row.paid)
+    for name, amount in incomes(sessions):
+        earned[name] += currency_in_use().round(amount)
     return +earned
+
+
+def incomes(sessions: Iterable[SessionRow]) -> Iterator[tuple[str, int]]:
+    """Yield who has earned how much in each sale. A car's sale of energy is one of its own."""
+    for row in sessions:
+        if row.paid:
+            yield f"{row.seller} ({row.owner})" if row.owner else row.seller, row.paid
+        if row.earned:
+            yield row.buyer, row.earned
+
+
+def sold_energy(sessions: Iterable[SessionRow]) -> str:
+    """Return how much energy cars have sold, such as `van sold 5.0 kWh`; empty if none has."""
+    rows = [row for row in sessions if row.sold_wh]
+    if not (cars := {row.buyer for row in rows}):
+        return ""
+    who = rows[0].buyer if len(cars) == 1 else f"{len(cars):,} cars"
+    kwh, earned = sum(row.sold_wh for row in rows) / WH_PER_KWH, sum(row.earned for row in rows)
+    return f"{who} sold {kwh:,.1f} kWh for {earned / TOKEN:,.2f} {currency_in_use().unit}"
 
 
 def percentile(values: Sequence[float], share: float) -> float | None:

@@ -27,7 +27,7 @@ def answers(picture: Picture) -> str:
     lines = {
         "Load": _load_text(picture),
         "Waits": _waits_text([row for row in rows if row["kind"] in {"charge", "park"}]),
-        "Missing energy": _energy_text([row for row in rows if row["kind"] == "charge"]),
+        "Missing energy": _energy_text(picture, [row for row in rows if row["kind"] == "charge"]),
     }
     return "".join(f"<p><b>{name}:</b> {text}</p>" for name, text in lines.items() if text)
 
@@ -46,14 +46,18 @@ def load_figures(picture: Picture) -> Iterator[Figure]:
             "capacity": [(x(each.quarter), _kw(each)) for each in shown],
             "limit": [(x(each.quarter), each.limit_w / W_PER_KW) for each in shown],
         }
-        highest_kw = max(kw for line in lines.values() for _, kw in line)
-        chart = Chart("Load and limit", time_axis(picture), linear_axis(highest_kw * 1.05))
+        powers_kw = [1.05 * kw for line in lines.values() for _, kw in line]
+        upwards = linear_axis(max(powers_kw), low=min(0, *powers_kw))
+        chart = Chart("Load and limit", time_axis(picture), upwards)
         for look, line in lines.items():
             chart.steps([*line, (last_s, line[-1][1])], look=look, filled=look == "capacity")
         prices = [(x(each.quarter), each.price / TOKEN) for each in shown if each.price is not None]
+        lowest_kw = min(map(_kw, loads))
+        fed = f" Below zero, cars sell energy: up to {-lowest_kw:,.1f} kW." if lowest_kw < 0 else ""
         yield Figure(
             f"Load and limit of {name} [kW]",
-            f"Means of quarter hours, by the meters: at most {max(map(_kw, loads)):,.1f} kW.",
+            f"Means of quarter hours, by the meters: at most {max(0, *map(_kw, loads)):,.1f} kW."
+            + fed,
             chart.svg() + _price_chart(picture, prices),
             (("limit", "limit"), ("capacity", "load")),
         )
@@ -71,11 +75,11 @@ def _price_chart(picture: Picture, prices: list[tuple[float, float]]) -> str:
 
 
 def _kw(load: QuarterLoad) -> float:
-    return load.energy_wh * S_PER_HOUR / QUARTER_S / W_PER_KW
+    return (load.energy_wh - load.fed_wh) * S_PER_HOUR / QUARTER_S / W_PER_KW
 
 
 def _share_of_limit(load: QuarterLoad) -> float:
-    return _kw(load) * W_PER_KW / max(1, load.limit_w)
+    return abs(_kw(load)) * W_PER_KW / max(1, load.limit_w)
 
 
 def _busiest_sites(picture: Picture) -> list[str]:
@@ -90,8 +94,10 @@ def _load_text(picture: Picture) -> str:
         return ""
     peak = max(picture.loads[sites[0]], key=_share_of_limit)
     among = f", the nearest to its limit of {len(sites):,} sites in use" if sites[1:] else ""
+    source = " from cars" if _kw(peak) < 0 else ""
     return (
-        f"up to {_kw(peak):,.1f} of {peak.limit_w / W_PER_KW:,.1f} kW at {safe(sites[0])}{among}."
+        f"up to {abs(_kw(peak)):,.1f} of {peak.limit_w / W_PER_KW:,.1f} kW{source} at"
+        f" {safe(sites[0])}{among}."
     )
 
 
@@ -107,11 +113,17 @@ def _waits_text(visits: list[Row]) -> str:
     )
 
 
-def _energy_text(charges: list[Row]) -> str:
+def _energy_text(picture: Picture, charges: list[Row]) -> str:
     if not charges:
         return ""
     wanted_kwh = sum(row["wanted_kwh"] for row in charges)
-    missing_kwh = [row["wanted_kwh"] - row["kwh"] for row in charges]
+    # A car that sells also buys the energy that replaces its sales.
+    gained_wh = {(step.vehicle, step.step): step.delivered_wh for step in picture.steps}
+    missing_kwh = [
+        row["wanted_kwh"]
+        - (gained_wh[row["vehicle"], row["step"]] / WH_PER_KWH if row["sold_kwh"] else row["kwh"])
+        for row in charges
+    ]
     text = f"none of {wanted_kwh:,.1f} kWh."
     if short := sum(each * WH_PER_KWH > MISSING_WH for each in missing_kwh):
         text = (

@@ -4,7 +4,7 @@ from collections import Counter
 
 from ledger_core import TOKEN, currency_in_use
 from scenarios.books.data_worth import data_worth
-from scenarios.books.result import SessionRow, earnings
+from scenarios.books.result import SessionRow, earnings, incomes, sold_energy
 from scenarios.reporting.picture import Picture
 from scenarios.reporting.words import safe
 from tangleway.dashboard.headless import count
@@ -21,15 +21,17 @@ NO_LOSS_CHECK = "supply_conserved"
 def sentences(picture: Picture) -> str:
     """Return a summary in three sentences of HTML."""
     rows = [session.row for session in picture.sessions if session.row.paid]
+    sold = sold_energy(session.row for session in picture.sessions)
+    sold_text = f"<p>{safe(sold)}. That is not deducted from any bill.</p>" if sold else ""
     buyers, sellers = {row.buyer for row in rows}, {row.seller for row in rows}
     bought = Counter(row.service for row in rows)
     purchases = ", ".join(
         count(bought[service], about.noun) for service, about in SERVICES.items() if bought[service]
     )
     if not rows:
-        return "<p>Nobody bought anything.</p>"
+        return sold_text or "<p>Nobody bought anything.</p>"
 
-    paid = earnings(rows).total() / TOKEN
+    paid = sum(currency_in_use().round(row.paid) for row in rows) / TOKEN
     arrival_text = (
         "all of it arrived, without fees or intermediaries"
         if any(finding.ok for finding in picture.findings if finding.name == NO_LOSS_CHECK)
@@ -49,7 +51,7 @@ def sentences(picture: Picture) -> str:
         f" {count(len(sellers), 'seller')}, without any person's help: {safe(purchases)}. That was"
         f" <b>{paid:,.2f} {currency_in_use().unit}</b>, and {arrival_text}."
         f" {faults_text}, and {money_text}.</p>"
-        f"{_data_worth_text(rows)}"
+        f"{sold_text}{_data_worth_text(rows)}"
     )
 
 
@@ -81,8 +83,8 @@ def _data_worth_text(rows: list[SessionRow]) -> str:
 
 def earnings_table(picture: Picture) -> str:
     """Return the sellers' earnings, and what card payments of the same amounts would have cost."""
-    rows = [session.row for session in picture.sessions if session.row.paid]
-    earned, sold = earnings(rows), Counter(row.seller for row in rows)
+    rows = [session.row for session in picture.sessions]
+    earned, sold = earnings(rows), Counter(name for name, _ in incomes(rows))
     if not earned:
         return ""
 

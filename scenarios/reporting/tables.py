@@ -58,7 +58,15 @@ def findings_table(picture: Picture) -> str:
 def sessions_table(picture: Picture) -> str:
     """Return the sessions, in the order of their start."""
     ordered = sorted(picture.sessions, key=lambda session: session.opened_us)
-    return _table(SESSION_HEAD, (_session_cells(picture, session) for session in ordered))
+    rows = []
+    for session in ordered:
+        rows.append(cells := _session_cells(picture, session))
+        if sold_wh := session.row.sold_wh:  # The car's sale, at the same time as its charge.
+            key, car, site, _, began, took, *_ = cells
+            sold, earned = quantity(sold_wh, "Wh"), tokens(session.row.earned)
+            ended = sign(True, "settled", "")
+            rows.append((key, site, car, "energy", began, took, sold, earned, earned, "", ended))
+    return _table(SESSION_HEAD, rows)
 
 
 def failed_sessions(picture: Picture) -> str:

@@ -19,7 +19,9 @@ from scenarios import (
     SessionRow,
     data_worth,
     earnings,
+    incomes,
     skipped_lines,
+    sold_energy,
     steps_given_up,
 )
 from tangleway.basics.command_name import command_name
@@ -81,11 +83,14 @@ def summary_lines(result: RunResult) -> Iterable[str]:
     yield from (f"BROKEN {each.name}: {each.detail}" for each in result.invariants if not each.ok)
     yield from skipped_lines(result.skipped)
 
-    if paid:
+    if earned := earnings(result.sessions):
         goods = ", ".join(count(number, noun) for noun, number in sorted(bought.items()))
         yield ""
-        yield f"{count(len({row.buyer for row in paid}), 'buyer')} paid for {goods}."
-        for name, amount in earnings(paid).most_common(NAMED_MAX):
+        if paid:
+            yield f"{count(len({row.buyer for row in paid}), 'buyer')} paid for {goods}."
+        if sold := sold_energy(result.sessions):
+            yield f"{sold}."
+        for name, amount in earned.most_common(NAMED_MAX):
             yield f"  {name} earned {amount / TOKEN:,.2f} {currency_in_use().unit}"
     if result.ok:
         checkers = count(len(result.validators), "validator")
@@ -104,7 +109,7 @@ def plain_lines(result: RunResult) -> Iterable[str]:
     yield verdict(result)
     yield ""
     if result.sessions:
-        rows = (session_cells(row) for row in result.sessions)
+        rows = session_rows(result)
         yield from table_lines([SESSION_COLUMNS, *rows], numbers=RIGHT)
         yield ""
     if result.validators:
@@ -117,13 +122,25 @@ def plain_lines(result: RunResult) -> Iterable[str]:
 
 def verdict(result: RunResult) -> str:
     """Return the result of a run in a sentence."""
-    purchases = sum(bool(row.paid) for row in result.sessions)
+    purchases = sum(1 for _ in incomes(result.sessions))
     paid = earnings(result.sessions).total() / TOKEN
     sums = f"{count(purchases, 'purchase')}, {paid:,.2f} {currency_in_use().unit}, fee 0"
     if result.ok:
         skipped = f" But {steps_given_up(len(result.skipped))}." if result.skipped else ""
         return f"All is paid: {sums}, nothing missing.{skipped}"
     return f"Some checks failed: {sums}; {result.excuse or 'see BROKEN below'}."
+
+
+def session_rows(result: RunResult) -> list[tuple[str, ...]]:
+    """Return the cells of all sessions. What a car has sold follows its charge, in a row."""
+    rows = []
+    for row in result.sessions:
+        rows.append(session_cells(row))
+        if row.sold_wh:
+            earned = f"{currency_in_use().round(row.earned) / TOKEN:,.2f}"
+            sold = quantity(row.sold_wh, "Wh")
+            rows.append((row.seller, row.buyer, "energy", sold, earned, earned, "settled"))
+    return rows
 
 
 def session_cells(row: SessionRow) -> tuple[str, ...]:
@@ -169,6 +186,8 @@ def closing_lines(result: RunResult) -> Iterable[str]:
         sums = (f"{name} {amount / TOKEN:,.2f}" for name, amount in earned.most_common(NAMED_MAX))
         more = f" and {len(earned) - NAMED_MAX} more" if len(earned) > NAMED_MAX else ""
         yield f"earned, without any fees: {', '.join(sums)}{more}"
+    if sold := sold_energy(result.sessions):
+        yield sold
     if worth := data_worth(result.sessions):
         yield (
             f"parking with data about free bays: {worth.with_data / TOKEN:,.2f} an hour, the data "
@@ -245,7 +264,7 @@ def _print_rich(result: RunResult, stream: TextIO) -> None:
 
     console = Console(file=stream, highlight=False)
     tables = (
-        (SESSION_COLUMNS, [session_cells(row) for row in result.sessions]),
+        (SESSION_COLUMNS, session_rows(result)),
         (OPERATOR_COLUMNS, operator_cells(result)),
     )
     for head, rows in tables:

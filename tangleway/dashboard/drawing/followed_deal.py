@@ -7,8 +7,9 @@ from tangleway.dashboard.drawing.paragraphs import paragraph
 from tangleway.dashboard.drawing.signs import Sign, Signs
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone, cut, width
 from tangleway.dashboard.model import Model, ShownSession, quantity
+from tangleway.dashboard.model.deal_words import selling_words
 from tangleway.dashboard.model.purchase_words import PurchaseFacts, PurchaseStep, purchase_steps
-from tangleway.dashboard.model.sessions import STAGES, stage
+from tangleway.dashboard.model.sessions import SELLING, STAGES, stage
 from tangleway.negotiation import SERVICES, describe
 
 STAYS_S = 4.0
@@ -60,7 +61,10 @@ def deal_lines(
         tone = Tone.DIM if marks[index] is COMING else Tone.PLAIN
         lines = paragraph(text, columns - INDENT, tone, marked=steps[index].entered)
         if index == DELIVER and not describe(session.service).paid_at_once:
-            lines.insert(0, _progress(session, signs, columns - INDENT))
+            if selling := selling_words(session):
+                lines[:0] = paragraph(f"The car {selling}.", columns - INDENT, Tone.OK)
+            if stage(session) != SELLING:
+                lines.insert(0, _progress(session, signs, columns - INDENT))
         return _labelled(steps[index], marks[index], lines, signs=signs)
 
     blocks = [block(index, step.text) for index, step in enumerate(steps)]
@@ -126,9 +130,10 @@ def _progress(session: ShownSession, signs: Signs, columns: int) -> Line:
     text = quantity(session.delivered, unit)
     if not session.wanted:
         return (Span(text, Tone.STRONG),)
-    wanted = quantity(session.wanted, unit)
+    needed = session.wanted + session.lost_wh
+    wanted = quantity(needed, unit)
     if columns >= BAR_MIN + len(f" {wanted} of {wanted}"):
         text = f"{text:>{len(wanted)}} of {wanted}"
     wide = min(BAR_MAX, columns - 1 - len(text))
-    bar = gauge(session.delivered, session.wanted, columns=wide, signs=signs)
+    bar = gauge(session.delivered, needed, columns=wide, signs=signs)
     return (*bar, Span(f" {text}", Tone.STRONG))

@@ -72,6 +72,8 @@ def payment_lines(
     else:
         optional = {"Signed for": session.vouched, "On hold": held}
         sums = {"Cost so far": session.cost} | {name: it for name, it in optional.items() if it}
+    if session.earned:
+        sums[f"Earned by {session.buyer}"] = session.earned
 
     lines = []
     if len(session.vouchers) > 2 and rows - len(sums) >= CHART_ROWS_MIN:

@@ -81,6 +81,9 @@ def _content(session: ShownSession, move: Move) -> Line:
         return Span(exact(price), Tone.STRONG), Span(f" {unit}{start}")
 
     match move.name:
+        case "cfp" if session.offered_wh:
+            wanted, offered = (quantity(wh, "Wh") for wh in (session.wanted, session.offered_wh))
+            text = f"{wanted}, offers {offered}"
         case "cfp" if session.wanted:
             text = quantity(session.wanted, service.unit)
             if session.service == Service.CHARGE and session.wanted >= UNTIL_FULL_WH:

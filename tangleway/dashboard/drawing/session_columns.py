@@ -8,6 +8,7 @@ from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, amounts
 from tangleway.dashboard.drawing.words import age, price_cell, price_unit, session_tone
 from tangleway.dashboard.model import Model, ShownSession, price, quantity, stage, tokens
+from tangleway.dashboard.model.deal_words import selling_words
 from tangleway.negotiation import describe
 
 SessionColumn = Column[ShownSession]
@@ -52,7 +53,7 @@ def session_columns(model: Callable[[], Model]) -> tuple[SessionColumn, ...]:
             text=lambda each: age((model().now_us - each.heard_us) / 1e6),
             is_hidden=True,
         ),
-        SessionColumn(name="why", width=16, text=lambda each: each.reason, rank=9, grows=True),
+        SessionColumn(name="why", width=16, text=_remark, rank=9, grows=True),
     )
 
 
@@ -124,6 +125,11 @@ def _price_columns() -> tuple[SessionColumn, ...]:
         ),
         SessionColumn(name="rnd", width=5, text=lambda each: str(each.counters), is_hidden=True),
     )
+
+
+def _remark(session: ShownSession) -> str:
+    """Return what a car has sold, and why the session has ended."""
+    return "; ".join(filter(None, (selling_words(session), session.reason)))
 
 
 def _dim(_: ShownSession) -> Tone:

@@ -21,7 +21,7 @@ from tangleway.dashboard.model import (
     stage,
     tokens,
 )
-from tangleway.dashboard.model.deal_words import price_words
+from tangleway.dashboard.model.deal_words import price_words, selling_words
 from tangleway.negotiation import describe
 
 DIAGRAM, MESSAGES = "diagram", "messages"
@@ -94,6 +94,9 @@ def _outcome_lines(model: Model, session: ShownSession, look: Look) -> Iterator[
         yield row(
             "delivered", Span(quantity(session.delivered, session.unit), Tone.STRONG), Span(sums)
         )
+
+    if selling := selling_words(session):
+        yield row("the car", Span(selling, Tone.STRONG))
 
     for label, name in _labelled_transaction_ids(session):
         yield row(label, *_transaction_spans(model, name, look.signs))

@@ -94,7 +94,7 @@ def result_lines(model: Model, signs: Signs, *, columns: int, rows: int) -> list
     earnings: list[Line] = []
     for agent in sorted(earners, key=lambda agent: -agent.earned):
         amount = Span(money_in_sentence(agent.earned), Tone.STRONG)
-        name = fit(f"{agent.name} earned", columns - len(amount.text) - 1)
+        name = fit(f"{agent.label} earned", columns - len(amount.text) - 1)
         earnings.append((Span(f"{name} "), amount))
     if len(earnings) > (room := max(1, rows - len(lines) - 1)):
         earnings[room - 1 :] = [(Span(f"and {len(earnings) - room + 1} more", Tone.DIM),)]
@@ -102,7 +102,8 @@ def result_lines(model: Model, signs: Signs, *, columns: int, rows: int) -> list
 
 
 def _payments(model: Model) -> list[int]:
-    return [currency_in_use().round(each.paid) for each in model.sessions.values() if each.paid]
+    amounts = (amount for each in model.sessions.values() for amount in (each.paid, each.earned))
+    return [currency_in_use().round(amount) for amount in amounts if amount]
 
 
 def _despite(model: Model) -> str:

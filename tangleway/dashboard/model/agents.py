@@ -67,6 +67,8 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     sends."""
     key: str = ""
     """The public key of the agent's account, once known."""
+    owner: str = ""
+    """The car whose account a shop uses."""
     endpoint: str = ""
     """The address in a seller's advert."""
     doing: str = ""
@@ -86,6 +88,8 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """Number of outlets at which power flows."""
     powerless_outlets: tuple[str, ...] = ()
     """The outlets with a session, but without power."""
+    fed_w: dict[str, int] = {}
+    """The power that a charger takes from cars, by outlet. [W]"""
     places_out: int = 0
     """Number of outlets or bays out of service."""
     faults: int = 0
@@ -153,6 +157,11 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     def topic_name(self) -> str:
         """The agent's own name; `name` adds the role if another agent has it too."""
         return self.name.removesuffix(f" ({self.role})")
+
+    @property
+    def label(self) -> str:
+        """The name beside an agent's earnings, which for a car's shop includes the car."""
+        return f"{self.name} ({self.owner})" if self.owner else self.name
 
     def age_s(self, now_us: int) -> float:
         """Return the time since the agent's latest message. [s]"""
@@ -225,6 +234,10 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             self.powerless_outlets = tuple(
                 name for name in outlets if outlets[name] == "occupied" and powers.get(name) == 0
             )
+            fed_w = islice(_as_mapping(fields.get("fed_w")).items(), PLACES_KEPT)
+            self.fed_w = {plain(name, NAME_LENGTH_MAX): whole(power) for name, power in fed_w}
+            if self.fed_w:
+                self.doing += f", buys {sum(self.fed_w.values()) / 1000:.0f} kW"
             self.power_w = sum(number(power) for power in powers.values())
             self.powers.add(at_us // 1_000_000, self.power_w)
         elif "limit_w" in fields:
@@ -316,6 +329,7 @@ _VEHICLE_WORDS = (
     ("driv", "drive"),
     ("turning", "drive"),
     ("charg", "charge"),
+    ("sell", "charge"),
     ("park", "park"),
     ("look", "seek"),
     ("ask", "seek"),

@@ -1,13 +1,13 @@
 """Sentences about purchases: who buys what from which seller, and for how much."""
 
 from ledger_core import currency_in_use
-from tangleway.dashboard.model.money import exact, money, price, quantity
+from tangleway.dashboard.model.money import exact, money, money_in_sentence, price, quantity
 from tangleway.dashboard.model.sessions import ShownSession
 from tangleway.negotiation import describe
 
 SENTENCES = {
     "confirmed": "books {goods} at {seller}{price}",
-    "settled": "{pays} {seller} {paid} for {quantity}",
+    "settled": "{pays} {seller} {paid} for {quantity}{sold}",
     "released": "and {seller} end without a payment",
     "reclaimed": "reclaims what {seller} did not collect",
     "unpaid": "does not pay {seller}: {reason}",
@@ -42,8 +42,17 @@ def deal_words(session: ShownSession) -> str:
         price=_price_text(session),
         paid=money(session.paid),
         quantity=quantity(session.quantity, session.unit),
+        sold=f"; it {sold}" if (sold := selling_words(session)) else "",
         reason=session.reason or "no reason given",
     )
+
+
+def selling_words(session: ShownSession) -> str:
+    """Return what a car sells or has sold to its site, and has earned; empty if nothing."""
+    earned = f"earned {money_in_sentence(session.earned)}"
+    if session.selling_w and session.state == "delivering":
+        return f"sells {round(session.selling_w / 1_000, 1):g} kW, {earned}"
+    return f"sold {quantity(session.sold_wh, 'Wh')}, {earned}" if session.sold_wh else ""
 
 
 def _price_text(session: ShownSession) -> str:

@@ -27,6 +27,7 @@ def end_second(model: Model) -> None:
     for session in model.under_way():
         seller = model.agents.get(session.seller)
         session.has_power = seller is None or session.place not in seller.powerless_outlets
+        session.selling_w = seller.fed_w.get(session.place, 0) if seller else 0
         if not session.is_doubted and (doubt := _doubt_about(session, model.now_us)):
             session.is_doubted = True
             model.add_log_line(session.buyer or session.seller, doubt, Level.WARN)

@@ -50,6 +50,9 @@ order: late reports are recognized by it."""
 NO_POWER = "no power"
 """The stage of a running charge whose car is waiting or idle."""
 
+SELLING = "selling"
+"""The stage of a running charge whose car gives energy to the site."""
+
 BARGAINING = frozenset({"offered", "countered"})
 """States of a session while buyer and seller negotiate. The session may change between them several
 times."""
@@ -150,6 +153,14 @@ class ShownSession(msgspec.Struct, kw_only=True):
     """The state of a running charge's outlet, if the site's socket has reported it."""
     has_power: bool = True
     """False while the seller's telemetry shows no power at the outlet."""
+    selling_w: int = 0
+    """The power that the site takes from the car, according to its telemetry. [W]"""
+    sold_wh: int = 0
+    """The energy that the car has sold to the site. [Wh]"""
+    lost_wh: int = 0
+    """The energy that the car buys in addition, to replace that. [Wh]"""
+    earned: int = 0
+    """What the site has paid the car. It is not deducted from the bill. [base units]"""
     billed: int = 0
     """The bill so far. [base units]"""
     vouched: int = 0
@@ -235,8 +246,18 @@ class ShownSession(msgspec.Struct, kw_only=True):
     @property
     def wanted(self) -> int:
         """Quantity that the buyer asked for, in the unit of the delivery; 0 if unknown."""
-        calls = (move.body for move in self.moves if move.name == "cfp")
-        return whole(next(calls, {}).get(WANTED.get(describe(self.service).unit, "")))
+        # The order of a car that sells also has room to replace all that it offers.
+        ordered = self._call.get(WANTED.get(describe(self.service).unit, ""))
+        return whole(self._call.get("wanted_wh", ordered))
+
+    @property
+    def offered_wh(self) -> int:
+        """The most energy that the car would sell. [Wh]"""
+        return whole(self._call.get("offered_wh"))
+
+    @property
+    def _call(self) -> Mapping[str, Any]:
+        return next((move.body for move in self.moves if move.name == "cfp"), {})
 
     @property
     def vouchers(self) -> list[Move]:
@@ -259,7 +280,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
         self.receipt = plain(fields.get("receipt"), NAME_LENGTH_MAX) or self.receipt
         self.unit = plain(fields.get("unit"), NAME_LENGTH_MAX) or self.unit
 
-        for name in ("quantity", "metered", "billed", "vouched", "paid", "unearned", "counters"):
+        for name in TOTALS:
             setattr(self, name, max(getattr(self, name), whole(fields.get(name))))
         self.slice_amount = max(self.slice_amount, whole(fields.get("slice")))
         self.is_final = self.is_final or fields.get("final") is True
@@ -328,6 +349,12 @@ class ShownSession(msgspec.Struct, kw_only=True):
 SLICES = frozenset({"meter", "voucher"})
 """Types of messages that are sent once for each slice of a delivery."""
 
+TOTALS = (
+    *("quantity", "metered", "billed", "vouched", "paid", "unearned", "counters"),
+    *("sold_wh", "lost_wh", "earned"),
+)
+"""The fields of a session's telemetry that only grow."""
+
 NUMBER_DIGITS = 12
 """The length of a receipt's number. [characters]"""
 
@@ -355,6 +382,8 @@ def new_session(fields: Mapping[str, Any], at_us: int) -> ShownSession | None:
 def stage(session: ShownSession) -> str:
     """Return the name of a session's state in tables."""
     if session.state == "delivering":
+        if session.selling_w:
+            return SELLING
         usual = describe(session.service).under_way if session.has_power else NO_POWER
         return session.outlet_state or usual
     return STAGES.get(session.state, session.state)

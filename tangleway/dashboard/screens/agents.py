@@ -19,7 +19,12 @@ class AgentsPane(Pane):
     def compose(self) -> ComposeResult:
         """Create the widgets."""
         columns = (
-            Column[ShownAgent](name="agent", width=16, text=lambda agent: agent.name),
+            Column[ShownAgent](
+                name="agent",
+                width=16,
+                text=lambda agent: agent.label,
+                export_text=lambda agent: agent.name,
+            ),
             Column[ShownAgent](name="role", width=9, text=_role_text, rank=4),
             Column[ShownAgent](
                 name="state", width=9, text=self._state_text, tone=self._state_tone, rank=1

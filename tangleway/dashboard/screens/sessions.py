@@ -18,6 +18,7 @@ from tangleway.dashboard.drawing.table import SortedTable
 from tangleway.dashboard.drawing.words import price_unit
 from tangleway.dashboard.export import View
 from tangleway.dashboard.model import ShownSession, count, money
+from tangleway.dashboard.model.deal_words import selling_words
 from tangleway.dashboard.model.numbers import whole
 from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.widgets.live_table import LiveTable
@@ -121,6 +122,7 @@ class SessionsPane(Pane):
                 money(sum(currency_in_use().round(it.cost) for it in sold if it.paid)), Tone.STRONG
             ),
             *(Span(f", {number} {name}") for name, number in others.items() if number),
+            Span(_cars_sales([each for each in agreed if each.sold_wh or each.selling_w]), Tone.OK),
         )
 
     def _quotes_note(self) -> Line:
@@ -160,3 +162,11 @@ class SessionsPane(Pane):
         signed = [whole(each.body.get("index")) + 1 for each in session.vouchers[-1:]]
         self._payment.label("Payment", *(f"{count(it, 'voucher')}, off-ledger" for it in signed))
         self._payment.show(payment_lines(model, session, signs, columns=columns, rows=rows))
+
+
+def _cars_sales(sessions: list[ShownSession]) -> str:
+    """Return what cars have earned with their energy, as the end of the table's title."""
+    if len(sessions) > 1:
+        cars = count(len({each.buyer for each in sessions}), "car")
+        return f"; {cars} earned {money(sum(each.earned for each in sessions))}"
+    return "".join(f"; {each.buyer} {selling_words(each)}" for each in sessions)

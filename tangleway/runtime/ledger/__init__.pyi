@@ -23,6 +23,7 @@ from .port import (
     AnswerLike as AnswerLike,
     BackwardLedger as BackwardLedger,
     HoldStatusLike as HoldStatusLike,
+    InstantBalances as InstantBalances,
     LedgerPort as LedgerPort,
     LinkedLedger as LinkedLedger,
     TransactionLike as TransactionLike,

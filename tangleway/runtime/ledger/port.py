@@ -111,6 +111,14 @@ class LedgerPort(Protocol):
 
 
 @runtime_checkable
+class InstantBalances(Protocol):
+    """A simulated connection that shows balances without a request, which would take time."""
+
+    def instant_balance(self, account: bytes) -> int | None:
+        """Return an account's balance; None while the node is offline. [base units]"""
+
+
+@runtime_checkable
 class LinkedLedger(Protocol):
     """A connection to the ledger that can report its own problems.
 
