@@ -60,6 +60,7 @@ from .keys import (
     is_account_key as is_account_key,
     verify_signature as verify_signature,
 )
+from .ledger import Ledger as Ledger
 from .limits import (
     BATCH_MAX as BATCH_MAX,
     CLOCK_SKEW_MAX_US as CLOCK_SKEW_MAX_US,
@@ -193,5 +194,4 @@ from .transactions import (
     settle as settle,
     transfer as transfer,
 )
-from .validator import Ledger as Ledger
 from .verdicts import Verdict as Verdict

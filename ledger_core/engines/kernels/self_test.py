@@ -23,7 +23,7 @@ from ledger_core.records import (
 from ledger_core.state import EmptyArchive
 from ledger_core.transactions import genesis
 from ledger_core.units import US_PER_S
-from ledger_core.validator import Judging, Ledger
+from ledger_core.validator import BatchValidator, Judging
 from ledger_core.verdicts import Verdict
 
 _NETWORK = 3
@@ -93,9 +93,9 @@ class _Author:
         self.numbers = _pseudo_random_bytes()
         """Pseudo-random bytes."""
 
-    def ledger(self, judging: Judging) -> Ledger:
+    def ledger(self, judging: Judging) -> BatchValidator:
         """Create a ledger."""
-        return Ledger(
+        return BatchValidator(
             self._genesis,
             window=_WINDOW,
             archive=EmptyArchive(),
@@ -103,7 +103,7 @@ class _Author:
             judging=judging,
         )
 
-    def batch(self, ledger: Ledger, at: int) -> Records:
+    def batch(self, ledger: BatchValidator, at: int) -> Records:
         """Generate a batch of records."""
         records: list[Records] = []
         sequences = {key: ledger.next_sequence(key) for key in self._keys}
