@@ -70,7 +70,9 @@ def with_tangleway(sessions: list[WorkplaceSession], limit_w: int) -> float:
         for start, end, wh, outlet in sessions
     ]
     step_s = STEP_S if any(each.arrival_s % STEP_S for each in sessions) else None
-    run = import_module("tangleway").replay(
+    from tangleway.scripting.replaying import replay  # ACN-Sim's Python has no Tangleway.
+
+    run = replay(
         rows, limit_kw=limit_w / 1_000, max_kw=OUTLET_W / 1_000, control=control, step_s=step_s
     )
     return float(sum(row["kwh"] for row in run.sessions))

@@ -11,7 +11,6 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
-from importlib import import_module
 from importlib.util import find_spec
 
 from ledger_core import CheckFailedError, UnavailableError
@@ -111,7 +110,9 @@ def _office_day_s(cars: int, step: dict[str, str]) -> float:
         "must": {step["step"]: cars},
     }
     began_s = time.process_time()
-    import_module("tangleway").simulate(story)
+    from tangleway.scripting.simulating import simulate
+
+    simulate(story)
     return time.process_time() - began_s
 
 

@@ -56,7 +56,9 @@ def with_tangleway(sites: list[list[WorkplaceStay]]) -> float:
             ]
             car = {"place": name, "funds": "100", "charge_percent": 10, "itinerary": steps}
             story["vehicle"].append({"name": f"car-{number}-{index}", **car})
-    return float(sum(sale["kwh"] for sale in import_module("tangleway").simulate(story).sales))
+    from tangleway.scripting.simulating import simulate  # ACN-Sim's Python has no Tangleway.
+
+    return float(sum(sale["kwh"] for sale in simulate(story).sales))
 
 
 def with_acn(sites: list[list[WorkplaceStay]]) -> float:
