@@ -21,7 +21,7 @@ unexport VIRTUAL_ENV PYTHONPATH PYTHONHOME
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test check second-tier plain installed lint manual pictures rates format \
+.PHONY: help setup demo test check second-tier plain installed lowest lint manual pictures rates format \
 	translations audit clean python
 
 help:  ## list the targets
@@ -74,6 +74,14 @@ installed: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel and the quick t
 	@$(OTHER_PYTHON) tests/installed/readme.py build/wheel/*.whl
 	@$(UV) run --quiet --isolated --frozen --extra fast --python $(OTHER_PYTHON) \
 		pytest -n 2 $(BY_FILE) --tier first
+
+# Tests the lower bounds in pyproject.toml, which are meant for the oldest supported Python.
+LOWEST_PYTHON ?= 3.11
+
+lowest: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel with the lowest allowed dependencies
+	@rm -rf build/wheel && $(UV) build --quiet --wheel --out-dir build/wheel
+	@$(UV) run --quiet --no-project --isolated --python $(LOWEST_PYTHON) \
+		python tests/installed/readme.py build/wheel/*.whl $(abspath $(UV))
 
 # The first of the seeds that are played: `make rates SEED=9000` tries other days.
 SEED ?= 10000

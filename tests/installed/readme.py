@@ -2,6 +2,9 @@
 
 `python tests/installed/readme.py WHEEL` uses the Python that runs it, and needs only the standard
 library. Everything happens in a temporary folder, so nothing can come from the checkout.
+
+With the path of uv as a second argument, it installs the lowest allowed version of each dependency,
+and runs only the demo and what the README shows.
 """
 
 import os
@@ -16,7 +19,9 @@ import time
 from contextlib import ExitStack, chdir, contextmanager
 from pathlib import Path
 
-README = (Path(__file__).resolve().parents[2] / "README.md").read_text("utf-8")
+ROOT = Path(__file__).resolve().parents[2]
+
+README = (ROOT / "README.md").read_text("utf-8")
 
 TIMEOUT_S = 600
 
@@ -64,7 +69,7 @@ def read(terminal):
     return os.read(terminal, 65_536) if select.select([terminal], [], [], 0.2)[0] else b""
 
 
-def install(wheel, folder):
+def install(wheel, folder, uv):
     extras = re.search(r"^pip install '\.(\[.*])'", README, re.MULTILINE)[1]
     run(shlex.join([sys.executable, "-m", "venv", "env"]))
     for name in ("CI", "PYTHONPATH", "VIRTUAL_ENV"):
@@ -75,7 +80,13 @@ def install(wheel, folder):
         XDG_STATE_HOME=f"{folder}/state",
         TERM="xterm-256color",
     )
-    run(shlex.join(["pip", "install", "--quiet", f"{wheel}{extras}"]))
+    if not uv:
+        run(shlex.join(["pip", "install", "--quiet", f"{wheel}{extras}"]))
+        return
+    # Only what is named on the command line counts as a direct dependency.
+    lowest = ["--resolution=lowest-direct", "--compile-bytecode", "--python=env/bin/python"]
+    declared = ["-r", str(ROOT / "pyproject.toml"), f"--extra={extras[1:-1]}"]
+    run(shlex.join([uv, "pip", "install", "--quiet", *lowest, *declared, str(wheel)]))
 
 
 def follow_readme(programs):
@@ -108,11 +119,15 @@ def trade_a_car_wash():
     return {"car_wash.py", "buy_wash.py"}
 
 
-def main(wheel):
+def main(wheel, uv=""):
     with tempfile.TemporaryDirectory() as folder, chdir(folder):
-        install(wheel, folder)
+        install(wheel, folder, uv)
         run("tangleway demo")
         run_readme_code()
+        if uv:
+            with ExitStack() as programs:
+                follow_readme(programs)
+            return
         run("tangleway example one_charge && python one_charge/one_charge.py")
         run("tangleway example ledger && python ledger/payments.py")
         with ExitStack() as programs:
@@ -126,4 +141,4 @@ def main(wheel):
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]).resolve())
+    main(Path(sys.argv[1]).resolve(), *sys.argv[2:])
