@@ -55,7 +55,7 @@ def test_no_key_gets_into_an_image() -> None:
     ]
     assert ignored[0] == "*"
     given = {line[1:] for line in ignored if line.startswith("!")}
-    assert given == {"LICENSE", "README.md", "pyproject.toml", "uv.lock", *packages}
+    assert given == {"LICENSE", "README.md", "pyproject.toml", "uv.lock", "examples", *packages}
 
 
 def compose() -> dict[str, Any]:

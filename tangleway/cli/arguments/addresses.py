@@ -29,8 +29,10 @@ class NodeAddress(NamedTuple):
             follower = NetworkFollower(self.policy_file) if self.policy_file else None
         except InputError:  # A backup must also work with a missing or damaged policy.
             return self
-        if follower is None or follower.successor is None:
+        if follower is None:
             return self
+        if follower.successor is None:
+            return self._replace(endpoint=follower.with_all_machines(self.endpoint))
         return self._replace(endpoint=follower.successor.node, key=follower.policy.log.public_key)
 
 

@@ -41,13 +41,17 @@ class PartRunner:
     ) -> None:
         self._observe = observe
         self._folder, self._log_folder = folder, logs
-        self._logs: list[PartLog] = []
+        self._logs: dict[str, PartLog] = {}
         self._started: set[str] = set()
         self._keepers: dict[str, Keeper] = {}
 
     def frozen_s(self, name: str) -> float:
         """Return for how long a part has sent no heartbeat."""
         return self._keepers[name].frozen_s if name in self._keepers else 0.0
+
+    def restart(self, name: str) -> None:
+        """Kill a part, and start it again at once."""
+        self._keepers[name].strike(0)
 
     async def run(self, serve: Callable[[AsyncExitStack], Coroutine[None, None, None]]) -> int:
         """Return the exit code.
@@ -88,7 +92,7 @@ class PartRunner:
                 replace(part, has_heartbeat=True), folder=self._folder, tell=self._report
             )
             keeper.log_path = self._log_folder / f"{part.name}.log"
-            self._logs.append(PartLog(part.name, keeper.log_path))
+            self._logs[part.name] = PartLog(part.name, keeper.log_path)
             self._keepers[part.name] = keeper
             keepers.append(keeper)
 
@@ -106,7 +110,7 @@ class PartRunner:
     async def _pass_on_warnings(self) -> None:
         while True:
             await asyncio.sleep(LOG_INTERVAL_S)
-            for log in self._logs:
+            for log in self._logs.values():
                 for line in log.new_warnings():
                     tell(line)
 

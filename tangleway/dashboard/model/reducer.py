@@ -46,7 +46,10 @@ def new_model(
         now_us=now_us,
         began_us=now_us,
         owner=owner,
-        sources={name: ShownSource(name=name, place=place) for name, place in wanted.items()},
+        sources={
+            name: ShownSource(name=name, place=place, has_standby="," in place)
+            for name, place in wanted.items()
+        },
     )
 
 

@@ -70,6 +70,8 @@ class ShownSource(msgspec.Struct, kw_only=True):
     """`ledger`, `broker` or `run`."""
     place: str = ""
     """The source's address, for display."""
+    has_standby: bool = False
+    """Whether the source runs on several machines, which replace each other."""
     heard_us: int = 0
     """When the source's last message arrived; 0 if none has arrived. [µs]"""
     news_us: int = 0

@@ -3,16 +3,17 @@
 The ledger is stored in files or on a database server. Its node may be running.
 """
 
-from contextlib import closing
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from ledger_core import Checkpoint, Note, format_sum, parse_records, record_ids
+from ledger_core import Checkpoint, Note, TanglewayError, format_sum, parse_records, record_ids
 from tangleway.node.cosigning import CheckpointRole, read_notes, stored_notes
 from tangleway.node.errors import LogDamagedError
 from tangleway.node.log import LogReading, StoredLog
 from tangleway.node.snapshots import SnapshotFolder
 from tangleway.node.store import check_finished, noted_store
+from tangleway.settings import read_table
 
 if TYPE_CHECKING:
     from tangleway.node.store import PostgresDatabase
@@ -32,7 +33,7 @@ def open_log(data: Path) -> LogReading:
         return StoredLog(data / "log.sqlite")
     from tangleway.node.log import PostgresLog  # with files, no database driver is needed
 
-    database = _open_database(url)
+    database = _open_database(url, data)
     try:
         return PostgresLog(database)
     except BaseException:
@@ -51,17 +52,23 @@ def read_checkpoints(data: Path) -> dict[CheckpointRole, Note]:
     url = noted_store(data)
     if url is None:
         return stored_notes(data / "checkpoints.sqlite")
-    database = _open_database(url)
+    database = _open_database(url, data)
     try:
         return read_notes(database)
     finally:
         database.close()
 
 
-def _open_database(url: str) -> "PostgresDatabase":
+def _open_database(url: str, data: Path) -> "PostgresDatabase":
+    """Open a directory's server, with the password in the node's settings if they lie beside it."""
     from tangleway.node.store import open_for_reading, parse_store
 
-    return open_for_reading(parse_store(url, schema="tangleway"))
+    address = parse_store(url, schema="tangleway")
+    with suppress(TanglewayError):
+        store = read_table(data.absolute().parent / "node.toml").get("store")
+        own = parse_store(str(store), schema=address.schema)
+        address = own if own.url.password and own.is_same(address) else address
+    return open_for_reading(address)
 
 
 def stored_facts(data: Path) -> dict[str, str | int]:

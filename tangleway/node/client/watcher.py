@@ -86,7 +86,7 @@ class Watcher:
         context: "zmq.Context[Socket] | None" = None,
         key_pair: KeyPair | None = None,
     ) -> None:
-        self._endpoint = endpoint
+        self._endpoint = self._given_endpoint = endpoint
         self._publish = publish
         self._node_key = node_key
         self._timeout_s = timeout_s
@@ -115,6 +115,11 @@ class Watcher:
     def is_silent(self) -> bool:
         """Whether the node is disconnected, or has not answered the latest request in time."""
         return bool(self.trouble) or self._has_timed_out
+
+    @property
+    def endpoint(self) -> str:
+        """The current node's address; several are separated by commas."""
+        return self._endpoint
 
     @property
     def node_key(self) -> bytes:
@@ -169,7 +174,16 @@ class Watcher:
         if policy.log.public_key == self._node_key:
             return
         self._node_key = policy.log.public_key
-        self._endpoint, self._publish = endpoint or self._endpoint, None
+        self._given_endpoint = endpoint or self._given_endpoint
+        self._move(endpoint or self._endpoint)
+
+    def use_machines(self, endpoints: str) -> None:
+        """Connect to all of a node's machines, if the client was given only some of them."""
+        if endpoints != self._endpoint and has_more_machines(endpoints, than=self._given_endpoint):
+            self._move(endpoints)
+
+    def _move(self, endpoint: str) -> None:
+        self._endpoint, self._publish = endpoint, None
         for subscription in self._subscriptions:
             subscription.close()
         if self._connection is not None:
@@ -333,6 +347,11 @@ class Watcher:
         return NodeClosedError(
             f"The client of {self._endpoint} is not open; use it within `async with`."
         )
+
+
+def has_more_machines(endpoints: str, *, than: str) -> bool:
+    """Return whether a list of addresses contains another list, and more."""
+    return set(endpoints_of(than)) < set(endpoints_of(endpoints))
 
 
 def reachable(publish: str, endpoint: str) -> str:

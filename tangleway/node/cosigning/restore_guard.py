@@ -49,6 +49,8 @@ class OldCopyGuard:
             count as proved.
         is_successor: Whether the node has just taken over. The lost operator's validator will not
             answer, and the others have compared their ledgers with this one.
+        is_promoted: Whether the copy is a promoted replica. The lost machine's validator will not
+            answer either.
     """
 
     def __init__(
@@ -63,6 +65,7 @@ class OldCopyGuard:
         is_copy: bool = True,
         proved: Collection[str] | None = None,
         is_successor: bool = False,
+        is_promoted: bool = False,
     ) -> None:
         self._number = len(policy.validators)
         # So many that every possible quorum includes one of them.
@@ -72,7 +75,8 @@ class OldCopyGuard:
         self._clock = clock
         self._on_confirmed = on_confirmed
         self._is_copy = is_copy
-        self._until_us = clock() + (ALL_WITHIN_US if is_copy and not is_successor else ASKED_FOR_US)
+        expects_all = is_copy and not is_successor and not is_promoted
+        self._until_us = clock() + (ALL_WITHIN_US if expects_all else ASKED_FOR_US)
         self._may_continue = not is_copy and not self._number
         self._log = structlog.get_logger()
         if is_copy and is_successor:

@@ -4,6 +4,8 @@ A device learns the operators' addresses from its invitation and from the node. 
 changes of policy, which prove themselves, so anybody may deliver them. It moves when the node that
 a change names has answered with its key. Only that node says where it and its broker are.
 
+In the same way, a device that knows one machine of a town learns the others.
+
 All of this is saved beside the device's policy file, which itself stays unchanged.
 """
 
@@ -17,8 +19,9 @@ from urllib.parse import urlsplit
 import msgspec
 
 from ledger_core import Note, TanglewayError, UnavailableError
+from tangleway.basics.broker_addresses import OR
 from tangleway.basics.whole_files import write_whole
-from tangleway.node.client import Watcher
+from tangleway.node.client import Watcher, has_more_machines
 from tangleway.node.cosigning import (
     PACKED_SIZE_MAX,
     follow_changes,
@@ -29,6 +32,7 @@ from tangleway.node.cosigning import (
 )
 from tangleway.node.errors import RequestRefusedError
 from tangleway.node.operators.invitation import Invitation, broker_place, with_login
+from tangleway.node.operators.machine_list import fetch_machines
 from tangleway.node.protocol import OPERATORS_MAX, OperatorAddress
 
 SAVED_NETWORK = "network.json"
@@ -48,6 +52,9 @@ CALM_INTERVAL_S = 60.0
 
 ANSWER_TIMEOUT_S = 3.0
 """How long an operator may take to deliver its changes. [s]"""
+
+MACHINES_TIMEOUT_S = 1.0
+"""How long a machine may take to name the others. A firewall often drops that request. [s]"""
 
 
 class SavedNetwork(msgspec.Struct, frozen=True, kw_only=True):
@@ -102,6 +109,8 @@ class NetworkFollower:
         """The operator of the current node, if it is known."""
         self.on_change: list[Callable[[], None]] = []
         """Called after each change of policy."""
+        self.on_addresses: list[Callable[[], None]] = []
+        """Called whenever `broker` may return another address."""
         self.is_broker_up: Callable[[], bool] = lambda: True
         self.warn: Callable[[str], object] = lambda _: None
 
@@ -128,9 +137,16 @@ class NetworkFollower:
     def broker(self, url: str) -> str:
         """Return the broker that replaces the one in a device's settings, or else that one."""
         places = {broker_place(each.broker) for each in self._operators}
-        if self.successor is None or broker_place(url) not in places:  # A private broker stays.
-            return url
-        return with_login(self.successor, of=url).broker
+        if self.successor is not None and broker_place(url) in places:  # A private broker stays.
+            return with_login(self.successor, of=url).broker
+        if self.ordering and _broker_places(url) < _broker_places(self.ordering.broker):
+            return with_login(self.ordering, of=url).broker
+        return url
+
+    def with_all_machines(self, endpoint: str) -> str:
+        """Return the addresses of all machines of the node at an address, if they are known."""
+        known = self.ordering.node if self.ordering else endpoint
+        return known if has_more_machines(known, than=endpoint) else endpoint
 
     @asynccontextmanager
     async def leading(self, *clients: Watcher) -> AsyncIterator[None]:
@@ -138,9 +154,12 @@ class NetworkFollower:
         self._clients = list(clients)
         if self.policy.validators and not any(each.changes for each in self._operators):
             clients[0].silence_advice = NO_SUCCESSOR_KNOWN
-        if self._followed:
-            self._move_clients()
-        works = _keep_asking(clients[0], self._learn_from), self._ask_operators()
+        self._move_clients()
+        works = (
+            _keep_asking(clients[0], self._learn_from),
+            _search_machines(clients[0], self._learn_from),
+            self._ask_operators(),
+        )
         tasks = [asyncio.create_task(work) for work in works]
         try:
             yield
@@ -170,6 +189,7 @@ class NetworkFollower:
         """
         known = self._operators
         await self.ask_known_operators()
+        await _ask_other_machines(self._clients[0], self._learn_from)
         with suppress(RequestRefusedError):  # Nodes of earlier releases do not know the question.
             await self._learn_from(self._clients[0])
         await asyncio.gather(
@@ -210,14 +230,16 @@ class NetworkFollower:
         self._operators = joined_operators(chosen_by_quorum, self._operators, operators)
         if operators or added:
             self._save(added)
-        if added:
-            self._move_clients()
-            for notify in self.on_change:
-                notify()
+        self._move_clients()
+        for notify in (*self.on_addresses, *(self.on_change if added else ())):
+            notify()
 
     def _move_clients(self) -> None:
         for client in self._clients:
-            client.follow(self.policy, self.successor.node if self.successor else None)
+            if self._followed:
+                client.follow(self.policy, self.successor.node if self.successor else None)
+            if self.ordering is not None:
+                client.use_machines(self.ordering.node)
 
     def _save(self, added: Sequence[Note]) -> None:
         saved = SavedNetwork(
@@ -243,6 +265,8 @@ async def remember_network(client: Watcher, folder: Path) -> None:
         operators, changes = saved.operators, saved.changes
         with suppress(RequestRefusedError):
             reported, packed = await node.operators()
+            if reported:
+                client.use_machines(reported[0].node)
             operators, changes = (
                 joined_operators(operators, reported),
                 max(changes, packed, key=len),
@@ -250,7 +274,33 @@ async def remember_network(client: Watcher, folder: Path) -> None:
         with suppress(OSError):  # The validator's ledger reports a full disk.
             SavedNetwork(operators=operators, changes=changes, currency=currency).save(folder)
 
-    await _keep_asking(client, learn)
+    for operator in SavedNetwork.read(folder).operators:
+        client.use_machines(operator.node)
+    await asyncio.gather(_keep_asking(client, learn), _search_machines(client, learn))
+
+
+def _broker_places(url: str) -> set[str]:
+    return set(broker_place(url).split(OR))
+
+
+async def _search_machines(client: Watcher, ask: Callable[[Watcher], Awaitable[None]]) -> None:
+    """Look for a client's node on other machines while it is disconnected, until cancelled."""
+    await asyncio.sleep(CONNECT_S)
+    while True:
+        await _ask_other_machines(client, ask)
+        await asyncio.sleep(TROUBLE_INTERVAL_S)
+
+
+async def _ask_other_machines(client: Watcher, ask: Callable[[Watcher], Awaitable[None]]) -> None:
+    """If a client's only machine is on standby, ask the node on the machines that it names."""
+    if not client.trouble or "," in client.endpoint:
+        return
+    machines = await fetch_machines(client.endpoint, timeout_s=MACHINES_TIMEOUT_S)
+    if has_more_machines(machines, than=client.endpoint):
+        with suppress(TanglewayError):
+            key = client.node_key
+            async with Watcher(machines, node_key=key, timeout_s=ANSWER_TIMEOUT_S) as node:
+                await ask(node)
 
 
 async def _keep_asking(client: Watcher, ask: Callable[[Watcher], Awaitable[None]]) -> None:

@@ -21,11 +21,23 @@ from .opening import (
     open_state as open_state,
 )
 from .port import Stores as Stores
-from .postgres_database import PostgresDatabase as PostgresDatabase
-from .postgres_opening import open_for_reading as open_for_reading
+from .postgres_database import (
+    SERVES as SERVES,
+    SILENT_S as SILENT_S,
+    PostgresDatabase as PostgresDatabase,
+    first_line as first_line,
+    lock_holder as lock_holder,
+    seize_lock as seize_lock,
+    serving_name as serving_name,
+)
+from .postgres_opening import (
+    open_beside_node as open_beside_node,
+    open_for_reading as open_for_reading,
+)
 from .replay import JoinedEntries as JoinedEntries, join_entries as join_entries
 from .standby import StandbyStores as StandbyStores, open_standby as open_standby
 from .store_url import (
+    StoreAddress as StoreAddress,
     has_ledger as has_ledger,
     noted_store as noted_store,
     parse_store as parse_store,

@@ -19,6 +19,9 @@ UNFINISHED = "unfinished"
 """Name of the file that marks a directory with an unfinished import; the other files there are
 ignored."""
 
+PROMOTED = b"promoted"
+"""The content of `home.is` after a replica's promotion."""
+
 RESERVE = "reserve"
 """Name of the file that keeps disk space for pruning: deleting data needs some, too."""
 
@@ -90,6 +93,18 @@ class DataDirectory:
         """Record that this directory is a copy, and may lack the latest signed records."""
         self._home.touch()
         self.home_is.write_text("elsewhere", "ascii")
+
+    def mark_as_promoted(self) -> None:
+        """Record that a replica has replaced the ledger's server, which makes the ledger a copy."""
+        if not self.is_copy:
+            self.home_is.write_bytes(PROMOTED)
+
+    @property
+    def is_promoted(self) -> bool:
+        """Whether the ledger only counts as a copy because of `mark_as_promoted`."""
+        with contextlib.suppress(OSError):
+            return self.home_is.read_bytes() == PROMOTED
+        return False
 
     def keep_reserve(self, *, budget_bytes: int | None) -> None:
         """Occupy some disk space for `release_reserve`, unless the disk is nearly full already.

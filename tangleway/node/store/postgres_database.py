@@ -64,10 +64,13 @@ HOLDER = text(f"SELECT application_name, host(client_addr) AS address, wait_even
 """Query for the name and address of the session that has a schema's lock, and what it waits for."""
 
 _END_SILENT = text(
-    f"SELECT pg_terminate_backend(pid) {_HELD} AND state = 'idle' "
+    f"SELECT pg_terminate_backend(pid) {_HELD} AND wait_event_type = 'Client' "
     f"AND application_name LIKE '{SERVES}%' "
     "AND state_change < clock_timestamp() - make_interval(secs => :silent_s)"
 )
+"""Ends the session of a serving node for which the server waits, also within a transaction."""
+
+_END_HOLDER = text(f"SELECT pg_terminate_backend(pid) {_HELD}")
 
 
 def lock(session: Connection, schema: str, *, place: str) -> None:
@@ -123,6 +126,30 @@ def take_lock(session: Connection, schema: str) -> bool:
         return True
     session.execute(_END_SILENT, {**_lock_parts(key), "silent_s": SILENT_S})
     return False
+
+
+def seize_lock(session: Connection, schema: str) -> None:
+    """Take a schema's lock from the nodes, until the session ends.
+
+    Raises:
+        sqlalchemy.exc.DBAPIError: The server cannot be queried.
+    """
+    key = _lock_key(schema)
+    # Standby nodes ask only at intervals, so this session is soon the first.
+    while not session.execute(text("SELECT pg_try_advisory_lock(:key)"), {"key": key}).scalar():
+        session.execute(_END_HOLDER, _lock_parts(key))
+    wait_for_replica(session)
+
+
+def lock_holder(session: Connection, schema: str) -> str:
+    """Return the name of the session that has a schema's lock; empty if none has."""
+    row = session.execute(HOLDER, _lock_parts(_lock_key(schema))).first()
+    return "" if row is None else str(row.application_name)
+
+
+def serving_name(process_id: int) -> str:
+    """Return the session name of a serving node on this machine."""
+    return f"{SERVES}, process {process_id} on {socket.gethostname()}"[:NAME_MAX]
 
 
 def _lock_key(schema: str) -> int:
@@ -266,7 +293,7 @@ class PostgresDatabase(Database):
 
         If it is silent for longer, another node may end it and take over.
         """
-        name = f"{SERVES}, process {os.getpid()} on {socket.gethostname()}"[:NAME_MAX]
+        name = serving_name(os.getpid())
         self.session.execute(
             text("SELECT set_config('application_name', :name, false)"), {"name": name}
         )

@@ -132,6 +132,16 @@ async def open_as_standby(
     return database
 
 
+def open_beside_node(address: StoreAddress) -> PostgresDatabase:
+    """Connect to the primary without locking the schema, which may not exist yet.
+
+    Raises:
+        StoreAwayError: No server accepts writes now, or the driver is not installed.
+        StoreError: The role may only read.
+    """
+    return open_primary(address, _connector(address, SETTINGS), is_patient=False)
+
+
 def open_for_reading(address: StoreAddress) -> PostgresDatabase:
     """Open a schema for reading; a node may be using it.
 

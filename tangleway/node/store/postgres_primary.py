@@ -56,6 +56,7 @@ def open_primary(
     *,
     note: Path | None = None,
     promoted: Callable[[], None] = lambda: None,
+    is_patient: bool = True,
 ) -> PostgresDatabase:
     """Connect to the server that accepts writes, and save its identity.
 
@@ -65,13 +66,14 @@ def open_primary(
         note: The file that says which server was the last primary; None saves nothing.
         promoted: Called before a new primary is saved in that file, since the new server may lack
             the latest data.
+        is_patient: Whether to wait for the promotion of a replica.
 
     Raises:
         StoreAwayError: No server accepts writes, or only one that was replaced.
         StoreError: The role may only read.
     """
     addresses = address.by_server()
-    patience_s = PRIMARY_WAIT_S if len(addresses) > 1 else 0.0
+    patience_s = PRIMARY_WAIT_S if is_patient and len(addresses) > 1 else 0.0
     end_s = time.monotonic() + patience_s
     has_warned = False
     while True:

@@ -137,7 +137,8 @@ def promotion_handler(directory: DataDirectory) -> Callable[[], None]:
     Args:
         directory: The data directory; for a new one, the function does nothing.
     """
-    return directory.mark_as_copy if noted_store(directory.path) is not None else lambda: None
+    is_new = noted_store(directory.path) is None
+    return lambda: None if is_new else directory.mark_as_promoted()
 
 
 def check_server(directory: DataDirectory, address: "StoreAddress", *, notes: bool = True) -> bool:

@@ -21,6 +21,7 @@ from .broker_refusals import (
     RETRY_S as RETRY_S,
     BrokerRefusals as BrokerRefusals,
 )
+from .broker_search import running_broker as running_broker
 from .handshake import shakes_hands as shakes_hands
 from .link import (
     Link as Link,

@@ -2,11 +2,12 @@
 
 import asyncio
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import suppress
 
 from tangleway.basics.heartbeat import FROZEN_S
 from tangleway.runtime.clock import SystemClock
 from tangleway.runtime.links.broker import HOST
+from tangleway.runtime.links.broker_search import probe_broker
 
 PROBE_INTERVAL_S = 10.0
 
@@ -23,13 +24,9 @@ async def kill_when_frozen(port: int, kill: Callable[[], None]) -> None:
 
 
 async def _is_frozen(port: int) -> bool:
-    """The kernel accepts connections for a frozen broker, but only a running one closes them."""
     try:
         async with asyncio.timeout(PROBE_INTERVAL_S):
-            reader, writer = await asyncio.open_connection(HOST, port)
-            with closing(writer):
-                writer.write_eof()
-                await reader.read()
+            await probe_broker(HOST, port)
     except OSError as error:
         return isinstance(error, TimeoutError)
     return False
