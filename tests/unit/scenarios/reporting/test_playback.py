@@ -118,10 +118,16 @@ async def test_it_fits_a_window_and_no_label_covers_another(picture, tmp_path):
     file = tmp_path / "page.html"
     file.write_text(page_of(without_answers(picture)), "utf-8")
     async with browser(tmp_path) as page:
-        for width, height in ((360, 640), (1366, 768)):
+        for width, height in ((360, 640), (1200, 1600), (1366, 768)):
             await page.open(file.as_uri(), width=width, height=height)
             assert await page.run("document.documentElement.scrollWidth") <= width
             assert await page.run(f"{FIND}.getBoundingClientRect().bottom") <= height
+            button, card = await page.run(
+                "['#next', '.purchase h2'].map("
+                "(each) => document.querySelector(each).getBoundingClientRect().right)"
+            )
+            assert button <= card
+            assert await page.run("byId('next').scrollWidth <= byId('next').clientWidth")
             for boxes in await page.run(LABELS_OVER_TIME):
                 assert len(boxes) >= 9  # Five sellers, three entries and a car.
                 assert not [pair for pair in combinations(boxes, 2) if overlap(*pair)]
