@@ -22,7 +22,7 @@ A *wire* is a phase of the grid connection, as opposed to an outlet's first, sec
 from collections import deque
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Literal
+from typing import Literal, NamedTuple
 
 from charger_agent.drivers import meant_w
 from ledger_core.units import ceil_div
@@ -367,6 +367,16 @@ _TWELFTHS = 12
 """In twelfths of a watt, every load on a phase and on a total is a whole number."""
 
 
+class Bottleneck(NamedTuple):
+    """A limit that has no room for more."""
+
+    limit: SharedLimit
+    wire: str
+    """The phase that is full; empty if the total power is."""
+    outlets: tuple[str, ...]
+    """The outlets that count with some power under this limit."""
+
+
 class Headroom:
     """What is free under each limit of a site, on each phase, while outlets count with some power.
 
@@ -377,9 +387,11 @@ class Headroom:
     def __init__(self, limits: SiteLimits, counted_w: Mapping[str, int]) -> None:
         self._limits = limits
         self._free: list[int] = []  # of each limit, in twelfths of a watt
+        self._sources: list[tuple[int, SharedLimit, str]] = []  # its depth, settings and phase
         self._total_paths = self._add_limits(limits.power, ())
         self._wire_paths = {
-            wire: self._add_limits(limits.wires or limits.power, ()) for wire in limits.uneven_wires
+            wire: self._add_limits(limits.wires or limits.power, (), wire)
+            for wire in limits.uneven_wires
         }
         self._loads: dict[str, list[tuple[int, int]]] = {}
         self.counted_w: dict[str, int] = {}
@@ -407,13 +419,31 @@ class Headroom:
             self.count(name, max(power_w, self.counted_w.get(name, 0)))
         return min(self._free) >= 0
 
-    def _add_limits(self, limit: SharedLimit, above: tuple[int, ...]) -> dict[str, tuple[int, ...]]:
+    def bottleneck(self, name: str, step_w: int) -> Bottleneck:
+        """Return the limit that leaves an outlet the least room to rise.
+
+        All limits without room for a step are equally full. Of those, it is the one nearest to the
+        outlet, and a total rather than a phase.
+        """
+        full_w = max(step_w - 1, self.free_w(name))
+        full = [
+            index for index, part in self._loads_of(name) if self._free[index] // part <= full_w
+        ]
+        _, limit, wire = self._sources[max(full, key=lambda index: self._sources[index][0])]
+        counted = (each for each in limit.names() if self.counted_w.get(each))
+        wiring = self._limits.wiring
+        return Bottleneck(limit, wire, tuple(it for it in counted if wire in wiring(it).wires))
+
+    def _add_limits(
+        self, limit: SharedLimit, above: tuple[int, ...], wire: str = ""
+    ) -> dict[str, tuple[int, ...]]:
         """Add a tree of limits; return for each outlet the indices of those that it shares."""
         path = (*above, len(self._free))
         self._free.append(limit.power_w * _TWELFTHS)
+        self._sources.append((len(above), limit, wire))
         paths = dict.fromkeys(limit.outlets, path)
         for lower in limit.below:
-            paths |= self._add_limits(lower, path)
+            paths |= self._add_limits(lower, path, wire)
         return paths
 
     def _loads_of(self, name: str) -> list[tuple[int, int]]:

@@ -1,6 +1,7 @@
 from .desk import StaffDesk as StaffDesk
 from .events import latest_events as latest_events, read_stored as read_stored
 from .messages import (
+    MINUTE_US as MINUTE_US,
     QUARTER_US as QUARTER_US,
     STARTED as STARTED,
     OutletCondition as OutletCondition,
@@ -10,6 +11,7 @@ from .messages import (
     SiteEvent as SiteEvent,
     SiteEventKind as SiteEventKind,
     SiteHistory as SiteHistory,
+    SiteMinute as SiteMinute,
     SiteQuarter as SiteQuarter,
     SiteReply as SiteReply,
     SiteView as SiteView,
@@ -30,8 +32,10 @@ from .running_site import RunningSite as RunningSite
 from .wording import (
     event_words as event_words,
     frame_line as frame_line,
+    kw_text as kw_text,
     kwh_text as kwh_text,
     moment_text as moment_text,
     natural_order as natural_order,
+    power_text as power_text,
     span_text as span_text,
 )

@@ -57,6 +57,7 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
     facts = SiteHistory(
         as_of_us=now_us,
         quarters=tuple(quarters),
+        minutes=tuple(log.minutes.since(now_us - US_PER_DAY)),
         coming_prices=tuple(site.trade.overview.coming_prices.quarter_prices()[:QUARTERS_AHEAD]),
         planned_w=tuple(_planned_powers_w(site, now_us)),
         energy_today_wh=round(sum(each.cars_wh for each in todays)),

@@ -1,6 +1,7 @@
 """The commands and replies on a charging site's operator socket, one line of JSON each."""
 
 import datetime as dt
+import math
 import os
 from enum import StrEnum
 from pathlib import Path
@@ -13,7 +14,9 @@ from ledger_core.units import S_PER_MINUTE, US_PER_S
 from tangleway.basics.staff_link import SeenBadge
 from tangleway.runtime import PeerUnreachableError, ask_agent
 
-QUARTER_US = 15 * S_PER_MINUTE * US_PER_S
+MINUTE_US = S_PER_MINUTE * US_PER_S
+
+QUARTER_US = 15 * MINUTE_US
 
 TEXT_LENGTH_MAX = 500
 """Maximum length of each text in a command, because commands are stored. [characters]"""
@@ -103,7 +106,12 @@ class OutletView(msgspec.Struct, frozen=True, kw_only=True):
     """[base units]"""
     who: str = ""
     why: str = ""
-    """Why the car gets no power, or the outlet does not work."""
+    """Why the car gets no more power, or the outlet does not work."""
+    limited_by: str = ""
+    """The limit that binds its car: `site`, `circuit`, `phase`, `building`, a silent `meter`,
+    `operator`, `booked`, `control`, `station`, an `unconfirmed` limit, or the `car`."""
+    reserved_w: int | None = None
+    """The power that is kept for it beyond what it draws; None if that is unknown. [W]"""
     receipt: str = ""
     """The number of the running sale's receipt."""
     last_receipt: str = ""
@@ -196,7 +204,9 @@ class SiteView(msgspec.Struct, frozen=True, kw_only=True):
     capacity_w: int = 0
     """The power that the site may draw now. [W]"""
     building_w: int | None = None
-    """The building's own load; None without a working meter. [W]"""
+    """The building's own load, negative for a surplus; None without a working meter. [W]"""
+    peak_w: int | None = None
+    """The most that cars and building have drawn together since midnight. [W]"""
     limit_w: int | None = None
     """The most that cars and building may draw together. [W]"""
     limit_source: str = ""
@@ -218,10 +228,34 @@ class SiteView(msgspec.Struct, frozen=True, kw_only=True):
     """The latest events of the outlet or receipt that was named, or of the site; oldest first."""
 
     @property
+    def reserved_w(self) -> int:
+        """The power that is kept for outlets, but not drawn. [W]"""
+        return sum(each.reserved_w or 0 for each in self.outlets)
+
+    @property
     def price_text(self) -> str:
         """The price now, such as `0.42 €/kWh`; empty if it is unknown."""
         currency = Currency(self.currency or None)
         return "" if self.kwh_price is None else currency.format_price(self.kwh_price, per="/kWh")
+
+
+class SiteMinute(msgspec.Struct, array_like=True):
+    """A minute in which the site was running. Powers are means, except for the peak. [W]"""
+
+    start_us: int
+    """[µs since 1970]"""
+    cars_w: int = 0
+    building_w: int = 0
+    limit_w: int = 0
+    """The highest `SiteView.limit_w`, so that a change of the limit looks like no overload."""
+    limit_source: str = ""
+    peak_w: int = 0
+    """The most that cars and building have drawn together."""
+
+    @property
+    def total_w(self) -> int:
+        """What cars and building draw together; negative for an export. [W]"""
+        return self.cars_w + self.building_w
 
 
 class SiteQuarter(msgspec.Struct, kw_only=True):
@@ -245,6 +279,14 @@ class SiteQuarter(msgspec.Struct, kw_only=True):
     running_wh: int = 0
     """The energy of unfinished sales that was counted by the end, so that it counts only once."""
 
+    def minutes(self, now_us: int) -> list[SiteMinute]:
+        """Return its means as minutes, for the times of which no minutes were recorded."""
+        cars_w, building_w = round(self.cars_w), round(self.building_w or 0)
+        values = (cars_w, building_w, self.limit_w, self.limit_source, cars_w + building_w)
+        starts_us = range(self.start_us, min(self.start_us + QUARTER_US, now_us + 1), MINUTE_US)
+        observed = math.ceil(self.observed_s / S_PER_MINUTE) or len(starts_us)
+        return [SiteMinute(start_us, *values) for start_us in starts_us[-observed:]]
+
 
 class SiteHistory(msgspec.Struct, frozen=True, kw_only=True):
     """The facts in the reply to `history`. Money is in base units."""
@@ -253,6 +295,8 @@ class SiteHistory(msgspec.Struct, frozen=True, kw_only=True):
     """[µs since 1970]"""
     quarters: tuple[SiteQuarter, ...] = ()
     """The last 24 hours, oldest first."""
+    minutes: tuple[SiteMinute, ...] = ()
+    """The same time in more detail; sites up to 0.5.0 record none."""
     coming_prices: tuple[int, ...] = ()
     """The price of a kWh in each quarter hour, starting with the current one."""
     planned_w: tuple[int, ...] = ()

@@ -14,6 +14,7 @@ from charger_agent.staff.messages import (
 )
 from ledger_core.units import US_PER_S
 from tangleway.basics.staff_link import KioskPurchase, SeenBadge
+from tangleway.basics.staff_text import staff_text
 from tangleway.basics.visible_text import visible
 from tangleway.negotiation import DialogueState, State, StopReason
 
@@ -71,9 +72,10 @@ class OutletOutcomes:
         if event.at_us < self._counts_from_us.get(view.name, 0):
             return view
         if event.kind is SiteEventKind.SALE:
-            return replace(view, who=event.who, why=visible(event.reason or event.text))
+            return replace(view, who=event.who, why=visible(staff_text(event.reason or event.text)))
 
-        why = FAILURE_TEXTS.get(event.code, "not started: {}").format(event.text or event.code)
+        cause = staff_text(event.text or event.code)
+        why = FAILURE_TEXTS.get(event.code, "not started: {}").format(cause)
         if event.code == UNKNOWN_BADGE:
             why += next((f" {it.badge}" for it in unknown_badges if it.at_us == event.at_us), "")
         return replace(view, who=event.who, why=visible(why), failure=event.code)

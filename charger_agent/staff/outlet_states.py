@@ -8,6 +8,7 @@ from charger_agent.staff.running_site import RunningSite
 from charger_agent.visit import ChargingVisit
 from ledger_core.units import US_PER_S
 from tangleway.basics.staff_link import KioskPurchase
+from tangleway.basics.staff_text import staff_text
 from tangleway.negotiation import DialogueState
 from tangleway.negotiation.exposure import running_cost
 from tangleway.records import RECEIPT_NUMBER_DIGITS
@@ -17,6 +18,9 @@ ACCOUNT_DIGITS = 8
 """Number of digits of a buyer's key that are shown, as in the dashboard."""
 
 KIOSK_UNPAID = "the kiosk has stopped paying"
+
+SALE_ENDS = "the sale is ending"
+"""The reason of a passing state, which the history leaves out."""
 
 NO_TURN = "the site has no power to spare, so cars take turns"
 
@@ -106,9 +110,11 @@ def _unsold_state(
         return OutletCondition.OFFLINE, "the site is starting"
 
     has_cable = site.trade.overview.has_cable(outlet.name)
+    if purchase is not None and purchase.has_charged and not purchase.why:
+        return OutletCondition.RESTING, SALE_ENDS  # The kiosk has yet to report why.
     if purchase is not None:
         usual = "paid; the charge is starting" if has_cable else "paid; no cable is in"
-        return OutletCondition.WAITING, purchase.why or usual
+        return OutletCondition.WAITING, staff_text(purchase.why) or usual
     if has_cable:
         return OutletCondition.PLUGGED, "waiting for a badge or payment"
     return OutletCondition.FREE, ""
@@ -156,9 +162,10 @@ def _sold_state(
     visit = site.trade.overview.visit_at(outlet.name)
     if visit is not None and visit.trouble is not None:
         return _down_state(site, outlet), visit.trouble.sentence
-    note = site.trade.control.note(outlet.name) if site.trade.control else ""
+    if sale.final or sale.stopped is not None:
+        return OutletCondition.RESTING, SALE_ENDS
     if power_w > 0:
-        return OutletCondition.CHARGING, "closes after this sale" if outlet.is_closed else note
+        return OutletCondition.CHARGING, "closes after this sale" if outlet.is_closed else ""
 
     if sale.paused and sale.vouched:
         is_kiosk = site.trade.is_own_kiosk(sale.partner)
@@ -168,6 +175,7 @@ def _sold_state(
     elif site.trade.delivery_state(sale.terms).is_empty:
         why = "paid; no cable is in"
     elif outlet.name in site.trade.site.waiting:
+        note = site.trade.control.note(outlet.name) if site.trade.control else ""
         why = note or _why_deferred(site, visit)
     elif site.trade.power.waits_for_turn(visit):
         why = _why_no_share(site, outlet.name)

@@ -1,7 +1,6 @@
 """Records a site's power, energy, limit and price for each quarter hour, in its journal."""
 
 from collections.abc import Sequence
-from typing import NamedTuple
 
 import msgspec
 from sqlalchemy import Connection, select
@@ -9,10 +8,10 @@ from sqlmodel import Field
 
 from charger_agent.staff.events import StaffRow
 from charger_agent.staff.messages import QUARTER_US, OutletView, SiteQuarter
+from charger_agent.staff.minutes import MinuteLog
 from charger_agent.staff.outlet_states import delivered_wh
 from charger_agent.staff.running_site import RunningSite
 from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
-from tangleway.capacity import CapacitySource
 from tangleway.negotiation import DialogueState
 
 QUARTERS_KEPT_US = 35 * US_PER_DAY
@@ -40,23 +39,6 @@ class QuarterRow(StaffRow, table=True):
 QUARTERS = StaffRow.metadata.tables["site_quarter"]
 
 
-class SiteLimit(NamedTuple):
-    """The most that cars and building may draw together, and its cause."""
-
-    power_w: int
-    source: CapacitySource
-
-
-def site_limit(site: RunningSite) -> SiteLimit:
-    """Return the limit that applies now."""
-    capacity, building_w = site.trade.power.capacity, site.trade.power.building_w
-    source = capacity.decided_by()
-    if source is CapacitySource.METER and building_w is not None:
-        return SiteLimit(capacity.connection_w, CapacitySource.CONNECTION)
-    total_w = capacity.power_w() + max(0, building_w or 0)
-    return SiteLimit(min(capacity.connection_w, total_w), source)
-
-
 class QuarterLog:
     """Adds up samples of a running site, and stores them by quarter hour."""
 
@@ -67,6 +49,7 @@ class QuarterLog:
         self._running_wh = 0
         """The energy of the running sales that has been counted."""
         self._unsold_wh = 0
+        self.minutes = MinuteLog(site)
 
     async def open(self) -> None:
         """Continue from the last stored quarter hour."""
@@ -76,6 +59,7 @@ class QuarterLog:
         for row in await self._site.events.read(lambda file: file.execute(latest).mappings().all()):
             last = msgspec.convert(dict(row), SiteQuarter)
             self._unsaved, self._running_wh = {last.start_us: last}, last.running_wh
+        await self.minutes.open(await self.since(now_us - US_PER_DAY))
 
     def end_sale(self, sale: DialogueState) -> None:
         """Count the rest of an ended sale's energy with the next sample."""
@@ -92,7 +76,7 @@ class QuarterLog:
         self._sampled_us, start_us = now_us, now_us - now_us % QUARTER_US
         quarter = self._unsaved.setdefault(start_us, SiteQuarter(start_us=start_us))
 
-        limit = site_limit(self._site)
+        limit = trade.power.limit
         if not quarter.limit_source or limit.power_w < quarter.limit_w:
             # Until its meter has reported, a starting site has a low limit that means nothing.
             source = "" if self._site.is_starting else str(limit.source)
@@ -101,6 +85,7 @@ class QuarterLog:
         quarter.kwh_price = trade.overview.coming_prices.present_price()
 
         cars_w, building_w = sum(each.power_w for each in outlets), trade.power.building_w
+        self.minutes.sample(now_us, cars_w=cars_w, limit=limit)
         quarter.observed_s += step_s
         weight = step_s / quarter.observed_s if quarter.observed_s else 1.0
         quarter.cars_w += (cars_w - quarter.cars_w) * weight
@@ -124,11 +109,13 @@ class QuarterLog:
         if not (rows := [msgspec.structs.asdict(each) for each in self._unsaved.values()]):
             return
         current_us = self._sampled_us - self._sampled_us % QUARTER_US
+        write_minutes = self.minutes.writer()
 
         def write(file: Connection) -> None:
             is_old = QUARTERS.c.start_us < current_us - QUARTERS_KEPT_US
             file.execute(QUARTERS.insert().prefix_with("OR REPLACE"), rows)
             file.execute(QUARTERS.delete().where(is_old))
+            write_minutes(file)
 
         await self._site.journal.transact(write)
         for start_us in {row["start_us"] for row in rows} - {current_us}:

@@ -6,9 +6,9 @@ from string import hexdigits
 import msgspec
 
 from charger_agent.staff.events import events_of_receipt, latest_events
+from charger_agent.staff.limit_reasons import with_binding_limit
 from charger_agent.staff.messages import SiteCommand, SiteEvent, SiteReply, SiteView
 from charger_agent.staff.monitor import SiteMonitor
-from charger_agent.staff.quarters import site_limit
 from charger_agent.staff.running_site import RunningSite
 from ledger_core import InputError, currency_in_use
 from tangleway.records import RECEIPT_NUMBER_DIGITS
@@ -40,7 +40,7 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         query = partial(latest_events, count=EVENTS_SHOWN, outlet=target, station=station)
         events = await site.events.read(query)
 
-    limit, (sales_today, sold_today) = site_limit(site), _sales_today(site)
+    limit, (sales_today, sold_today) = site.trade.power.limit, _sales_today(site)
     view = SiteView(
         name=site.settings.name,
         as_of_us=site.ports.clock.now_us(),
@@ -48,13 +48,14 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         power_w=sum(site.trade.power.powers_w.values()),
         capacity_w=site.trade.site.capacity_w,
         building_w=site.trade.power.building_w,
+        peak_w=monitor.quarters.minutes.peak_today_w(),
         limit_w=limit.power_w,
         limit_source=str(limit.source),
         kwh_price=site.trade.overview.coming_prices.present_price(),
         sold_today=sold_today,
         sales_today=sales_today,
         is_kiosk_up=site.kiosk.is_up,
-        outlets=tuple(outlets),
+        outlets=tuple(with_binding_limit(site, each) for each in outlets),
         alerts=tuple(monitor.alerts),
         unknown_badges=site.kiosk.report.unknown_badges,
         member_problems=site.kiosk.report.member_problems,

@@ -5,25 +5,27 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from charger_agent.staff.messages import STARTED, SiteEvent, SiteEventKind
+from charger_agent.staff.messages import STARTED, SiteEvent, SiteEventKind, SiteView
 from ledger_core import format_sum
-from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S, WH_PER_KWH
+from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S, W_PER_KW, WH_PER_KWH
+from tangleway.basics.staff_text import staff_text
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 
 
 def event_words(event: SiteEvent) -> tuple[str, str]:
     """Return an event as one word, and its details."""
+    text = staff_text(event.text)
     match event.kind:
         case SiteEventKind.STATE:
-            return event.code, ": ".join(filter(None, (event.who, event.text)))
+            return event.code, ": ".join(filter(None, (event.who, text)))
         case SiteEventKind.ATTEMPT if event.code == STARTED:
             return "attempt", f"{event.who}: started"
         case SiteEventKind.ATTEMPT:
-            return "failed", ": ".join(filter(None, (event.who, event.text or event.code)))
+            return "failed", ": ".join(filter(None, (event.who, text or event.code)))
         case SiteEventKind.SALE:
             number = event.receipt[:RECEIPT_NUMBER_DIGITS]
             sums = f"{kwh_text(event.energy_wh)} kWh, {format_sum(event.cost)}"
-            return "sale", f"{number}, {sums}, {event.who}: {event.text}".removesuffix(": ")
+            return "sale", f"{number}, {sums}, {event.who}: {text}".removesuffix(": ")
         case SiteEventKind.UNSOLD:
             return (
                 "unsold",
@@ -36,6 +38,22 @@ def event_words(event: SiteEvent) -> tuple[str, str]:
             return "alert", f"{event.code}: {event.target}: {event.text}"
         case SiteEventKind.RUN:
             return "site", "started"
+
+
+def kw_text(power_w: float) -> str:
+    """Return a rating or a limit in kW, without the unit.
+
+    >>> kw_text(22_080), kw_text(50_000)
+    ('22.1', '50')
+    """
+    return f"{power_w / W_PER_KW:z.1f}".removesuffix(".0")
+
+
+def power_text(view: SiteView) -> str:
+    """Return what a site draws with its building, and its limit if that is known."""
+    limit_w = (view.capacity_w or None) if view.limit_w is None else view.limit_w
+    total = f"{(view.power_w + (view.building_w or 0)) / W_PER_KW:z.1f}"
+    return f"{total} kW" if limit_w is None else f"{total} of {kw_text(limit_w)} kW"
 
 
 def kwh_text(energy_wh: int) -> str:

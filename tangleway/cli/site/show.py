@@ -13,8 +13,10 @@ from charger_agent.staff import (
     SiteEventKind,
     SiteView,
     event_words,
+    kw_text,
     kwh_text,
     moment_text,
+    power_text,
 )
 from ledger_core import Currency, currency_in_use, format_sum
 from ledger_core.units import W_PER_KW
@@ -41,7 +43,7 @@ def show(
     site: SitePath = None,
     json: Json = False,
 ) -> int:
-    """Show each outlet: its state, power, cost, who pays, and why it waits."""
+    """Show each outlet: its state, power, cost, who pays, and why it waits or is slow."""
     reply = ask(site, "show", target=outlet)
     if json or reply.exit_code:
         return print_reply(reply, json=json)
@@ -61,7 +63,11 @@ def show(
 
 
 def _headline(view: SiteView) -> str:
-    power = f"{view.power_w / W_PER_KW:.1f} of {view.capacity_w / W_PER_KW:g} kW"
+    power = power_text(view)
+    if view.building_w is not None:
+        power += f" (cars {kw_text(view.power_w)}, building {kw_text(view.building_w)})"
+    if reserved_w := round(view.reserved_w, -2):
+        power += f", {kw_text(reserved_w)} kW reserved"
     kiosk = {None: "", True: ", kiosk up", False: ", kiosk DOWN"}[view.is_kiosk_up]
     price = f", {view.price_text}" if view.price_text else ""
     return f"{view.name}: {power}, {format_sum(view.sold_today)} today{kiosk}{price}"

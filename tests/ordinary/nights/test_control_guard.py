@@ -99,7 +99,10 @@ def test_staff_see_what_the_function_does():
     stays = [member(ready=31), Stay(2, "member", 22, 23, 8)]
     with lent_name(never) as name:
         reasons = watch(Night(stays), observe, control=name)
-    assert reasons == [PAUSED, "control function overruled: no departure time"]
+    assert reasons == [
+        PAUSED,
+        "11.0 of 11 kW: station's maximum; control function overruled: no departure time",
+    ]
 
 
 def test_a_car_that_sleeps_after_its_pause_raises_an_alert():

@@ -1,0 +1,77 @@
+"""Explains an outlet's power to staff, by the limit that binds it."""
+
+from msgspec.structs import replace
+
+from charger_agent.power.binding_limit import BindingLimit, LimitKind
+from charger_agent.power.wiring import WIRES
+from charger_agent.site import Site
+from charger_agent.staff.messages import OutletCondition, OutletView
+from charger_agent.staff.outlet_states import NO_TURN
+from charger_agent.staff.running_site import RunningSite
+from charger_agent.staff.wording import kw_text
+from ledger_core.units import W_PER_KW
+
+LIMIT_TEXTS = {
+    LimitKind.SITE: "site limit",
+    LimitKind.CIRCUIT: "circuit {circuit} limit",
+    LimitKind.PHASE: "{phase} limit",
+    LimitKind.BUILDING: "building leaves {capacity} kW",
+    LimitKind.SILENT_METER: "building meter is silent, {capacity} kW",
+    LimitKind.OPERATOR: "grid operator allows {capacity} kW",
+    LimitKind.BOOKED: "booked capacity of {capacity} kW",
+    LimitKind.CONTROL: "limited by your control function",
+    LimitKind.STATION: "station's maximum",
+    LimitKind.UNCONFIRMED: "station has not applied its limit",
+    LimitKind.CAR: "the car takes no more",
+}
+
+OWN_LIMITS = {LimitKind.STATION, LimitKind.CAR}
+"""The limits that bind a car from which the site withholds nothing."""
+
+
+def with_binding_limit(site: RunningSite, view: OutletView) -> OutletView:
+    """Return an outlet with its reserved power, and with the limit that binds its car."""
+    name, power, control = view.name, site.trade.power, site.trade.control
+    view = replace(view, reserved_w=power.unused_w(name, view.power_w))
+    waits_for_turn = view.why.startswith(NO_TURN)
+    if not waits_for_turn and not (view.state is OutletCondition.CHARGING and view.power_w):
+        return view
+    if not power.site.demands_w.get(name):  # The site does not limit this guest.
+        return view
+
+    limit = power.binding_limit(name, view.power_w)
+    if waits_for_turn and limit.bottleneck is None:
+        return view
+    text = _limit_text(power.site, name, limit)
+    if waits_for_turn:
+        why = view.why.replace(NO_TURN, f"waits its turn: {text}")
+    else:
+        rated = kw_text(power.site.outlets[name].power_w_max)
+        note = control.note(name) if control and limit.kind in OWN_LIMITS else ""
+        notes = (view.why, note if name not in power.site.caps_w else "")
+        why = "; ".join(
+            filter(None, (f"{view.power_w / W_PER_KW:.1f} of {rated} kW: {text}", *notes))
+        )
+    return replace(view, why=why, limited_by=str(limit.kind))
+
+
+def _limit_text(site: Site, name: str, limit: BindingLimit) -> str:
+    if (full := limit.bottleneck) is None:
+        return LIMIT_TEXTS[limit.kind]
+
+    phase = "phase"
+    if full.wire and any(site.outlets[each].wiring.rotation for each in site.outlets):
+        phase += f" L{WIRES.index(full.wire) + 1}"
+    text = LIMIT_TEXTS[limit.kind].format(
+        circuit=full.limit.name,
+        phase=f"circuit {full.limit.name} {phase}" if full.limit.name else phase,
+        capacity=kw_text(site.capacity_w),
+    )
+
+    # An outlet without a car may count with its fallback power.
+    cars = {name, *(each for each in full.outlets if site.demands_w.get(each))}
+    if len(cars) > 1:
+        text += f"{',' if text.endswith('kW') else ''} shared by {len(cars)} cars"
+    if any(site.claims[each].rank < site.claims[name].rank for each in cars):
+        text += ", others first"
+    return text
