@@ -209,6 +209,11 @@ class DashboardApp(ViewApp):
         self._update_frame()
         self.pane.take_focus()
 
+    @property
+    def is_about_one_site(self) -> bool:
+        """Whether the dashboard was opened for a single charging site."""
+        return self._only_site is not None
+
     def site_bar(self) -> SiteBar | None:
         """Return what the status bar shows of the site, if the dashboard is about one."""
         if self._only_site is None:

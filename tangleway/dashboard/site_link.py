@@ -1,6 +1,7 @@
 """The data of a site's screens: from the site's socket, or from its telemetry and journal."""
 
 import asyncio
+import datetime as dt
 import socket as sockets
 from collections.abc import Callable
 from contextlib import suppress
@@ -74,6 +75,7 @@ class SiteLink:
         self._answered: SiteView | None = None
         self._stored_events: tuple[SiteEvent, ...] = ()
         self._history_asked_us = 0
+        self._peaks_w: dict[dt.date | None, int] = {}
         self.history: SiteHistory | None = None
         """None while the site does not answer, and for sites up to 0.4.0."""
         self.trouble = ""
@@ -86,15 +88,25 @@ class SiteLink:
     async def refresh(self) -> None:
         """Ask the site for its state."""
         reply = await self.send("show")
-        self._answered = None if reply.exit_code else msgspec.convert(reply.facts, SiteView)
+        view = None if reply.exit_code else msgspec.convert(reply.facts, SiteView)
         self.trouble = reply.text if reply.exit_code else ""
-        if self._answered is None:
-            self.history, self._history_asked_us = None, 0
+        if view is None:
+            self._answered, self.history, self._history_asked_us = None, None, 0
             self._stored_events = await self._read_events()
-        elif abs(self._answered.as_of_us - self._history_asked_us) >= HISTORY_INTERVAL_US:
-            self._history_asked_us = self._answered.as_of_us
+            return
+
+        if abs(view.as_of_us - self._history_asked_us) >= HISTORY_INTERVAL_US:
+            self._history_asked_us = view.as_of_us
             reply = await self.send("history")
             self.history = None if reply.exit_code else msgspec.convert(reply.facts, SiteHistory)
+        is_old = view.peak_w is None
+        self._answered = self._with_peak(view, self.history) if self.history and is_old else view
+
+    def _with_peak(self, view: SiteView, history: SiteHistory) -> SiteView:
+        """Add the highest power seen today; sites up to 0.5.0 report only means, which can fall."""
+        today, total_w = max(history.revenue, default=None), view.power_w + (view.building_w or 0)
+        self._peaks_w = {today: max(self._peaks_w.get(today, 0), history.peak_today_w, total_w)}
+        return msgspec.structs.replace(view, peak_w=self._peaks_w[today])
 
     async def keep_updating(self, viewer: Callable[[], Viewer]) -> None:
         """Add the site's knowledge to the viewer's sessions, until cancelled."""
@@ -158,6 +170,8 @@ def _reported_view(model: Model, name: str, events: tuple[SiteEvent, ...]) -> Si
         name=agent.name,
         as_of_us=model.now_us,
         power_w=round(agent.power_w),
+        building_w=None if agent.building_w is None else round(agent.building_w),
+        limit_w=None if agent.limit_w is None else round(agent.limit_w),
         sold_today=agent.sold_today - agent.refunded_today,
         sales_today=agent.sales_today,
         outlets=tuple(outlets),

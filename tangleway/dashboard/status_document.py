@@ -48,6 +48,10 @@ class AgentStatus(msgspec.Struct, frozen=True, kw_only=True):
     """A vehicle's state of charge. [%]"""
     power_w: float
     """Power that a charger delivers. [W]"""
+    limit_w: float | None = None
+    """The most that a charging site's cars and building may draw; None if it is unknown. [W]"""
+    building_w: float | None = None
+    """The load of its building, negative for a surplus; None without a meter. [W]"""
     places: int
     """Number of outlets or bays."""
     places_taken: int

@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Iterator
 
 from ledger_core import format_sum
+from ledger_core.units import W_PER_KW
 from tangleway.dashboard.drawing.words import age_in_words
 from tangleway.dashboard.model import Model, SourceState, count, money, money_in_sentence, stage
 from tangleway.dashboard.status import car_statuses
@@ -28,6 +29,7 @@ def summary(model: Model) -> Iterator[str]:
     known = ", ".join(_agent_count_text(number, role) for role, number in sorted(roles.items()))
     yield f"agents    {online} of {expected} are online" + (f"; known: {known}" if known else "")
     yield from _place_lines(model, "charger", "outlets")
+    yield from _power_lines(model)
     yield from _place_lines(model, "car_park", "bays")
 
     earned = model.earnings()
@@ -96,6 +98,20 @@ def _agent_count_text(number: int, role: str) -> str:
     """Return a number of agents as text."""
     name = SELLERS[role].seller_name if role in SELLERS else role.replace("_", " ")
     return f"{number} {name}{'' if number == 1 else 's'}"
+
+
+def _power_lines(model: Model) -> Iterator[str]:
+    """Yield the power and the limit of each charging site that is online."""
+
+    def kw(power_w: float) -> str:
+        return f"{power_w / W_PER_KW:z.1f}"
+
+    for site in model.agents.values():
+        if site.role == "charger" and site.places and site.state(model.now_us) is SourceState.LIVE:
+            total = kw(site.power_w + (site.building_w or 0))
+            limit = "" if site.limit_w is None else f" of {kw(site.limit_w).removesuffix('.0')}"
+            parts = f" (cars {kw(site.power_w)}, building {kw(site.building_w or 0)})"
+            yield f"power     {site.name}: {total}{limit} kW{parts * (site.building_w is not None)}"
 
 
 def _place_lines(model: Model, role: str, nouns: str) -> Iterator[str]:

@@ -7,22 +7,39 @@ from tangleway.dashboard.drawing.canvas import LEFT, RIGHT, Canvas
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, spans_of
 
-PATTERNS = {Tone.OK: "#", Tone.BAR: "#", Tone.EDGE: ":", Tone.SHADE: ":", Tone.INFO: "+"}
+PATTERNS = {
+    Tone.OK: "#",
+    Tone.BAR: "#",
+    Tone.EDGE: ":",
+    Tone.SHADE: ":",
+    Tone.INFO: "+",
+    Tone.MARK: "v",
+    Tone.ERROR: "!",
+}
 """The characters that stand for a bar's colours in ASCII, or without colour."""
 
 
-def draw_bar(canvas: Canvas, column: int, height: float, *, tone: Tone, base: float = 0.0) -> None:
-    """Draw one column of a bar chart, from the bottom of a canvas.
+def draw_bar(
+    canvas: Canvas,
+    column: int,
+    height: float,
+    *,
+    tone: Tone,
+    base: float = 0.0,
+    bottom: int | None = None,
+) -> None:
+    """Draw one column of a bar chart.
 
     Args:
         height: The height of the whole bar; any positive one is visible. [rows]
         base: The height of its lower part, which is grey. [rows]
+        bottom: The row in which it starts; by default, the canvas's last.
     """
-    signs = canvas.signs
+    signs, bottom = canvas.signs, canvas.rows - 1 if bottom is None else bottom
     steps = 1 if signs.uses_patterns else len(signs.bars) - 1
     all_steps, base_steps = max(int(height > 0), round(height * steps)), round(base * steps)
     for row in range(min(canvas.rows, ceil_div(all_steps, steps))):
-        cell = (column, canvas.rows - 1 - row)
+        cell = (column, bottom - row)
         filled, lower = (max(0, min(steps, each - row * steps)) for each in (all_steps, base_steps))
         main = Tone.EDGE if 2 * lower > filled or base >= height else tone
         if signs.uses_patterns:

@@ -2,6 +2,7 @@
 
 from itertools import chain
 
+from tangleway.basics.staff_text import staff_text
 from tangleway.dashboard.drawing.bars import gauge
 from tangleway.dashboard.drawing.paragraphs import paragraph
 from tangleway.dashboard.drawing.signs import Sign, Signs
@@ -92,7 +93,7 @@ def _facts(model: Model, session: ShownSession) -> PurchaseFacts:
         parts=0 if session.forgotten else len(session.vouchers),
         paid=session.paid,
         is_over=session.ended,
-        failure=(session.reason or stage(session)) if has_failed else "",
+        failure=(staff_text(session.reason) or stage(session)) if has_failed else "",
     )
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from tangleway.basics.staff_text import staff_text
 from tangleway.dashboard.drawing.slices import DELIVERIES
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.words import price_unit
@@ -101,7 +102,7 @@ def _content(session: ShownSession, move: Move) -> Line:
         case "receipt":
             text = session.number
         case _:
-            text = move.reason
+            text = staff_text(move.reason)
     return (Span(text),)
 
 

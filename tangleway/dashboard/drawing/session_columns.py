@@ -3,6 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 
+from tangleway.basics.staff_text import staff_text
 from tangleway.dashboard.drawing.bar import MINUTES, shown_time
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, amounts
@@ -129,7 +130,7 @@ def _price_columns() -> tuple[SessionColumn, ...]:
 
 def _remark(session: ShownSession) -> str:
     """Return what a car has sold, and why the session has ended."""
-    return "; ".join(filter(None, (selling_words(session), session.reason)))
+    return "; ".join(filter(None, (selling_words(session), staff_text(session.reason))))
 
 
 def _dim(_: ShownSession) -> Tone:

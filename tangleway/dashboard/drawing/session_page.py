@@ -4,6 +4,7 @@ from collections.abc import Iterator
 from itertools import chain
 
 from ledger_core import currency_in_use
+from tangleway.basics.staff_text import staff_text
 from tangleway.dashboard.drawing.messages import entry, messages_in
 from tangleway.dashboard.drawing.page import Look, row, tabs, wanted
 from tangleway.dashboard.drawing.sequence import sequence_lines
@@ -77,7 +78,7 @@ def _heading_lines(model: Model, session: ShownSession) -> Iterator[Line]:
 def _outcome_lines(model: Model, session: ShownSession, look: Look) -> Iterator[Line]:
     """Yield what was agreed, delivered and paid, and why the session has ended."""
     if session.reason:
-        yield row("why", Span(session.reason, session_tone(session)))
+        yield row("why", Span(staff_text(session.reason), session_tone(session)))
 
     if session.price is not None:
         noun = "counter-offer" if session.counters == 1 else "counter-offers"

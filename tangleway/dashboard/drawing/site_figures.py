@@ -2,14 +2,14 @@
 
 from collections import Counter
 
-from charger_agent.staff import QUARTER_US, SiteHistory, SiteView, kwh_text
+from charger_agent.staff import QUARTER_US, SiteHistory, SiteView, kw_text, kwh_text
 from ledger_core import currency_in_use
 from ledger_core.units import W_PER_KW, WH_PER_KWH
 from tangleway.dashboard.drawing.bar import MINUTES, clock
 from tangleway.dashboard.drawing.bars import draw_bar, gauge
 from tangleway.dashboard.drawing.canvas import Canvas
 from tangleway.dashboard.drawing.signs import Signs
-from tangleway.dashboard.drawing.site_charts import BUILDING, CARS, LIMIT_NAMES
+from tangleway.dashboard.drawing.site_charts import BUILDING, CARS, EXPORT, LIMIT_NAMES
 from tangleway.dashboard.drawing.site_day import present_column
 from tangleway.dashboard.drawing.site_lines import COUNTED, TONES
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, justified, width
@@ -21,13 +21,29 @@ WHOLE_KWH_FROM_WH = 100_000
 
 
 def power_title(view: SiteView) -> Line:
-    """Return the site's power, its limit, and how much is free."""
+    """Return the site's power, its limit, and how much is reserved and free."""
     now = present_column(view)
     total = Span(f"Power {_kw(now.total_w)}", Tone.STRONG)
     if now.limit_w is None:
         return total, Span(" kW")
-    free = Span(f"{_kw(now.free_w)} kW free", Tone.STRONG)
-    return total, Span(f" of {_kw(now.limit_w).removesuffix('.0')} kW, "), free
+    reserved_w, free_w = _reserved_and_free_w(view)
+    reserved = f"{_kw(reserved_w)} reserved, " if reserved_w else ""
+    free = Span(f"{_kw(free_w)} kW free", Tone.STRONG)
+    if now.is_overloaded:
+        reserved, free = "", Span(f"{_kw(now.total_w - now.limit_w)} kW too much", Tone.ERROR)
+    return total, Span(f" of {kw_text(now.limit_w)} kW, {reserved}"), free
+
+
+def _reserved_and_free_w(view: SiteView) -> tuple[float, float]:
+    """Divide what cars could still draw, rounded so that the figures on the screen add up.
+
+    A surplus of the building adds nothing, because it does not raise the outlets' limit.
+    """
+    now = present_column(view)
+    drawn_w = now.cars_w + max(0, now.building_w)
+    left_w = max(0, round(now.limit_w or 0, -2) - round(drawn_w, -2))
+    reserved_w = min(left_w, round(view.reserved_w, -2))
+    return reserved_w, left_w - reserved_w
 
 
 def limit_note(view: SiteView) -> Line:
@@ -39,19 +55,24 @@ def limit_note(view: SiteView) -> Line:
 
 
 def now_lines(view: SiteView, signs: Signs, *, columns: int) -> list[Line]:
-    """Return the power of cars and building, and what is free, as shares of the limit."""
+    """Return the power of cars and building, the reserved and the free, as parts of the limit."""
     now = present_column(view)
-    free_w = None if now.limit_w is None else now.free_w
+    reserved_w, free_w = _reserved_and_free_w(view)
     lines = []
     for name, power_w, tone in (
         ("Cars", view.power_w, CARS),
-        ("Building", view.building_w, BUILDING),
-        ("Free", free_w, Tone.PLAIN),
+        ("Building", view.building_w, BUILDING if now.building_w >= 0 else EXPORT),
+        (
+            "Reserved",
+            reserved_w if any(it.reserved_w is not None for it in view.outlets) else None,
+            Tone.INFO,
+        ),
+        ("Free", None if now.limit_w is None else free_w, Tone.PLAIN),
     ):
         if power_w is not None:
             figure = _figure(name, _kw(power_w), "kW  ")
             room = columns - width(figure) if now.limit_w else 0
-            bar = gauge(max(0, power_w), now.limit_w or 0, columns=room, signs=signs, tone=tone)
+            bar = gauge(abs(power_w), now.limit_w or 0, columns=room, signs=signs, tone=tone)
             lines.append((*figure, *bar))
     return lines
 
@@ -83,7 +104,7 @@ def today_lines(view: SiteView, history: SiteHistory | None, *, columns: int) ->
         ("Pending", tokens(sum(it.cost for it in running)), unit, count(len(running), "open sale")),
     ]
     if history is not None:
-        peak_w = max(history.peak_today_w, present_column(view).total_w)
+        peak_w = history.peak_today_w if view.peak_w is None else view.peak_w
         peak = f"peak {peak_w / W_PER_KW:.0f} kW"
         rows.insert(0, ("Energy", _kwh(history.energy_today_wh), "kWh", peak))
         percent, started = _success(history)
@@ -144,7 +165,7 @@ def _figure(name: str, value: str, unit: str) -> Line:
 
 
 def _kw(power_w: float) -> str:
-    return f"{power_w / W_PER_KW:.1f}"
+    return f"{power_w / W_PER_KW:z.1f}"
 
 
 def _kwh(energy_wh: int) -> str:

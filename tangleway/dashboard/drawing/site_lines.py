@@ -13,8 +13,8 @@ from charger_agent.staff import (
     SiteView,
     event_words,
     moment_text,
+    power_text,
 )
-from ledger_core.units import W_PER_KW
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.model import money
 
@@ -36,10 +36,9 @@ COUNTED = tuple(TONES)
 
 def headline(view: SiteView, *, columns: int) -> Line:
     """Return the site's name, power, earnings, price and kiosk, and its outlets by state."""
-    capacity = f" of {view.capacity_w / W_PER_KW:g}" if view.capacity_w else ""
     line: Line = (Span(f" {view.name or 'no charging site is online'}", Tone.STRONG),)
     if view.outlets:
-        line += (Span(f"  {view.power_w / W_PER_KW:.0f}{capacity} kW"),)
+        line += (Span(f"  {power_text(view)}"),)
         line += (Span(f"  {money(view.sold_today)} today"),)
     if view.price_text:
         line += (Span(f"  {view.price_text}"),)

@@ -80,6 +80,10 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """A vehicle's state of charge. [%]"""
     power_w: float = 0.0
     """Power that a charger delivers. [W]"""
+    limit_w: float | None = None
+    """The most that a charging site's cars and building may draw; None if it is unknown. [W]"""
+    building_w: float | None = None
+    """The load of its building, negative for a surplus; None without a meter. [W]"""
     places: int = 0
     """Number of a seller's outlets or bays."""
     places_taken: int = 0
@@ -239,6 +243,10 @@ class ShownAgent(msgspec.Struct, kw_only=True):
             if self.fed_w:
                 self.doing += f", buys {sum(self.fed_w.values()) / 1000:.0f} kW"
             self.power_w = sum(number(power) for power in powers.values())
+            self.limit_w, self.building_w = (
+                None if fields.get(key) is None else number(fields[key])
+                for key in ("site_limit_w", "building_w")
+            )
             self.powers.add(at_us // 1_000_000, self.power_w)
         elif "limit_w" in fields:
             limit_w, self.power_w = number(fields["limit_w"]), number(fields.get("load_w"))

@@ -1,6 +1,7 @@
 """Sentences about purchases: who buys what from which seller, and for how much."""
 
 from ledger_core import currency_in_use
+from tangleway.basics.staff_text import staff_text
 from tangleway.dashboard.model.money import exact, money, money_in_sentence, price, quantity
 from tangleway.dashboard.model.sessions import ShownSession
 from tangleway.negotiation import describe
@@ -43,7 +44,7 @@ def deal_words(session: ShownSession) -> str:
         paid=money(session.paid),
         quantity=quantity(session.quantity, session.unit),
         sold=f"; it {sold}" if (sold := selling_words(session)) else "",
-        reason=session.reason or "no reason given",
+        reason=staff_text(session.reason) or "no reason given",
     )
 
 

@@ -39,6 +39,10 @@ class Owner(msgspec.Struct, frozen=True):
         is_own = any(each.name == name and each.role in {"", role} for each in self.sellers)
         return is_own or name in self.kiosks or role not in self.hidden_roles
 
+    def is_kiosk(self, key: str) -> bool:
+        """Return whether an account is that of one of the owner's kiosks."""
+        return f"card-{key[:16]}" in self.kiosks
+
     def has(self, agent: ShownAgent) -> bool:
         return any(each.is_shown_as(agent) for each in self.sellers)
 

@@ -13,6 +13,9 @@ from tangleway.dashboard.drawing.story_lines import story_bar
 from tangleway.dashboard.screens.pane import Dashboard
 from tangleway.dashboard.widgets.painted import Painted
 
+SCREENS_OF_AGENTS = ("agents", "map")
+"""The screens that show one item at a site without other agents."""
+
 
 class Frame(Vertical):
     """Status bar, names of the screens, and a warning if there is a problem.
@@ -67,5 +70,9 @@ class Frame(Vertical):
 
     def _tabs_line(self) -> Line:
         """Return the names of the screens."""
-        columns = self._dashboard.size.width
-        return tabs(self._names, self._dashboard.pane.tab, columns=columns)
+        dashboard = self._dashboard
+        model = dashboard.viewer.shown
+        kiosks = model.owner.kiosks if model.owner else ()
+        is_alone = dashboard.is_about_one_site and len(model.agents.keys() - kiosks) <= 1
+        hidden = SCREENS_OF_AGENTS if is_alone else ()
+        return tabs(self._names, dashboard.pane.tab, columns=dashboard.size.width, hidden=hidden)

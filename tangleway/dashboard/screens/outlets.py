@@ -82,7 +82,8 @@ class OutletTablePane(SitePane):
     def update_content(self) -> None:
         """Update the table; its columns follow the site's names, its currency and the terminal."""
         self.fetch_if_due()
-        widths = NameWidths.of(self.site_view)
+        room = self.query_one(LiveTable).room or self.dashboard.size.width
+        widths = NameWidths.of(self.site_view, room=room)
         if (wanted := (widths, currency_in_use(), self.dashboard.size)) != self._columns_made_for:
             self._columns_made_for = wanted
             self.query_one(LiveTable).table.columns = self.columns(widths)

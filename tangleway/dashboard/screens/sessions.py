@@ -9,6 +9,7 @@ from textual.containers import Horizontal, Vertical
 
 from ledger_core import currency_in_use
 from ledger_core.units import US_PER_S
+from tangleway.basics.staff_text import staff_text
 from tangleway.dashboard.drawing.followed_deal import STAYS_S
 from tangleway.dashboard.drawing.sale_figures import offer_lines, payment_lines
 from tangleway.dashboard.drawing.sequence import sequence_lines
@@ -147,7 +148,7 @@ class SessionsPane(Pane):
             Span(f" {verb} "),
             Span(session.seller, Tone.STRONG),
         )
-        note = f"ended: {session.reason}" if session.ended and session.reason else ""
+        note = f"ended: {staff_text(session.reason)}" if session.ended and session.reason else ""
         note = "Enter shows the rest" if len(lines) > rows else note
         frame.show_edges(title, foot=(Span(note, Tone.DIM),))
         frame.show(lines)

@@ -32,8 +32,14 @@ from tangleway.dashboard.widgets.titled_frame import BORDERS, TitledFrame
 WIDE_COLUMNS, TALL_ROWS = 110, 30
 """A terminal of at least this size has room for the frames beside the chart."""
 
-CHARTS_ROWS_MIN, SMALL_CHART_ROWS_MIN = 20, 9
-"""The rows that the charts keep, however many outlets there are."""
+TOP_ROWS_MIN, SMALL_TOP_ROWS_MIN = 17, 7
+"""The rows that chart and figures keep, however many outlets there are."""
+
+ROOMY_TOP_ROWS = 21
+"""With this many rows, the prices have a frame of their own, and the week's revenue is shown."""
+
+PRICE_ROW_FROM = 7
+"""The height of the power's frame from which it has room for a row of prices."""
 
 
 class SiteOverviewPane(OutletTablePane):
@@ -90,37 +96,44 @@ class SiteOverviewPane(OutletTablePane):
         self.set_class(is_small, "small")
         self.set_class(history is None, "live-only")
 
+        top_rows = self._show_outlets(view, is_small=is_small)
+        is_roomy = top_rows >= ROOMY_TOP_ROWS and not is_small
         if history is not None:
-            self._show_charts(view, history, is_small=is_small)
+            self._show_charts(view, history, is_roomy=is_roomy)
         if is_small:
             line = figures.today_line(view, history)
             self.query_one("#site-today-line", Painted).show(self.signs.show([line]))
         else:
-            self._show_figures(view, history)
+            self._show_figures(view, history, is_roomy=is_roomy)
             self._show_alerts(view)
-        self._show_outlets(view, is_small=is_small)
 
-    def _show_charts(self, view: SiteView, history: SiteHistory, *, is_small: bool) -> None:
+    def _show_charts(self, view: SiteView, history: SiteHistory, *, is_roomy: bool) -> None:
         (columns, rows), signs, unit = self._power.size, self.signs, currency_in_use().unit
         day, has_prices = SiteDay(view, history, columns=columns - AXIS), has_varying_price(history)
         price, lowest = figures.price_title(view), figures.lowest_price(history)
 
-        self._price.display = has_prices and not is_small
-        below = price_chart(day, signs, rows=1, unit=unit) if has_prices and is_small else []
+        self._price.display = has_prices and is_roomy
+        has_row = has_prices and not is_roomy and rows >= PRICE_ROW_FROM
+        below = price_chart(day, signs, rows=1, unit=unit) if has_row else []
         foot = (*price, Span(", " if lowest else "", Tone.DIM), *lowest)
         if self._price.display:
             self._price.show_edges(price, right=lowest, foot=price_legend(day, signs))
             self._price.show(price_chart(day, signs, rows=self._price.size.height, unit=unit))
             foot = ()
         title = figures.power_title(view)
-        legend = power_legend(day, signs, columns=columns - width(title) - 2 * BORDERS)
-        self._power.show_edges(title, right=legend, foot=foot)
+        above, beside = (
+            power_legend(day, signs, columns=columns - width(each) - 2 * BORDERS)
+            for each in (title, foot)
+        )
+        if width(beside) > width(above):
+            above, foot = (), (*beside, Span("   " if foot else ""), *foot)
+        self._power.show_edges(title, right=above, foot=foot)
         self._power.show([*power_chart(day, view.outlets, signs, rows=rows - len(below)), *below])
 
-    def _show_figures(self, view: SiteView, history: SiteHistory | None) -> None:
+    def _show_figures(self, view: SiteView, history: SiteHistory | None, *, is_roomy: bool) -> None:
         now = figures.now_lines(view, self.signs, columns=self._now.size.width)
         today = figures.today_lines(view, history, columns=self._today.size.width)
-        if history is not None:
+        if history is not None and is_roomy:
             today += figures.revenue_chart(history, self.signs)
         for frame, lines in ((self._now, now), (self._today, today)):
             frame.styles.height = len(lines) + BORDERS if history else "1fr"
@@ -142,26 +155,28 @@ class SiteOverviewPane(OutletTablePane):
         lines = notice_lines(notices, self.signs, now_us=view.as_of_us, columns=columns, rows=rows)
         frame.show(lines if notices or view.outlets else [])
 
-    def _show_outlets(self, view: SiteView, *, is_small: bool) -> None:
+    def _show_outlets(self, view: SiteView, *, is_small: bool) -> int:
+        """Give the outlets the rows that they need, if possible; return how many are left."""
         frame, table = self.query_one("#site-outlets", TitledFrame), self.query_one(LiveTable)
         table.head_rows = int(self.dashboard.size.width >= WIDE_COLUMNS)
         rows, needed = self.size.height, len(view.outlets) + table.head_rows + BORDERS
-        kept = max(SMALL_CHART_ROWS_MIN + 1 if is_small else CHARTS_ROWS_MIN, rows * 9 // 20)
+        kept = SMALL_TOP_ROWS_MIN if is_small else TOP_ROWS_MIN
+        height = max(BORDERS + 1, min(needed, rows - kept))
         has_chart = self.site.history is not None and not self.screen.has_class("-tiny")
-        frame.styles.height = max(BORDERS + 1, min(needed, rows - kept)) if has_chart else "1fr"
+        frame.styles.height = height if has_chart else "1fr"
 
         columns = frame.size.width
         counts = figures.state_counts(view, columns=columns - len("- [1] Outlets -  -"))
         note = self._outlets_note(table, self.outlet)
         foot = (note._replace(text=cut(note.text, columns - 2 * BORDERS)),)
         frame.label("Outlets", right=counts, foot=foot)
+        return rows - height
 
     def _outlets_note(self, table: LiveTable, chosen: OutletView | None) -> Span:
         """Return why keys do not work, the reason that a row has cut, or which rows are visible."""
         if self.site.trouble:
             return Span(f"read-only: {self.site.trouble}", Tone.WARN)
-        _, why_columns = table.table.layout(table.room)[-1]
-        if chosen is not None and len(chosen.why) > why_columns:
+        if chosen and len(chosen.why) > table.table.row_layout(chosen, table.room)[-1][1]:
             return Span(f"{chosen.name}: {chosen.why}")
         return Span(table.visible_range, Tone.DIM)
 
