@@ -11,6 +11,7 @@ from typer import Argument, Option
 from ledger_core import InputError
 from ledger_core.units import US_PER_S
 from tangleway.cli.arguments.options import Directory, Json
+from tangleway.cli.ledger.machines.machine import is_machine
 from tangleway.cli.terminal.check_output import AuditProgress, log_to_stderr
 from tangleway.cli.terminal.lines import remark, say, say_json
 from tangleway.node import NodeSettings
@@ -63,6 +64,13 @@ def restore(
     log_to_stderr()
     if (config is None) == (data is None):
         raise InputError("name the node's settings with --config, or a new directory with --data")
+
+    if config is not None and is_machine(config.parent):
+        data = config.parent / "data"
+        raise InputError(
+            f"several machines restore into a new database: stop them, move {data} aside, restore"
+            f" with --data {data}, then run tangleway ledger new --from {config.parent}"
+        )
 
     settings = None if config is None else load(config, NodeSettings)
     place = data or Path(settings.data if settings else "")

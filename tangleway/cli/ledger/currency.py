@@ -14,6 +14,9 @@ from tangleway.cli.files.network_currency import (
 )
 from tangleway.cli.files.network_folder import KnownNetwork
 from tangleway.cli.ledger.credit import NetworkFolder
+from tangleway.cli.ledger.machines.changing import changing_town
+from tangleway.cli.ledger.machines.machine import is_machine
+from tangleway.cli.ledger.operators import write_invitation
 from tangleway.cli.terminal.lines import say
 
 NODE_FILE = "node.toml"
@@ -44,9 +47,12 @@ def currency(
                 f" change what everybody owns: make a new network for {chosen.code}"
             )
 
-    for file in files:
-        if not settings_currency(file):
-            add_currency(file, chosen)
+    with changing_town(folder):
+        for file in files:
+            if not settings_currency(file):
+                add_currency(file, chosen)
+        if is_machine(folder):  # The other machines adopt it from there.
+            write_invitation(folder)
 
     has_node = any(file.name == NODE_FILE for file in files)
     say(

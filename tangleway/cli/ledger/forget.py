@@ -8,6 +8,7 @@ from typer import Argument, Option
 
 from ledger_core import InputError
 from tangleway.cli.ledger.known_sellers import KnownSellers
+from tangleway.cli.ledger.machines.changing import changing_town
 from tangleway.cli.terminal.lines import say
 
 verbs = typer.Typer(rich_markup_mode=None)
@@ -29,7 +30,9 @@ def forget(
     """
     if bool(seller) + silent + evidence != 1:
         raise InputError("choose what to forget: one seller's name, --silent, or --evidence")
-    say(_clear_evidence(folder) if evidence else forget_sellers(folder, seller))
+    with changing_town(folder):
+        done = _clear_evidence(folder) if evidence else forget_sellers(folder, seller)
+    say(done)
     return 0
 
 

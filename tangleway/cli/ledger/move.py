@@ -48,6 +48,7 @@ from tangleway.cli.files.network_folder import (
 from tangleway.cli.files.treasury_keys import owners_treasury_keys
 from tangleway.cli.ledger.card import new_card
 from tangleway.cli.ledger.credit import NetworkFolder
+from tangleway.cli.ledger.machines.machine import is_machine, member_name
 from tangleway.cli.ledger.new import (
     create_folder_atomically,
     first_record,
@@ -103,6 +104,11 @@ def move(
     Use this after a thief has had the treasury's key. The old folder stays as it is.
     """
     log_to_stderr()
+    if is_machine(folder) or is_machine(folder / member_name(1)):
+        raise InputError(
+            "only a town on one machine can move: on one of its machines, run tangleway ledger new"
+            " with --from and one --host, move that town, and convert it again"
+        )
     network = KnownNetwork.read(folder)
     adopt_currency(network.currency)
     node_folder = Path(NODE if (folder / NODE / site.NODE_SETTINGS).exists() else ".")

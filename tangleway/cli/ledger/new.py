@@ -1,4 +1,4 @@
-"""The verb `ledger new`: creates a network's keys, genesis record, policy and settings.
+"""Writes a new network's keys, genesis record, policy and settings.
 
 ::
 
@@ -7,6 +7,7 @@
       invitation.toml       all that sellers and validators need to join
       genesis, policy.toml, agents.toml   its parts, for settings that are written by hand
       node/                 the folder for the node's machine, with its key and settings
+      machine-1/, ...       in its place, a folder for each of several machines
       city/, auditor/       the same folder for each validator whose key is made here
 """
 
@@ -16,11 +17,8 @@ import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import Annotated
 
 import msgspec
-import typer
-from typer import Argument, Option
 
 from ledger_core import (
     SUPPLY_MAX,
@@ -29,27 +27,13 @@ from ledger_core import (
     Policy,
     Records,
     genesis,
-    log_key,
-    quorum_size,
 )
 from tangleway.basics.private_files import FOLDER_MODE
-from tangleway.cli.files.network_currency import CurrencyOption, named_currency
-from tangleway.cli.files.network_folder import AGENTS, POLICY, TREASURY, network_name, write_agents
+from tangleway.cli.files.network_folder import POLICY, network_name, write_agents
 from tangleway.cli.ledger.operators import (
     NODE,
-    PORT_MAX,
-    NewValidator,
-    OwnBroker,
-    Quorum,
-    Validators,
-    check_name,
     listening_at,
-    new_login,
-    operator_at,
-    with_broker,
-    write_invitation,
 )
-from tangleway.cli.terminal.lines import say
 from tangleway.node import (
     FollowedNode,
     NodeSettings,
@@ -57,11 +41,9 @@ from tangleway.node import (
     write_genesis,
     write_policy,
 )
-from tangleway.node.operators import INVITATION
 from tangleway.node.protocol import OperatorAddress
 from tangleway.runtime import SystemClock
 from tangleway.settings import SettingsError, dump, write_key
-from tangleway.wallet import address_prefix
 
 NUMBER_MAX = 2**16 - 1
 """Largest network number. Records have two bytes for this number. It is chosen at random, so that
@@ -72,86 +54,6 @@ OWN_LEDGER_NUMBER = 1
 
 GENESIS = "genesis"
 """The file with the genesis record."""
-
-verbs = typer.Typer(rich_markup_mode=None)
-
-
-@verbs.command(epilog="Example: tangleway ledger new street --currency EUR --validator city.pub")
-def new(
-    name: Annotated[str, Argument(metavar="NETWORK", help="The network's name.")],
-    *,
-    folder: Annotated[
-        Path | None, Option(metavar="DIR", help="The new folder; default: the network's name.")
-    ] = None,
-    currency: CurrencyOption = None,
-    validators: Validators = None,
-    quorum: Quorum = None,
-    host: Annotated[
-        str, Option(metavar="HOST", help="The machine's name or address, for agents.")
-    ] = "127.0.0.1",
-    port: Annotated[
-        int,
-        Option(min=1, max=PORT_MAX, help="Port of the node; events and broker use the next two."),
-    ] = 5600,
-    broker: OwnBroker = None,
-    operator: Annotated[
-        str, Option(metavar="NAME", help="Your name as the node's operator, for dashboards.")
-    ] = "founder",
-) -> None:
-    """Make a new network: keys, genesis transaction, policy and settings.
-
-    The treasury gets all the money. With --currency EUR, an amount of 1 is one euro.
-    """
-    joining, place = list(map(NewValidator.parse, validators or ())), folder or Path(name)
-    _check_names_and_quorum(name, [each.key.name for each in joining], quorum)
-    check_name(operator)
-    money, node_key, treasury = named_currency(currency), KeyPair.generate(), KeyPair.generate()
-    policy = Policy(
-        log=log_key(name, node_key.public_key),
-        validators=tuple(each.key for each in joining),
-        quorum=quorum_size(len(joining)) if quorum is None else quorum,
-    )
-    # Every device knows the first node's key, so that node needs no port for changes.
-    first = msgspec.structs.replace(operator_at(operator, host, port), changes=None)
-    first = with_broker(first, broker, login_of=new_login(name))
-    record = first_record(treasury, network=new_network_number())
-    made_here = {each.key.name: each.key_pair for each in joining if each.key_pair}
-
-    with create_folder_atomically(place) as draft:
-        write_key(draft / TREASURY, treasury)
-        (draft / NODE).mkdir(mode=FOLDER_MODE)
-        node = write_node(
-            draft / NODE, node_key, first, record=record, policy=policy, currency=money
-        )
-        for public in (GENESIS, POLICY, AGENTS):
-            shutil.copy(draft / NODE / public, draft)
-        addresses = [each.address for each in joining]
-        invitation = write_invitation(
-            draft, first=first, own_broker=bool(broker), joining=addresses
-        )
-        for each, key in made_here.items():
-            write_validator(draft / each, key, record=record, policy=policy, node=node)
-            invitation.save(draft / each)
-
-    owned = "all the money" if money else "all tokens"
-    say(f"created {place}: keep {place / TREASURY} on another machine, it has {owned}")
-    say(f"start node and broker: tangleway ledger run {place}")
-    for each in made_here:
-        say(f"and {each}: tangleway validator --config {place / each / 'validator.toml'}")
-    say(f"sellers and validators join with {place / INVITATION}")
-
-
-def _check_names_and_quorum(name: str, operators: list[str], quorum: int | None) -> None:
-    """Raise an error if a name or the number of required validators is invalid."""
-    check_name(name)
-    address_prefix(name)  # Addresses start with this name.
-    if len({NODE, *operators}) != len(operators) + 1:
-        raise SettingsError(f"each validator needs its own name, other than {NODE!r}")
-    if quorum is not None and not 1 <= quorum <= len(operators):
-        raise SettingsError(
-            f"--quorum {quorum} does not fit the number of validators, {len(operators)}: add some"
-            " with --validator, or give another --quorum"
-        )
 
 
 @contextmanager
@@ -208,10 +110,12 @@ def write_node(
 ) -> FollowedNode:
     """Write all files that a node's machine needs into a folder, and return the node."""
     node = FollowedNode(endpoint=operator.node, node_key=key.public_key.hex())
-    host, _, port = operator.node.rpartition(":")
+    first, has_others, _ = operator.node.partition(",")
+    host, _, port = first.rpartition(":")
+    publish = None if has_others else f"{host}:{int(port) + 1}"
     write_genesis(folder / GENESIS, record)
     write_policy(folder / POLICY, policy)
-    write_agents(folder, node, publish=f"{host}:{int(port) + 1}", currency=currency)
+    write_agents(folder, node, publish=publish, currency=currency)
     write_key(folder / f"{NODE}.key", key)
     settings = NodeSettings(
         network=network_name(policy),
@@ -220,8 +124,8 @@ def write_node(
         genesis_file=GENESIS,
         data="data",
         policy_file=POLICY,
-        bind=listening_at(operator.node),
-        publish=listening_at(operator.node, port_offset=1),
+        bind=listening_at(first),
+        publish=listening_at(first, port_offset=1),
         changes=operator.changes and listening_at(operator.changes),
         settle_by_payee=True,  # no car closes its own hold for a tiny amount
     )

@@ -8,6 +8,8 @@ from typer import Argument, Option
 
 from ledger_core import InputError
 from tangleway.cli.files.site_folder import NODE_SETTINGS
+from tangleway.cli.ledger.machines.changing import changing_town
+from tangleway.cli.ledger.machines.machine import no_node_advice
 from tangleway.cli.ledger.operators import new_login, node_folder, write_invitation
 from tangleway.cli.terminal.lines import say
 from tangleway.node.operators import INVITATION, with_login
@@ -32,18 +34,19 @@ def password(
     no sellers. Running charges go on.
     """
     if not (node_folder(folder) / NODE_SETTINGS).exists():
-        raise InputError(f"{folder} has no node: name the folder that tangleway ledger new made")
+        raise InputError(f"{folder} has no node: {no_node_advice(folder)}")
     chosen = read_password(str(password_file)) if password_file else None
     try:
-        invitation = write_invitation(folder)
-        if invitation.own_broker and chosen is None:
-            raise InputError(
-                f"{invitation.network} uses your own broker: change the password there, then name"
-                " a file with it in --password-file"
-            )
-        first = invitation.operators[0]
-        user = BrokerSettings(url=first.broker).user or invitation.network
-        write_invitation(folder, first=with_login(first, of=new_login(user, chosen)))
+        with changing_town(folder):
+            invitation = write_invitation(folder)
+            if invitation.own_broker and chosen is None:
+                raise InputError(
+                    f"{invitation.network} uses your own broker: change the password there, then"
+                    " name a file with it in --password-file"
+                )
+            first = invitation.operators[0]
+            user = BrokerSettings(url=first.broker).user or invitation.network
+            write_invitation(folder, first=with_login(first, of=new_login(user, chosen)))
     except OSError as error:
         raise InputError(
             f"cannot write {error.filename} ({error.strerror}): run this as the owner of {folder}"

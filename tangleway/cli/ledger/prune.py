@@ -11,6 +11,7 @@ from typer import Option
 
 from ledger_core import InputError, Policy
 from tangleway.cli.arguments.options import Directory, Json, PolicyFile
+from tangleway.cli.ledger.machines.machine import is_machine
 from tangleway.cli.terminal.check_output import log_to_stderr, read_trusted_policy
 from tangleway.cli.terminal.elapsed_notice import elapsed_notice
 from tangleway.cli.terminal.lines import say, say_json
@@ -53,6 +54,11 @@ def prune(
     """
     log_to_stderr()
     data = find_ledger(directory)
+    if is_machine(data.absolute().parent):
+        raise InputError(
+            "a town on several machines cannot prune, because each node needs all transactions:"
+            " give the machines larger disks"
+        )
     limits = PruneSettings(
         budget_bytes=None
         if budget is None

@@ -4,6 +4,7 @@ What other viewers cannot know by themselves, it publishes as *findings*.
 """
 
 import random
+from collections.abc import Callable
 from pathlib import Path
 
 import msgspec
@@ -25,7 +26,6 @@ from tangleway.dashboard.model import (
 )
 from tangleway.runtime import BrokerSettings, Clock, run_until_first_done
 from tangleway.runtime.links import Address, BrokerLink, TopicKind
-from tangleway.supervision.runner_faults import RunnerFaults
 
 UPDATE_INTERVAL_S = 1.0
 
@@ -45,7 +45,7 @@ class TownWatch:
         targets: Targets,
         *,
         service: AlertService,
-        faults: RunnerFaults,
+        faults: Callable[[], dict[str, str]],
         clock: Clock,
     ) -> None:
         assert targets.broker is not None, "a town has a broker"
@@ -92,7 +92,7 @@ class TownWatch:
             await self._clock.sleep(UPDATE_INTERVAL_S)
 
     def _add_own_findings(self) -> None:
-        model, faults = self._model, self._faults.present()
+        model, faults = self._model, self._faults()
         if "disk space" not in faults:
             faults |= self._memory.faults
         unreachable = [

@@ -1,0 +1,79 @@
+"""The alerts about a town's machines: at most one for each, which names it."""
+
+from collections import Counter
+
+from tangleway.cli.ledger.machines.machine import Machine, member_name
+from tangleway.cli.ledger.machines.presence import TownView
+from tangleway.node.store import SERVES
+
+VIEWS_MIN = 20
+"""In how many views in a row, one a second, a machine must have a problem. During a failover, the
+healthy machines need some seconds to follow the new primary."""
+
+OUTAGE_S = 60.0
+"""How long no node may serve before that is more than a failover. [s]"""
+
+MISSING = "its node and its replica are missing: start ledger run there, or check its network"
+NO_ANSWER = "its node is missing: start ledger run there, or check its network"
+NO_DISK = "its disk is full or cannot be written: free some space"
+NO_NODE = "its node does not run: read logs/node.log there"
+NO_REPLICA = "its replica of the database is missing: read logs/patroni.log there"
+CUT_OFF = (
+    "it serves, but misses sellers that another machine reaches: stop ledger run there, so that"
+    " another machine serves, and repair its network"
+)
+NO_DATABASE = "it reaches no database that accepts payments: check its network and the others"
+NOBODY_SERVES = "no machine's node serves: read logs/node.log"
+
+
+class MachineAlerts:
+    """Judges the views of one machine.
+
+    Args:
+        now_s: The time of its start, by the monotonic clock.
+    """
+
+    def __init__(self, machine: Machine, *, now_s: float) -> None:
+        self._machine = machine
+        self._viewed_s = self._served_s = now_s
+        self._views = Counter[int]()
+        self._is_first_witness = False
+        self.of_town: dict[str, str] = {}
+        """The problems that the serving machine reports, by the name of the machine."""
+
+    def observe(self, view: TownView) -> None:
+        self._viewed_s = view.at_s
+        if view.holder.startswith(SERVES):
+            self._served_s = view.at_s
+        problems = {number: _problem_of(number, view) for number in self._machine.numbers}
+        self._views = Counter({each: self._views[each] + 1 for each in problems if problems[each]})
+        self.of_town = {
+            self._machine.name_of(number): problems[number]
+            for number, views in self._views.items()
+            if views >= VIEWS_MIN
+        }
+        witnesses = (number for number, each in view.reports.items() if each.reaches_silent)
+        self._is_first_witness = min(witnesses, default=0) == self._machine.number
+
+    def of_standby(self, now_s: float) -> dict[str, str]:
+        """Return the problems that the serving machine may be unable to report."""
+        own = self._machine.name_of(self._machine.number)
+        if now_s - self._served_s > OUTAGE_S:
+            return {own: NO_DATABASE if now_s - self._viewed_s > VIEWS_MIN else NOBODY_SERVES}
+        cut_off = {name: each for name, each in self.of_town.items() if each == CUT_OFF}
+        return cut_off if self._is_first_witness else {}
+
+
+def _problem_of(number: int, view: TownView) -> str:
+    report = view.reports.get(number)
+    has_copy = view.copies is None or member_name(number) in view.copies
+    if report is None:
+        return NO_ANSWER if has_copy else MISSING
+    is_reachable = any(each.reaches_silent for each in view.reports.values())
+    if report.is_serving and is_reachable and not report.reaches_silent:
+        return CUT_OFF
+    if not report.has_disk:
+        return NO_DISK
+    if not report.has_node:
+        return NO_NODE
+    return "" if has_copy else NO_REPLICA

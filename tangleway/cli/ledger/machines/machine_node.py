@@ -1,0 +1,140 @@
+"""Keeps a machine's node running, serving or on standby, with the town's latest files."""
+
+import asyncio
+import shutil
+import time
+from collections.abc import Callable
+from contextlib import AsyncExitStack
+from dataclasses import replace
+from pathlib import Path
+
+from ledger_core import Currency, InputError, TanglewayError
+from tangleway.cli.files.network_currency import add_currency
+from tangleway.cli.files.site_folder import NODE_SETTINGS
+from tangleway.cli.ledger.machines.machine import IMPORT, IMPORTED, RETIRED, Machine
+from tangleway.cli.ledger.machines.presence import TownView
+from tangleway.cli.running.local_ledger import node_part
+from tangleway.cli.running.part_runner import PartRunner, tell, warn
+from tangleway.node import NodeSettings
+from tangleway.node.exports import restore
+from tangleway.node.operators import INVITATION, Invitation
+from tangleway.node.store import SILENT_S, serving_name
+from tangleway.runtime import run_until_first_done
+from tangleway.settings import load, read_key
+from tangleway.supervision.events import NodeTookOver, ProcessDied, ProcessEvent, ProcessReady
+from tangleway.supervision.keeper import is_hopeless
+
+POLL_INTERVAL_S = 0.2
+
+RETRY_S = 5.0
+"""Pause after a failed start. [s]"""
+
+FROZEN_MAX_S = 40.0
+"""How long a node may be frozen before it is restarted: longer than it searches a primary. [s]"""
+
+NODE = "node"
+
+
+class MachineNode:
+    """The node of a machine's folder."""
+
+    def __init__(self, folder: Path, machine: Machine) -> None:
+        self._folder, self._machine = folder, machine
+        self.runner = PartRunner(folder, logs=folder / "logs", observe=self._observe)
+        self._process_id: int | None = None
+        self._serves_since_s: float | None = None
+        self._is_hopeless = False
+        self.revision = ""
+        """The revision of the shared files with which it was started; empty while it is stopped."""
+
+    @property
+    def is_running(self) -> bool:
+        return self._process_id is not None and self.runner.frozen_s(NODE) < SILENT_S
+
+    def has_lock(self, view: TownView) -> bool:
+        return self._process_id is not None and view.holder == serving_name(self._process_id)
+
+    def restart_if_replaced(self, view: TownView) -> None:
+        """Restart a node that has lost the lock, or is frozen: clients would still wait for it."""
+        since_s = self._serves_since_s
+        is_replaced = since_s is not None and view.at_s > since_s and not self.has_lock(view)
+        is_frozen = self._process_id is not None and self.runner.frozen_s(NODE) >= FROZEN_MAX_S
+        if is_replaced or is_frozen:
+            warn(f"the node {'has lost the ledger' if is_replaced else 'is frozen'}")
+            self._process_id = self._serves_since_s = None
+            self.runner.restart(NODE)
+
+    async def keep_running(self, running: AsyncExitStack, revision: Callable[[], str]) -> None:
+        """Run the node until cancelled, and start it again when its files change.
+
+        Args:
+            running: Stops the last node.
+            revision: Returns the revision of the shared files; empty until they are up to date.
+        """
+        node = await running.enter_async_context(AsyncExitStack())
+        while True:
+            while not revision() or not self._has_ledger():  # noqa: ASYNC110 (a thread writes them)
+                await asyncio.sleep(POLL_INTERVAL_S)
+            self.revision = revision()
+            await run_until_first_done(self._run(node), self._until_changed(revision))
+            await node.aclose()
+            self.revision, self._process_id, self._serves_since_s = "", None, None
+
+    def _has_ledger(self) -> bool:
+        is_waiting = self._machine.is_converted and self._machine.number > 1
+        return not is_waiting or (self._folder / IMPORTED).exists()
+
+    async def _until_changed(self, revision: Callable[[], str]) -> None:
+        while revision() == self.revision:  # noqa: ASYNC110 (a thread writes it)
+            await asyncio.sleep(POLL_INTERVAL_S)
+        tell("the town's files have changed")
+
+    async def _run(self, node: AsyncExitStack) -> None:
+        """Start the node. Return after a pause if its keeper will not restart it."""
+        if (self._folder / RETIRED).exists():
+            warn("the town has moved to other folders: stop this ledger run")
+            await asyncio.Event().wait()
+        try:
+            await self._prepare()
+            self._is_hopeless = False
+            await self.runner.start(node, [replace(node_part(self._folder), stands_by=True)])
+            while not self._is_hopeless:  # noqa: ASYNC110 (it is rare, and in no hurry)
+                await asyncio.sleep(RETRY_S)
+        except (TanglewayError, OSError) as error:
+            warn(str(error))
+        await asyncio.sleep(RETRY_S)
+
+    async def _prepare(self) -> None:
+        """Check the key, adopt the town's currency, and import a converted town's ledger."""
+        folder = self._folder
+        settings = load(folder / NODE_SETTINGS, NodeSettings)
+        invitation = Invitation.read(folder / INVITATION)
+        if read_key(settings.key_file).public_key != invitation.trusted.log.public_key:
+            raise InputError(
+                f"the node has a new key: copy {settings.key_file} from the machine that made it"
+            )
+        if invitation.currency and not settings.currency:
+            add_currency(folder / NODE_SETTINGS, Currency(invitation.currency))
+        if (folder / IMPORT).exists() and not (folder / IMPORTED).exists():
+            tell("copying the town's ledger into the database")
+            copying = restore(
+                folder / IMPORT,
+                Path(settings.data),
+                store=settings.store,
+                schema=settings.network,
+                progress=lambda _done, _all: None,
+            )
+            await asyncio.to_thread(asyncio.run, copying)  # Its calls block.
+            (folder / IMPORTED).touch()
+            shutil.rmtree(folder / IMPORT)
+
+    def _observe(self, event: ProcessEvent) -> None:
+        match event:
+            case ProcessReady():
+                self._process_id = event.process_id
+                self._serves_since_s = None if event.stands_by else time.monotonic()
+            case NodeTookOver():
+                self._serves_since_s = time.monotonic()
+            case ProcessDied():
+                self._process_id = self._serves_since_s = None
+                self._is_hopeless = is_hopeless(event)

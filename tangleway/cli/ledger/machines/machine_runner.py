@@ -1,0 +1,209 @@
+"""`ledger run` on one of a town's machines.
+
+The broker and the town's watch run while the database confirms that this machine's node has the
+ledger's lock. So they also stop beside a frozen node, and on a machine that is disconnected.
+"""
+
+import asyncio
+import random
+import time
+from collections.abc import Callable
+from contextlib import AsyncExitStack, closing, suppress
+from functools import partial
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from ledger_core import TanglewayError, UnavailableError
+from tangleway.basics.alerts import fault_alerts
+from tangleway.basics.process_lock import LockHeldError, ProcessLock
+from tangleway.cli.files.site_folder import NODE_SETTINGS
+from tangleway.cli.ledger.dialing import AT_ONCE_MAX, TIMEOUT_S
+from tangleway.cli.ledger.known_sellers import KnownSellers
+from tangleway.cli.ledger.machines.database_poller import DatabasePoller
+from tangleway.cli.ledger.machines.database_programs import database_programs, running_program
+from tangleway.cli.ledger.machines.machine import Machine, store_of
+from tangleway.cli.ledger.machines.machine_alerts import MachineAlerts
+from tangleway.cli.ledger.machines.machine_node import MachineNode
+from tangleway.cli.ledger.machines.presence import MachineReport, TownView, read_view, send_report
+from tangleway.cli.ledger.machines.shared_files import LOCK, exchange_files, revision_of
+from tangleway.cli.ledger.town_services import run_broker, watch_town
+from tangleway.cli.running.part_runner import tell, warn
+from tangleway.cli.watching.alert_service import AlertService, serving_metrics
+from tangleway.dashboard.model import RUNNER, Model
+from tangleway.node import NodeSettings
+from tangleway.node.operators import serve_machines
+from tangleway.node.store import SILENT_S, PostgresDatabase
+from tangleway.runtime import SystemClock, is_loopback, run_until_first_done
+from tangleway.runtime.disk_watch import unusable_disk
+from tangleway.runtime.links import shakes_hands
+from tangleway.settings import load
+from tangleway.supervision.notifier import Recipient
+from tangleway.supervision.post_book import PostBook
+from tangleway.supervision.runner_faults import RunnerFaults
+
+POLL_INTERVAL_S = 0.1
+
+DIAL_INTERVAL_S = 3.0
+"""Pause between two rounds of handshakes with silent sellers. [s]"""
+
+RETRY_S = 5.0
+"""Pause after the broker has failed to start. [s]"""
+
+
+class MachineRunner:
+    """Runs everything in a machine's folder.
+
+    Raises:
+        InputError: The folder is invalid, or a program that it needs cannot run here.
+    """
+
+    def __init__(self, folder: Path, machine: Machine, recipient: Recipient) -> None:
+        self._folder, self._machine, self._recipient = folder, machine, recipient
+        self._settings, self._store = load(folder / NODE_SETTINGS, NodeSettings), store_of(folder)
+        self._programs = database_programs(folder)
+        self._node = MachineNode(folder, machine)
+        self._alerts = MachineAlerts(machine, now_s=time.monotonic())
+        # It gets no deaths of the node, which ends with each primary. A missing node has its alert.
+        self._faults = RunnerFaults(
+            folder, ledger=Path(self._settings.data), notify_after_s=recipient.after_s
+        )
+        self._services = [self._alert_service("machine")]
+        self._reaches_silent = False
+        # The pollers' threads write these two.
+        self._view: TownView | None = None
+        self._revision = ""
+
+    async def run(self, prometheus: str) -> int:
+        """Run until a signal arrives, and return the exit code."""
+        return await self._node.runner.run(partial(self._serve, prometheus=prometheus))
+
+    async def _serve(self, running: AsyncExitStack, *, prometheus: str) -> None:
+        machine = self._machine
+        running.enter_context(serving_metrics(prometheus, self._services))
+        try:
+            nodes = ",".join(f"tcp://{each}" for each in machine.hosts)
+            running.callback((await serve_machines(nodes, bind=self._settings.bind)).close)
+        except OSError as error:
+            raise UnavailableError(
+                f"cannot listen ({error.strerror}): stop the ledger run or other program that does"
+            ) from error
+        for program in self._programs:
+            await running.enter_async_context(running_program(program, self._folder))
+        running.enter_context(DatabasePoller(self._store, self._exchange_reports))
+        files = running.enter_context(DatabasePoller(self._store, self._exchange_files))
+
+        needs = ", which needs most of the machines" if self._programs else ""
+        tell(f"{machine.name_of(machine.number)} waits for the town's database{needs}")
+        await run_until_first_done(
+            self._node.keep_running(running, lambda: self._revision),
+            self._follow_views(),
+            self._follow_lock(),
+            self._dial_silent_sellers(),
+            self._report_as_standby(files),
+        )
+
+    def _exchange_reports(self, database: PostgresDatabase) -> None:
+        own = MachineReport(
+            number=self._machine.number,
+            has_node=self._node.is_running,
+            is_serving=self._is_serving(),
+            has_disk=not unusable_disk(self._folder),
+            reaches_silent=self._reaches_silent,
+            revision=self._node.revision,
+        )
+        send_report(database, self._store, own)
+        self._view = read_view(
+            database, self._store, at_s=time.monotonic(), has_own_database=bool(self._programs)
+        )
+
+    def _exchange_files(self, database: PostgresDatabase) -> None:
+        with suppress(LockHeldError), closing(ProcessLock(self._folder / LOCK)):
+            exchange_files(self._folder, database, schema=self._store.schema)
+            self._revision = revision_of(self._folder)
+
+    def _is_serving(self) -> bool:
+        view = self._view
+        if view is None or time.monotonic() - view.at_s > SILENT_S:
+            return False
+        return self._node.has_lock(view)
+
+    async def _follow_views(self) -> None:
+        seen = None
+        while True:
+            await asyncio.sleep(POLL_INTERVAL_S)
+            if (view := self._view) is not None and view is not seen:
+                seen = view
+                self._alerts.observe(view)
+                self._node.restart_if_replaced(view)
+
+    async def _follow_lock(self) -> None:
+        while True:
+            await _until(self._is_serving)
+            tell("this machine serves")
+            await run_until_first_done(self._serve_town(), _until(lambda: not self._is_serving()))
+            tell("this machine no longer serves")
+
+    async def _serve_town(self) -> None:
+        is_open, service = asyncio.Event(), self._alert_service("town")
+
+        async def keep_broker() -> None:
+            while True:
+                try:
+                    await run_broker(self._folder, is_open, machine=self._machine.number)
+                except TanglewayError as error:
+                    warn(str(error))
+                await asyncio.sleep(RETRY_S)
+
+        def faults() -> dict[str, str]:
+            return self._faults.present() | self._alerts.of_town
+
+        self._services.append(service)
+        try:
+            watch = watch_town(self._folder, service, faults, is_open=is_open)
+            await run_until_first_done(keep_broker(), watch)
+        finally:
+            self._services.remove(service)
+
+    async def _dial_silent_sellers(self) -> None:
+        """Find out whether this machine reaches a seller that the serving one misses."""
+        chance = random.SystemRandom()
+        while True:
+            await asyncio.sleep(DIAL_INTERVAL_S)
+            with suppress(TanglewayError, ValueError):  # The watch reports a damaged file.
+                silent = [
+                    each
+                    for each in KnownSellers(self._folder).all()
+                    if each.silent_since_us and not is_loopback(urlsplit(each.endpoint).hostname)
+                ]
+                handshakes = [
+                    shakes_hands(each.endpoint, bytes.fromhex(each.key), within_s=TIMEOUT_S)
+                    for each in chance.sample(silent, min(len(silent), AT_ONCE_MAX))
+                ]
+                self._reaches_silent = any(await asyncio.gather(*handshakes))
+
+    async def _report_as_standby(self, files: DatabasePoller) -> None:
+        """Print and send the alerts that cannot be left to the serving machine."""
+        model = Model()
+
+        async def update() -> None:
+            before: dict[str, str] = {}
+            while True:
+                await asyncio.sleep(1)
+                now = {} if self._is_serving() else self._alerts.of_standby(time.monotonic())
+                for about, problem in now.items() - before.items():
+                    tell(f"alert: {about}: {problem}")
+                    if files.trouble:
+                        warn(files.trouble)
+                for about in before.keys() - now.keys():
+                    tell(f"alert is over: {about}: {before[about]}")
+                before, model.own_findings = now, tuple(fault_alerts(now, RUNNER))
+
+        await run_until_first_done(update(), self._services[0].run(model))
+
+    def _alert_service(self, name: str) -> AlertService:
+        return AlertService(self._recipient, PostBook(self._folder, name), SystemClock())
+
+
+async def _until(holds: Callable[[], bool]) -> None:
+    while not holds():  # noqa: ASYNC110 (it depends on the time, and on another thread)
+        await asyncio.sleep(POLL_INTERVAL_S)
