@@ -53,7 +53,8 @@ class TrustBook:
         memories: The gate's earlier dialogues: all open ones, and at least those of payers that
             have ever had debts.
         known: Limits each account to what it has paid; None to trust new accounts too.
-        repaid: The dialogues whose debts were paid with a toll that the journal lacks.
+        repaid: The dialogues whose debts were, or may have been, paid with a toll that the journal
+            lacks.
     """
 
     def __init__(
@@ -101,6 +102,12 @@ class TrustBook:
         """The amounts of those payments, by dialogue. [base units]"""
         return {toll: amount for each in self._owed.values() for toll, amount in each.items()}
 
+    @property
+    def payers(self) -> set[bytes]:
+        """The accounts that have debts or open payments."""
+        debtors = {payer for payer, debts in self._owed.items() if debts}
+        return debtors | {payer for payer, _ in self._pending.values()}
+
     def owed_by(self, payer: bytes) -> int:
         """Return an account's debt. [base units]"""
         return sum(self._owed.get(payer, {}).values())
@@ -143,7 +150,7 @@ class TrustBook:
         """
         assert memory.terms is not None, "a payment follows an agreement"
         payer = memory.terms.buyer
-        if _sequence_of(memory) <= self._sequences.get(payer, -1):
+        if sequence_of(memory) <= self._sequences.get(payer, -1):
             return Refusal("it has signed another payment with the same number")
         if (refusal := self.why_not(payer, memory.terms.limits.amount_max)) is None:
             self._add_pending(memory)
@@ -178,12 +185,13 @@ class TrustBook:
         assert memory.terms is not None, "a payment follows an agreement"
         payer = memory.terms.buyer
         self._pending[memory.dialogue] = (payer, memory.terms.limits.amount_max)
-        self._sequences[payer] = max(_sequence_of(memory), self._sequences.get(payer, -1))
+        self._sequences[payer] = max(sequence_of(memory), self._sequences.get(payer, -1))
 
 
 def _sum_of(payer: bytes, payments: dict[bytes, tuple[bytes, int]]) -> int:
     return sum(amount for other, amount in payments.values() if other == payer)
 
 
-def _sequence_of(memory: DialogueState) -> int:
+def sequence_of(memory: DialogueState) -> int:
+    """Return the sequence number of a toll's payment."""
     return int(parse_records(memory.transfer)[0]["sequence"])

@@ -44,6 +44,7 @@ UNCOLLECTED = {
     "trusted": "passed on trust, not collected yet",
     "refused": "the gate stayed shut; refunded automatically if it is collected",
     "owed": "could not be collected; added to this account's next toll",
+    "unclear": "not collected, because the node no longer shows whether it was repaid",
 }
 """The explanation of each state of a toll that is not collected."""
 

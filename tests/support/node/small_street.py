@@ -99,13 +99,18 @@ def signed_by(note: Note, *names: str) -> Note:
 
 @asynccontextmanager
 async def small_street(
-    path: Path, policy: Policy = ALONE, *, clock: HandClock | None = None, window: int = 1_000
+    path: Path,
+    policy: Policy = ALONE,
+    *,
+    clock: HandClock | None = None,
+    window: int = 1_000,
+    genesis: Records = GENESIS,
 ) -> AsyncIterator[Street]:
     """Open the street's node in a directory."""
     clock = clock or HandClock()
     snapshots = snapshots_of(path, policy)
     with DataDirectory(path) as directory, open_stores(directory, None) as stores:
-        state = await open_state(stores, GENESIS, window=window, clock=clock, snapshots=snapshots)
+        state = await open_state(stores, genesis, window=window, clock=clock, snapshots=snapshots)
         notary = Notary(
             state.tree,
             stores.checkpoints,
