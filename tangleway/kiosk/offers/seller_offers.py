@@ -12,6 +12,7 @@ from enum import Enum, auto
 import msgspec
 
 from ledger_core import TanglewayError, UnavailableError
+from ledger_core.units import US_PER_S
 from tangleway.buying import (
     KEY_DIGITS,
     SOLD_BY,
@@ -36,6 +37,7 @@ from tangleway.negotiation import (
     PAID_LATER,
     PLACE_LENGTH_MAX,
     CarDetails,
+    Cause,
     ElementKind,
     Service,
 )
@@ -64,6 +66,12 @@ ENTRY_S = 3_600
 WAY_OUT_S = 600
 """How much parking time a car pays in advance when it wants to leave, because reading the price and
 driving to the exit take some minutes. [s]"""
+
+CABLE_SLACK_S = 2
+"""How much younger a cable may seem to a site, which counts whole seconds. [s]"""
+
+CABLE_AGE_MAX_S = 2**31
+"""An age that no cable reaches. [s]"""
 
 
 class PromiseStatus(Enum):
@@ -170,6 +178,30 @@ class SellerOffers:
             await self._clock.sleep(QUOTE_S)
             shown = await ask()
         return shown
+
+    async def why_cable_is_gone(
+        self, quote: ShownPrice, *, by_us: int, is_rest: bool
+    ) -> Cause | None:
+        """Ask a site about the cable that was plugged in by a time, even if it sells nothing now.
+
+        Args:
+            is_rest: Whether the kiosk has bought energy for that cable.
+
+        Returns:
+            `NO_CABLE` or `OTHER_CAR_CAME`; None if that cable is still in, or if this is unknown.
+        """
+        age_s = max(0, (self._clock.now_us() - by_us) // US_PER_S - CABLE_SLACK_S)
+        order = self.order(quote.seller, quote.place, time_s=0, at_most=None)
+        car = CarDetails(plugged_s=(age_s, CABLE_AGE_MAX_S))
+        order = msgspec.structs.replace(order, car=car, is_rest=is_rest)
+        try:
+            offer = await self._buyer.price(order)
+        except OfferRefusedError as error:
+            return error.cause if error.cause in {Cause.NO_CABLE, Cause.OTHER_CAR_CAME} else None
+        except TanglewayError:
+            return None
+        await self._buyer.decline(offer, "the kiosk has only asked")
+        return None
 
     async def exit_price(self, seller: str, stay: str) -> ShownPrice:
         """Return what a car inside a car park has to pay to leave; see `quote`."""
