@@ -1,0 +1,32 @@
+"""The idle fee of a car that stops charging while its station is offline."""
+
+import math
+
+import pytest
+
+from tests.ordinary.nights.garage import play
+from tests.ordinary.nights.judge import failures
+from tests.ordinary.nights.plan import Night, Outage, Stay
+
+
+@pytest.mark.parametrize(
+    ("stay", "minutes", "driver", "idle_h"),
+    [
+        pytest.param(Stay(1, "member", 10, 13, 5.5), 30, "ocpp16", 2.1, id="full at 16 A"),
+        pytest.param(Stay(1, "visitor", 10, 13, 10), 90, "ocpp201", 1.1, id="full at 6 A"),
+        pytest.param(
+            Stay(1, "member", 10, 13, 30, least_a=8, wakes_s=math.inf),
+            90,
+            "ocpp16",
+            0,
+            id="asleep at 6 A",
+        ),
+    ],
+)
+def test_only_a_car_that_the_lower_limit_has_stopped_pays_no_fee(stay, minutes, driver, idle_h):
+    night = Night(
+        [stay], (Outage(10.4, "network", minutes, (1,)),), fee=0.5, outlets=8, driver=driver
+    )
+    outcomes = play(night)
+    assert outcomes[stay].billed_idle_h == pytest.approx(idle_h, abs=0.3)
+    assert [each for each in failures(night, outcomes) if each.cause != "short battery"] == []
