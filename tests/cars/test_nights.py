@@ -32,6 +32,10 @@ QUICK = {
     "it pauses": Night([agent(22, 23, 8, rests=(2, 3))]),
     "it wakes slowly": Night([agent(25.5, 28.2, 8, ready=28.1, minimum_kwh=0, wakes_s=120)]),
     "it preheats quietly": Night([agent(30, 31, 4, heats=True, heat_is_charge=False)]),
+    "it comes full, to preheat": Night([agent(30.5, 31, 0, heats=True, own_limit=100)]),
+    "it comes full, to preheat quietly at its outlet": Night(
+        [agent(30.5, 31, 0, heats=True, heat_is_charge=False, has_own_outlet=True)]
+    ),
     "it comes in an outage": Night([agent(18, 18.8, 5)], [Outage(17.99, "network", 3, (1,))]),
     "it comes in a restart": Night([agent(18, 18.8, 5)], [Outage(17.99, "restart", 2)]),
     "a small limit": Night([agent(25, 26, 5, daily_limit="4")]),

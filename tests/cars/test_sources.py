@@ -183,7 +183,7 @@ async def test_two_agents_who_take_each_others_cables_both_get_their_charge(road
 
 @pytest.mark.heavy
 @trip
-async def test_a_car_whose_employer_pays_buys_nothing_until_it_is_unplugged(road):
+async def test_a_car_whose_employer_pays_buys_nothing_until_that_charge_ends(road):
     await open_site(road)
     anna = await parked(road, first_percent=20, **TRACKER)
     await wait(10)
@@ -191,16 +191,9 @@ async def test_a_car_whose_employer_pays_buys_nothing_until_it_is_unplugged(road
     road.station.plug_in(1, 11_000)
     await wait(10)
     await pay_as_guest(road, 2, energy_wh=1_500)
-    await wait(5 * MINUTE)
     assert (anna.spent, told(anna, "Somebody else pays")) == (0, 1)
-    await anna.restart()
-    await wait(5 * MINUTE)
-    assert anna.spent == 0
-
-    anna.unplug()
-    await wait(2 * MINUTE)
-    anna.plug()
-    await anna.until(anna.is_charging, 240)
+    await wait(20 * MINUTE)
+    assert anna.percent >= 80
 
 
 @pytest.mark.heavy

@@ -23,6 +23,11 @@ class Cable:
     def now_us(self):
         return self._now_s * 10**6
 
+    def restart(self):
+        flow, self.check = self.check.unreported, CableCheck(self.car, self)
+        self.check.begin(energy_wh=self._energy_wh, power_w=3_600)
+        self.check.resume(flow, flowed_us=self.now_us())
+
     def go_on(self, seconds, cause=None, **reported):
         """Let energy flow, or not for a cause; return the first contradiction, if there is one."""
         self.car.say(**reported)
@@ -170,3 +175,28 @@ def test_a_rest_excuses_no_flow_after_the_car_has_charged_again():
     assert not cable.check.may_be_swapped
     cable.go_on(5)
     assert cable.check.may_be_swapped
+
+
+@pytest.mark.parametrize("restart_s", [40, 100, 1_500])
+def test_a_restart_does_not_prolong_a_probe(restart_s):
+    cable = Cable(looks_s=1_800)
+    cable.go_on(restart_s)
+    cable.restart()
+    assert (cable.go_on(1_870 - restart_s), cable.go_on(5)) == ("", NOT_OUR_CAR)
+
+
+def test_a_restarted_check_waits_briefly_for_the_cars_first_report():
+    cable = Cable()
+    cable.go_on(100)
+    cable.car = CarData(cable)
+    cable.restart()
+    assert (cable.go_on(70), cable.go_on(5)) == ("", NOT_OUR_CAR)
+
+
+@pytest.mark.parametrize(("pause_s", "is_swap"), [(0, True), (60, False)])
+def test_a_charge_that_ends_amid_a_steady_flow_needs_no_second_look(pause_s, is_swap):
+    cable = Cable(looks_s=1_800)
+    cable.go_on(300, charging=1)
+    cable.go_on(pause_s, Cause.CAR_RESTS)
+    cable.go_on(80, charging=0)
+    assert cable.check.may_be_swapped is is_swap

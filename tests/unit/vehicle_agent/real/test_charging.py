@@ -135,9 +135,7 @@ def test_a_card_that_runs_out_is_named(car, mill):
 
 
 @pytest.mark.parametrize(("free_s", "restarts"), [(280, False), (350, False), (350, True)])
-def test_five_minutes_on_other_money_end_all_buying_until_the_next_cable(
-    car, mill, free_s, restarts
-):
+def test_a_car_on_other_money_buys_only_after_that_power_has_stopped(car, mill, free_s, restarts):
     mill.refusal, is_long = Cause.IN_USE, free_s > 300
     charge(car, mill, 5)
     car.say(charging=1)
@@ -149,15 +147,6 @@ def test_five_minutes_on_other_money_end_all_buying_until_the_next_cable(
         car.report(0)
     car.say(plugged=1, charging=0)
     car.wait(160)
-    assert bool(mill.running) is not is_long
-
-    car.unplug(mill)
-    car.start()
-    car.report(0)
-    car.plug(mill, "2")
-    car.wait(15)
-    car.say(plugged=1)
-    car.wait(5)
     assert mill.running
 
 
