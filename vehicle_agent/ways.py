@@ -118,8 +118,9 @@ class Ways:
         try:
             return float(self._policy.score(offer, Wish(budget=self._toll_max())))
         except Exception as error:  # noqa: BLE001 (a user's policy may expect only sellers)
+            cause = error.__cause__ or error
             self._car.alerts["policy"] = (
-                f"its policy cannot score a route ({error!r}), so it ignores tolls: let the policy"
+                f"its policy cannot score a route ({cause!r}), so it ignores tolls: let the policy"
                 ' accept offers whose seller is ""'
             )
             return math.inf

@@ -12,7 +12,6 @@ import traceback
 import urllib.request
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable
-from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from http.client import HTTPException
 from pathlib import Path
@@ -41,6 +40,7 @@ from charger_agent.errors import (
     UnknownDriverError,
 )
 from ledger_core import TanglewayError
+from tangleway.basics.daemon_executor import SerialDaemonExecutor
 
 CURRENT_MIN_A = 6
 """Cars cannot charge with less (IEC 61851)."""
@@ -114,7 +114,7 @@ class SimpleCharger(ControlledCharger):
             raise UnknownDriverError(self._driver_name, reason=mistake, known=())
 
         # With a single thread, an order that has timed out cannot overtake a newer one.
-        self._worker = ThreadPoolExecutor(1, thread_name_prefix="wallbox")
+        self._worker = SerialDaemonExecutor()
         self._sent_a = 0
         self._sent_at_s = -math.inf
 

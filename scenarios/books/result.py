@@ -184,6 +184,8 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
     """Negotiations without an agreement."""
     skipped: tuple[SkippedStep, ...] = ()
     """The steps that vehicles gave up."""
+    alerts: tuple[str, ...] = ()
+    """The agents' alerts, a sentence each."""
     supply: Supply
     """The distribution of all tokens."""
     invariants: tuple[Finding, ...]

@@ -6,6 +6,9 @@ from collections.abc import Mapping
 from scenarios.story.document import Story
 from tangleway.runtime import UTC, place_time
 
+ALERT_LASTS_S = 90.0
+"""How long an alert must stay the same: a queue that moves at an exit is no fault. [story s]"""
+
 NAMES_MAX = 3
 """Maximum number of agents that a sentence names: a fleet often shares one mistake."""
 

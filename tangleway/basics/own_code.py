@@ -1,7 +1,7 @@
 """Loads users' own functions and classes, and reports their failures.
 
-Settings name them as `module:name`; a script's objects get such a name from `lent_name`. Callers
-pass each failure to `report_failure`, which stops a simulation and words a real agent's alert.
+Settings name them as `module:name`; a script's objects get such a name from `lent_name`. Agents
+call them through `own_calls`. `report_failure` stops a simulation, and words a real agent's alert.
 """
 
 import importlib

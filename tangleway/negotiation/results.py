@@ -33,6 +33,18 @@ class Refusal:
         return self.reason if self.cause is None else CodedReason(self.reason, self.cause)
 
 
+def checked_refusal(refusal: Refusal, *, source: str) -> Refusal:
+    """Return a user's refusal.
+
+    Raises:
+        TypeError: It has no reason.
+    """
+    reason: object = refusal.reason
+    if not isinstance(reason, str) or not reason.strip():
+        raise TypeError(f"{source} returned a refusal with the reason {reason!r}: give a sentence")
+    return refusal
+
+
 @dataclass(frozen=True, slots=True)
 class Deferral:
     """The permission to leave now and pay later."""

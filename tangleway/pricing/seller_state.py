@@ -30,6 +30,7 @@ _FORMATS: dict[type, tuple[Callable[[Any], object], Callable[[Any], object]]] = 
     Decimal: (str, Decimal),
     dt.datetime: (str, dt.datetime.fromisoformat),
     dt.date: (str, dt.date.fromisoformat),
+    dt.time: (str, dt.time.fromisoformat),
     dt.timedelta: (
         lambda value: [value.days, value.seconds, value.microseconds],
         lambda content: dt.timedelta(*content),

@@ -11,6 +11,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from ledger_core import CheckFailedError, InputError, UnavailableError
+from scenarios.story.doubts import save_warnings
 from scenarios.story.loading import check_live
 from tangleway.basics.own_code import lent_name, name_in_messages
 from tangleway.scripting.copying import pickled_with_code
@@ -68,6 +69,7 @@ def run(
 
         file = Path(folder, f"{name}.toml")
         file.write_text(dump(played), "utf-8")
+        save_warnings(file, doubts)
         options = ["--headless"] if headless or not sys.stdout.isatty() else []
         options += [] if data is None else [f"--data={os.fspath(data)}"]
         exit_code = _run_command(str(file), *options)

@@ -1,5 +1,6 @@
 """A shop keeps its stock and its queue for buyers that can pay, and outlives its owner's bugs."""
 
+import threading
 from contextlib import asynccontextmanager
 
 import msgspec
@@ -132,3 +133,42 @@ async def test_a_failing_strategy_of_a_charger_gives_no_discount(town):
             offered = talk.offer.terms.tariff
             assert (await talk.ask(Counter(tariff=tariff(energy=1)))).terms.tariff == offered
             assert "no discount" in site.trade.status["faults"]["negotiation"]
+
+
+async def test_hung_deliveries_are_refunded_and_neither_block_nor_change_a_later_one(town):
+    released, calls = threading.Event(), []
+
+    def deliver(self, sale):
+        calls.append(threading.current_thread())
+        if len(calls) <= 7:
+            released.wait()
+            self.stock = 0
+
+    try:
+        async with swap_street(town, stock=50, deliver=deliver) as (shop, agree, _):
+            assert [await cost_of(await agree()) for _ in range(7)] == [0] * 7
+            assert "deliver took over 20 s" in shop.status["faults"]["deliver"]
+            assert await cost_of(await agree()) == PRICE
+            released.set()
+            for thread in calls:
+                thread.join()
+            assert (shop.status["stock"], shop.status["faults"]) == (49, {})
+    finally:
+        released.set()
+
+
+async def test_a_late_negotiate_gives_no_discount_and_changes_no_state(town):
+    released, calls = threading.Event(), []
+
+    def negotiate(self, talk):
+        calls.append(threading.current_thread())
+        released.wait()
+        self.stock = 0
+        return talk.bid
+
+    async with swap_street(town, negotiate=negotiate) as (shop, _, strangers):
+        talk = await strangers.offered(key(1), CALL)
+        answer = await talk.ask(Counter(tariff=tariff(flat=1)))
+        released.set()
+        calls[0].join()
+        assert (answer.terms.limits.amount_max, shop.status["stock"]) == (PRICE, 1)

@@ -131,7 +131,7 @@ async def test_the_sites_own_function_decides(town, name, price):
 
 
 async def test_a_strategy_that_hangs_gives_no_discount_and_blocks_nothing(town, monkeypatch):
-    monkeypatch.setattr("tangleway.pricing.timed_strategy.ANSWER_TIMEOUT_S", 0.01)
+    monkeypatch.setattr("tangleway.basics.own_calls.ANSWER_TIMEOUT_S", 0.01)
     released = threading.Event()
     with lent_name(lambda _: released.wait()) as name, capture_logs() as lines:
         site = charger(pricing=Pricing(tariff=tariff(energy=500), negotiate=name))

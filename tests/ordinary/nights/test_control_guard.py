@@ -127,7 +127,7 @@ def test_a_failure_lifts_the_pause_and_raises_an_alert_until_it_ends(error):
     controlled(Night([member()]), function, beside=check)
 
 
-def test_a_function_that_hangs_gets_one_thread_and_cars_charge():
+def test_cars_charge_while_the_function_hangs():
     may_return, threads, stay = threading.Event(), set(), member()
 
     async def check(garage):
@@ -147,7 +147,7 @@ def test_a_function_that_hangs_gets_one_thread_and_cars_charge():
         outcomes, _ = controlled(Night([stay]), lambda _: may_return.wait(), beside=check)
     finally:
         may_return.set()
-    (thread,) = threads
-    thread.join()
-    assert thread.daemon
+    assert {thread.daemon for thread in threads} == {True}
+    for thread in threads:
+        thread.join()
     assert outcomes[stay].kwh == pytest.approx(8)

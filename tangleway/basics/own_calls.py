@@ -1,0 +1,262 @@
+"""The one way in which agents call their owners' functions, which may fail or hang.
+
+A live agent runs each call in a daemon thread, and waits for it for a limited time. If the call
+fails or is late, the agent uses its default and raises an alert. A late call's answer is dropped,
+and the next call gets a new thread, so a function can recover even if one call never returns.
+
+A simulation calls functions directly: its results must not depend on real time.
+"""
+
+import asyncio
+import contextvars
+import ctypes
+import inspect
+import math
+import threading
+import time
+from collections.abc import Awaitable, Callable
+from contextlib import AbstractAsyncContextManager
+from typing import Generic, TypeVar, cast
+
+from tangleway.basics.daemon_executor import DaemonExecutor
+from tangleway.basics.own_code import OwnFunctionError, is_simulation, report_alert, report_failure
+
+ANSWER_TIMEOUT_S = 1.0
+"""The time limit of a function for which the agent's event loop waits. [real s]"""
+
+DECISION_TIMEOUT_S = 10.0
+"""The time limit of a function that runs while the agent continues its work. [real s]"""
+
+SHORT_WAIT_S = 0.25
+"""How long the event loop waits for a function whose previous call still runs. [real s]"""
+
+WINDOW_S, WAITING_MAX_S = 10.0, 3.0
+"""Strangers can cause calls, so in each window the event loop waits only so long for one function,
+and then skips it. [real s]"""
+
+LATE_CALLS_FREE, PAUSE_PER_CALL_S = 32, 1.0
+"""Each further call that has never returned lengthens the pause between calls, so that a day of
+hanging costs only about 450 threads. [real s]"""
+
+GRACE_S = 30.0
+"""How long one late call may continue, for example to load a model at its first use. [real s]"""
+
+Result = TypeVar("Result")
+Checked = TypeVar("Checked")
+
+Timeout = Callable[[float], AbstractAsyncContextManager[object]]
+"""A clock's `timeout`."""
+
+
+class UnusableAnswerError(OwnFunctionError):
+    """An answer that is ignored with an alert; unlike a failure, it does not end a simulation."""
+
+
+class OwnCall(Generic[Result]):
+    """One call of a function."""
+
+    def __init__(self, work: Callable[[], Result], began_s: float) -> None:
+        self.began_s = began_s
+        self.done = threading.Event()
+        self.result: Result
+        self.error: Exception | None = None
+        self._work = work
+        self._context = contextvars.copy_context()
+        self._thread_id = 0
+
+    def run(self) -> None:
+        """Call the function in this thread, and keep its result or error."""
+        self._thread_id = threading.get_ident()
+        try:
+            self.result = self._context.run(self._work)
+        except BaseException as error:
+            if isinstance(error, KeyboardInterrupt) and is_simulation():
+                raise
+            self._fail(error)
+        finally:
+            self.done.set()
+
+    def skip(self, why: str) -> None:
+        """End the call without running it."""
+        self.error = OwnFunctionError(why)
+        self.done.set()
+
+    async def await_result(self) -> None:
+        """Replace the result of an `async` function by its answer."""
+        try:
+            self.result = await cast("Awaitable[Result]", self.result)
+        except (Exception, SystemExit, asyncio.CancelledError) as error:  # noqa: BLE001
+            self._fail(error)
+
+    def interrupt_after(self, wait_s: float) -> None:
+        """End a call that still runs after some time: an endless loop slows all other threads."""
+        if not self.done.wait(wait_s):
+            thread_id, error = ctypes.c_ulong(self._thread_id), ctypes.py_object(SystemExit)
+            ctypes.pythonapi.PyThreadState_SetAsyncExc(thread_id, error)
+
+    def _fail(self, error: BaseException) -> None:
+        if not isinstance(error, Exception):
+            error = RuntimeError(f"it raised {error!r}").with_traceback(error.__traceback__)
+        self.error = error
+
+
+class OwnCaller:
+    """Calls one of an owner's functions. A call returns its failure, which is also an alert.
+
+    Args:
+        subject: The function's name in messages.
+        agent: The agent's name.
+        key: The alert's key.
+        log: Logs the first of several failures in a row; it gets the event's fields.
+        default: What the agent does without an answer, such as "no discount is given".
+        timeout_s: The time limit, if it is not the usual one for the kind of call. [real s]
+        moves_devices: Whether a late call must never be interrupted.
+    """
+
+    def __init__(
+        self,
+        subject: str,
+        *,
+        agent: str = "",
+        key: str,
+        log: Callable[..., object],
+        default: str = "",
+        timeout_s: float | None = None,
+        moves_devices: bool = False,
+        now_s: Callable[[], float] = time.monotonic,
+    ) -> None:
+        self._subject, self._agent, self._key, self._log = subject, agent, key, log
+        self._default, self._timeout_s = default, timeout_s
+        self._moves_devices, self._now_s = moves_devices, now_s
+        self._latest: OwnCall[object] | None = None
+        self._late: list[OwnCall[object]] = []
+        self._window_ends_s, self._waited_s = -math.inf, 0.0
+        self.alert = ""
+        """What was wrong with the latest call; empty if it has succeeded."""
+
+    @property
+    def alerts(self) -> dict[str, str]:
+        """The alert by its key, if there is one."""
+        return {self._key: self.alert} if self.alert else {}
+
+    def call(self, work: Callable[[], Result]) -> Result | OwnFunctionError:
+        """Return what `work` returns, which calls the function and checks its answer.
+
+        The event loop waits meanwhile.
+        """
+        timeout_s = self._timeout_s or ANSWER_TIMEOUT_S
+        is_hanging = self._latest is not None and not self._latest.done.is_set()
+        call = self.start(work, wait_s=min(timeout_s, SHORT_WAIT_S) if is_hanging else timeout_s)
+        return self.finish(call, timeout_s)
+
+    def start(self, work: Callable[[], Result], *, wait_s: float) -> OwnCall[Result]:
+        """Start a call, and wait briefly for it. Pass it to `finish` when it is done or late."""
+        call = self._new_call(work)
+        if is_simulation():
+            call.run()
+            return call
+
+        if call.began_s >= self._window_ends_s:
+            self._window_ends_s, self._waited_s = call.began_s + WINDOW_S, 0.0
+        if self._waited_s >= WAITING_MAX_S:
+            call.skip(
+                f"{self._subject} took {WAITING_MAX_S:g} s of the last {WINDOW_S:g} s: make it"
+                " faster"
+            )
+        if not call.done.is_set():
+            self._latest = cast("OwnCall[object]", call)
+            DaemonExecutor().submit(call.run)
+            call.done.wait(wait_s)
+            self._waited_s += self._now_s() - call.began_s
+        return call
+
+    async def call_async(
+        self,
+        work: Callable[[], Result],
+        *,
+        time_limit: Timeout,
+        check: Callable[[Result], Checked],
+    ) -> Checked | OwnFunctionError:
+        """Call a function, which may be `async`, while the event loop continues.
+
+        Args:
+            check: Converts an answer that came in time, or raises an error.
+        """
+        call, timeout_s = self._new_call(work), self._timeout_s or DECISION_TIMEOUT_S
+        try:
+            if is_simulation():
+                call.run()
+                await self._await_answer(call)
+            elif not call.done.is_set():
+                self._latest = cast("OwnCall[object]", call)
+                async with time_limit(timeout_s):
+                    await asyncio.get_running_loop().run_in_executor(DaemonExecutor(), call.run)
+                    await self._await_answer(call)
+        except TimeoutError:
+            return self._failure_of(call, timeout_s)
+        except asyncio.CancelledError:
+            self._abandon(call, timeout_s)
+            raise
+
+        if call.error is not None:
+            return self._failure_of(call, timeout_s)
+        checking = OwnCall(lambda: check(call.result), call.began_s)
+        checking.run()
+        return self.finish(checking, timeout_s)
+
+    def finish(self, call: OwnCall[Result], timeout_s: float) -> Result | OwnFunctionError:
+        """Return a call's result. If it is not done yet, it is late, and its result is dropped."""
+        if not call.done.is_set() or call.error is not None:
+            return self._failure_of(call, timeout_s)
+        self.alert = ""
+        return call.result
+
+    def raise_alert(self, text: str, *, cause: BaseException | None = None) -> None:
+        """Show an alert until the next call succeeds."""
+        is_new, self.alert = not self.alert, text
+        if is_new:  # Anybody can repeat a request.
+            self._log(alerts=self.alerts, reason=text, **({"exc_info": cause} if cause else {}))
+            report_alert(self._agent, self._key, text)
+
+    def _new_call(self, work: Callable[[], Result]) -> OwnCall[Result]:
+        call = OwnCall(work, self._now_s())
+        self._late = [each for each in self._late if not each.done.is_set()]
+        pause_s = (len(self._late) - LATE_CALLS_FREE) * PAUSE_PER_CALL_S
+        if self._latest and call.began_s < self._latest.began_s + pause_s and not is_simulation():
+            call.skip(
+                f"{len(self._late)} calls of {self._subject} have never returned: correct the"
+                " function, and restart"
+            )
+        return call
+
+    async def _await_answer(self, call: OwnCall[Result]) -> None:
+        """Await an `async` function in its own task, since it may ignore a cancellation."""
+        if call.error is None and inspect.isawaitable(call.result):
+            call.done.clear()
+            task = asyncio.create_task(call.await_result())
+            task.add_done_callback(lambda _task: call.done.set())
+            try:
+                await asyncio.wait([task])
+            finally:
+                task.cancel()
+
+    def _abandon(self, call: OwnCall[Result], timeout_s: float) -> None:
+        if call.done.is_set():
+            return
+        left_s = max(0.0, call.began_s + timeout_s - self._now_s())
+        if not self._moves_devices and not hasattr(call, "result"):  # Else its thread has ended.
+            DaemonExecutor().submit(call.interrupt_after, left_s if self._late else GRACE_S)
+        self._late.append(cast("OwnCall[object]", call))
+
+    def _failure_of(self, call: OwnCall[Result], timeout_s: float) -> OwnFunctionError:
+        if (error := call.error) is None:
+            self._abandon(call, timeout_s)
+            late = f"{self._subject} did not return within {timeout_s:g} s: make it faster"
+            failure = OwnFunctionError(late)
+        elif isinstance(error, OwnFunctionError):
+            failure = error
+        else:
+            failure = report_failure(self._subject, error)
+        text = f"{self._default}, because {failure}" if self._default else str(failure)
+        self.raise_alert(text, cause=failure.__cause__)
+        return failure

@@ -1,0 +1,109 @@
+"""An owner's function may fail or hang, and is called again afterwards."""
+
+import asyncio
+import sys
+import threading
+from unittest.mock import Mock
+
+import pytest
+
+from tangleway.basics import own_calls
+from tangleway.basics.own_calls import LATE_CALLS_FREE, WINDOW_S, OwnCaller
+from tangleway.basics.own_code import OwnFunctionError, failures_to
+
+
+@pytest.fixture
+def hang():
+    released = threading.Event()
+    yield released.wait
+    released.set()
+
+
+def caller_of(**options):
+    return OwnCaller("price", key="prices", **{"log": Mock(), "timeout_s": 0.05} | options)
+
+
+def test_many_slow_calls_pause_a_function_for_a_while():
+    passed_s = []
+
+    def slow():
+        passed_s.append(0.8)
+        return 5
+
+    caller = caller_of(now_s=lambda: sum(passed_s), timeout_s=5)
+    assert [caller.call(slow) for _ in range(4)] == [5] * 4
+    assert "took 3 s" in str(caller.call(slow))
+    passed_s.append(WINDOW_S)
+    assert caller.call(slow) == 5
+
+
+def test_a_function_recovers_although_its_calls_never_return(hang):
+    caller = caller_of(log=(log := Mock()), default="the list price holds")
+    for _ in range(3):
+        assert isinstance(caller.call(hang), OwnFunctionError)
+    alert = "the list price holds, because price did not return within 0.05 s: make it faster"
+    assert (caller.alerts, log.call_count) == ({"prices": alert}, 1)
+    assert (caller.call(lambda: 5), caller.alerts) == (5, {})
+
+
+def test_calls_that_never_return_get_ever_rarer(hang):
+    now_s, work = [0.0], Mock(side_effect=hang)
+    caller = caller_of(now_s=lambda: now_s[0], timeout_s=0.0001)
+    for now_s[0] in range(600):
+        caller.call(work)
+    assert LATE_CALLS_FREE < work.call_count < LATE_CALLS_FREE + 40
+    assert "have never returned" in caller.alert
+
+
+@pytest.mark.parametrize("moves_devices", [False, True])
+def test_an_endless_loop_is_ended_unless_it_moves_devices(monkeypatch, moves_devices):
+    monkeypatch.setattr(own_calls, "GRACE_S", 0)
+    released, ended = threading.Event(), threading.Event()
+
+    def endless():
+        try:
+            while not released.is_set():
+                pass
+        finally:
+            ended.set()
+
+    caller_of(moves_devices=moves_devices).call(endless)
+    has_ended = ended.wait(0.1 if moves_devices else 30)
+    released.set()
+    assert has_ended != moves_devices
+
+
+async def exit_later():
+    sys.exit()
+
+
+@pytest.mark.parametrize("work", [sys.exit, lambda: next(iter(())), exit_later])
+async def test_no_error_escapes(work):
+    caller = caller_of(timeout_s=30)
+    await caller.call_async(work, time_limit=asyncio.timeout, check=bool)
+    assert caller.alert.startswith("price failed with ")
+
+
+async def test_an_async_function_that_ignores_its_cancellation_is_late():
+    released, check = asyncio.Event(), Mock()
+
+    async def stubborn():
+        try:
+            await asyncio.Event().wait()
+        except asyncio.CancelledError:
+            await released.wait()
+
+    caller = caller_of()
+    await caller.call_async(stubborn, time_limit=asyncio.timeout, check=check)
+    released.set()
+    await asyncio.sleep(0)
+    assert ("did not return" in caller.alert, check.called) == (True, False)
+
+
+async def test_a_simulation_calls_directly_and_gets_the_failure():
+    caller, failures = caller_of(timeout_s=1e-9), []
+    with failures_to(failures.append):
+        assert caller.call(threading.get_ident) == threading.get_ident()
+        found = await caller.call_async(threading.get_ident, time_limit=None, check=int)
+        assert found == threading.get_ident()
+        assert [caller.call(lambda: 1 / 0)] == failures
