@@ -1,0 +1,101 @@
+"""Prometheus's own tool checks the shipped alert rules, and the metrics that they read."""
+
+import json
+import re
+import subprocess
+
+from prometheus_client import CollectorRegistry, generate_latest
+
+from tangleway.runtime.sessions.seller_status import seller_metrics
+from tests.documentation.reference.metrics import families, full_name
+from tests.support.manual_pages import ROOT
+
+RULES = ROOT / "deployment/prometheus-rules.yml"
+
+SITES = {
+    "full": {"power": 22_100, "limit": 22_000},
+    "over": {"power": 30_000, "limit": 22_000},
+    "house": {"power": 11_000, "building": 15_000, "limit": 22_000},
+    "roof": {"power": 30_000, "building": -15_000, "limit": 22_000},
+}
+
+OTHER_SERIES = {
+    'up{job="tangleway",instance="gone"}': 0,
+    'up{job="tangleway",instance="full"}': 1,
+    'up{job="printer",instance="other"}': 0,
+    'tangleway_figures_age_seconds{instance="stuck"}': 300,
+    'tangleway_figures_age_seconds{instance="full"}': 0,
+    'tangleway_fault{instance="full",about="5",reason="it is wet: dry it"}': 1,
+    'tangleway_alarms_total{instance="forked"}': 1,
+    'tangleway_alarms_total{instance="sound"}': 0,
+}
+
+FIRING = {
+    "TanglewayDown": ["gone"],
+    "TanglewayFrozen": ["stuck"],
+    "TanglewayFault": ["full"],
+    "TanglewayOverload": ["over", "house"],
+    "TanglewayLedgerAlarm": ["forked"],
+}
+
+
+def promtool(server_program, *words, text=None):
+    command = [server_program("promtool"), *words]
+    done = subprocess.run(command, input=text, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_each_rule_fires_for_its_problem_only(server_program, tmp_path):
+    series = OTHER_SERIES | {
+        f'tangleway_{name}_watts{{instance="{site}"}}': power_w
+        for site, powers_w in SITES.items()
+        for name, power_w in powers_w.items()
+    }
+    firing = [
+        {"labels": f'{{alertname="{alert}",instance="{each}"}}', "value": 1}
+        for alert, instances in FIRING.items()
+        for each in instances
+    ]
+    query = 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+    test = {
+        "interval": "1m",
+        "input_series": [{"series": name, "values": f"{it}+0x5"} for name, it in series.items()],
+        "promql_expr_test": [{"expr": query, "eval_time": "3m", "exp_samples": firing}],
+    }
+    (tmp_path / "test.yml").write_text(json.dumps({"rule_files": [str(RULES)], "tests": [test]}))
+
+    promtool(server_program, "check", "rules", RULES)
+    promtool(server_program, "test", "rules", tmp_path / "test.yml")
+
+
+async def test_the_rules_read_metrics_that_exist():
+    served = {full_name(each) for program in (await families()).values() for each in program}
+
+    assert set(re.findall(r"tangleway_\w+", RULES.read_text())) <= served
+
+
+def test_a_sites_metrics_follow_the_conventions(server_program):
+    news = {
+        "outlets": {"1": "occupied", "2": "free"},
+        "power_w": {"1": 11_000, "2": 0},
+        "outlets_wh": {"1": 2_000},
+        "site_limit_w": 22_000,
+        "building_w": -15_000,
+    }
+
+    class Site:
+        def collect(self):
+            return seller_metrics(news, sales=0, earned=0)
+
+    registry = CollectorRegistry()
+    registry.register(Site())
+    text = generate_latest(registry).decode()
+
+    promtool(server_program, "check", "metrics", text=text)
+    assert {
+        "tangleway_limit_watts 22000.0",
+        "tangleway_building_watts -15000.0",
+        'tangleway_outlet_power_watts{outlet="1"} 11000.0',
+        'tangleway_outlet_energy_joules_total{outlet="1"} 7.2e+06',
+        'tangleway_outlet_energy_joules_total{outlet="2"} 0.0',
+    } <= set(text.splitlines())
