@@ -374,7 +374,7 @@ class Bottleneck(NamedTuple):
     wire: str
     """The phase that is full; empty if the total power is."""
     outlets: tuple[str, ...]
-    """The outlets that count with some power under this limit."""
+    """The outlets that share this limit."""
 
 
 class Headroom:
@@ -430,9 +430,8 @@ class Headroom:
             index for index, part in self._loads_of(name) if self._free[index] // part <= full_w
         ]
         _, limit, wire = self._sources[max(full, key=lambda index: self._sources[index][0])]
-        counted = (each for each in limit.names() if self.counted_w.get(each))
-        wiring = self._limits.wiring
-        return Bottleneck(limit, wire, tuple(it for it in counted if wire in wiring(it).wires))
+        outlets = (each for each in limit.names() if wire in self._limits.wiring(each).wires)
+        return Bottleneck(limit, wire, tuple(outlets))
 
     def _add_limits(
         self, limit: SharedLimit, above: tuple[int, ...], wire: str = ""

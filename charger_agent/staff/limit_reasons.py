@@ -17,8 +17,8 @@ LIMIT_TEXTS = {
     LimitKind.PHASE: "{phase} limit",
     LimitKind.BUILDING: "building leaves {capacity} kW",
     LimitKind.SILENT_METER: "building meter is silent, {capacity} kW",
-    LimitKind.OPERATOR: "grid operator allows {capacity} kW",
-    LimitKind.BOOKED: "booked capacity of {capacity} kW",
+    LimitKind.OPERATOR: "grid operator's limit",
+    LimitKind.BOOKED: "booked capacity",
     LimitKind.CONTROL: "limited by your control function",
     LimitKind.STATION: "station's maximum",
     LimitKind.UNCONFIRMED: "station has not applied its limit",
@@ -68,10 +68,15 @@ def _limit_text(site: Site, name: str, limit: BindingLimit) -> str:
         capacity=kw_text(site.capacity_w),
     )
 
-    # An outlet without a car may count with its fallback power.
-    cars = {name, *(each for each in full.outlets if site.demands_w.get(each))}
+    cars = {name, *(each for each in full.outlets if _competes(site, each))}
     if len(cars) > 1:
         text += f"{',' if text.endswith('kW') else ''} shared by {len(cars)} cars"
     if any(site.claims[each].rank < site.claims[name].rank for each in cars):
         text += ", others first"
     return text
+
+
+def _competes(site: Site, name: str) -> bool:
+    """Return whether an outlet's car has a share, or waits for its turn."""
+    claim, asks = site.claims[name], site.demands_w.get(name) and name not in site.waiting
+    return bool(claim.limit_w or (asks and not claim.is_resting))

@@ -51,15 +51,20 @@ def show(
     view = msgspec.convert(reply.facts, SiteView)
     adopt_currency(Currency.announced(view.currency))
     adopt_time_zone(find_site(site).settings_file)
-    if outlet:
+    say(*site_lines(view, is_one_outlet=bool(outlet)))
+    return 0
+
+
+def site_lines(view: SiteView, *, is_one_outlet: bool = False) -> list[str]:
+    """Return the text about a whole site, or about one outlet with its past."""
+    if is_one_outlet:
         parts = [_outlet_lines(view), _event_lines(view, view.events[-EVENTS_PRINTED:])]
     else:
         commands = [each for each in view.events if each.kind is SiteEventKind.COMMAND]
         parts = [[_headline(view)], _outlet_lines(view), list(_notices(view))]
         unsold = [each for each in view.events if each.kind is SiteEventKind.UNSOLD]
         parts.append(_event_lines(view, unsold[-EVENTS_PRINTED:] + commands[-COMMANDS_PRINTED:]))
-    say(*[line for part in parts if part for line in ("", *part)][1:])
-    return 0
+    return [line for part in parts if part for line in ("", *part)][1:]
 
 
 def _headline(view: SiteView) -> str:

@@ -9,7 +9,6 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from textual.pilot import Pilot
 
 from ledger_core import Currency, using_currency
 from tangleway.dashboard.app import PANES, DashboardApp
@@ -19,7 +18,7 @@ from tests.support.dashboard.observed_town import SOURCES, town
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.evening_site import HISTORY, VIEW
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
-from tests.unit.tangleway.dashboard.still_site import site_app
+from tests.unit.tangleway.dashboard.still_site import settled_picture, site_app
 
 GOLDEN = Path(__file__).with_name("golden")
 """Where the pictures are."""
@@ -56,16 +55,6 @@ STATES: dict[str, tuple[Callable[[], Model], str]] = {
     "replay": (replayed, "REPLAY x4 01:21/10:00"),
 }
 """The model of each state, and how the viewer says that it plays."""
-
-
-async def settled_picture(pilot: Pilot[int]) -> str:
-    """Return the screen once its frames, whose sizes follow their content, no longer change."""
-    before = None
-    while (seen := picture(pilot.app)) != before:
-        before = seen
-        pilot.app.update_content()
-        await pilot.pause()
-    return seen
 
 
 async def draw(state: str, columns: int, lines: int) -> dict[str, str]:

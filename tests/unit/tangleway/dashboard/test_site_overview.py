@@ -6,7 +6,7 @@ from msgspec.structs import replace
 from tangleway.dashboard.drawing.signs import ASCII
 from tangleway.dashboard.drawing.site_charts import power_chart, price_chart
 from tangleway.dashboard.drawing.site_day import SiteDay
-from tangleway.dashboard.model import stage, take
+from tangleway.dashboard.model import Owner, stage, take
 from tangleway.dashboard.site_sessions import merge_sessions
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
@@ -15,7 +15,7 @@ from tests.support.dashboard.page_text import text
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.evening_site import HISTORY, VIEW
 from tests.unit.tangleway.dashboard.still import picture
-from tests.unit.tangleway.dashboard.still_site import site_app
+from tests.unit.tangleway.dashboard.still_site import site_app, site_picture
 
 
 @pytest.mark.parametrize("columns", [-4, 1, 13, 72, 190])
@@ -76,3 +76,41 @@ def test_status_counts_charges_whose_sessions_were_not_published():
 
     assert "sessions  2 charging, 1 without power" in summary(model)
     assert [(each.quantity, each.metered) for each in status_of(model).sessions] == [(17, 90)]
+
+
+SHARED = "9.9 of 50 kW: circuit east limit shared by 11 cars"
+
+FAULT = "the station has found a ground fault: have an electrician check its cable and socket"
+
+
+def twelve_outlets():
+    slow = replace(VIEW.outlets[0], why=SHARED, limited_by="circuit", who="card 26d15d5c")
+    outlets = [replace(slow, name=str(each), station=f"Keba-{each}") for each in range(1, 13)]
+    outlets[4] = replace(VIEW.outlets[3], name="5", station="ABB", why=FAULT)
+    return replace(VIEW, outlets=tuple(outlets), alerts=())
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(
+    ("size", "key"), [((80, 24), "2"), ((80, 24), "1"), ((120, 35), "2"), ((120, 35), "1")]
+)
+async def test_twelve_outlets_fit_with_their_stations_and_whole_reasons(size, key):
+    lines = (await site_picture(twelve_outlets(), HISTORY, size, key)).splitlines()
+
+    assert sum("Keba-" in each and SHARED in each for each in lines) == 11
+    assert (FAULT if size[0] > 100 else FAULT[:45]) in next(it for it in lines if "ABB/1" in it)
+
+
+@pytest.mark.heavy
+async def test_the_key_of_a_hidden_tab_opens_it():
+    tabs = (await site_picture(VIEW, HISTORY, (80, 24), "7")).splitlines()[1]
+
+    assert " ".join(tabs.split()) == "1 outlets 2 overview 4 sessions 5 tangle 6 ledger 7 map 8 log"
+
+
+def test_the_owners_kiosk_has_a_name():
+    model, key = model_of(), "268979a5" * 8
+    model.owner = Owner((), kiosks=(f"card-{key[:16]}",))
+    take(model, session(1, "delivering", by="berta", role="seller", partner=key))
+
+    assert (model.name_of(key), model.sessions["d1"].buyer) == ("kiosk", "kiosk")
