@@ -4,8 +4,9 @@
 - `unshared` simulates them without a power limit, so that no car affects another;
 - `ways` defines the strategies: charge at once, charge when energy is cheap, or book capacity;
 - `own_rules` lets a user's `control` or `sharing` function distribute the power;
-- `study` does the work of `tangleway.replay`, whose arguments `session_table`, `time_series`,
-  `file_options` and `inputs` read;
+- `study` does the work of `tangleway.replay`, whose arguments `tables`, `time_series`,
+  `file_options` and `inputs` read, and `checks` warns about;
+- `estimates` finds the power of outlets if the table lacks it;
 - `balance` computes what each strategy earns for the owner;
 - `summary` and `page` present the result on a terminal and as a web page.
 """

@@ -101,6 +101,8 @@ def month_peaks_kw(site: PastSite, outcome: WayOutcome) -> dict[str, float]:
 
 def verdict(played: PlayedPast) -> str:
     """Return the best strategy and its advantage, in a sentence or two."""
+    if warning := played.site.past.account().warning():
+        return f"No saving is shown, because {warning}."
     currency, strategy = played.prices.currency, best_strategy(played)
 
     at_once, best = (balance_of(played, name).rounded for name in (AT_ONCE, strategy))
@@ -136,14 +138,26 @@ def _unknown_payments_hint(played: PlayedPast) -> str:
     return "The payments of drivers are unknown: set the price with --tariff."
 
 
+def overload_remark(played: PlayedPast) -> str:
+    """Return a sentence on overloads that follow from estimated powers; empty if there are none."""
+    if not (
+        played.site.has_estimated_powers and any(each.over_s for each in played.outcomes.values())
+    ):
+        return ""
+    return (
+        "The hours above the limit follow from estimated outlet powers, so the site may never have"
+        " been overloaded: set the real power with --power."
+    )
+
+
 def peaks_verdict(played: PlayedPast) -> str:
     """Return a sentence on how the best strategy changes the monthly peaks.
 
-    It is empty if the peaks have a price, because the profit then includes them, or if they hardly
-    change.
+    It is empty if the peaks have a price, because the profit then includes them, if they hardly
+    change, or if too many rows are left out.
     """
     strategy = best_strategy(played)
-    if played.peak_price or strategy == AT_ONCE:
+    if played.peak_price or strategy == AT_ONCE or played.site.past.account().warning():
         return ""
 
     peaks_kw, past_kw = (

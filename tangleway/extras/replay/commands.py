@@ -22,7 +22,7 @@ from tangleway.extras.replay import (
     write_replay,
 )
 from tangleway.extras.replay.file_options import table_options
-from tangleway.extras.replay.inputs import file_text
+from tangleway.extras.replay.tables import table_of
 from tangleway.records.past import (
     EnergyPrices,
     OpenQuestions,
@@ -141,8 +141,9 @@ def replay(
         others_w=(0,) if others is None else _parse_powers_w(others),
     )
 
-    if past.left_out:
-        missing = ", ".join(f"{number:,} {what}" for what, number in past.left_out.items())
+    account = past.account()
+    if account.rows:
+        missing = ", ".join(account.reasons())
         remark(f"{len(past.sessions):,} sessions are replayed; left out: {missing}")
     for note in (*past.notes, *costs.notes):
         remark(f"please check: {note}")
@@ -156,6 +157,8 @@ def replay(
     write_replay(output, played)
     remark(f"the page for the site's owner: {output}")
     if json:
+        if warning := account.warning():
+            remark(f"please check: {warning}")
         say_json(summary_document(played), indent=2)
         return
     for line in summary_lines(played):
@@ -183,7 +186,7 @@ def _read_sessions_and_prices(
         InputError: A file cannot be read or is ambiguous; the message names everything that is
             unclear in both files.
     """
-    text, price_text = file_text(file), file_text(prices)
+    text, price_text = table_of(file, "FILE"), table_of(prices, "--prices")
     questions = OpenQuestions()
     past = questions.try_to(lambda: read_sessions(text, options), where=file.name)
     is_zoned = bool(zone) or (past is not None and past.is_zoned)
@@ -193,6 +196,8 @@ def _read_sessions_and_prices(
     questions.check()
     assert past is not None
     assert costs is not None
+    if not past.has_dates:
+        raise InputError(f"{file.name} has hours instead of dates: write dates, as the prices have")
     past, costs = on_one_clock(past, in_currency_of(costs, past.currency), zone)
     return priced(past, costs), costs
 

@@ -13,11 +13,12 @@ from tangleway.extras.replay.balance import (
     gain_of,
     knows_payments,
     month_peaks_kw,
+    overload_remark,
     peaks_verdict,
     verdict,
 )
 from tangleway.extras.replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite, WayOutcome
-from tangleway.extras.replay.summary import ESTIMATED, missed_percent
+from tangleway.extras.replay.summary import ESTIMATED, missed_percent, rows_sentence
 from tangleway.extras.replay.ways import ALONE, AT_ONCE, BOOKED, FAIR, PlayedPast
 
 GUARD = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'"
@@ -93,7 +94,8 @@ def _main_results(played: PlayedPast) -> str:
         if left_out * LEFT_OUT_MANY > len(site.sessions)
         else ""
     )
-    mood = "good" if gain_of(played, best_strategy(played)) >= 0 else "bad"
+    is_good = gain_of(played, best_strategy(played)) >= 0 and not site.past.account().warning()
+    mood = "good" if is_good else "bad"
     return (
         "<header><h1>Your charging site's past, played again</h1>"
         f"<p>{len(site.sessions):,} sessions from {since} to {until}, {energy_kwh:,.0f} kWh,"
@@ -105,7 +107,12 @@ def _main_results(played: PlayedPast) -> str:
 
 def _strategies_table(played: PlayedPast) -> str:
     """Return a table that compares all strategies, money first."""
-    heads = ["Energy costs", "Highest load", "Above the limit", "Energy missed"]
+    above = "Maybe above the limit" if overload_remark(played) else "Above the limit"
+    heads = ["Energy costs", "Highest load", above, "Energy missed"]
+    overloads = overload_remark(played) or (
+        "Strategies that exceed the limit at any time need a connection of more than"
+        f" {played.site.limit_w / W_PER_KW:g} kW."
+    )
     if played.peak_price:
         heads.insert(1, "Peaks cost")
     if knows_payments(played):
@@ -118,9 +125,7 @@ def _strategies_table(played: PlayedPast) -> str:
     )
     return (
         f'<div class="wide"><table><tr><th>Strategy</th>{titles}</tr>{rows}</table></div>'
-        f"<p>{ESTIMATED}</p>"
-        "<p>Strategies that exceed the limit at any time need a connection of more than"
-        f" {played.site.limit_w / W_PER_KW:g} kW.</p>"
+        f"<p>{ESTIMATED}</p><p>{overloads}</p>"
     )
 
 
@@ -214,6 +219,7 @@ def _months_table(played: PlayedPast) -> str:
     best = best_strategy(played)
     strategies = (AT_ONCE, best if best != AT_ONCE else BOOKED)
     peaks = [month_peaks_kw(played.site, played.outcomes[strategy]) for strategy in strategies]
+    costs = [_month_costs(played, strategy) for strategy in strategies]
 
     heads = "".join(
         f'<th class="number">{title}, {strategy}</th>'
@@ -225,14 +231,11 @@ def _months_table(played: PlayedPast) -> str:
         + _number_cells(
             [
                 *(f"{peaks_kw[month]:,.1f} kW" for peaks_kw in peaks),
-                *(
-                    _money_text(played, _energy_cost(played, strategy, (first, last)))
-                    for strategy in strategies
-                ),
+                *(_money_text(played, by_month[month]) for by_month in costs),
             ]
         )
         + "</tr>"
-        for month, (first, last) in played.site.months.items()
+        for month in played.site.months
     )
 
     return (
@@ -242,17 +245,17 @@ def _months_table(played: PlayedPast) -> str:
     )
 
 
-def _energy_cost(played: PlayedPast, strategy: str, quarters: tuple[int, int]) -> float:
-    """Return the cost of the energy in some quarter hours."""
-    drawn = played.outcomes[strategy].quarters_wh[slice(*quarters)]
-    prices = played.per_kwh[slice(*quarters)]
-    return sum(wh * price for wh, price in zip(drawn, prices, strict=True)) / WH_PER_KWH
+def _month_costs(played: PlayedPast, strategy: str) -> dict[str, float]:
+    """Return the cost of the energy in each month."""
+    outcome = played.outcomes[strategy]
+    prices = played.site.paid_prices(played.per_kwh, outcome)
+    costs = [wh * price / WH_PER_KWH for wh, price in zip(outcome.quarters_wh, prices, strict=True)]
+    return {month: sum(costs[first:last]) for month, (first, last) in played.site.months.items()}
 
 
 def _sources_text(played: PlayedPast) -> str:
     """Return the sources and assumptions behind the numbers on the page."""
     past = played.site.past
-    left_out = [f"{number:,} sessions {name}" for name, number in past.left_out.items()]
     notes = [*past.notes, *played.prices.notes]
     columns = ", ".join(
         f"{content.replace('_', ' ')} from <code>{safe(title)}</code>"
@@ -262,8 +265,8 @@ def _sources_text(played: PlayedPast) -> str:
         '<h2 id="rests">What this rests on</h2><p>Each car comes and leaves when it did, and wants'
         " what it has charged. Cars that plan know when they will leave. Each driver pays for a"
         " kilowatt-hour what he did. Prices are those of energy alone, without taxes and grid"
-        f" fees.</p><p>Read: {columns}.</p>"
-        + _list_html("Left out are", left_out)
+        f" fees.</p><p>{rows_sentence(played)} Columns: {columns}.</p>"
+        + _list_html("Left out are", past.account().reasons())
         + _list_html("Please check", notes)
     )
 

@@ -3,13 +3,14 @@
 from textwrap import wrap
 from typing import Any
 
-from ledger_core.units import S_PER_HOUR, W_PER_KW
+from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
 from tangleway.basics.text_table import table_lines
 from tangleway.extras.replay.balance import (
     balance_of,
     best_strategy,
     gain_of,
     knows_payments,
+    overload_remark,
     peaks_verdict,
     verdict,
 )
@@ -33,7 +34,8 @@ WIDTH = 96
 
 def summary_lines(played: PlayedPast) -> list[str]:
     """Return a table with a line for each strategy, and the best one below it."""
-    heads = ("", "highest load", "above limit", "energy missed", "energy costs")
+    above = "maybe above limit" if overload_remark(played) else "above limit"
+    heads = ("", "highest load", above, "energy missed", "energy costs")
     rows: list[tuple[str, ...]] = [heads]
     rows += [(strategy, *_strategy_cells(outcome)) for strategy, outcome in played.outcomes.items()]
     if knows_payments(played):
@@ -43,26 +45,42 @@ def summary_lines(played: PlayedPast) -> list[str]:
         rows = [(*row, *cells) for row, cells in zip(rows, money, strict=True)]
     sentences = [
         line
-        for sentence in (verdict(played), peaks_verdict(played), ESTIMATED)
+        for sentence in (verdict(played), peaks_verdict(played), overload_remark(played), ESTIMATED)
         for line in wrap(sentence, WIDTH)
     ]
-    return [*table_lines(rows, numbers=rows[0][1:]), "", *sentences]
+    return [*table_lines(rows, numbers=rows[0][1:]), "", rows_sentence(played), *sentences]
+
+
+def rows_sentence(played: PlayedPast) -> str:
+    """Return how many rows and how much energy were read and left out."""
+    account = played.site.past.account()
+    left_out_kwh = sum(account.energies_wh.values()) / WH_PER_KWH
+    return (
+        f"Read {account.rows_read:,} rows with {account.read_wh / WH_PER_KWH:,.0f} kWh, and left"
+        f" out {account.rows.total():,} with {left_out_kwh:,.0f} kWh."
+    )
 
 
 def summary_document(played: PlayedPast) -> dict[str, Any]:
     """Return the summary as data, for programs."""
     past = played.site.past
+    account = past.account()
     has_paid = any(session.paid is not None for session in past.sessions)
     return {
         "schema": SCHEMA,
         "sessions": len(past.sessions),
         "left_out": past.left_out,
+        "rows_read": account.rows_read,
+        "read_wh": round(account.read_wh),
+        "left_out_wh": {fault.value: round(wh) for fault, wh in account.energies_wh.items()},
+        "left_out_warning": account.warning() or None,
         "notes": [*past.notes, *played.prices.notes],
         "energy_wh": round(sum(session.energy_wh for session in past.sessions)),
         "limit_w": played.site.limit_w,
         "currency": played.prices.currency,
         "paid_currency": past.currency or played.prices.currency,
         "loads_are_estimates": True,
+        "powers_are_estimated": played.site.has_estimated_powers,
         "best_way": best_strategy(played),
         "ways": [
             {

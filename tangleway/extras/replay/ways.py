@@ -83,7 +83,7 @@ def replay(
     for strategy, play in plays.items():
         tell(strategy)
         outcome = outcomes[strategy] = play()
-        drawn = zip(outcome.quarters_wh, per_kwh, strict=True)
+        drawn = zip(outcome.quarters_wh, site.paid_prices(per_kwh, outcome), strict=True)
         outcome.cost = sum(wh * price for wh, price in drawn if wh) / WH_PER_KWH
     return PlayedPast(site, prices, per_kwh, outcomes, peak_price)
 

@@ -162,8 +162,9 @@ def find_columns(
     found = FoundColumns({}, OpenQuestions(sheet.header), [], {})
     samples = _first_values(sheet)
     for column in wanted:
-        if column.name in named:
-            found.positions[column.name] = _position_of(sheet, column.name, named[column.name])
+        if name := named.get(column.name):
+            found.positions[column.name] = _position_of(sheet, column.name, name)
+        if name or (column.name in named and not column.is_needed):
             continue
         if column.unless in found.positions:
             continue

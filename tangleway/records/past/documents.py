@@ -10,6 +10,7 @@ import msgspec
 from tangleway.records.errors import PastFileError
 from tangleway.records.past.numbers import plain_number
 from tangleway.records.past.tables import TextTable
+from tangleway.records.past.user_inputs import USER_INPUTS
 
 Record = dict[str, Any]
 
@@ -209,7 +210,7 @@ def _flatten(value: Record, path: str = "") -> Iterator[tuple[str, str]]:
             yield from _flatten(inner, f"{path}{key} ")
         elif isinstance(inner, int | float) and not isinstance(inner, bool):
             yield path + key, plain_number(inner)
-        elif not isinstance(inner, list) and inner is not None:
+        elif inner is not None and (key == USER_INPUTS or not isinstance(inner, list)):
             yield path + key, str(inner)
 
 

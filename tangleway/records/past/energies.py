@@ -10,6 +10,7 @@ from statistics import median
 import msgspec
 
 from tangleway.records.errors import PastFileError
+from tangleway.records.past.left_out import RowFault
 from tangleway.records.past.numbers import NumberColumn
 from tangleway.records.past.stays import Stays
 from tangleway.records.past.tables import TableOptions, TextTable
@@ -205,7 +206,7 @@ def _energy_reader(
     The energy is one number, or the difference between two.
     """
 
-    def read(row: Row, index: int) -> float | None:
+    def read(row: Row, index: int = 0) -> float | None:
         cell = row[columns[index]] if columns[index] < len(row) else ""
         value = numbers[index].read(cell)
         if value is None:
@@ -217,17 +218,17 @@ def _energy_reader(
         before, after = read(row, 0), read(row, 1)
         return None if before is None or after is None else after - before
 
-    return difference if len(columns) == 2 else lambda row: read(row, 0)
+    return difference if len(columns) == 2 else read
 
 
-def energy_fault(start_s: int | None, end_s: int | None, energy_wh: float) -> str:
-    """Return why a session's energy is impossible; empty if it is possible."""
+def energy_fault(start_s: int | None, end_s: int | None, energy_wh: float) -> RowFault | None:
+    """Return why a session's energy is impossible; None if it is possible."""
     if energy_wh > ENERGY_WH_MAX:
-        return "with more energy than a car can hold"
+        return RowFault.TOO_MUCH_ENERGY
     if start_s is None or end_s is None:
-        return ""
+        return None
     hours = max(end_s - start_s, SHORTEST_S) / 3600
-    return "with more power than a car can take" if energy_wh / hours > POWER_W_MAX else ""
+    return RowFault.TOO_MUCH_POWER if energy_wh / hours > POWER_W_MAX else None
 
 
 def counter_doubt(series_wh: Collection[Sequence[float]]) -> str:

@@ -28,7 +28,7 @@ _NUMBER = re.compile(
 )
 """Pattern of a number: currency, sign, digits and marks, exponent, and unit."""
 
-_PLAIN = re.compile(r"[0-9]{1,15}(?:[.,][0-9]{1,15})?")
+_PLAIN = re.compile(r"([0-9]{1,15})(?:([.,])([0-9]{1,20}))?")
 """Pattern of the most common numbers. A cell that matches it needs no slower parsing."""
 
 _DASHES = str.maketrans("\u2012\u2013\u2212", "---")
@@ -80,8 +80,12 @@ def plain_number(value: float) -> str:
     if isinstance(value, int) or value.is_integer():
         return str(int(value))
     text = repr(value)
-    # Three digits after a dot could be thousands.
-    return text + "0" if len(text.partition(".")[2]) == 3 else text
+    return text + "0" if text[-4:-3] == "." else text
+
+
+def likely_decimal(values: Iterable[str]) -> str:
+    """Return the decimal mark of numbers that are too small for separators of thousands."""
+    return "," if "," in "".join(values) else "."
 
 
 class NumberColumn:
@@ -103,8 +107,14 @@ class NumberColumn:
         """The unit after the numbers; empty if there is none."""
         self.decimals = 0
         """Largest number of decimals."""
-        for text in values:
-            if _PLAIN.fullmatch(text):
+        for text, count in Counter(values).items():
+            if plain := _PLAIN.fullmatch(text):
+                _, mark, decimals = plain.groups("")
+                if len(decimals) != 3:  # Only three digits can be thousands.
+                    if mark:
+                        votes[mark] += count
+                        self.decimals = max(self.decimals, len(decimals))
+                    continue
                 digits = text
             elif match := _NUMBER.fullmatch(_with_sign_in_front(text)):
                 self.unit = self.unit or (match["unit"] or "")
@@ -114,7 +124,7 @@ class NumberColumn:
 
             marks = _possible_marks(digits)
             if len(marks) == 1:
-                votes.update(marks)
+                votes.update(dict.fromkeys(marks, count))
                 self.decimals = max(self.decimals, len(digits.partition(*marks)[2]))
             elif marks and not ambiguous and ("." in digits or "," in digits):
                 ambiguous = text.strip()

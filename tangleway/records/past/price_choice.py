@@ -1,10 +1,10 @@
 """Chooses columns if a table has the same prices for several time zones or currencies."""
 
 from collections import defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Collection, Sequence
 from itertools import islice
 
-from tangleway.records.past.columns import SAMPLE, find_columns
+from tangleway.records.past.columns import SAMPLE, FoundColumns, WantedColumn, find_columns
 from tangleway.records.past.numbers import NumberColumn, is_empty, is_number
 from tangleway.records.past.price_columns import PRICE_COLUMNS, TIME_COLUMN, first_time
 from tangleway.records.past.price_units import price_unit
@@ -42,14 +42,7 @@ def price_columns(
 
     found = find_columns(sheet.with_rows(sheet.rows, header=header), PRICE_COLUMNS, named)
     # Times and prices are also recognised by their contents, the other two columns are not.
-    for wanted, holds in zip(PRICE_COLUMNS, (_is_time, _is_price), strict=False):
-        if wanted.name not in found.positions.keys() | found.unclear.keys():
-            unused = set(range(len(header))) - unwanted - set(found.positions.values())
-            matches = [column for column in unused if _mostly_has(sheet, column, holds)]
-            if len(matches) == 1:
-                found.positions[wanted.name] = matches[0]
-            else:
-                found.questions.miss(wanted.name, wanted.about)
+    find_by_content(sheet, found, PRICE_COLUMNS[:2], unwanted=unwanted)
 
     # If the unit is unknown as well, the user is asked for both at once.
     if price := found.unclear.get("price"):
@@ -61,6 +54,28 @@ def price_columns(
         found.questions.try_to(lambda: price_unit(sheet, positions, values, user_unit=user_unit))
     found.questions.check()
     return found.positions
+
+
+def find_by_content(
+    sheet: TextTable,
+    found: FoundColumns,
+    wanted: Sequence[WantedColumn],
+    *,
+    unwanted: Collection[int] = (),
+) -> None:
+    """Add the only column of times and the only one of numbers, if no heading has named them.
+
+    Args:
+        wanted: The column of times, and the column of values.
+    """
+    for column, holds in zip(wanted, (_is_time, _is_price), strict=True):
+        if column.name not in found.positions.keys() | found.unclear.keys():
+            unused = set(range(len(sheet.header))) - {*unwanted, *found.positions.values()}
+            matches = [position for position in unused if _mostly_has(sheet, position, holds)]
+            if len(matches) == 1:
+                found.positions[column.name] = matches[0]
+            else:
+                found.questions.miss(column.name, column.about)
 
 
 def _is_time(text: str) -> bool:

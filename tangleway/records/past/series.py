@@ -3,7 +3,7 @@
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from itertools import compress
+from itertools import compress, pairwise
 
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
 from tangleway.records.errors import PastFileError
@@ -175,6 +175,12 @@ def _series_names(sheet: TextTable, column: int, start_times: StartTimes) -> lis
         if len(times) > 1 and not any(map(unexpectedly_repeated_times, times.values()))
         else []
     )
+
+
+def usual_step_s(times_s: Sequence[int]) -> int:
+    """Return the most common interval between sorted times; 0 if there is none. [s]"""
+    steps = Counter(later - earlier for earlier, later in pairwise(times_s))
+    return steps.most_common(1)[0][0] if steps else 0
 
 
 def unexpectedly_repeated_times(times: Counter[int | None]) -> list[int]:

@@ -11,6 +11,7 @@ preferred to the start and end of charging (`STARTS`, `ENDS`).
 
 from tangleway.records.past.columns import WantedColumn
 from tangleway.records.past.numbers import is_number
+from tangleway.records.past.row_zones import zone_in
 from tangleway.records.past.times import clock_s, duration_s, is_time
 from tangleway.records.past.units import money_unit
 from tangleway.records.past.words import words_of
@@ -22,6 +23,10 @@ def _is_clock(text: str) -> bool:
 
 def _is_duration(text: str) -> bool:
     return duration_s(text) is not None or is_number(text)
+
+
+def _is_zone(text: str) -> bool:
+    return zone_in(text) is not None
 
 
 def _names_money(text: str) -> bool:
@@ -47,13 +52,30 @@ ENDS = """
     eind, beeindig, complet, termin, koniec, zakoncz, konec, ukonc, ferdig, faerdig, avslut, afslut,
     loppu, paatty, veg, sfars
 """
-NO_TIME = "id, value, meter, zone, hour, reason, soc, odometer, duration, by, update, modif"
+NO_CLOCK = "id, value, meter, zone, reason, soc, odometer, duration, by, update, modif"
+NO_TIME = f"{NO_CLOCK}, hour"
 """Words that show that a column does not contain times, although its name mentions one."""
+
+ANNOUNCED = ("announc", "request", "planned", "expect", "estimat", "desired", "geplant", "*wunsch")
+"""Words for what a driver has said, as opposed to what has happened."""
+
+STATIONS = """
+    chargepoint, charge point, charging point, point charge, =cp =id, =cpid, ^cp;
+    chargebox, charge box; loadpoint, load point;
+    *ladepunkt, laadpunt, oplaadpunt, punto ricarica, punto carga, ponto carga, laddplats,
+    latauspiste, punkt ladowania, =place;
+    *ladebo, *ladesta, ladeplads, wallbox, borne, colonnina, station, charger, laadpaal,
+    *stellplatz, *parkplatz
+"""
+NO_OUTLET = "type, count, number of, reason, time, share, postal, model, typ, anteil, energ, kwh"
+
+OWN_NAMES = {"start": "arrival", "end": "departure", "energy": "kwh"}
+"""The columns of a table that was written for a replay, by purpose."""
 
 PARTS = """
     solar, *sonne, zonne, =sol, =pv, green, grun, =grid, *netz, reseau, =rete, battery, =bat, akku,
     *speicher, discharg, *entlad, =mid, request, target, =max, avg, average, loss, saving, reactive,
-    estimat, remain
+    estimat, remain, announc, planned, expect, desired, capacit
 """
 """Words that show that a column does not contain the charged energy, but only a part of it, a
 limit, or another quantity."""
@@ -83,6 +105,7 @@ SESSION_COLUMNS = (
             {LEAVES}; {ENDS}; until, =to, =bis, =tot, hasta, jusqu, =al, =ate, =do, =til, =till
         """,
         never=f"{NO_TIME}, {STARTS}, total",
+        rather_not=", ".join(ANNOUNCED),
         holds=is_time,
         is_needed=False,
     ),
@@ -146,24 +169,90 @@ SESSION_COLUMNS = (
     WantedColumn(
         name="outlet",
         about="the outlet",
-        words="""
-            evse; outlet; chargepoint, charge point, charging point, point charge;
-            chargebox, charge box; loadpoint, load point;
-            *ladepunkt, laadpunt, oplaadpunt, punto ricarica, punto carga, ponto carga, laddplats,
-            latauspiste, punkt ladowania, =place;
-            *ladebo, *ladesta, ladeplads, wallbox, borne, colonnina, station, charger, laadpaal,
-            *stellplatz, *parkplatz;
+        words=f"""
+            evse; outlet; {STATIONS};
             connector; port; user, *nutzer, utilisat, usuario, utente; driver; customer, kunde,
             client;
             card, karte, badge; tag; vehicle; car
         """,
-        never="""
-            type, count, number of, reason, time, share, postal, model, typ, anteil, energ, kwh
-        """,
+        never=NO_OUTLET,
         holds=lambda _: True,
         is_needed=False,
         in_doubt="first",
     ),
+    WantedColumn(
+        name="station",
+        about="the station, if several have outlets of the same name",
+        words=f"{STATIONS}; =site, location, standort, garage",
+        never=f"{NO_OUTLET}, connect",
+        holds=lambda _: True,
+        is_needed=False,
+        in_doubt="first",
+    ),
+    WantedColumn(
+        name="connector",
+        about="the connector of a station",
+        words="""
+            connector, connecteur, conector, connettore, =port, socket, *anschluss, *steckdose;
+            ^plug, =plug =id, =plug number, =prise
+        """,
+        never=f"{NO_OUTLET}, power, =kw, status, standard, format",
+        holds=lambda _: True,
+        is_needed=False,
+        in_doubt="first",
+    ),
+    WantedColumn(
+        name="max_kw",
+        about="the highest power of a session",
+        words="""
+            =max =kw, ^maxkw;
+            max power, peak power, peak =kw, =pmax, max *leistung, max puissance, max vermogen
+        """,
+        never="=site, grid, request, =preq, time",
+        holds=is_number,
+        is_needed=False,
+        in_doubt="first",
+    ),
+    WantedColumn(
+        name="announced_departure",
+        about="the departure that a driver has announced",
+        words=", ".join(f"{a} {b}" for a in ANNOUNCED for b in ("depart", "leav", "*abfahrt")),
+        holds=is_time,
+        is_needed=False,
+        in_doubt="tell",
+    ),
+    WantedColumn(
+        name="announced_kwh",
+        about="the energy that a driver has asked for",
+        words=", ".join(
+            f"{a} {b}" for a in ("announc", "request", "desired") for b in ("kwh", "=wh", "energ")
+        ),
+        never="perkwh, cost, price",
+        holds=is_number,
+        is_needed=False,
+        in_doubt="tell",
+    ),
+    WantedColumn(
+        name="zone",
+        about="the time zone",
+        words="zone, timezone, =tz, zeitzone, fuseau, tijdzone, utc offset",
+        never=f"{LEAVES}, {ENDS}",
+        holds=_is_zone,
+        is_needed=False,
+        in_doubt="first",
+    ),
+    WantedColumn(
+        name="end_zone",
+        about="the time zone of the end",
+        words=", ".join(f"{a} {b}" for a in ("end", "stop", "depart") for b in ("*zone", "=tz")),
+        holds=_is_zone,
+        is_needed=False,
+        in_doubt="first",
+    ),
+)
+"""The columns of sessions, without their payments."""
+
+PAYMENT_COLUMNS = (
     WantedColumn(
         name="paid",
         about="what the driver has paid",
@@ -217,14 +306,17 @@ CLOCK_COLUMNS = (
             from, =von, =van, desde, =od, =fra;
             time, *zeit, *uhr, heure, hora, =ora, godz, tijd, =tid, kello, =cas
         """,
-        never=f"{NO_TIME}, {LEAVES}, {ENDS}, *dauer, duree, durac, duur, total, charg, lade",
+        never=f"{NO_CLOCK}, {LEAVES}, {ENDS}, *dauer, duree, durac, duur, total",
+        rather_not="charg, lade",
         holds=_is_clock,
+        is_needed=False,
     ),
     WantedColumn(
         name="end_clock",
         about="the time of day at which a car was unplugged",
         words=f"{LEAVES}; {ENDS}; until, =to, =bis, =tot, hasta, =do, =til",
-        never=f"{NO_TIME}, {STARTS}, charg, total",
+        never=f"{NO_CLOCK}, {STARTS}, total",
+        rather_not="charg",
         holds=_is_clock,
         is_needed=False,
     ),

@@ -71,11 +71,12 @@ def table_text(content: bytes, *, name: str) -> str:
 
 
 def read_sheet(
-    text: str, count_columns: CountColumns, *, separator: str = "", what: str
+    text: str | TextTable, count_columns: CountColumns, *, separator: str = "", what: str
 ) -> TextTable:
     """Return the table in a text, or the list of objects in a JSON document.
 
     Args:
+        text: The text, or a table that needs no parsing.
         count_columns: Returns how many of the wanted columns are named in a row.
         separator: The separator given by the user, if any.
         what: The wanted content, for error messages.
@@ -83,6 +84,8 @@ def read_sheet(
     Raises:
         PastFileError: The text is empty, or no row names the wanted columns.
     """
+    if isinstance(text, TextTable):
+        return text
     first = text.lstrip()[:1]
     if not first:
         raise PastFileError("the file is empty")

@@ -1,13 +1,16 @@
 """Reads arrivals and departures: two times, dates with separate times, or a duration."""
 
 import itertools
+from collections import Counter
 from collections.abc import Callable, Sequence
 
 from ledger_core.units import S_PER_DAY
 from tangleway.records.errors import PastFileError
-from tangleway.records.past.columns import SAMPLE, find_columns
+from tangleway.records.past.columns import RATHER_NOT, SAMPLE, find_columns
+from tangleway.records.past.hours import HourColumn, are_hours, spread_sample
 from tangleway.records.past.numbers import NumberColumn, is_empty
 from tangleway.records.past.questions import VALUE_LENGTH_MAX
+from tangleway.records.past.row_zones import local_zone, zone_in, zone_of_offsets
 from tangleway.records.past.session_columns import CLOCK_COLUMNS
 from tangleway.records.past.tables import TableOptions, TextTable
 from tangleway.records.past.times import (
@@ -19,7 +22,7 @@ from tangleway.records.past.times import (
     is_time,
 )
 from tangleway.records.past.words import words_of
-from tangleway.records.past.zones import named_zone
+from tangleway.records.past.zones import PlaceClock, named_zone
 
 Stay = tuple[int | None, int | None]
 """Arrival and departure, each None if missing. [s]"""
@@ -36,73 +39,187 @@ class Stays:
         positions: Positions of its columns, by purpose. If times of day have their own columns,
             those are added here.
         options: The user's options for the file.
+        has_own_layout: Whether the table was written for a replay, so that times may be hours.
 
     Raises:
         PastFileError: The table does not contain the end of stays, or the time of their start.
     """
 
-    def __init__(self, sheet: TextTable, positions: dict[str, int], options: TableOptions) -> None:
+    def __init__(
+        self,
+        sheet: TextTable,
+        positions: dict[str, int],
+        options: TableOptions,
+        *,
+        has_own_layout: bool = False,
+    ) -> None:
         self._positions = positions
         self.unreadable = ""
         """The first cell with a time that could not be read; empty if there was none."""
         self.has_lengths = "duration" in positions and "end" not in positions
         """Whether the file has the lengths of stays instead of their ends."""
-        names = [name for name in ("start", "end") if name in positions]
-        cells = itertools.chain.from_iterable(sheet.cells(positions[name]) for name in names)
+        self.is_zoned = False
+        """Whether the times are in UTC; if not, they are local."""
+        self.zone = ""
+        """The site's time zone; empty if the table does not show it."""
+        self.mixes_zones = False
+        """Whether some times lack the time zone that others have."""
+        self._has_row_zones = False
+        self._time_s: Callable[[str], int | None]
+        self._length = _length_reader(sheet, positions, options)
+
+        names = [name for name in ("start", "end", "announced_departure") if name in positions]
+        cells = [cell for name in names for cell in sheet.cells(positions[name])]
         start = sheet.header[positions["start"]]
-        self._time = TimeColumn(start, cells, order=options.dates)
-        if self._time.has_only_dates:
-            clocks = find_columns(sheet, CLOCK_COLUMNS, options.columns)
-            clocks.questions.check()
-            positions |= clocks.positions
-        if len(names) == 1 and not {"end_clock", "duration"} & positions.keys():
+        self.has_dates = not (has_own_layout and are_hours(cells))
+        """Whether the times are dates; if not, they are hours since the first midnight."""
+        if self.has_dates:
+            self._prepare_dates(
+                sheet,
+                TimeColumn(start, cells, order=options.dates),
+                options,
+                has_own_layout=has_own_layout,
+            )
+        else:
+            self._time_s = HourColumn(start, cells, decimal=options.decimal).read
+
+        self._plain_columns: tuple[int, int] | None = None
+        """The columns of start and end, if each has a whole time. That is much faster to read."""
+        has_parts = self._has_row_zones or {"start_clock", "end_clock"} & positions.keys()
+        if "end" in positions and not has_parts:
+            self._plain_columns = (positions["start"], positions["end"])
+
+    def _prepare_dates(
+        self, sheet: TextTable, time: TimeColumn, options: TableOptions, *, has_own_layout: bool
+    ) -> None:
+        self._time_s = time.read
+        self._find_clocks(sheet, options, are_needed=time.has_only_dates and not has_own_layout)
+        if not {"end", "end_clock", "duration"} & self._positions.keys():
             raise PastFileError(
                 "no column seems to contain when sessions end, or how long they are: name the"
                 " column with --column end=NAME"
             )
+        self._find_zone(sheet, time)
 
-        self._length = _length_reader(sheet, positions, options)
+    def _find_clocks(self, sheet: TextTable, options: TableOptions, *, are_needed: bool) -> None:
+        """Add the columns with the times of day, if start or end have only days."""
+        positions = self._positions
+        wanted = [
+            column
+            for what, column in zip(("start", "end"), CLOCK_COLUMNS, strict=True)
+            if column.name in options.columns
+            or holds_days(sheet, positions.get(what, positions["start"]))
+        ]
+        if not wanted:
+            return
+        clocks = find_columns(sheet, wanted, options.columns)
+        start = (
+            clocks.positions.get("start_clock") if "start_clock" not in options.columns else None
+        )
+        if start is not None and (CLOCK_COLUMNS[0].rank(sheet.header[start]) or 0) > RATHER_NOT:
+            del clocks.positions["start_clock"]  # `Charging time` is a length.
+        for column in wanted if are_needed else ():
+            is_needed = column.name.removesuffix("_clock") in positions
+            if is_needed and column.name not in clocks.positions.keys() | clocks.unclear.keys():
+                clocks.questions.miss(column.name, column.about)
+        clocks.questions.check()
+        positions |= clocks.positions
+
+    def _find_zone(self, sheet: TextTable, time: TimeColumn) -> None:
+        """Find the zone in a column of zones, in the heading of the starts, or in their cells."""
+        column = self._positions["start"]
+        start = sheet.header[column]
         is_ocpi = sheet.is_document and start.split(" ")[-1] in OCPI_TIMES
-        zone = "UTC" if is_ocpi else named_zone(words_of(start))
-        self.is_zoned = self._time.is_zoned or zone == "UTC"
-        """Whether the times are in UTC; if not, they are local."""
-        self.zone = "" if self.is_zoned else zone
-        """The time zone of the times, as named in the file. Empty if none is named, or the times
-        are in UTC."""
+        named = "UTC" if is_ocpi else named_zone(words_of(start))
+        self.is_zoned, self.mixes_zones = time.is_zoned or named == "UTC", time.mixes_zones
+
+        if "zone" in self._positions:
+            self.zone = self._zone_of_rows(sheet)
+            self._has_row_zones, self.is_zoned = not self.is_zoned, True
+        if self.zone or not self.is_zoned:
+            self.zone = self.zone or named
+        elif column in sheet.zones:
+            self.zone = local_zone(sheet.zones[column])
+        else:
+            starts = spread_sample(list(sheet.cells(column)), SAMPLE)
+            self.zone = zone_of_offsets(
+                (at_s, time.ahead_s(cell)) for cell in starts if (at_s := time.read(cell))
+            )
+        self._site_clock = PlaceClock(self.zone)
+
+    def _zone_of_rows(self, sheet: TextTable) -> str:
+        """Return the zone that most rows name, or one that explains their offsets."""
+        names, offsets = Counter[str](), []
+        for row in sheet.rows():
+            zone = zone_in(cell := _cell(row, self._positions, "zone"))
+            if isinstance(zone, PlaceClock):
+                names[cell.strip()] += 1
+            elif zone is not None and cell.strip() != "UTC":
+                offsets.append((_cell(row, self._positions, "start"), zone))
+        if names.total() > len(offsets):
+            return local_zone(names.most_common(1)[0][0])
+        return zone_of_offsets(
+            (at_s, ahead_s)
+            for cell, ahead_s in offsets[:: len(offsets) // SAMPLE + 1]
+            if (at_s := self._time_s(cell))
+        )
 
     def read(self, row: Sequence[str]) -> Stay:
         """Return arrival and departure."""
-        start_s = self._read_time(row, "start")
-        if start_s is None or "end" in self._positions:
-            return start_s, self._read_time(row, "end")
-        if "duration" in self._positions:
+        if self._plain_columns and len(row) > max(self._plain_columns):
+            start, end = self._plain_columns
+            stay = self._time_s(row[start]), self._time_s(row[end])
+            if None not in stay:
+                return stay
+        shown_s = self._read_time(row, "start")
+        start_s = self._in_utc(row, shown_s, "zone") if self._has_row_zones else shown_s
+        if shown_s is None or start_s is None or "end" in self._positions:
+            end_s = self._read_time(row, "end")
+        elif "duration" in self._positions:
             length_s = self._length(row)
             return start_s, None if length_s is None else start_s + round(length_s)
-        time_of_day_s = clock_s(_cell(row, self._positions, "end_clock"))
-        if time_of_day_s is None:
-            return start_s, None
-        end_s = start_s - start_s % S_PER_DAY + time_of_day_s
-        # An earlier time of day than the start's is on the next day.
-        return start_s, end_s if end_s > start_s else end_s + S_PER_DAY
+        elif (time_of_day_s := clock_s(_cell(row, self._positions, "end_clock"))) is None:
+            end_s = None
+        else:
+            end_s = shown_s - shown_s % S_PER_DAY + time_of_day_s
+            # An earlier time of day than the start's is on the next day.
+            end_s += 0 if end_s > shown_s else S_PER_DAY
+        return start_s, self._in_utc(row, end_s, "end_zone") if self._has_row_zones else end_s
+
+    def announced_end_s(self, row: Sequence[str]) -> int | None:
+        """Return the departure that the driver has announced."""
+        at_s = self._read_time(row, "announced_departure")
+        return self._in_utc(row, at_s, "zone") if self._has_row_zones else at_s
 
     def _read_time(self, row: Sequence[str], what: str) -> int | None:
         """Return the time in a row; the date and the time of day may be in two columns."""
         cell = _cell(row, self._positions, what)
-        at_s = self._time.read(cell)
+        at_s = self._time_s(cell)
         if at_s is None and not self.unreadable and any(map(str.isdigit, cell)):
             self.unreadable = cell[:VALUE_LENGTH_MAX]
-        if at_s is None or not self._time.has_only_dates:
+        if at_s is None or what + "_clock" not in self._positions:
             return at_s
-        time_of_day_s = clock_s(_cell(row, self._positions, f"{what}_clock"))
-        return None if time_of_day_s is None else at_s + time_of_day_s
+        time_of_day_s = clock_s(_cell(row, self._positions, what + "_clock"))
+        day_s = at_s if self.is_zoned else at_s - at_s % S_PER_DAY
+        return None if time_of_day_s is None else day_s + time_of_day_s
+
+    def _in_utc(self, row: Sequence[str], shown_s: int | None, what: str) -> int | None:
+        """Convert a local time by the zone in its row, or else by the site's zone."""
+        if shown_s is None:
+            return None
+        cell = _cell(row, self._positions, what) or _cell(row, self._positions, "zone")
+        zone = zone_in(cell)
+        if isinstance(zone, int):
+            return shown_s - zone
+        return (zone or self._site_clock).moment_s(shown_s)
 
 
 def holds_days(sheet: TextTable, column: int) -> bool:
-    """Return whether a column has dates without times, so that times need another column."""
+    """Return whether a column has dates without times, or nearly all at midnight."""
     if column < 0:
         return False
-    cells = filter(is_time, sheet.cells(column))
-    return TimeColumn("", itertools.islice(cells, SAMPLE), order=DateOrder.DAY_FIRST).has_only_dates
+    cells = list(itertools.islice(filter(is_time, sheet.cells(column)), SAMPLE))
+    return TimeColumn("", cells, order=DateOrder.DAY_FIRST).has_days(cells)
 
 
 def stay_columns(sheet: TextTable) -> dict[str, int]:

@@ -53,7 +53,8 @@ spellings that `month_numbers` lacks."""
 _HOURS_AHEAD = {
     "GMT": 0, "UTC": 0, "WET": 0, "WEST": 1, "BST": 1, "CET": 1, "MEZ": 1, "CEST": 2, "MESZ": 2,
     "EET": 2, "EEST": 3, "MSK": 3, "EST": -5, "EDT": -4, "CST": -6, "CDT": -5, "MST": -7,
-    "MDT": -6, "PST": -8, "PDT": -7, "AEST": 10, "AEDT": 11,
+    "MDT": -6, "PST": -8, "PDT": -7, "AEST": 10, "AEDT": 11, "AKST": -9, "AKDT": -8, "HST": -10,
+    "NZST": 12, "NZDT": 13, "JST": 9, "KST": 9,
 }  # fmt: skip
 """Differences between time zones and UTC, by the abbreviation that follows a time. [h]"""
 
@@ -74,6 +75,8 @@ _TIME = re.compile(
     re.VERBOSE,
 )
 """Matches a date, perhaps with a time of day and a time zone."""
+
+_ZONE_ALONE = re.compile(_ZONE, re.VERBOSE)
 
 _CLOCK_FIRST = re.compile(r"(\d{1,2}:\d{2}(?::\d{2})?(?:\s?[AaPp][Mm])?),?\s+(\S.*\d{2,4})")
 """Matches a time of day that precedes its date."""
@@ -194,6 +197,11 @@ class _Survey:
         """
         return self._has_fixed_zone or set(self._cells_by_has_zone) == {True}
 
+    @property
+    def mixes_zones(self) -> bool:
+        """Whether some times lack the time zone that others have."""
+        return self._has_fixed_zone and len(self._cells_by_has_zone) > 1
+
     def _add(self, text: str) -> None:
         if moment := _iso_time(text):
             has_zone = moment.tzinfo is not None
@@ -254,6 +262,8 @@ class TimeColumn:
         survey = _Survey(values)
         self.is_zoned = survey.is_zoned
         """Whether the times include a time zone."""
+        self.mixes_zones = survey.mixes_zones
+        """Whether some times lack the time zone that others have, and are read as UTC."""
         self.has_only_dates = survey.has_only_dates
         """Whether the column contains only dates, without times."""
         self._months = month_numbers(
@@ -276,7 +286,7 @@ class TimeColumn:
         Local times are read as if they were UTC. [s since 1970]
         """
         if moment := _iso_time(text):
-            return round(moment.replace(tzinfo=moment.tzinfo or UTC, microsecond=0).timestamp())
+            return math.floor(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp() + 0.5)
 
         text = plain_time(text)
         match = _match_time(text)
@@ -293,10 +303,31 @@ class TimeColumn:
         except ValueError:
             return None
 
+    def ahead_s(self, text: str) -> int:
+        """Return how far the time in a text is ahead of UTC; 0 if it names no zone. [s]"""
+        if moment := _iso_time(text):
+            return round((moment.utcoffset() or timedelta()).total_seconds())
+        match = _match_time(plain_time(text)) if self.is_zoned else None
+        return offset_s(match["zone"] or "Z") or 0 if match else 0
+
+    def has_days(self, cells: Iterable[str]) -> bool:
+        """Return whether nearly all times are at midnight, as dates are in many exports."""
+        times_s = [at_s + self.ahead_s(cell) for cell in cells if (at_s := self.read(cell))]
+        return sum(at_s % 86_400 == 0 for at_s in times_s) * 5 >= 4 * len(times_s)
+
+
+def offset_s(text: str) -> int | None:
+    """Return how far a zone such as `PDT` or `+02:00` is ahead of UTC; None for other texts. [s]"""
+    match = _ZONE_ALONE.fullmatch(text)
+    try:
+        return round(_parse_zone(match["zone"]).utcoffset(None).total_seconds()) if match else None
+    except ValueError:
+        return None
+
 
 def _iso_time(text: str) -> datetime | None:
     """Return a time in ISO format, such as `2026-03-04 05:06`, or None."""
-    if text[4:5] != "-" or text[13:14] != ":":
+    if text[4:5] != "-" or (text[13:14] != ":" and len(text) != len("2026-03-04 05")):
         return None
     try:
         return datetime.fromisoformat(text)

@@ -18,8 +18,7 @@ import msgspec
 from python_calamine import CalamineError, PasswordError, SheetTypeEnum, load_workbook
 
 from tangleway.records.errors import PastFileError
-from tangleway.records.past.numbers import plain_number
-from tangleway.records.past.tables import SHEET
+from tangleway.records.past.tables import SHEET, cell_text
 
 Value = int | float | str | bool | time | date | datetime | timedelta
 """The value of a cell."""
@@ -158,20 +157,10 @@ def _too_large_error(name: str) -> PastFileError:
 
 
 def _cell_text(value: Value) -> str:
-    """Return a cell as unambiguous text.
-
-    >>> _cell_text(1.234), _cell_text(12.0)
-    ('1.2340', '12')
-    >>> _cell_text(timedelta(hours=26)), _cell_text(date(2026, 6, 1))
-    ('26:00:00', '2026-06-01')
-    """
-    if isinstance(value, timedelta):
-        minutes, seconds = divmod(round(value.total_seconds()), 60)
-        return f"{minutes // 60}:{minutes % 60:02}:{seconds:02}"
     # Workbooks store times as fractions of a day, which are inexact: round to whole seconds.
     if isinstance(value, datetime) and value.microsecond:
         value = (value + timedelta(milliseconds=500)).replace(microsecond=0)
-    return plain_number(value) if isinstance(value, float) else str(value)
+    return cell_text(value)
 
 
 if __name__ == "__main__":

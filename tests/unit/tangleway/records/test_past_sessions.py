@@ -126,7 +126,7 @@ def test_charge_detail_records() -> None:
     assert told("\n".join(map(json.dumps, records))) == [FIRST, SECOND]
     found = read_sessions(json.dumps(records))
     assert found.is_zoned
-    assert found.sessions[0] == PastSession(*FIRST[:2], 29_870.0, "1", 4.84)
+    assert found.sessions[0] == PastSession(*FIRST[:2], 29_870.0, "1", 4.84, row=0)
 
 
 def test_what_is_missing_is_counted() -> None:
@@ -515,7 +515,12 @@ def test_sales_that_we_export_for_accounts() -> None:
     assert found.currency == "tokens"
     assert found.sessions == (
         PastSession(
-            int(began.timestamp()), int(ended.timestamp()), 29_870.0, "mill-1", pytest.approx(10)
+            int(began.timestamp()),
+            int(ended.timestamp()),
+            29_870.0,
+            "mill-1",
+            pytest.approx(10),
+            row=0,
         ),
     )
 

@@ -103,7 +103,7 @@ def test_prices_of_another_year(files: Path, capsys: pytest.CaptureFixture[str])
     with (files / "sessions.csv").open("a") as file:
         file.write("emil;05.02.2025 18:00;06.02.2025 06:00;22,0\n")
     assert replay(files) == 0
-    assert "1 of a time without prices" in capsys.readouterr().err
+    assert "1 session of a time without prices" in capsys.readouterr().err
     (files / "prices.csv").write_text(prices().replace("2026", "2024"))
     assert replay(files) == 2
     assert "from 2024-02-05 to 2024-02-07" in capsys.readouterr().err

@@ -25,5 +25,5 @@ def street(seed: int, *, cars: int = 40, days: int = 3) -> tuple[PastSessions, E
         0.1 + 0.05 * ((at // 3600 % 24 - 3) % 12 - 6) / 6 * chance.random() for at in times_s
     )
     prices = EnergyPrices(times_s=times_s, per_kwh=per_kwh, currency="EUR", is_zoned=False)
-    past = PastSessions(sessions=tuple(sessions), left_out={}, columns={}, is_zoned=False)
+    past = PastSessions(sessions=tuple(sessions), columns={}, is_zoned=False)
     return past, prices

@@ -15,6 +15,7 @@ from tangleway.extras.replay import (
     with_tariff,
 )
 from tangleway.extras.replay.ways import AT_ONCE, BOOKED
+from tangleway.records.past.left_out import RowFault
 from tests.unit.tangleway.extras.replay.evenings import LIMIT_W, street
 
 
@@ -70,6 +71,7 @@ def test_rows_that_are_left_out_are_told_on_top() -> None:
     """Where they are many."""
     street = played()
     assert "left out</b>" not in replay_page(street)
-    past = msgspec.structs.replace(street.site.past, left_out={"that are listed twice": 90})
+    copies = (street.site.sessions[0].left_out(RowFault.REPEATED),) * 90
+    past = msgspec.structs.replace(street.site.past, left_out_rows=copies)
     street.site.past = past
     assert "90 rows of the file are left out</b>" in replay_page(street)

@@ -85,7 +85,8 @@ def test_any_answers_keep_the_limit_and_the_sums(step_s):
     assert max(row["kw"] + row["building_kw"] for row in run.power) == pytest.approx(25)
     kwh, cost = (sum(column(run.sessions, key)) for key in ("kwh", "cost"))
     assert sum(column(run.power, "kw")) / 4 == pytest.approx(kwh, abs=0.05)
-    assert sum(row["kw"] * row["price"] / 4 for row in run.power) == pytest.approx(cost, abs=0.01)
+    bought = (max(0, row["kw"] + min(0, row["building_kw"])) * row["price"] for row in run.power)
+    assert sum(bought) / 4 == pytest.approx(cost, abs=0.01)
 
 
 @pytest.mark.parametrize(
@@ -103,7 +104,7 @@ def test_each_kind_of_time_has_the_local_prices(arrival, departure):
 
 def test_a_night_is_shorter_when_summer_time_begins():
     night = {"arrival": "2027-03-28 00:00", "departure": "2027-03-28 04:00", "kwh": 44}
-    run = tw.replay([night], time_zone="Europe/Oslo")
+    run = tw.replay([night], time_zone="Europe/Oslo", max_kw=11)
     assert run.sessions[0]["kwh"] == 33
     assert run.power[8]["time"].isoformat() == "2027-03-28T03:00:00+02:00"
 
@@ -128,7 +129,7 @@ def test_a_dataframe_and_its_file_give_the_same_rows(tmp_path):
     assert tw.replay(tmp_path / "saved.csv", prices=prices) == run
 
     frame.loc[1, "departure"] = pd.NaT
-    with pytest.warns(UserWarning, match="left out 1 session without a departure"):
+    with pytest.warns(UserWarning, match="left out 1 session without an end"):
         tw.replay(frame)
 
 
@@ -148,7 +149,7 @@ def test_an_ambiguous_file_names_the_argument_that_decides(tmp_path):
 @pytest.mark.parametrize(
     ("rows", "more", "warning"),
     [
-        ([CAR, CAR | {"kwh": 0}], {}, "left out 1 session without energy"),
+        ([CAR, CAR | {"kwh": 0}], {}, "left out 1 session that has charged nothing"),
         ([CAR, CAR | {"kwh": np.nan}], {}, "left out 1 session without energy"),
         ([DATED, DATED | {"departure": DATED["arrival"]}], {}, "1 session shorter than a minute"),
         ([CAR | {"kwh": 22_000}], {}, "check that their energy is in kWh"),
@@ -177,10 +178,8 @@ def test_a_probable_mistake_gives_one_warning(rows, more, warning):
         ([], {}, "give at least one"),
         (CAR, {}, "a list of dicts"),
         ("missing.csv", {}, "cannot read missing.csv"),
-        ([CAR, {"start": 8}], {}, "sessions[1]: 'arrival' is missing"),
         ([CAR | {"departure": 7}], {}, "add 24 hours"),
         ([CAR | {"departure": 43_200}], {}, "must be hours"),
-        ([CAR, DATED], {}, "times mix"),
         ([CAR], {"limit_kw": "22 kW"}, "limit_kw must be a number"),
         ([CAR], {"prices": [0.4] * 25}, "give 24"),
         ([CAR], {"prices": {9: 0.4}}, "no value for the first arrival"),

@@ -1,0 +1,102 @@
+"""Warnings about the input of a replay: rows that are left out, and numbers in other units."""
+
+from collections.abc import Iterator, Sequence
+from statistics import median
+
+from ledger_core.units import S_PER_HOUR
+from tangleway.extras.replay.playing import PastSite
+from tangleway.records.past import PastSessions, looks_like_watts
+
+USUAL_W = 11_000
+"""The highest power of a session in our own layout that names none. [W]"""
+
+PER_KWH_MAX = 10
+"""A higher usual price is probably in cents or for a megawatt-hour."""
+
+WATTS_AS_KW = range(1_000_000, 1_000_000_000)
+"""The powers that result if usual watts are read as kilowatts. Scripts write higher limits to
+mean none. [W]"""
+
+FAR_ABOVE = 100
+"""A power that is so many times the cars' peak is probably in another unit."""
+
+
+def left_out_warnings(past: PastSessions) -> Iterator[str]:
+    account = past.account()
+    if warning := account.warning():
+        yield f"left out {', '.join(account.reasons())}: {warning}"
+    else:
+        yield from (f"left out {reason}" for reason in account.reasons())
+
+
+def power_warnings(site: PastSite, *, max_w: int) -> Iterator[str]:
+    """Yield warnings about the sessions' powers.
+
+    Args:
+        max_w: The argument `max_kw`; 0 if it is not given. [W]
+    """
+    sessions = site.sessions
+    if max_w and looks_like_watts(max_w, median(each.energy_wh for each in sessions)):
+        yield f"max_kw is {max_w / 1_000:g}, which looks like watts: write it in kW"
+    if max_w or not site.past.has_own_layout or site.past.has_measured_powers:
+        return
+    too_fast = sum(
+        not each.power_w_max
+        and not each.is_too_large
+        and each.energy_wh > USUAL_W * (each.end_s - each.start_s) / S_PER_HOUR + 1
+        for each in sessions
+    )
+    if too_fast:
+        yield (
+            f"{too_fast} of {len(sessions)} sessions need more than the default of"
+            f" {USUAL_W / 1_000:g} kW: check that their energy is in kWh, or set max_kw"
+        )
+
+
+def load_warnings(site: PastSite, *, cars_peak_w: float) -> Iterator[str]:
+    """Yield warnings about the limit and the building's load."""
+
+    def is_watts(power_w: int) -> bool:
+        return power_w in WATTS_AS_KW and power_w > FAR_ABOVE * cars_peak_w > 0
+
+    highest_w, lowest_w = max(site.others_w), min(site.others_w)
+    if highest_w > site.limit_w:
+        yield (
+            f"building_kw reaches {highest_w / 1_000:g}, which is above limit_kw: check that both"
+            " are in kW"
+        )
+    elif -lowest_w > 2 * site.limit_w:  # No connection can export that much.
+        yield (
+            f"building_kw falls to {lowest_w / 1_000:g}, which is far more than limit_kw: check"
+            " that both are in kW"
+        )
+    elif is_watts(site.limit_w):
+        yield f"limit_kw is {site.limit_w / 1_000:g}, which looks like watts: write it in kW"
+    elif site.limit_w >= WATTS_AS_KW.stop and is_watts(extreme_w := max(highest_w, -lowest_w)):
+        yield f"building_kw reaches {extreme_w / 1_000:g}, which looks like watts: write it in kW"
+
+
+def price_warnings(per_kwh: Sequence[float]) -> Iterator[str]:
+    """Yield a warning about prices whose unit nothing names."""
+    if (usual := median(map(abs, per_kwh))) >= PER_KWH_MAX:
+        yield (
+            f"prices are around {usual:.0f}, which looks like cents or a price per MWh: check that"
+            " they are for one kWh"
+        )
+
+
+def announcement_warnings(past: PastSessions) -> Iterator[str]:
+    """Yield a warning if only some drivers have announced what the table has columns for."""
+    has_ends, has_energies = (
+        name in past.columns for name in ("announced_departure", "announced_kwh")
+    )
+    if (has_ends or has_energies) and (
+        lacking := sum(
+            (has_ends and each.announced_end_s is None) or (has_energies and not each.announced_wh)
+            for each in past.sessions
+        )
+    ):
+        yield (
+            f"{lacking:,} of {len(past.sessions):,} sessions lack an announced value, so the"
+            " function sees their true one: fill the empty cells for a fair test"
+        )

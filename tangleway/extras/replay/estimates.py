@@ -1,0 +1,40 @@
+"""Estimates the power of outlets from the energies and lengths of their past sessions."""
+
+import math
+from collections.abc import Iterable
+
+from ledger_core.units import S_PER_HOUR
+from tangleway.records.past import PastSession
+
+KNOWN_FROM_S = 900
+"""Shortest stay from which an outlet's power is estimated. Shorter stays are too inexact, because
+times are only known to the minute. [s]"""
+
+WRONG_ONE_IN = 100
+"""Of so many sessions at an outlet, one may have wrong times or a wrong energy."""
+
+CONFIRMED_FACTOR = 1.25
+"""The fastest sessions are plausible if they exceed the next one by no more than this factor."""
+
+FEW, AC_W_MAX = 10, 23_000
+"""With fewer sessions, a single fast one may be the only one that shows an outlet's power. It is
+then plausible up to the power of an AC outlet. [W]"""
+
+
+def mean_w(session: PastSession) -> int:
+    return math.ceil(session.energy_wh * S_PER_HOUR / (session.end_s - session.start_s))
+
+
+def outlet_powers_w(sessions: Iterable[PastSession]) -> dict[str, int]:
+    """Return each outlet's power: the highest plausible mean power of its sessions. [W]"""
+    means_w: dict[str, list[int]] = {}
+    for session in sessions:
+        if session.end_s - session.start_s >= KNOWN_FROM_S:
+            means_w.setdefault(session.outlet, []).append(mean_w(session))
+    return {outlet: _highest_plausible_w(sorted(each)) for outlet, each in means_w.items()}
+
+
+def _highest_plausible_w(means_w: list[int]) -> int:
+    confirmed_w = means_w[: -math.ceil(len(means_w) / WRONG_ONE_IN)] or means_w
+    most_w = max(CONFIRMED_FACTOR * confirmed_w[-1], AC_W_MAX if len(means_w) < FEW else 0)
+    return max(each for each in means_w if each <= most_w)
