@@ -6,6 +6,7 @@ from statistics import mean
 from ledger_core import TOKEN, currency_in_use
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, W_PER_KW, WH_PER_KWH
 from scenarios.books.loads import QUARTER_S, QuarterLoad
+from scenarios.books.result import sold_energy
 from scenarios.books.steps import MISSING_WH
 from scenarios.reporting.axes import linear_axis
 from scenarios.reporting.charts import Chart
@@ -24,10 +25,12 @@ SITES_MAX = 6
 def answers(picture: Picture) -> str:
     """Return a line of HTML for each question that the story has."""
     rows = step_rows(picture)
+    sold = sold_energy(session.row for session in picture.sessions) if rows else ""
     lines = {
         "Load": _load_text(picture),
         "Waits": _waits_text([row for row in rows if row["kind"] in {"charge", "park"}]),
         "Missing energy": _energy_text(picture, [row for row in rows if row["kind"] == "charge"]),
+        "Sold by cars": f"{safe(sold)}." if sold else "",
     }
     return "".join(f"<p><b>{name}:</b> {text}</p>" for name, text in lines.items() if text)
 

@@ -82,19 +82,24 @@ def power(picture: Picture) -> Figure | None:
         for piece in session.pieces
         if piece.energy_wh > 0 and piece.time_s > 0
     ]
-    if not pieces:
+    fed = [(point.at_us, -point.value / W_PER_KW) for point in picture.fed_w]
+    if not pieces and not fed:
         return None
 
     places = _totals_over_time(pieces)
-    highest_kw = max(value for _, value in places)
+    highest_kw = max((value for _, value in places), default=0.0)
     energy_kwh = sum(p.energy_wh for session in picture.sessions for p in session.pieces) / 1000
 
-    chart = chart_over_time("Power delivered", picture, highest_kw)
+    upwards = linear_axis(highest_kw, low=min((value for _, value in fed), default=0.0))
+    chart = chart_over_time("Power delivered", picture, upwards)
     chart.steps(_chart_points(picture, places), look="charge", filled=True)
+    if fed:
+        chart.steps(_chart_points(picture, fed), look="capacity", filled=True)
+    sold = " Below zero is the power that cars have sold." if fed else ""
     return Figure(
         "Power delivered [kW]",
         f"{energy_kwh:,.1f} kWh by the sellers' meters, at most {highest_kw:,.0f} kW at a time."
-        " Between two readings, the chart shows the average.",
+        f" Between two readings, the chart shows the average.{sold}",
         chart.svg(),
     )
 

@@ -19,6 +19,9 @@ from vehicle_agent import VehicleSettings
 OVERFLOW_WH = 100
 """What a meter may count beyond a full battery, because a site stops a moment late. [Wh]"""
 
+WHOLE = frozenset({State.SETTLED, State.RELEASED})
+"""The final states of sessions in which both sides have seen the last reading."""
+
 
 def energy_conserved(
     evidence: RunEvidence, processes: Iterable[AgentProcess], steps: Iterable[TakenStep]
@@ -57,7 +60,7 @@ def _faults(
         for dialogue in filter(sides.__contains__, step.dialogues):
             least_wh, most_wh = _gain_wh(sides[dialogue])
             low_wh, high_wh = low_wh + least_wh, high_wh + most_wh
-        if low_wh > step.battery_wh and step.battery_wh + OVERFLOW_WH >= low_wh:
+        if low_wh <= car.battery.capacity_wh + OVERFLOW_WH:
             low_wh = min(low_wh, car.battery.capacity_wh)
         if not low_wh <= step.battery_wh <= max(0, high_wh):
             due_wh = low_wh if step.battery_wh < low_wh else high_wh
@@ -70,12 +73,7 @@ def _faults(
 
 def _gain_wh(sides: Mapping[Role, Side]) -> tuple[int, int]:
     """Return the least and the most that a battery has gained in a session. [Wh]"""
-    gains_wh = {side.quantity - side.lost_wh for side in sides.values()}
-    is_whole = len(sides) == len(Role) and all(it.state in WHOLE for it in sides.values())
-    if is_whole:
-        seller = sides[Role.SELLER]
-        return seller.quantity - seller.lost_wh, seller.quantity - seller.lost_wh
-    return min(0, *gains_wh), max(0, *gains_wh)
-
-
-WHOLE = frozenset({State.SETTLED, State.RELEASED})
+    if len(sides) == len(Role) and all(side.state in WHOLE for side in sides.values()):
+        gain_wh = sides[Role.SELLER].quantity - sides[Role.SELLER].lost_wh
+        return gain_wh, gain_wh
+    return -max(side.lost_wh for side in sides.values()), max(it.quantity for it in sides.values())

@@ -8,6 +8,7 @@ SIMULATION_COLUMNS: Mapping[str, Mapping[str, type]] = {
         **dict.fromkeys(("start_h", "end_h", "kwh", "price", "paid"), float),
         "reason": str,
         **dict.fromkeys(("sold_kwh", "earned"), float),
+        "owner": str,
     },
     "power": {"seller": str, "hour": float, "kw": float},
     "steps": {

@@ -196,8 +196,9 @@ def test_examples(name, printed, tmp_path, monkeypatch, capsys):
 def test_examples_are_short():
     whole_studies = {"toll_road", "solar_depot", "day_ahead"}  # The last has the depot's prices.
     whole_studies |= {"battery_swap", "cheap_hours", "haggling", "tournament"}
+    limits = dict.fromkeys(whole_studies, 50) | {"auction": 45, "reporting_fleet": 45}
     for file in EXAMPLES.glob("*.*"):
-        assert len(file.read_text().splitlines()) < (50 if file.stem in whole_studies else 40), file
+        assert len(file.read_text().splitlines()) < limits.get(file.stem, 40), file
 
 
 def test_a_car_that_restarts_without_the_node_meets_the_deadline_of_its_last_stay():

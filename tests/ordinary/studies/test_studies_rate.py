@@ -12,7 +12,12 @@ from tests.support.depot import depot, meter, outlets, pricing, van
 from tests.support.shares import slow_after
 
 
-class UniformStudy(Study):
+class StudyWithoutSelling(Study):
+    def let_cars_sell(self, site):
+        pass
+
+
+class UniformStudy(StudyWithoutSelling):
     """A study with equal outlets on three phases, as the rare cases below need them."""
 
     def vary_supplies(self):
@@ -76,6 +81,33 @@ def test_the_judge_notices_a_planted_error(true_study, kind, key, error, cause):
     assert any(each.startswith(cause) for each in faults)
 
 
+@pytest.fixture(scope="module")
+def selling_study(tmp_path_factory):
+    """A car with one phase sells what its outlet allows in the peak, and no more."""
+    story = Study(130041).write(tmp_path_factory.mktemp("study")).story
+    run = play(story)[0]
+    assert Judge(story, run).faults == {}
+    return story, run
+
+
+@pytest.mark.parametrize(
+    ("key", "factor", "cause"),
+    [
+        ("earned", 1.01, "selling: earned"),
+        ("sold_kwh", 1.1, "selling: as the site asks"),
+        ("sold_kwh", 0.9, "selling: as the site asks"),
+        ("charge_percent", 1.01, "battery: energy is conserved"),
+        ("paid", 0.9, "bill: charge"),
+    ],
+)
+def test_the_judge_notices_a_planted_error_in_selling(selling_study, key, factor, cause):
+    story, run = selling_study
+    steps = [dict(row) for row in run.steps]
+    next(row for row in steps if row["sold_kwh"])[key] *= factor
+
+    assert cause in Judge(story, dataclasses.replace(run, steps=steps)).faults
+
+
 def test_the_judge_rejects_a_charge_that_is_cut_below_its_daily_limit(tmp_path):
     story = UniformStudy(11245).write(tmp_path).story
     run, purse = play(story)[0], story["vehicle"][0]["purse"]
@@ -132,7 +164,7 @@ def test_each_purchase_has_its_own_day(charge_of_two_purchases, limit, earlier_h
 @pytest.mark.heavy
 def test_the_judge_counts_a_detour_and_still_notices_a_cheaper_rival(tmp_path):
     """A car pays 6.49. With the detour's energy, the rival costs 6.81, or 6.35 at 0.46 a kWh."""
-    story = Study(83266).write(tmp_path).story
+    story = StudyWithoutSelling(83266).write(tmp_path).story
     run = play(story)[0]
     assert Judge(story, run).faults == {}
 
@@ -176,7 +208,7 @@ def test_time_in_a_queue_does_not_shorten_the_stay_without_an_idle_fee(tmp_path)
 
 @pytest.mark.heavy
 def test_the_judge_allows_one_hour_early_and_only_where_power_can_be_short(tmp_path):
-    story = Study(86240).write(tmp_path).story
+    story = StudyWithoutSelling(86240).write(tmp_path).story
     run = play(story)[0]
     assert Judge(story, run).faults == {}
 

@@ -1,0 +1,263 @@
+"""Functions see their sales and their money, and a car's shop pays its bills."""
+
+import datetime as dt
+import runpy
+import time
+from concurrent.futures import ThreadPoolExecutor
+from copy import deepcopy
+
+import pytest
+
+import tangleway as tw
+from tangleway.cli.example import examples_folder
+from tangleway.runtime import SaleHistory
+from tangleway.runtime.sessions import sale_history
+from tests.support.depot import depot, pricing, van
+
+BUY = {"step": "buy", "item": "wash", "budget": "3"}
+
+
+def town(*vehicles, **tables):
+    cars = [{"place": "yard", "funds": "20"} | each for each in vehicles]
+    places = [{"name": "yard", "position_m": [0, 0]}, {"name": "mill", "position_m": [100, 0]}]
+    story = {"begins_at": "08:00", "place": places, "road": [{"ends": ["yard", "mill"]}]}
+    return story | {"vehicle": cars} | tables
+
+
+def shop(name="foam", **keys):
+    goods = {} if "seller" in keys else {"item": "wash", "price": "2"}
+    return {"name": name, "place": "yard"} | goods | keys
+
+
+def printed_by(example, capsys):
+    names = runpy.run_path(str(examples_folder() / "scenarios" / f"{example}.py"))
+    return names["run"], capsys.readouterr().out
+
+
+# request.sales
+
+
+@pytest.mark.parametrize("fault", [[], [{"kill": "depot", "at_s": 5_000, "away_s": 60}]])
+def test_a_charger_sees_running_and_recent_sales(fault):
+    seen = {}
+
+    def price(request):
+        seen.update(all=request.sales(86_400), lately=request.sales(600), now=request.time)
+
+    cars = [
+        van("early", step={"energy_wh": "5 kWh", "leaves_s": "09:00"}),
+        van("long", step={"energy_wh": "40 kWh"}, starts_s=60),
+        van("late", starts_s="10:00"),
+    ]
+    run = tw.simulate(depot(*cars, pricing=pricing(hook=price)) | {"fault": fault})
+
+    early, running = seen["all"]
+    assert (early.kwh, early.paid) == (run.sales[0]["kwh"], run.sales[0]["paid"])
+    assert (early.end - early.start).total_seconds() == pytest.approx(3600 * 5 / 11, abs=60)
+    assert (seen["now"] - early.start).total_seconds() == pytest.approx(7_200, abs=60)
+    assert running.end is None
+    assert running.kwh == pytest.approx(22, abs=3)
+    assert 0 <= 0.40 * running.kwh - running.paid <= 2.50  # Up to a slice is not signed yet.
+    assert seen["lately"] == [running]
+
+
+@pytest.mark.heavy
+def test_a_full_car_park_looks_full():
+    seen = {}
+
+    def price(request):
+        hour_ago = request.time - dt.timedelta(hours=1)
+        stays = ((it.end or request.time) - max(it.start, hour_ago) for it in request.sales(3_600))
+        seen[request.at_s / 3_600] = sum(stays, dt.timedelta()) / dt.timedelta(hours=2)
+
+    park = {"step": "park", "duration_s": "1 h", "budget": "10"}
+    cars = [{"name": f"car-{n}", "starts_s": 1_200 * n, "itinerary": [park]} for n in range(6)]
+    prices = {"hook": price, "tariff": {"elements": [{"kind": "time", "price": "2"}]}}
+    kerb = {"name": "kerb", "place": "yard", "bays": 2, "pricing": prices}
+
+    run = tw.simulate(town(*cars, car_park=[kerb]))
+
+    assert max(seen.values()) > 0.97
+    for hour, occupancy in seen.items():
+        stays = (min(it["end_h"], hour) - max(it["start_h"], hour - 1) for it in run.sales)
+        assert occupancy == pytest.approx(sum(max(0, each) for each in stays) / 2, abs=0.005)
+
+
+@pytest.mark.parametrize("seconds", [-1, 1e9, float("nan"), "1 h", dt.timedelta(hours=1)])
+def test_sales_need_seconds(seconds):
+    with pytest.raises(tw.TanglewayError, match="give seconds, from 0 to 691200"):
+        tw.simulate(depot(pricing=pricing(hook=lambda request: request.sales(seconds) and None)))
+
+
+def shop_with_past(monkeypatch, count, ask):
+    """Run a shop that has made a sale every five seconds, and return what `ask` returns."""
+    answers, usual = [], SaleHistory.add
+
+    def add(self, sale):
+        clock, now_us = self._clock, self._clock.now_us()
+        for number in range(count - 1, 0, -1):
+            self._add_ended(sale, sale.paid, now_us - round(5e6 * number / clock.speed))
+        usual(self, sale)
+        monkeypatch.setattr(SaleHistory, "add", usual)
+
+    class Busy(tw.Seller):
+        item = "wash"
+
+        def quote(self, request):
+            if request.sales(0) or request.sales(60):
+                answers.append(ask(request))
+            return 1
+
+    monkeypatch.setattr(SaleHistory, "add", add)
+    tw.simulate(town({"name": "car", "itinerary": [BUY, BUY]}, shop=[shop(seller=Busy)]))
+    return answers[0]
+
+
+@pytest.mark.heavy
+def test_sales_take_time_in_proportion_to_their_number(monkeypatch):
+    def measure(request):
+        times_s = {}
+        for seconds in (50, 5_000, 600_000):
+            began_s = time.process_time()
+            counts = [len(request.sales(seconds)) for _ in range(max(1, 50_000 // seconds))]
+            times_s[counts[0]] = (time.process_time() - began_s) / len(counts)
+        return times_s
+
+    (few, few_s), _, (all_, all_s) = shop_with_past(monkeypatch, 100_000, measure).items()
+
+    assert (few, all_) == (pytest.approx(10, abs=3), 100_000)
+    assert few_s / few < 5 * all_s / all_
+
+
+def test_sales_can_be_read_from_threads(monkeypatch):
+    def in_threads(request):
+        with ThreadPoolExecutor(4) as pool:
+            return {len(each) for each in pool.map(request.sales, [3_600] * 8)}
+
+    assert shop_with_past(monkeypatch, 100, in_threads) == {100}
+
+
+def test_deleted_sales_are_not_silently_left_out(monkeypatch):
+    monkeypatch.setattr(sale_history, "KEPT_MAX", 100)
+    with pytest.raises(tw.TanglewayError, match="only the latest 100 sales are kept"):
+        shop_with_past(monkeypatch, 2_000, lambda request: request.sales(86_400))
+
+
+@pytest.mark.heavy
+def test_the_toll_of_the_example_counts_the_last_ten_minutes(capsys):
+    run, printed = printed_by("traffic_toll", capsys)
+    assert "ring road" in printed
+    for sale in run.sales:
+        [step] = (each for each in run.steps if each["vehicle"] == sale["buyer"])
+        ages_s = [3_600 * (step["start_h"] - it["start_h"]) for it in run.sales if it is not sale]
+        least, most = (sum(0 < age_s < limit_s for age_s in ages_s) for limit_s in (570, 600))
+        assert least <= round((sale["paid"] - 0.20) / 0.10) <= most
+
+
+def test_the_winner_of_the_auction_pays_the_second_bid(capsys):
+    assert printed_by("auction", capsys)[1] == "bids-9 wins, and pays 6.00\n"
+
+
+# car.balance and owner
+
+
+def test_an_itinerary_function_gives_the_rows_of_its_list():
+    """So looking at the balance takes no time."""
+    steps = [BUY, {"step": "drive", "to": "mill"}, BUY]
+    balances = []
+
+    def itinerary(car):
+        balances.append(car.balance)
+        return deepcopy(steps[car.step]) if car.step < len(steps) else None
+
+    listed, chosen = (
+        tw.simulate(town({"name": "car", "itinerary": each}, shop=[shop()]))
+        for each in (steps, itinerary)
+    )
+
+    assert chosen.steps == listed.steps
+    assert balances == [20, 18, 18, 16]
+
+
+def test_the_balance_is_the_last_known_one_while_the_node_is_offline():
+    balances = []
+
+    def itinerary(car):
+        balances.append(car.balance)
+        wait = {"step": "drive", "to": "yard", "depart_s": car.time_s + 600}
+        return [BUY, wait, wait, None][car.step]
+
+    faults = [{"kill": "node", "at_s": 300, "away_s": 600}]
+    tw.simulate(town({"name": "car", "itinerary": itinerary}, shop=[shop()], fault=faults))
+
+    assert balances == [20, 18, 18, 18]
+
+
+@pytest.mark.heavy
+def test_a_fleet_pays_its_charges_from_reports(capsys):
+    printed = printed_by("reporting_fleet", capsys)[1]
+    assert "car-1 ends with 1.60 and 89 %" in printed
+    assert "car-1 earned 17.50, paid 16.00" in printed
+
+
+def test_a_van_and_a_taxi_earn_in_the_included_scenario(tmp_path):
+    run = tw.simulate("earning")
+    run.save_page(tmp_path / "page.html")
+
+    assert [sale["earned"] for sale in run.sales if sale["buyer"] == "van"] == [2.6]
+    assert [sale["paid"] for sale in run.sales if sale["owner"] == "taxi"] == [3, 3]
+    assert [sale["paid"] for sale in run.sales if sale["buyer"] == "taxi"] == [1.8, 1.8]
+    assert "<td>fares (taxi)</td>" in (tmp_path / "page.html").read_text()
+
+
+def test_a_car_does_not_buy_at_its_own_shop():
+    car, own = {"name": "car", "itinerary": [BUY], "patience_s": "1 min"}, shop("own", owner="car")
+
+    assert [it["seller"] for it in tw.simulate(town(car, shop=[own, shop(price="3")])).sales] == [
+        "foam"
+    ]
+    assert "its own shop" in tw.simulate(town(car, shop=[own])).skipped[0]["reason"]
+
+
+@pytest.mark.parametrize(
+    ("shops", "message"),
+    [
+        ([shop(owner="car")], "there is no vehicle 'car': name one car, such as 'car-"),
+        ([shop(name, owner="car-1") for name in "ab"], "'car-1' can own only one shop"),
+    ],
+)
+def test_a_wrong_owner_is_refused(shops, message):
+    with pytest.raises(tw.TanglewayError, match=message):
+        tw.simulate(town({"name": "car", "count": 2, "itinerary": [BUY]}, shop=shops))
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize("kind", ["buy", "drive"])
+def test_refunds_of_its_shop_fail_no_purchase_of_a_car(kind):
+    class Broken(tw.Seller):
+        item, price, capacity = "junk", 0.1, 20
+
+        def deliver(self, sale):
+            return tw.Refusal("it is broken")
+
+    def owner(car):
+        drive = {"step": "drive", "to": "yard" if car.place == "mill" else "mill"}
+        return (BUY if kind == "buy" else drive) if car.step < 60 else None
+
+    def customer(car):
+        return BUY | {"item": "junk"} if car.hour < 8.15 else None
+
+    gate = {"name": "gate", "road": ["yard", "mill"], "at_m": 50}
+    run = tw.simulate(
+        town(
+            {"name": "owner", "funds": "200", "itinerary": owner},
+            {"name": "customer", "count": 12, "itinerary": customer},
+            shop=[shop(), shop("junk", seller=Broken, owner="owner")],
+            toll_gate=[gate | {"pricing": {"classes": {"car": "0.10"}}}],
+        )
+    )
+
+    own = [sale for sale in run.sales if sale["buyer"] == "owner"]
+    assert any("SEQUENCE_USED" in sale["reason"] for sale in own)
+    assert sum(sale["paid"] > 0 for sale in own) == 60
+    assert [step for step in run.skipped if step["vehicle"] == "owner"] == []

@@ -1,0 +1,246 @@
+"""A simulated car sells energy to a site whose `control` function takes it."""
+
+import html
+import re
+import runpy
+
+import pytest
+
+import tangleway as tw
+from charger_agent.power.buy_back import FED_NOTE, BuyBack
+from scenarios.simulation.play import simulate
+from tangleway.cli.example import examples_folder
+from tests.support.depot import depot, outlets, pricing, read
+from vehicle_agent.battery import Battery
+from vehicle_agent.car import Car
+
+SELLS = {"price": "0.52", "energy_wh": "10 kWh"}
+BOUGHT_KWH = 12 + 10 / 0.85
+FULL_PERCENT = 60 + 100 * 12 / 58
+
+
+def peak(site, power_w=-7_000):
+    """Pause cars until 18:00, buy until 20:00, and charge from 21:00."""
+    if site.hour >= 21 or site.hour < 12:
+        return {}
+    is_peak = 18 <= site.hour < 20
+    return {car.outlet: power_w if is_peak and car.spare_wh else 0 for car in site.cars}
+
+
+def charge(sells=(), **keys):
+    step = {"step": "charge", "energy_wh": "12 kWh", "leaves_s": "23:59", "budget": "15"}
+    return step | {"sells": SELLS | dict(sells)} | keys
+
+
+def town(step=None, *, car=(), **site):
+    van = {"name": "van", "place": "yard", "funds": "20", "charge_percent": 60}
+    van |= {"itinerary": [step or charge()]} | dict(car)
+    site = {"pricing": pricing(kwh="0.30"), "control": peak, "funds": "30"} | site
+    return depot(van, begins_at="17:45", **{key: it for key, it in site.items() if it is not None})
+
+
+def watched(balances):
+    """Return an itinerary with one charge, after which it adds its balance to a list."""
+
+    def itinerary(car):
+        if car.step == 0:
+            return charge()
+        return balances.append(car.balance)
+
+    return itinerary
+
+
+@pytest.fixture(scope="module")
+def evening():
+    balances = []
+    return tw.simulate(town(car={"itinerary": watched(balances)})), balances
+
+
+def test_tables_show_both_directions_without_netting(evening):
+    run, balances = evening
+    for row in (*run.steps, *run.sales):
+        assert (row["sold_kwh"], row["earned"]) == (10, 5.2)
+        assert row["kwh"] == pytest.approx(BOUGHT_KWH, abs=0.002)
+        assert row["paid"] == pytest.approx(0.30 * BOUGHT_KWH, abs=0.001)
+        assert row["start_h"] == pytest.approx(17.75, abs=0.01)
+    assert run.steps[0]["charge_percent"] == pytest.approx(FULL_PERCENT, abs=0.01)
+    assert balances == [pytest.approx(20 + 5.2 - run.steps[0]["paid"])]
+    assert run.power[0] == {"seller": "depot", "hour": 18, "kw": pytest.approx(-7, abs=0.05)}
+    assert run.warnings == ()
+
+
+def test_the_report_shows_the_cars_income(evening, tmp_path):
+    evening[0].save_page(tmp_path / "page.html")
+    text = " ".join(
+        html.unescape(re.sub("<.*?>", " ", (tmp_path / "page.html").read_text())).split()
+    )
+
+    assert "van sold 10.0 kWh for 5.20 tokens" in text
+    assert "depot 1 7.13 0.00" in text
+    assert "van 1 5.20 0.00" in text
+    assert "Missing energy: none of 12.0 kWh" in text
+    assert "Below zero, cars sell energy: up to 7.0 kW" in text
+
+
+@pytest.mark.heavy
+def test_the_example_prints_its_figures(capsys):
+    runpy.run_path(str(examples_folder() / "scenarios" / "evening_peak.py"))
+    waiting, selling = capsys.readouterr().out.splitlines()
+    assert "sells 0.00 kWh, spends 3.60 in all, and leaves with 80.7 %" in waiting
+    assert "sells 10.00 kWh, spends 1.93 in all, and leaves with 80.7 %" in selling
+
+
+def test_a_car_keeps_its_reserve():
+    [step] = tw.simulate(town(charge({"keeps_percent": 50}))).steps
+    assert step["sold_kwh"] == pytest.approx(5.8 * 0.85, abs=0.002)
+
+
+def test_a_full_car_sells_and_is_filled_again():
+    step = charge(to_percent=100)
+    del step["energy_wh"]
+    [row] = tw.simulate(town(step, car={"charge_percent": 100})).steps
+    assert (row["sold_kwh"], row["charge_percent"]) == (10, pytest.approx(100, abs=0.02))
+
+
+@pytest.mark.parametrize(
+    ("car", "site", "kw"),
+    [
+        ({}, {}, 11),
+        ({"phases": 1}, {}, 11 / 3),
+        ({"count": 2}, {"site_power_w": "12 kW"}, 12),
+        (
+            {"count": 2},
+            {
+                "circuits": [{"name": "left", "power_w_max": "14 kW"}],
+                "outlets": outlets(11, 11, circuit="left"),
+            },
+            14,
+        ),
+    ],
+    ids=["outlet", "one phase", "connection", "circuit"],
+)
+@pytest.mark.filterwarnings("ignore:.*lacked energy")
+def test_sold_power_keeps_all_limits(car, site, kw):
+    story = town(charge(leaves_s="18:20"), car=car, control=lambda it: peak(it, -50_000), **site)
+    assert tw.simulate(story).power[0]["kw"] == pytest.approx(-kw, rel=0.01)
+
+
+def test_a_site_pays_each_kwh_before_it_takes_the_next():
+    picture = simulate(read(town())[0], 1, is_pictured=True).picture
+    payments = [each for each in picture.entries if (each.payer, each.payee) == ("depot", "van")]
+    assert [each.amount for each in payments] == [520_000] * 10
+
+
+def test_the_journal_forgets_energy_of_ended_sales(monkeypatch):
+    sites, usual = [], BuyBack.close
+
+    async def close(self):
+        sites.append(len(await self.runtime.journal.notes(FED_NOTE)))
+        await usual(self)
+
+    monkeypatch.setattr(BuyBack, "close", close)
+    steps = [charge({"energy_wh": 1_000}, leaves_s=at, energy_wh=500) for at in ("18:30", "19:00")]
+    with pytest.warns(UserWarning, match="lacked energy"):
+        run = tw.simulate(town(car={"itinerary": steps}))
+
+    assert [step["sold_kwh"] for step in run.steps] == [1, 1]
+    assert sites == [1]
+
+
+# Mistakes
+
+
+@pytest.mark.parametrize(
+    ("story", "warning", "sold_kwh"),
+    [
+        (town(funds=None), "depot: .*give it more funds", 1),
+        (town(charge({"price": "0.20"})), "van: .*raise sells.price", 10),
+        (town(control=lambda site: peak(site, -7)), "return watts, not kilowatts", 0.014),
+        (town(charge({"energy_wh": 10})), "sells.energy_wh", 0.01),
+        (town(charge({"keeps_percent": 90})), "van: .*below keeps_percent", 0),
+        (town(charge(leaves_s="19:45")), "van: it lacked energy", 10),
+        (town(control=None), "van: no charger at its place buys energy", 0),
+    ],
+    ids=["funds", "price", "kW", "kWh", "reserve", "leaves early", "no control"],
+)
+def test_a_mistake_gets_a_warning(story, warning, sold_kwh):
+    with pytest.warns(UserWarning, match=warning):
+        [step] = tw.simulate(story).steps
+
+    assert step["sold_kwh"] == pytest.approx(sold_kwh, abs=0.002)
+    assert step["reason"] == ""
+
+
+def test_selling_needs_a_departure():
+    with pytest.raises(tw.TanglewayError, match="a charge with sells needs leaves_s"):
+        tw.simulate(town({key: it for key, it in charge().items() if key != "leaves_s"}))
+
+
+def test_a_budget_without_room_for_the_replacement_is_named():
+    [skipped] = tw.simulate(town(charge(budget="5"))).skipped
+    assert "with the energy that replaces sells.energy_wh" in skipped["reason"]
+
+
+def test_negative_watts_need_a_car_that_sells():
+    def always(site):
+        return {car.outlet: -7_000 for car in site.cars}
+
+    story = town({key: it for key, it in charge().items() if key != "sells"}, control=always)
+    with pytest.raises(tw.TanglewayError, match="this car sells no energy"):
+        tw.simulate(story)
+    with pytest.raises(Exception, match="this car sells no energy"):
+        tw.replay([{"arrival": 8, "departure": 9, "kwh": 5}], limit_kw=11, control=always)
+
+
+# Faults and bugs
+
+
+@pytest.mark.heavy
+@pytest.mark.parametrize(
+    ("victim", "at_s"),
+    [
+        *(("depot", at_s) for at_s in (600, 1_100, 1_415, 2_900, 5_990, 14_000)),
+        *(("van", at_s) for at_s in (600, 1_100, 1_415, 2_900, 5_990, 14_000)),
+        *(("node", at_s) for at_s in (1_300, 2_900, 5_990)),
+    ],
+)
+def test_a_fault_changes_no_balance_and_costs_at_most_one_kwh(victim, at_s):
+    balances = []
+    story = town(car={"itinerary": watched(balances)})
+    story["fault"] = [{"kill": victim, "at_s": at_s, "away_s": 300}]
+
+    run = tw.simulate(story)
+
+    [step] = run.steps
+    assert (step["sold_kwh"], step["earned"]) == (10, 5.2)
+    assert step["paid"] == pytest.approx(0.30 * step["kwh"], abs=0.001)
+    assert balances == [pytest.approx(20 + 5.2 - step["paid"])]
+    assert step["charge_percent"] == pytest.approx(FULL_PERCENT, abs=0.1)
+    counted_kwh = -sum(row["kw"] / 4 for row in run.power if row["kw"] < 0)
+    assert 10 - 0.001 <= counted_kwh <= 11.001
+
+
+@pytest.mark.parametrize(
+    ("owner", "method", "bug"),
+    [
+        (Battery, "drive", lambda usual: lambda self, energy_wh: usual(self, energy_wh // 2)),
+        (Battery, "charge", lambda usual: lambda self, energy_wh: usual(self, energy_wh + 5)),
+        (Car, "arrive", lambda usual: lambda car, at: (usual(car, at), car.battery.charge(9))),
+    ],
+    ids=["keeps sold energy", "gains too much", "drives for free"],
+)
+def test_the_energy_check_notices_a_planted_error(monkeypatch, owner, method, bug):
+    monkeypatch.setattr(owner, method, bug(getattr(owner, method)))
+    story = town(car={"itinerary": [{"step": "drive", "to": "yard"}, charge()]})
+
+    with pytest.raises(tw.TanglewayError, match=r"energy_conserved: van has \d+ Wh after step"):
+        tw.simulate(story)
+
+
+def test_the_books_notice_a_slice_that_is_not_paid(monkeypatch):
+    async def forget(self, debt):
+        await self.runtime.debts.close(debt)
+
+    monkeypatch.setattr(BuyBack, "pay", forget)
+    with pytest.raises(tw.TanglewayError, match=r"for energy from a car that is worth 5\.2"):
+        tw.simulate(town())
