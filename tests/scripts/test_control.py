@@ -32,6 +32,17 @@ def test_the_example_costs_the_same_in_replay_and_simulation(tmp_path, monkeypat
     assert (tmp_path / "cheap_hours.png").exists()
 
 
+def test_no_rule_of_the_example_beats_the_optimum(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("MPLBACKEND", "agg")
+    table = runpy.run_path(str(ROOT / "examples/scenarios/compare_strategies.py"))["table"].round(2)
+    met, peak_kw, cost = (table[column] for column in table)
+    assert met["equal shares"] < met["least laxity"] <= met["optimum"] == 100
+    assert (peak_kw.max(), cost.idxmin()) == (35, "optimum")
+    assert capsys.readouterr().out in (ROOT / "docs/start/strategies.md").read_text()
+    assert (tmp_path / "compare_strategies.png").exists()
+
+
 def test_the_manuals_function_flattens_the_load_in_both(tmp_path, capsys):
     page = (ROOT / "docs/start/strategies.md").read_text()
     (tmp_path / "first.py").write_text(re.search("```python\n(.*?)```", page, re.DOTALL)[1])
