@@ -13,7 +13,7 @@ USUAL_W = 11_000
 PER_KWH_MAX = 10
 """A higher usual price is probably in cents or for a megawatt-hour."""
 
-WATTS_AS_KW = range(1_000_000, 1_000_000_000)
+WATTS_AS_KW = range(1_000_001, 1_000_000_000)
 """The powers that result if usual watts are read as kilowatts. Scripts write higher limits to
 mean none. [W]"""
 

@@ -114,3 +114,36 @@ def test_loads_are_called_estimates(files: Path, capsys: pytest.CaptureFixture[s
     for text in (capsys.readouterr().out, (files / "page.html").read_text()):
         assert "All loads are estimates" in text
         assert "what happened" not in text
+
+
+def test_a_large_loss_is_shown_instead_of_a_saving(files, capsys):
+    assert replay(files) == 0
+    for text in (" ".join(capsys.readouterr().out.split()), (files / "page.html").read_text()):
+        assert "Read 4 rows with 66 kWh, and left out 1 with 11 kWh." in text
+        assert "No saving is shown, because 25% of the rows" in text
+        assert "--column end=NAME" in text
+        assert "You gain" not in text
+
+    assert replay(files, "--json") == 0
+    document = json.loads(capsys.readouterr().out)
+    assert document["left_out_wh"] == {"without an end": 11_000}
+    assert "25% of the rows" in document["left_out_warning"]
+
+    (files / "sessions.csv").write_text(SESSIONS.replace("NA", "05.02.2026 23:00"))
+    assert replay(files, "--limit", "50kW") == 0
+    assert "You gain" in capsys.readouterr().out
+
+
+def test_an_overload_from_estimated_powers_is_no_fact(files, capsys):
+    command = ["sessions", "replay", str(files / "sessions.csv"), "--limit", "11kW"]
+    command += ["--prices", str(files / "prices.csv"), "-o", str(files / "page.html")]
+    for more, is_estimate in (([], True), (["--power", "11kW"], False)):
+        assert run_command([*command, *more]) == 0
+        for text in (capsys.readouterr().out, (files / "page.html").read_text()):
+            assert ("maybe above" in text.lower()) is is_estimate
+            assert ("follow from estimated outlet powers" in text) is is_estimate
+
+
+def test_a_surplus_of_other_consumers_is_free(files, capsys):
+    assert replay(files, "--others=-40kW", "--json") == 0
+    assert json.loads(capsys.readouterr().out)["ways"][0]["energy_cost"] == 0
