@@ -1,10 +1,10 @@
 """Functions see their sales and their money, and a car's shop pays its bills."""
 
 import datetime as dt
+import re
 import runpy
 import time
 from concurrent.futures import ThreadPoolExecutor
-from copy import deepcopy
 
 import pytest
 
@@ -13,6 +13,7 @@ from tangleway.cli.example import examples_folder
 from tangleway.runtime import SaleHistory
 from tangleway.runtime.sessions import sale_history
 from tests.support.depot import depot, pricing, van
+from tests.support.project import ROOT
 
 BUY = {"step": "buy", "item": "wash", "budget": "3"}
 
@@ -34,9 +35,19 @@ def printed_by(example, capsys):
     return names["run"], capsys.readouterr().out
 
 
+def run_guide(words):
+    """Run the block of the guide that has these words, and return its names."""
+    page = (ROOT / "docs/start/car-logic.md").read_text("utf-8")
+    [code] = (each for each in re.findall(r"```python\n(.*?)```", page, re.DOTALL) if words in each)
+    names = {"datetime": dt}
+    exec(code, names)
+    return names
+
+
 # request.sales
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("fault", [[], [{"kill": "depot", "at_s": 5_000, "away_s": 60}]])
 def test_a_charger_sees_running_and_recent_sales(fault):
     seen = {}
@@ -63,12 +74,10 @@ def test_a_charger_sees_running_and_recent_sales(fault):
 
 @pytest.mark.heavy
 def test_a_full_car_park_looks_full():
-    seen = {}
+    seen, parked = {}, run_guide("def parked")["parked"]
 
     def price(request):
-        hour_ago = request.time - dt.timedelta(hours=1)
-        stays = ((it.end or request.time) - max(it.start, hour_ago) for it in request.sales(3_600))
-        seen[request.at_s / 3_600] = sum(stays, dt.timedelta()) / dt.timedelta(hours=2)
+        seen[request.at_s / 3_600] = parked(request) / 2
 
     park = {"step": "park", "duration_s": "1 h", "budget": "10"}
     cars = [{"name": f"car-{n}", "starts_s": 1_200 * n, "itinerary": [park]} for n in range(6)]
@@ -85,7 +94,7 @@ def test_a_full_car_park_looks_full():
 
 @pytest.mark.parametrize("seconds", [-1, 1e9, float("nan"), "1 h", dt.timedelta(hours=1)])
 def test_sales_need_seconds(seconds):
-    with pytest.raises(tw.TanglewayError, match="give seconds, from 0 to 691200"):
+    with pytest.raises(ValueError, match="give seconds, from 0 to 691200"):
         tw.simulate(depot(pricing=pricing(hook=lambda request: request.sales(seconds) and None)))
 
 
@@ -139,7 +148,7 @@ def test_sales_can_be_read_from_threads(monkeypatch):
 
 def test_deleted_sales_are_not_silently_left_out(monkeypatch):
     monkeypatch.setattr(sale_history, "KEPT_MAX", 100)
-    with pytest.raises(tw.TanglewayError, match="only the latest 100 sales are kept"):
+    with pytest.raises(ValueError, match="only the latest 100 sales are kept"):
         shop_with_past(monkeypatch, 2_000, lambda request: request.sales(86_400))
 
 
@@ -168,7 +177,7 @@ def test_an_itinerary_function_gives_the_rows_of_its_list():
 
     def itinerary(car):
         balances.append(car.balance)
-        return deepcopy(steps[car.step]) if car.step < len(steps) else None
+        return steps[car.step] if car.step < len(steps) else None
 
     listed, chosen = (
         tw.simulate(town({"name": "car", "itinerary": each}, shop=[shop()]))
@@ -208,6 +217,12 @@ def test_a_van_and_a_taxi_earn_in_the_included_scenario(tmp_path):
     assert [sale["paid"] for sale in run.sales if sale["owner"] == "taxi"] == [3, 3]
     assert [sale["paid"] for sale in run.sales if sale["buyer"] == "taxi"] == [1.8, 1.8]
     assert "<td>fares (taxi)</td>" in (tmp_path / "page.html").read_text()
+
+
+def test_the_taxi_of_the_guide_drives_for_each_fare(capsys):
+    run = run_guide("def taxi")["run"]
+    assert capsys.readouterr().out == "3 9.0\n"
+    assert sum(step["km"] for step in run.steps) == 3 * 8
 
 
 def test_a_car_does_not_buy_at_its_own_shop():

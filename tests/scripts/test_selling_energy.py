@@ -8,9 +8,9 @@ import pytest
 
 import tangleway as tw
 from charger_agent.power.buy_back import FED_NOTE, BuyBack
-from scenarios.simulation.play import simulate
 from tangleway.cli.example import examples_folder
-from tests.support.depot import depot, outlets, pricing, read
+from tests.support.depot import depot, outlets, pricing
+from tests.support.shares import slow_after
 from vehicle_agent.battery import Battery
 from vehicle_agent.car import Car
 
@@ -71,9 +71,8 @@ def test_tables_show_both_directions_without_netting(evening):
 
 def test_the_report_shows_the_cars_income(evening, tmp_path):
     evening[0].save_page(tmp_path / "page.html")
-    text = " ".join(
-        html.unescape(re.sub("<.*?>", " ", (tmp_path / "page.html").read_text())).split()
-    )
+    page = (tmp_path / "page.html").read_text()
+    text = " ".join(html.unescape(re.sub("<.*?>", " ", page)).split())
 
     assert "van sold 10.0 kWh for 5.20 tokens" in text
     assert "depot 1 7.13 0.00" in text
@@ -125,10 +124,19 @@ def test_sold_power_keeps_all_limits(car, site, kw):
     assert tw.simulate(story).power[0]["kw"] == pytest.approx(-kw, rel=0.01)
 
 
-def test_a_site_pays_each_kwh_before_it_takes_the_next():
-    picture = simulate(read(town())[0], 1, is_pictured=True).picture
-    payments = [each for each in picture.entries if (each.payer, each.payee) == ("depot", "van")]
-    assert [each.amount for each in payments] == [520_000] * 10
+def test_a_site_pays_each_kwh_before_it_takes_the_next(monkeypatch):
+    unpaid_wh, usual = [], BuyBack.pay
+
+    async def pay_slowly(self, debt):
+        await self.runtime.clock.sleep_story(120)
+        [feed] = self._feeds.values()
+        unpaid_wh.append(feed.fed_wh - 1_000 * len(unpaid_wh))
+        assert debt.amount == 520_000
+        await usual(self, debt)
+
+    monkeypatch.setattr(BuyBack, "pay", pay_slowly)
+    tw.simulate(town())
+    assert unpaid_wh == [1_000] * 10
 
 
 def test_the_journal_forgets_energy_of_ended_sales(monkeypatch):
@@ -186,25 +194,28 @@ def test_negative_watts_need_a_car_that_sells():
         return {car.outlet: -7_000 for car in site.cars}
 
     story = town({key: it for key, it in charge().items() if key != "sells"}, control=always)
-    with pytest.raises(tw.TanglewayError, match="this car sells no energy"):
+    with pytest.raises(ValueError, match="this car sells no energy"):
         tw.simulate(story)
-    with pytest.raises(Exception, match="this car sells no energy"):
+    with pytest.raises(ValueError, match="this car sells no energy"):
         tw.replay([{"arrival": 8, "departure": 9, "kwh": 5}], limit_kw=11, control=always)
 
 
 # Faults and bugs
 
+FAULTS = [
+    *((victim, at_s) for at_s in (2_900, 1_415, 5_990) for victim in ("depot", "van", "node")),
+    *((victim, at_s) for at_s in (600, 1_100, 14_000) for victim in ("depot", "van")),
+]
+
 
 @pytest.mark.heavy
 @pytest.mark.parametrize(
-    ("victim", "at_s"),
-    [
-        *(("depot", at_s) for at_s in (600, 1_100, 1_415, 2_900, 5_990, 14_000)),
-        *(("van", at_s) for at_s in (600, 1_100, 1_415, 2_900, 5_990, 14_000)),
-        *(("node", at_s) for at_s in (1_300, 2_900, 5_990)),
-    ],
+    "fault",
+    slow_after(3, FAULTS),
+    ids=str,
 )
-def test_a_fault_changes_no_balance_and_costs_at_most_one_kwh(victim, at_s):
+def test_a_fault_changes_no_balance_and_costs_at_most_one_kwh(fault):
+    victim, at_s = fault
     balances = []
     story = town(car={"itinerary": watched(balances)})
     story["fault"] = [{"kill": victim, "at_s": at_s, "away_s": 300}]
