@@ -210,12 +210,10 @@ FAULTS = [
 
 @pytest.mark.heavy
 @pytest.mark.parametrize(
-    "fault",
+    ("victim", "at_s"),
     slow_after(3, FAULTS),
-    ids=str,
 )
-def test_a_fault_changes_no_balance_and_costs_at_most_one_kwh(fault):
-    victim, at_s = fault
+def test_a_fault_changes_no_balance_and_costs_at_most_one_kwh(victim, at_s):
     balances = []
     story = town(car={"itinerary": watched(balances)})
     story["fault"] = [{"kill": victim, "at_s": at_s, "away_s": 300}]

@@ -127,6 +127,13 @@ def test_a_failure_lifts_the_pause_and_raises_an_alert_until_it_ends(error):
     controlled(Night([member()]), function, beside=check)
 
 
+def test_negative_watts_raise_an_alert_and_the_car_charges():
+    stay = member()
+    outcomes, _ = controlled(Night([stay]), lambda _: {"1": -7_000})
+    assert "this car sells no energy" in " ".join(outcomes[stay].alerts)
+    assert outcomes[stay].kwh == pytest.approx(8)
+
+
 def test_cars_charge_while_the_function_hangs():
     may_return, threads, stay = threading.Event(), set(), member()
 
