@@ -24,7 +24,7 @@ _LENT: dict[str, object] = {}
 
 _NUMBERS = itertools.count(1)
 
-_LIBRARY_PACKAGES = sys.stdlib_module_names | {
+LIBRARY_PACKAGES = sys.stdlib_module_names | {
     "charger_agent",
     "ledger_core",
     "parking_agent",
@@ -32,7 +32,7 @@ _LIBRARY_PACKAGES = sys.stdlib_module_names | {
     "tangleway",
     "vehicle_agent",
 }
-"""The packages to skip when searching a traceback for the user's line."""
+"""The packages that hold no code of users."""
 
 _LISTENER: ContextVar[Callable[["OwnFunctionError"], None] | None] = ContextVar(
     "listener", default=None
@@ -120,7 +120,7 @@ def report_failure(subject: str, error: Exception) -> OwnFunctionError:
     own_lines = (
         f" in {Path(frame.f_code.co_filename).name}, line {line}"
         for frame, line in traceback.walk_tb(error.__traceback__)
-        if frame.f_globals.get("__name__", "").partition(".")[0] not in _LIBRARY_PACKAGES
+        if frame.f_globals.get("__name__", "").partition(".")[0] not in LIBRARY_PACKAGES
     )
     where = next(own_lines, "")
     failure = OwnFunctionError(f"{subject} failed with {error!r}{where}: correct the function")

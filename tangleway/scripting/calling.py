@@ -35,6 +35,34 @@ def beside_any_loop(work: Callable[[], ResultT], *, stop: Callable[[], object]) 
 
 
 @contextmanager
+def outer_loop_paused() -> Iterator[None]:
+    """Let this thread run another event loop, even if it is inside one, as in Jupyter.
+
+    Only the main thread gets Ctrl+C, so a user's function that hangs in another cannot be stopped.
+    The functions with an underscore are those that asyncio exports for authors of event loops.
+    """
+    try:
+        outer = asyncio.get_running_loop()
+    except RuntimeError:
+        outer = None
+    if outer is None:
+        yield
+        return
+
+    task = asyncio.current_task()
+    if task is not None:
+        asyncio._leave_task(outer, task)  # noqa: SLF001
+    asyncio._set_running_loop(None)  # noqa: SLF001
+    try:
+        yield
+    finally:
+        asyncio.set_event_loop(outer)
+        asyncio._set_running_loop(outer)  # noqa: SLF001
+        if task is not None:
+            asyncio._enter_task(outer, task)  # noqa: SLF001
+
+
+@contextmanager
 def orderly_interrupt(stop: Callable[[], object]) -> Iterator[None]:
     """Make Ctrl+C call `stop`, and raise `KeyboardInterrupt` only after the `with` block.
 

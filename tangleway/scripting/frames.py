@@ -40,7 +40,8 @@ def table_frame(run: object, name: str, layouts: Mapping[str, TableLayout]) -> "
         raise InputError(f"there is no table {name!r}: choose {' or '.join(map(repr, layouts))}")
     rows, layout = getattr(run, name), layouts[name]
     if layout.sites:
-        rows = over_common_period(power_curves(rows, layout.sites))
+        curves = over_common_period(power_curves(rows, layout.sites))
+        rows = [row for curve in curves for row in curve.rows]
     return data_frame(rows, layout.columns)
 
 
@@ -62,18 +63,18 @@ def power_curves(rows: Iterable[Row], sites: Sequence[Row]) -> list[PowerCurve]:
     return list(curves.values())
 
 
-def over_common_period(curves: Sequence[PowerCurve]) -> list[Row]:
-    """Return each curve's rows from the earliest quarter hour of any curve to the latest."""
+def over_common_period(curves: Sequence[PowerCurve]) -> list[PowerCurve]:
+    """Fill each curve with zeros, from the earliest quarter hour of any curve to the latest."""
     by_quarter = [
         {round(row["hour"] * QUARTERS_PER_HOUR): row for row in curve.rows} for curve in curves
     ]
     known = {quarter for rows in by_quarter for quarter in rows}
     period = range(min(known, default=0), max(known, default=-1) + 1)
-    return [
-        rows.get(quarter) or curve.site | {"hour": quarter / QUARTERS_PER_HOUR, "kw": 0.0}
-        for curve, rows in zip(curves, by_quarter, strict=True)
-        for quarter in period
-    ]
+    filled = []
+    for (site, _), rows in zip(curves, by_quarter, strict=True):
+        idle = (site | {"hour": quarter / QUARTERS_PER_HOUR, "kw": 0.0} for quarter in period)
+        filled.append(PowerCurve(site, list(map(rows.get, period, idle))))
+    return filled
 
 
 def optional_module(name: str, method: str) -> ModuleType:

@@ -64,6 +64,22 @@ def test_a_plot_shows_each_site_to_the_end_of_the_last_quarter_hour(run, empty):
     assert not empty.plot(Figure().subplots()).lines
 
 
+def test_a_sweep_has_its_columns_without_rows_and_one_period_for_all_cases():
+    def study(kw):  # The name of a column, too.
+        return town(car("a", "early", starts={11: "08:00", 22: "08:30"}[kw]))
+
+    skipped = tw.sweep(study, {"kw": [11]}, rows="skipped", processes=1)
+    assert list(skipped.to_pandas()) == ["kw", "seed", *SIMULATION_COLUMNS["skipped"]]
+    assert skipped.to_pandas().groupby("reason").size().empty
+    assert list(skipped.to_pandas("failures")) == ["kw", "seed", "error", "traceback"]
+
+    rows = tw.sweep(study, {"kw": [11, 22]}, rows="power", processes=1)
+    power = rows.to_pandas().pivot(index="hour", columns=["seller", "kw"], values="kw_result")
+    assert power.shape == (3, 6)
+    assert power["early"].round().to_numpy().tolist() == [[8, 0], [0, 0], [0, 8]]
+    assert len(rows) == 2
+
+
 def test_an_unknown_table_and_a_missing_package_are_explained(run, monkeypatch):
     with pytest.raises(InputError, match="no table 'sale': choose 'sales' or 'power'"):
         run.to_pandas("sale")

@@ -6,11 +6,15 @@ import os
 import subprocess
 import sys
 import threading
+import time
+import tracemalloc
 import warnings
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from types import SimpleNamespace
 
 import numpy as np
+import pandas as pd
+import polars as pl
 import pytest
 
 import tangleway as tw
@@ -110,6 +114,159 @@ def test_a_case_that_kills_every_process_loses_no_other():
         )
     assert [row["x"] for row in rows] == [1, 2]
     assert [row["x"] for row in rows.failures] == [0]
+
+
+ON_CLOSING_CLUSTER = """
+import os, threading, time, warnings
+import distributed
+import tangleway as tw
+
+cluster = distributed.LocalCluster(
+    n_workers=1, threads_per_worker=1, processes=False, protocol="tcp", host="127.0.0.1",
+    dashboard_address=None,
+)
+client = distributed.Client(cluster, timeout=3)
+
+def slow(x):
+    open(f"case{x}", "w").close()
+    time.sleep(0.1)
+    return x
+
+def close_at_third_case():
+    while not os.path.exists("case2"):
+        time.sleep(0.01)
+    cluster.close()
+
+threading.Thread(target=close_at_third_case).start()
+for _ in range(2):  # The second sweep finds the client closed.
+    with warnings.catch_warnings(record=True) as caught:
+        rows = tw.sweep(slow, {"x": range(12)}, rows=lambda y: {"y": y}, executor=client)
+    assert [row["y"] for row in rows] == list(range(12)) and not rows.failures
+    assert any("continuing in local processes" in str(each.message) for each in caught)
+    client.close()
+"""
+
+
+def test_cases_continue_locally_when_a_cluster_ends(tmp_path):
+    environment = os.environ | {"TMPDIR": str(tmp_path)}
+    command = [sys.executable, "-c", ON_CLOSING_CLUSTER]
+    subprocess.run(command, cwd=tmp_path, env=environment, check=True)
+
+
+def test_cases_continue_locally_when_an_executor_is_shut_down_before_or_during_the_sweep():
+    class Closing(ThreadPoolExecutor):
+        def submit(self, *call):
+            future = super().submit(*call)
+            if len(futures := vars(self).setdefault("futures", [])) == 3:
+                self.shutdown(wait=False, cancel_futures=True)
+            futures.append(future)
+            return future
+
+    executor = Closing(1)
+    for _ in range(2):
+        with pytest.warns(UserWarning, match="executor broke .*: continuing in local processes"):
+            rows = tw.sweep(
+                lambda x: time.sleep(0.02) or x,
+                {"x": range(8)},
+                rows=lambda y: {"y": y},
+                executor=executor,
+            )
+        assert [row["y"] for row in rows] == list(range(8))
+
+
+@pytest.mark.parametrize("on_threads", [False, True])
+def test_memory_does_not_grow_with_the_cases_that_share_a_table(on_threads):
+    table = np.zeros(500_000)
+
+    class Model:  # A copied class is garbage that only the collector frees.
+        prices = table
+
+    tracemalloc.start()
+    try:
+        with ThreadPoolExecutor(1) as threads:
+            where = {"executor": threads} if on_threads else {"processes": 1}
+            parameters = {"year": {"2026": table}, "kw": range(40)}
+            tw.sweep(lambda year, kw: Model, parameters, rows=lambda _: {}, **where)
+        peak = tracemalloc.get_traced_memory()[1]
+    finally:
+        tracemalloc.stop()
+    assert peak < 15 * table.nbytes
+
+
+@pytest.mark.parametrize(
+    "rows", ["sale", lambda run: run.sale, lambda run: {"kwh": run.sales[0]["kWh"]}, len]
+)
+def test_wrong_rows_end_the_sweep_early(rows, tmp_path):
+    def study(x):
+        (tmp_path / str(x)).touch()
+        return SimpleNamespace(sales=[{"kwh": x}])
+
+    with pytest.raises(CheckFailedError, match=r"every case so far failed, the first \(x=0,"):
+        tw.sweep(study, {"x": range(50)}, rows=rows, processes=1)
+    assert len(list(tmp_path.iterdir())) == 4
+
+
+def test_rows_that_fail_only_for_the_first_cases_do_not_end_the_sweep():
+    with pytest.warns(UserWarning, match="a case failed"):
+        rows = tw.sweep(
+            lambda x: SimpleNamespace(y=x) if x > 9 else 0,
+            {"x": range(12)},
+            rows=lambda run: {"y": run.y},
+            processes=1,
+        )
+    assert [row["y"] for row in rows] == [10, 11]
+
+
+def test_a_sweep_works_inside_a_pool():
+    script = """
+import multiprocessing, tangleway as tw
+def inner(x):
+    return tw.sweep(lambda: x, rows=lambda y: {"y": y})
+with multiprocessing.get_context("fork").Pool(1) as pool:
+    assert pool.map(inner, [3]) == [[{"seed": 1, "y": 3}]]
+"""
+    subprocess.run([sys.executable, "-c", script], check=True)
+
+
+SESSIONS = [{"outlet": "a", "kwh": 1}, {"outlet": "a", "kwh": 2}, {"outlet": "b", "kwh": 4}]
+
+
+@pytest.mark.parametrize(
+    ("frame", "first"),
+    [
+        (lambda table: table.groupby("outlet")[["kwh"]].sum(), {"outlet": "a", "kwh": 3}),
+        (lambda table: table[["kwh"]].agg(["sum"]), {"index": "sum", "kwh": 7}),
+        (lambda table: table.set_index("outlet", drop=False), {"outlet": "a", "kwh": 1}),
+        (lambda table: table[table.kwh > 2], {"outlet": "b", "kwh": 4}),
+    ],
+)
+def test_rows_keep_an_index_that_has_a_meaning(frame, first):
+    rows = tw.sweep(lambda: pd.DataFrame(SESSIONS), rows=frame, processes=1)
+    assert rows[0] == {"seed": 1, **first}
+
+
+def test_rows_may_come_from_polars():
+    rows = tw.sweep(lambda: SESSIONS, rows=pl.DataFrame, processes=1)
+    assert rows == [{"seed": 1, **row} for row in SESSIONS]
+
+
+def test_a_notebook_shows_a_few_rows_and_the_failures_but_print_shows_all():
+    with pytest.warns(UserWarning, match="a case failed"):
+        rows = tw.sweep(lambda x: 1 / x, {"x": range(73)}, rows=lambda y: {"<y>": y}, processes=1)
+    assert repr(rows).splitlines() == [
+        "<Sweep: 72 rows from 73 cases, 1 failed>",
+        "  x  seed        <y>",
+        "  1     1          1",
+        "  2     1        0.5",
+        "  3     1   0.333333",
+        "...   ...        ...",
+        " 70     1  0.0142857",
+        " 71     1  0.0140845",
+        " 72     1  0.0138889",
+    ]
+    page = rows._repr_html_()
+    assert (page.count("<tr>"), "&lt;y&gt;" in page, "1 failed" in page) == (8, True, True)
+    assert ast.literal_eval(str(rows)) == rows
 
 
 @pytest.mark.parametrize(

@@ -1,1 +1,6 @@
-"""Parameter sweeps: `grid` lists the cases, `case` runs one, and `workers` distributes them."""
+"""Parameter sweeps.
+
+- `grid` lists the cases, `case` runs one, and `results` joins their rows.
+- `runner` distributes the cases over an executor, or over the local processes of `workers`.
+- `module_state` compares the user's modules in a worker with those in the script.
+"""

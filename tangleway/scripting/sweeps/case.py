@@ -1,17 +1,30 @@
 """Runs one case of a sweep, in whichever process it was sent to."""
 
+import gc
 import os
 import pickle
+import socket
 import traceback
 import warnings
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from ledger_core import InputError
 from tangleway.basics.progress_bars import hidden_progress
-from tangleway.scripting.copying import pickled_with_code
-from tangleway.scripting.frames import Row
+from tangleway.scripting.copying import Copy, copy_of
+from tangleway.scripting.frames import Row, TableLayout
+from tangleway.scripting.seeding import kept_generators, seeded_case
 from tangleway.scripting.simulating import ONE_AT_A_TIME, simulate
+from tangleway.scripting.sweeps.collecting import collect_rows
+from tangleway.scripting.sweeps.module_state import ModuleReport, ModuleSnapshot
+
+GARBAGE_BYTES_MAX = 16_000_000
+"""Collect garbage after cases of this total size. A copied function and its variables refer to each
+other, and Python's collector counts objects, however large they are."""
+
+_ROWS_MISTAKES = (InputError, AttributeError, KeyError, NameError, TypeError)
+"""The errors of `rows` that suggest a wrong name or type, rather than an unusual run."""
 
 
 class Study(NamedTuple):
@@ -22,13 +35,30 @@ class Study(NamedTuple):
     rows: str | Callable[[Any], Any]
 
 
+class PackedCase(NamedTuple):
+    """A case in a form that any executor can carry."""
+
+    copy: Copy
+    """The study and the arguments, in one pickle so that they share their global variables."""
+    sweep_id: str
+    caller: str
+    """The `process_name` of the script."""
+
+
 class CaseResult(NamedTuple):
     """The result of a case. Errors are text, because not every exception can be unpickled."""
 
     rows: tuple[Row, ...] = ()
+    layout: TableLayout | None = None
     warnings: tuple[tuple[type[Warning], str], ...] = ()
     error: str = ""
     traceback: str = ""
+    is_rows_mistake: bool = False
+    """Whether the error suggests that the argument `rows` is wrong."""
+    has_own_seed: bool = False
+    """Whether one of its scenarios has a `seed` that the script has set."""
+    modules: ModuleReport | None = None
+    """None if it ran in the script's process."""
 
     @classmethod
     def of_error(cls, error: BaseException) -> "CaseResult":
@@ -37,14 +67,31 @@ class CaseResult(NamedTuple):
         return cls(error=f"{type(error).__name__}: {error}", traceback=details)
 
 
-def packed(value: object) -> bytes:
-    """Serialise a value with its lambdas, so that any executor can carry it.
+@dataclass
+class _Process:
+    """What this process remembers from one case to the next."""
+
+    sweep_id: str = ""
+    modules: ModuleSnapshot = field(default_factory=ModuleSnapshot)
+    garbage_bytes: int = 0
+
+
+_PROCESS = _Process()
+
+
+def process_name() -> str:
+    """Return a name that distinguishes this process from the others of a cluster."""
+    return f"{socket.gethostname()}:{os.getpid()}"
+
+
+def packed(value: object, *, is_result: bool = False) -> Copy:
+    """Serialise a value with its lambdas.
 
     Raises:
         InputError: The value cannot be copied.
     """
     try:
-        return pickled_with_code(value)
+        return copy_of(value, is_result=is_result)
     except Exception as error:
         raise InputError(
             f"a function or value of the sweep cannot be copied ({error}): open files and"
@@ -57,43 +104,65 @@ def unpacked(data: bytes) -> Any:  # noqa: ANN401 (whatever was packed)
     return pickle.loads(data)  # noqa: S301 (from the user's own script or workers)
 
 
-def run_case(study: bytes, arguments: bytes) -> bytes:
-    """Run a case on its own copy of the study, and return its packed `CaseResult`."""
-    with ONE_AT_A_TIME, hidden_progress(), warnings.catch_warnings(record=True) as caught:
+def run_case(case: PackedCase) -> bytes:
+    """Run a case on its own copy of the study, and return its packed `CaseResult`.
+
+    It raises no error of the case, so an error from its executor means that it has not run.
+    """
+    with ONE_AT_A_TIME:
+        result = _packed_result(case)
+        _PROCESS.garbage_bytes += len(case.copy.data)
+        if _PROCESS.garbage_bytes > GARBAGE_BYTES_MAX:
+            _PROCESS.garbage_bytes = 0
+            gc.collect()
+    return result
+
+
+def reset_modules() -> bool:
+    """Prepare a worker for another sweep; False if cases have changed the user's modules."""
+    return _PROCESS.modules.reset()
+
+
+def _packed_result(case: PackedCase) -> bytes:
+    is_worker = case.caller != process_name()
+    if is_worker and _PROCESS.sweep_id != case.sweep_id:
+        _PROCESS.sweep_id, _PROCESS.modules = case.sweep_id, ModuleSnapshot()
+    modules, names = _PROCESS.modules, set(case.copy.names)
+
+    with kept_generators(), hidden_progress(), warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")  # The caller's filters decide later.
         try:
-            outcome = CaseResult(rows=_rows(unpacked(study), unpacked(arguments)))
+            study, arguments = unpacked(case.copy.data)
+            texts = (value for value in arguments.values() if isinstance(value, str))
+            names |= {text.rpartition(":")[2] for text in texts}
+            if is_worker:
+                modules.extend(is_before_case=True)
+            outcome = _outcome(study, arguments)
         except (Exception, SystemExit) as error:  # noqa: BLE001 (reported to the caller)
             outcome = CaseResult.of_error(error)
+
     distinct = dict.fromkeys((each.category, str(each.message)) for each in caught)
-    return packed(outcome._replace(warnings=tuple(distinct)))
+    outcome = outcome._replace(warnings=tuple(distinct))
+    if is_worker:
+        modules.extend(is_before_case=False)
+        outcome = outcome._replace(modules=modules.report(names))
+    try:
+        return packed(outcome, is_result=True).data
+    except InputError as error:
+        failure = CaseResult.of_error(error)._replace(is_rows_mistake=True, modules=outcome.modules)
+        return packed(failure).data
 
 
-def _rows(study: Study, arguments: dict[str, Any]) -> tuple[Row, ...]:
+def _outcome(study: Study, arguments: dict[str, Any]) -> CaseResult:
     seed = arguments["seed"] if study.takes_seed else arguments.pop("seed")
-    run = study.scenario(**arguments)
-    if run is None:
-        raise InputError("the function returned None: return the scenario")
-    if isinstance(run, str | os.PathLike | Mapping):
-        run = simulate(run, seed=seed)
-
-    found = study.rows(run) if callable(study.rows) else _table(run, study.rows)
-    if hasattr(found, "to_dict"):  # a DataFrame or a Series
-        found = found.to_dict("records") if hasattr(found, "columns") else found.to_dict()
-    is_table = isinstance(found, Iterable) and not isinstance(found, Mapping)
-    rows = list(found) if is_table else [found]
-    if not all(isinstance(row, Mapping) for row in rows):
-        raise InputError(
-            f"rows returned {found!r:.40}: return a dict such as {{'kwh': 12}}, or a list of dicts"
-        )
-    return tuple(dict(row) for row in rows)
-
-
-def _table(run: object, name: str) -> Any:  # noqa: ANN401 (checked by the caller)
-    if not hasattr(run, name):
-        tables = [key for key in dir(run) if key[0] != "_" and isinstance(getattr(run, key), list)]
-        raise InputError(
-            f"a {type(run).__name__} has no table {name!r}: set rows to"
-            f" {' or '.join([*map(repr, tables), 'a function'])}"
-        )
-    return getattr(run, name)
+    with seeded_case(seed) as seeded:
+        run = study.scenario(**arguments)
+        if run is None:
+            raise InputError("the function returned None: return the scenario")
+        if isinstance(run, str | os.PathLike | Mapping):
+            run = simulate(run, seed=seed)
+        try:
+            rows, layout = collect_rows(run, study.rows)
+        except _ROWS_MISTAKES as error:
+            return CaseResult.of_error(error)._replace(is_rows_mistake=True)
+    return CaseResult(rows=rows, layout=layout, has_own_seed=seeded.is_overruled)

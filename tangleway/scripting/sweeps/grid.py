@@ -1,8 +1,8 @@
 """Expands a sweep's parameters and seeds to its cases."""
 
 import math
-from collections.abc import Iterable, Mapping
-from itertools import islice, product
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import islice
 from numbers import Integral
 from typing import Any, NamedTuple
 
@@ -11,7 +11,10 @@ import numpy as np
 from ledger_core import InputError
 
 CASES_MAX = 1_000_000
-"""A larger sweep is a mistake, and would fill the memory before its first case."""
+"""A larger sweep is a mistake, and its rows would fill the memory."""
+
+TEXT_LENGTH_MAX = 40
+"""Messages and displays shorten longer values, which may be whole tables."""
 
 
 class SweepCase(NamedTuple):
@@ -22,31 +25,64 @@ class SweepCase(NamedTuple):
     """The parameters and the seed, as rows show them."""
 
     def __str__(self) -> str:
-        return ", ".join(f"{name}={value!r}" for name, value in self.columns.items())
+        return ", ".join(f"{name}={short_text(value)}" for name, value in self.columns.items())
 
 
-def cases_of(parameters: object, seeds: object) -> list[SweepCase]:
-    """Return all combinations, in the order of nested loops with the seeds innermost.
+class Grid:
+    """All combinations, numbered in the order of nested loops with the seeds innermost.
 
     Raises:
         InputError: The parameters or the seeds are invalid.
     """
-    if not isinstance(parameters, Mapping) or not all(isinstance(key, str) for key in parameters):
-        raise InputError('parameters must map names to values, as in {"outlets": [1, 2, 3]}')
-    if "seed" in parameters:
-        raise InputError("seed cannot be a parameter: pass seeds=[1, 2, 3] instead")
 
-    axes = {name: _labelled(name, values) for name, values in parameters.items()}
-    axes["seed"] = [(seed, seed) for seed in _seeds(seeds)]
-    if math.prod(map(len, axes.values())) > CASES_MAX:
-        raise InputError(f"the sweep has more than {CASES_MAX:,} cases: use fewer values or seeds")
-    return [
-        SweepCase(
-            arguments={name: value for name, (_, value) in zip(axes, point, strict=True)},
-            columns={name: label for name, (label, _) in zip(axes, point, strict=True)},
+    def __init__(self, parameters: object, seeds: object) -> None:
+        if not isinstance(parameters, Mapping) or not all(
+            isinstance(key, str) for key in parameters
+        ):
+            raise InputError('parameters must map names to values, as in {"outlets": [1, 2, 3]}')
+        if "seed" in parameters:
+            raise InputError("seed cannot be a parameter: pass seeds=[1, 2, 3] instead")
+
+        self.seeds = _seeds(seeds)
+        self._axes = {name: _labelled(name, values) for name, values in parameters.items()}
+        self._count = math.prod(map(len, self._axes.values())) * len(self.seeds)
+        if self._count > CASES_MAX:
+            raise InputError(
+                f"the sweep has more than {CASES_MAX:,} cases: use fewer values or seeds"
+            )
+
+    def __len__(self) -> int:
+        return self._count
+
+    def __getitem__(self, number: int) -> SweepCase:
+        number, index = divmod(number, len(self.seeds))
+        point = [("seed", self.seeds[index], self.seeds[index])]
+        for name, axis in reversed(self._axes.items()):
+            number, index = divmod(number, len(axis))
+            point.insert(0, (name, *axis[index]))
+        return SweepCase(
+            arguments={name: value for name, _, value in point},
+            columns={name: label for name, label, _ in point},
         )
-        for point in product(*axes.values())
-    ]
+
+    def values(self) -> Iterator[object]:
+        """Yield each value of each parameter."""
+        return (value for axis in self._axes.values() for _, value in axis)
+
+    @property
+    def column_types(self) -> dict[str, type]:
+        """The type of each column of a case; `object` unless all labels have one plain type."""
+        types: dict[str, type] = {}
+        for name, axis in self._axes.items():
+            kind, *others = {type(label) for label, _ in axis}
+            types[name] = kind if not others and kind in {bool, int, float, str} else object
+        return types | {"seed": int}
+
+
+def short_text(value: object, as_text: Callable[[object], str] = repr) -> str:
+    """Return a value as one short line."""
+    text = " ".join(as_text(value)[: 2 * TEXT_LENGTH_MAX].split())
+    return text if len(text) <= TEXT_LENGTH_MAX else f"{text[: TEXT_LENGTH_MAX - 3]}..."
 
 
 def _labelled(name: str, values: object) -> list[tuple[object, object]]:

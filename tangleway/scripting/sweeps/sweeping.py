@@ -1,28 +1,28 @@
-"""`tangleway.sweep`: checks its arguments, and joins the cases' rows, warnings and failures."""
+"""`tangleway.sweep`: checks its arguments, runs the cases, and reports warnings and failures."""
 
 import inspect
+import multiprocessing
 import os
 import warnings
-from collections import defaultdict
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from concurrent.futures import Executor
+from contextlib import suppress
+from itertools import pairwise
 from numbers import Integral
 from typing import Any
 
+import loky
+
 from ledger_core import CheckFailedError, InputError
 from tangleway.basics.progress_bars import progress_bar
-from tangleway.scripting.frames import Row
+from tangleway.scripting.fingerprints import fingerprint
 from tangleway.scripting.simulating import read_scenario
 from tangleway.scripting.sweeps.case import CaseResult, Study, packed
-from tangleway.scripting.sweeps.grid import SweepCase, cases_of
-from tangleway.scripting.sweeps.workers import CaseRunner
-
-
-class SweepRows(list[Row]):
-    """The rows of a sweep: a list of dicts that suits pandas and `csv.DictWriter`."""
-
-    failures: list[Row]
-    """A row for each case that failed, with its parameters, `seed`, `error` and `traceback`."""
+from tangleway.scripting.sweeps.grid import Grid
+from tangleway.scripting.sweeps.module_state import module_warnings
+from tangleway.scripting.sweeps.results import SweepRows
+from tangleway.scripting.sweeps.runner import CaseRunner
 
 
 def sweep(
@@ -38,7 +38,10 @@ def sweep(
     """Simulate every combination of parameters with each seed, and return the rows of all cases.
 
     Each row starts with its case's parameters and `seed`. A case that fails gives a warning and
-    an entry in the result's `failures`, and the others continue.
+    an entry in the result's `failures`, and the others continue. The result is a list of dicts
+    with a method `to_pandas`.
+
+    A case's seed is also the default of `simulate`, and seeds `random` and `numpy.random`.
 
     Args:
         scenario: A function that takes the parameters by name, and returns a scenario or a
@@ -53,36 +56,43 @@ def sweep(
 
     Raises:
         InputError: An argument is invalid.
-        CheckFailedError: Every case failed.
+        CheckFailedError: Every case failed, or the first ones show that `rows` is wrong.
     """
-    cases = cases_of({} if parameters is None else parameters, seeds)
-    study = packed(_study(scenario, list(parameters or ()), rows))
-    executor = _checked_executor(executor, processes)
+    grid = Grid({} if parameters is None else parameters, seeds)
+    study = _study(scenario, list(parameters or ()), rows)
+    _check_executor(executor, processes)
+    # Check each value now: one that cannot be copied would otherwise end the sweep halfway.
+    values = (each for each in (study, *grid.values()) if not isinstance(each, int | float | str))
+    for warning in dict.fromkeys(text for each in values for text in packed(each).warnings):
+        warnings.warn(warning, stacklevel=2)
 
     try:
-        with progress_bar("sweep", total=len(cases), unit="cases", is_wanted=progress) as bar:
-            runner = CaseRunner(study, (packed(case.arguments) for case in cases), bar.update)
-            if processes == 1:
+        with progress_bar("sweep", total=len(grid), unit="cases", is_wanted=progress) as bar:
+            runner = CaseRunner(study, grid, bar.update)
+            if executor is not None and (reason := _run_on(executor, runner)) and runner.waiting:
+                text = f"the executor broke ({reason}): continuing in local processes"
+                warnings.warn(text, stacklevel=2)
+            # A worker of `multiprocessing.Pool` may not start processes.
+            if processes == 1 or multiprocessing.current_process().daemon:
                 runner.run_here()
-            elif executor is not None:
-                runner.run_on(executor)
-                if runner.unfinished:
-                    warnings.warn("the executor broke: continuing in local processes", stacklevel=2)
-            runner.run_in_processes(processes)
+            else:
+                runner.run_in_processes(processes)
     except KeyboardInterrupt:
         raise KeyboardInterrupt from None  # The place where it waited is of no interest.
 
-    results = [(case, runner.outcomes[number]) for number, case in enumerate(cases)]
-    table = _joined(results)
-    is_lost = len(table.failures) == len(cases)
-    for warning, category in _warnings(results, with_failures=not is_lost):
+    outcomes = dict(sorted(runner.outcomes.items()))
+    is_lost = all(outcome.error for outcome in outcomes.values())
+    for warning, category in _case_warnings(grid, outcomes, with_failures=not is_lost):
         warnings.warn(warning, category, stacklevel=2)
+    for warning in (*module_warnings(runner.module_reports), *_seed_warnings(grid, runner)):
+        warnings.warn(warning, stacklevel=2)
     if is_lost:
-        case, first = results[0]
-        error = CheckFailedError(f"every case failed, the first ({case}) with {first.error}")
+        number, first = next(iter(outcomes.items()))
+        which = "every case" if len(outcomes) == len(grid) else "every case so far"
+        error = CheckFailedError(f"{which} failed, the first ({grid[number]}) with {first.error}")
         error.add_note(first.traceback)
         raise error
-    return table
+    return SweepRows.joined(grid, outcomes)
 
 
 def _study(scenario: object, names: list[str], rows: object) -> Study:
@@ -108,51 +118,67 @@ def _study(scenario: object, names: list[str], rows: object) -> Study:
     return Study(scenario, takes_seed=takes_seed, rows=rows)
 
 
-def _checked_executor(executor: Executor | None, processes: object) -> Executor | None:
+def _check_executor(executor: object, processes: object) -> None:
     if processes is not None and not (isinstance(processes, Integral) and int(processes) > 0):
         raise InputError(f"processes is {processes!r}: give 1 or more, or None for all cores")
     if executor is None:
-        return None
+        return
     if processes is not None:
         raise InputError("an executor has its own processes: pass only one of the two")
     if isinstance(executor, type) or not hasattr(executor, "submit"):
         raise InputError(f"{executor!r} is not an executor: pass one like ProcessPoolExecutor()")
-    # Dask would otherwise reuse the results of an earlier sweep, whose files may have changed.
-    return executor.get_executor(pure=False) if hasattr(executor, "get_executor") else executor
 
 
-def _joined(results: list[tuple[SweepCase, CaseResult]]) -> SweepRows:
-    table = SweepRows(_named(case, row) for case, outcome in results for row in outcome.rows)
-    table.failures = [
-        _named(case, {"error": outcome.error, "traceback": outcome.traceback})
-        for case, outcome in results
-        if outcome.error
-    ]
-    return table
+def _run_on(executor: Any, runner: CaseRunner) -> str:  # noqa: ANN401 (or a Dask client)
+    """Run the cases on an executor or a Dask client. Return why some are left, if any are."""
+    workers = getattr(executor, "_max_workers", None) or loky.cpu_count()
+    if hasattr(executor, "get_executor"):
+        with suppress(Exception):  # If the cluster has ended, submitting fails too.
+            workers = max(workers, sum(executor.nthreads().values()))
+        # Dask would otherwise reuse the results of an earlier sweep, whose files may have changed.
+        executor = executor.get_executor(pure=False)
+    return runner.run_on(executor, workers)
 
 
-def _named(case: SweepCase, row: Row) -> Row:
-    """Put the case's columns first; a result with the name of one of them gets a suffix."""
-    own = case.columns
-    return own | {f"{key}_result" if key in own else key: value for key, value in row.items()}
+def _seed_warnings(grid: Grid, runner: CaseRunner) -> Iterator[str]:
+    """Yield a warning if the seeds have made no difference, and there is a likely cause."""
+    if runner.has_generator:
+        cause = (
+            "each case gets a copy of your random generator, so create it in the function, from"
+            " its argument `seed`"
+        )
+    elif any(outcome.has_own_seed for outcome in runner.outcomes.values()):
+        cause = "the scenario sets its own `seed`, so remove that key"
+    else:
+        return
+
+    if len(set(grid.seeds)) > 1 and not runner.is_given_up:
+        for first in range(0, len(grid), len(grid.seeds)):
+            tables = [runner.outcomes[first + each].rows for each in range(len(grid.seeds))]
+            digests = (fingerprint(rows).digest for rows in tables)
+            if all(tables) and all(a == b for a, b in pairwise(digests)):
+                yield f"all seeds gave the same rows: {cause}"
+                return
 
 
-def _warnings(
-    results: list[tuple[SweepCase, CaseResult]], *, with_failures: bool
+def _case_warnings(
+    grid: Grid, outcomes: Mapping[int, CaseResult], *, with_failures: bool
 ) -> Iterator[tuple[str, type[Warning]]]:
     """Yield each distinct warning once, with the first case that it concerns."""
-    concerned: dict[tuple[type[Warning], str], list[SweepCase]] = defaultdict(list)
-    for case, outcome in results:
-        for warning in outcome.warnings:
-            concerned[warning].append(case)
-        if outcome.error and with_failures:
-            concerned[UserWarning, f"a case failed and has no rows: {outcome.error}"].append(case)
+    firsts: dict[tuple[type[Warning], str], int] = {}
+    counts = Counter[tuple[type[Warning], str]]()
+    for number, outcome in outcomes.items():
+        failure = (UserWarning, f"a case failed and has no rows: {outcome.error}")
+        for warning in (*outcome.warnings, *[failure] * (bool(outcome.error) and with_failures)):
+            firsts.setdefault(warning, number)
+            counts[warning] += 1
 
-    for (category, text), (first, *others) in concerned.items():
-        more = f", and {len(others)} more" if others else ""
+    for (category, text), number in firsts.items():
+        others = counts[category, text] - 1
+        more = f", and {others} more" if others else ""
         # A library's own class may need further arguments than the text.
         plain = next(each for each in category.__mro__ if _takes_text(each))
-        yield f"{text} (case {first}{more})", plain
+        yield f"{text} (case {grid[number]}{more})", plain
 
 
 def _takes_text(category: type) -> bool:
