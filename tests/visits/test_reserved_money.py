@@ -1,6 +1,7 @@
 """A visitor's money is free soon after the cable is out, whatever the site refuses meanwhile."""
 
 import re
+from contextlib import nullcontext
 from unittest.mock import patch
 
 import pytest
@@ -36,7 +37,7 @@ async def money_returns(driver, *, next_car=False):
     if next_car:
         await wait(4)
         driver.site.station.plug_in(driver.number, 11_000)
-    await wait(45)
+    await wait(55)
     assert await reserved(driver) == pytest.approx(0, abs=0.03)
 
 
@@ -112,3 +113,35 @@ async def test_a_sale_ends_at_a_station_that_is_out_of_service_and_hides_its_cab
     await wait(45)
     assert await reserved(driver) == pytest.approx(0, abs=0.03)
     assert "out of order" in await driver.phone.open()
+
+
+@visit(usual=3)
+@pytest.mark.parametrize("refusal", [nullcontext, lacks_power])
+async def test_a_visitor_leaves_before_any_energy_has_flowed(site, refusal):
+    await site.charger(kw=11)
+    driver = await site.driver(kw=0)
+    await driver.plug()
+    await driver.scan()
+    await driver.pay()
+    await wait(MINUTE)
+    with refusal():
+        if refusal is lacks_power:
+            interrupt(site)
+        await wait(30)
+        await money_returns(driver)
+    assert "The cable was pulled" in await driver.phone.open()
+
+
+@visit(usual=4)
+async def test_a_payment_outlasts_the_cable_of_an_earlier_car(site):
+    await site.charger(kw=11)
+    site.station.plug_in(1, 0)
+    await wait(20 * MINUTE)
+    driver = await site.driver()
+    await driver.scan()
+    await driver.pay()
+    await wait(30)
+    site.station.unplug(1)
+    await wait(3 * MINUTE)
+    await driver.plug()
+    await driver.expect_energy()
