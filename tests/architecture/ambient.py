@@ -1,7 +1,7 @@
-"""A checker that finds time and randomness taken from the air instead of from an argument.
+"""Finds code that reads the real clock or a global random generator.
 
-The same agents run live and in a simulation where time is virtual and chance has a seed. One
-forgotten `time.time()` breaks that silently: the simulation still runs, but not twice alike.
+The same agents run live and in simulations, where time is virtual and randomness has a seed. One
+forgotten `time.time()` breaks that silently: the simulation still runs, but is not repeatable.
 """
 
 import ast
@@ -22,18 +22,18 @@ AMBIENT = re.compile(
     r"|os\.(urandom|getrandom)"
     r"|uuid\.uuid[14]"
 )
-"""What gives another answer each time. A generator that was handed over is fine."""
+"""Functions whose results are not repeatable. A generator that is passed in is allowed."""
 
 SOURCES = ("time", "asyncio", "datetime", "random", "numpy", "secrets", "os", "uuid")
-"""Modules that these are taken from."""
+"""The modules that define these functions."""
 
 
 def ambient(path: PurePath, text: str) -> list[Finding]:
-    """Return the places where a file asks the machine for the time or for chance.
+    """Return the places where a file reads the real clock or global randomness.
 
     Args:
-        path: Where the file stands, relative to the project's root.
-        text: What is written in it.
+        path: The file's path, relative to the project's root.
+        text: The file's content.
     """
     tree = ast.parse(text)
     imported = _imported(tree)
@@ -70,7 +70,7 @@ def _mentioned(tree: ast.Module, meaning: dict[str, str]) -> Iterator[tuple[int,
 
 
 def _first(node: ast.expr) -> str:
-    """Return the first word of a dotted name, nothing where it begins with something else."""
+    """Return the first part of a dotted name; empty if the expression is not a name."""
     while isinstance(node, ast.Attribute):
         node = node.value
     return node.id if isinstance(node, ast.Name) else ""

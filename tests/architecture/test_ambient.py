@@ -1,4 +1,4 @@
-"""Time and chance are arguments in all that a simulation runs."""
+"""Code that runs in simulations gets its clock and its randomness as arguments."""
 
 from pathlib import PurePath
 
@@ -17,7 +17,7 @@ SIMULATED = (
     "parking_agent",
     "tangleway.lab.fakes",
 )
-"""The packages that run alike live and simulated."""
+"""The packages that run both live and in simulations."""
 
 IN_AGENTS = [
     ROOT / f"{folder_of(module)}.py"
@@ -33,11 +33,11 @@ ALLOWED = {
     "tangleway/runtime/clock.py": "the clock itself",
     "tangleway/runtime/runtime.py": "secret ids are the default, and simulations pass their own",
 }
-"""Files that may ask the machine, and why."""
+"""Files that may use the real clock or global randomness, each with the reason."""
 
 
-def test_time_and_chance_are_arguments() -> None:
-    """No simulated package asks the machine for the time or for chance."""
+def test_clock_and_randomness_are_arguments() -> None:
+    """Otherwise a simulation would not be repeatable."""
     findings = [
         str(finding)
         for path in (*sources(*SIMULATED), *IN_AGENTS)
@@ -62,8 +62,8 @@ def test_time_and_chance_are_arguments() -> None:
         ("import asyncio\nasyncio.sleep(1)", "asyncio.sleep"),
     ],
 )
-def test_checker_finds(text: str, name: str) -> None:
-    """Each way to the machine's time or chance is found, under whatever name it was imported."""
+def test_checker_finds_real_clocks_and_global_randomness(text: str, name: str) -> None:
+    """The checker finds each such call, under any import alias."""
     [finding] = ambient(PurePath("vehicle_agent/agent.py"), text)
     assert (finding.line, finding.what.split(":")[0]) == (2, name)
 
@@ -77,6 +77,6 @@ def test_checker_finds(text: str, name: str) -> None:
         "import time\ntime.strftime",
     ],
 )
-def test_checker_lets_pass(text: str) -> None:
-    """A clock or generator that was handed over is no finding."""
+def test_checker_accepts_injected_clocks_and_generators(text: str) -> None:
+    """A clock or generator that is passed in is allowed."""
     assert ambient(PurePath("vehicle_agent/agent.py"), text) == []

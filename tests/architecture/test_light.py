@@ -1,4 +1,4 @@
-"""What programs do without: Numba, which `tangleway-light` left out, and terminal libraries."""
+"""Programs run without Numba, and agents without terminal libraries."""
 
 import subprocess
 import sys
@@ -15,7 +15,7 @@ WHOLE, LIGHT = (
 
 
 def test_no_package_is_left_out() -> None:
-    """What goes into the whole wheel goes into the light one."""
+    """The light wheel contains the same packages as the full one."""
     targets = [each["tool"]["hatch"]["build"]["targets"]["wheel"] for each in (WHOLE, LIGHT)]
     whole, light = (target["force-include"] for target in targets)
     wanted = {name: name for name in targets[0]["packages"]}
@@ -29,7 +29,7 @@ def test_no_package_is_left_out() -> None:
 
 @pytest.mark.slow
 def test_a_story_runs_without_a_compiler(tmp_path: Path) -> None:
-    """Installed from the sources, it has no Numba, and its node and agents do business."""
+    """The node and the agents trade when Numba is not installed."""
     subprocess.run([sys.executable, "-m", "venv", tmp_path / "venv"], check=True)
     programs = tmp_path / "venv" / "bin"
     subprocess.run([programs / "pip", "install", "--quiet", ROOT / "light"], check=True)
@@ -43,7 +43,7 @@ def test_a_story_runs_without_a_compiler(tmp_path: Path) -> None:
     "program", ["charger_agent", "parking_agent", "parking_agent.toll", "vehicle_agent"]
 )
 def test_agents_load_no_terminal_library(program: str) -> None:
-    """Structlog would load rich and pygments into every agent; nobody sees their colours there."""
+    """Structlog would load rich and pygments into every agent, where no one sees the colours."""
     name = program if "." in program else f"{program}.__main__"
     code = f"import sys, {name}; sys.exit(bool({{'rich', 'pygments'}} & set(sys.modules)))"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0

@@ -1,4 +1,4 @@
-"""A public class has a name of its own in the whole source."""
+"""Each public class has a unique name in the whole source."""
 
 import re
 from collections import defaultdict
@@ -14,7 +14,7 @@ def classes(text):
 
 
 def shared(texts):
-    """Return each name that several places give to a class, with these places in order."""
+    """Return each name that several classes share, with the sorted places of these classes."""
     places = defaultdict(list)
     for place, text in texts.items():
         for name in classes(text):
@@ -22,16 +22,16 @@ def shared(texts):
     return {name: found for name, found in places.items() if len(found) > 1}
 
 
-def test_a_class_has_a_name_of_its_own():
-    """Whoever searches for a class finds one."""
+def test_public_class_names_are_unique():
+    """A search for a class name then finds exactly one class."""
     texts = {str(path.relative_to(ROOT)): path.read_text("utf-8") for path in sources(*PACKAGES)}
     found = [f"{name}: {', '.join(places)}" for name, places in sorted(shared(texts).items())]
     if found:
         pytest.fail("\n".join(found), pytrace=False)
 
 
-def test_shared_names_are_found():
-    """Two classes of one name are found, private ones and those inside others are not."""
+def test_checker_finds_duplicate_names():
+    """The checker finds two classes with one name, but ignores private and nested classes."""
     texts = {"a": "class Bay: ...\nclass _Row: ...", "b": "class Bay: ...\nclass _Row: ..."}
     assert shared(texts) == {"Bay": ["a", "b"]}
     assert shared({"a": "class Bay:\n    class Size: ...", "b": "class Size: ..."}) == {}

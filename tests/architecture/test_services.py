@@ -1,4 +1,4 @@
-"""Each service that is sold is fully described, and a program sells it."""
+"""Each service is fully described, and has a program that sells it."""
 
 from collections import Counter
 
@@ -20,11 +20,11 @@ SELLERS = (
     *programs.OTHER_SELLERS,
 )
 ROLES = {each.name for each in SELLERS if isinstance(each, programs.AgentProgram)}
-"""What stories can play."""
+"""The kinds of seller that scenarios can run."""
 
 
 def missing(services, descriptions, roles):
-    """Return in sentences what the services still lack, those that have all of it left out."""
+    """Return a sentence for each thing that a service still lacks."""
     found = [
         f"Service.{each.name} has no entry in SERVICES"
         for each in services
@@ -72,19 +72,19 @@ def test_services_are_complete():
         ),
     ],
 )
-def test_what_a_description_lacks_is_named(change, told):
+def test_checker_names_missing_fields(change, told):
     park = msgspec.structs.replace(SERVICES[Service.PARK], **change)
     assert missing(Service, {**SERVICES, Service.PARK: park}, ROLES) == [told]
 
 
-def test_a_service_without_a_description_is_named():
+def test_checker_names_a_service_without_a_description():
     known = {service: about for service, about in SERVICES.items() if service != Service.TOLL}
     assert missing(Service, known, ROLES) == ["Service.TOLL has no entry in SERVICES"]
 
 
 @pytest.mark.parametrize("verb", AGENT_PROGRAMS)
-def test_programs_say_what_they_run(verb):
-    """The module of a command has a `KIND` with a role, settings of its own and an agent."""
+def test_each_agent_program_has_a_kind(verb):
+    """Each agent's module has a `KIND` with a role, its own settings and an agent class."""
     program = AGENT_PROGRAMS[verb]
     kind = programs.kind_of(program.module)
     assert kind.role

@@ -1,4 +1,4 @@
-"""The sources keep the house rules, and the checker that says so can say no."""
+"""The source follows the rules in CONTRIBUTING.md, and the checker finds violations."""
 
 from pathlib import PurePath
 
@@ -8,8 +8,8 @@ from tests.architecture.tidy import FUNCTION_LINES_MAX, check
 from tests.support.project import PACKAGES, ROOT, folder_of, sources
 
 
-def test_the_sources_are_tidy() -> None:
-    """No file of the project breaks a house rule."""
+def test_the_source_follows_the_style_rules() -> None:
+    """No file of the project breaks a style rule."""
     findings = [
         finding
         for path in sources()
@@ -21,7 +21,7 @@ def test_the_sources_are_tidy() -> None:
 
 @pytest.mark.parametrize("package", PACKAGES)
 def test_packages_are_complete(package: str) -> None:
-    """Each package says that it is typed, and lists its public names."""
+    """Each package is marked as typed, and lists its public names."""
     top = package.split(".")[0]
     assert (ROOT / top / "py.typed").is_file(), f"{top}/py.typed is missing"
     text = (ROOT / folder_of(package) / "__init__.py").read_text("utf-8")
@@ -29,7 +29,7 @@ def test_packages_are_complete(package: str) -> None:
 
 
 ERROR = "Error"
-"""Keeps this file itself free of what it looks for."""
+"""Built from parts, so that the checker does not find it in this file."""
 
 GOOD = """
 def price_of(bay: Bay, hours: int, *, discount: int = 0) -> int:
@@ -38,12 +38,12 @@ def price_of(bay: Bay, hours: int, *, discount: int = 0) -> int:
 
 
 def found(text: str, path: str = "charger_agent/meter.py") -> list[str]:
-    """Return what the checker says about a snippet."""
+    """Return the checker's findings for a snippet."""
     return [finding.what for finding in check(PurePath(path), text)]
 
 
 def test_checker_accepts_a_good_file() -> None:
-    """A file that keeps all rules gives no finding, in a package and in the tests."""
+    """A file that follows all rules has no finding, either in a package or in the tests."""
     assert found(GOOD) == []
     assert found(GOOD, "tests/unit/test_bay.py") == []
 
@@ -60,8 +60,8 @@ def test_checker_accepts_a_good_file() -> None:
         ),
     ],
 )
-def test_checker_names_what_is_wrong(change: tuple[str, str], what: str) -> None:
-    """Each rule, broken alone, gives exactly one finding that says so."""
+def test_checker_names_the_broken_rule(change: tuple[str, str], what: str) -> None:
+    """Each broken rule gives exactly one finding, which names it."""
     broken = GOOD.replace(*change)
     assert broken != GOOD
     findings = found(broken)
@@ -69,7 +69,7 @@ def test_checker_names_what_is_wrong(change: tuple[str, str], what: str) -> None
     assert what in findings[0]
 
 
-def test_pauses_and_comments_cost_no_lines() -> None:
+def test_blank_lines_and_comments_do_not_count() -> None:
     """Otherwise authors would leave them out."""
     pauses = "\n    # The next step.\n" * FUNCTION_LINES_MAX
     assert found(GOOD.replace("    return", pauses + "    return")) == []
@@ -83,8 +83,8 @@ def test_pauses_and_comments_cost_no_lines() -> None:
         "tangleway/node/log_helpers.py",
     ],
 )
-def test_checker_names_junk(path: str) -> None:
-    """A name that says nothing about what is inside is found in files and folders."""
+def test_checker_finds_vague_file_names(path: str) -> None:
+    """Vague names are found in both files and folders."""
     [finding] = found(GOOD, path)
     assert "says nothing" in finding
 
@@ -99,8 +99,8 @@ def test_checker_names_junk(path: str) -> None:
         ("clock.sleep(5)", False),
     ],
 )
-def test_checker_finds_tests_that_wait(call: str, waits: bool) -> None:
-    """A test may let others run and move a clock of its own, but not wait for the wall clock."""
+def test_checker_finds_tests_that_sleep(call: str, waits: bool) -> None:
+    """A test may yield to other tasks and advance its own clock, but must not sleep."""
     text = f'"""A module."""\n\n{call}\n'
     assert [call.split("(")[0] in finding for finding in found(text, "tests/test_a.py")] == (
         [True] if waits else []
@@ -117,6 +117,6 @@ def test_checker_finds_tests_that_wait(call: str, waits: bool) -> None:
         ("class Till:\n    pass\n\n\nTill.POLL_S = 1.0", False),
     ],
 )
-def test_checker_finds_imports_that_change_others(text: str, is_found: bool) -> None:
-    """What a module changes in another one when it is imported holds for all later tests."""
+def test_checker_finds_patching_at_import_time(text: str, is_found: bool) -> None:
+    """A module that patches another one when it is imported affects all later tests."""
     assert ["whole process" in finding for finding in found(text)] == [True] * is_found

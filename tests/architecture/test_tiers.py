@@ -1,4 +1,4 @@
-"""Each test is of one tier, the first covers every package, and few failures are repeated."""
+"""Each test is in one tier, the first tier covers every package, and few failures are retried."""
 
 import shutil
 import subprocess
@@ -57,7 +57,7 @@ def test_the_first_tier_covers_every_package():
     assert [name for name in PACKAGES if f"from {name}" not in text] == []
 
 
-def test_each_test_is_of_one_tier(run_pytest):
+def test_each_test_is_in_one_tier(run_pytest):
     said = [run_pytest("--co", *tier) for tier in ([], ["--tier=first"], ["--tier=second"])]
     both, first, second = (
         [line.partition("::")[2] for line in text.splitlines() if "::" in line] for text in said
@@ -75,6 +75,6 @@ def test_each_test_is_of_one_tier(run_pytest):
         ("test_sale", ""),
     ],
 )
-def test_only_failures_in_real_time_are_repeated(run_pytest, tmp_path, failing, listed):
+def test_only_real_time_tests_are_retried(run_pytest, tmp_path, failing, listed):
     assert "failed" in run_pytest("-k", failing, "--repeat-list=repeated")
     assert (tmp_path / "repeated").read_text("utf-8") == listed

@@ -1,7 +1,7 @@
-"""The house rules that a file can break on its own, and a checker that finds where it does.
+"""The style rules that apply to a single file, and their checker.
 
-`check` takes a path and a text and returns findings; it reads no file, so that the tests can show
-it bad snippets. Rules that ruff, mypy or import-linter know stay with them.
+`check` takes a path and a text, and returns findings. It reads no file, so tests can give it bad
+snippets. Rules that ruff, mypy or import-linter check are not repeated here.
 """
 
 import ast
@@ -13,17 +13,16 @@ from pathlib import PurePath
 from tests.support.project import statements
 
 FUNCTION_LINES_MAX = 55
-"""Lines of code, without docstring, comments and blank lines; what is longer hides a second
-function."""
+"""Maximum lines of code in a function, without docstring, comments and blank lines."""
 
 POSITIONAL_MAX = 3
-"""More arguments than these are told apart by name alone."""
+"""Further arguments must be keyword-only."""
 
 JUNK_NAMES = frozenset({"common", "helper", "helpers", "misc", "util", "utils"})
-"""Names that say where something was dropped, not what it is."""
+"""Names that do not say what a file or folder contains."""
 
 LEFTOVERS = re.compile(r"\b(?:TO(?:DO)|FIX(?:ME)|X(?:XX)|NotImplemented(?:Error))\b")
-"""Unfinished work belongs into the issues, never on the main branch."""
+"""Unfinished work belongs in an issue, not on the main branch."""
 
 FunctionNode = ast.FunctionDef | ast.AsyncFunctionDef
 
@@ -44,11 +43,11 @@ class Finding:
 
 
 def check(path: PurePath, text: str) -> list[Finding]:
-    """Return all that is untidy in one Python file, in order of lines.
+    """Return the findings in one Python file, sorted by line.
 
     Args:
-        path: Where the file stands, relative to the project's root.
-        text: What is written in it.
+        path: The file's path, relative to the project's root.
+        text: The file's content.
     """
     tree = ast.parse(text)
     is_test = path.parts[0] == "tests"
@@ -62,7 +61,7 @@ def check(path: PurePath, text: str) -> list[Finding]:
 
 
 def _layout(path: PurePath, text: str) -> Iterator[tuple[int, str]]:
-    """Find names that say nothing, and leftovers."""
+    """Find vague file names, and marks of unfinished work."""
     for name in (*path.parent.parts, path.stem):
         if JUNK_NAMES & set(name.strip("_").split("_")):
             yield 1, f"the name '{name}' says nothing: name what is inside"
@@ -89,7 +88,7 @@ def _functions(tree: ast.Module, lines: list[str], *, is_test: bool) -> Iterator
 
 
 def _changed_imports(tree: ast.Module) -> Iterator[tuple[int, str]]:
-    """Find modules that change others when they are imported, and so all that runs afterwards."""
+    """Find modules that patch other modules at import time."""
     imported = {
         alias.asname or alias.name.split(".")[0]
         for node in tree.body
@@ -104,7 +103,7 @@ def _changed_imports(tree: ast.Module) -> Iterator[tuple[int, str]]:
 
 
 def _sleeps(tree: ast.Module) -> Iterator[tuple[int, str]]:
-    """Find tests that wait for the wall clock; `sleep(0)` only lets others run."""
+    """Find tests that sleep in real time; `sleep(0)` only yields to other tasks."""
     for node in ast.walk(tree):
         if not isinstance(node, ast.Call):
             continue
@@ -126,7 +125,7 @@ def _code_lines(node: FunctionNode, lines: list[str]) -> int:
 
 
 def _is_text(node: ast.stmt) -> bool:
-    """Tell whether a statement is nothing but a string."""
+    """Return whether a statement is only a string."""
     return (
         isinstance(node, ast.Expr)
         and isinstance(node.value, ast.Constant)

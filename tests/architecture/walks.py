@@ -1,10 +1,10 @@
-"""How many files somebody enters who follows one flow through the running product.
+"""Counts the files that a reader must open to follow one flow through the running product.
 
-`python -m tests.architecture.walks` plays three flows and counts the project's files whose
-functions ran meanwhile (`--files` names them; naming flows plays those alone):
+`python -m tests.architecture.walks` runs three flows and counts the project's files whose
+functions ran meanwhile (`--files` names them; name flows to run only those):
 
 - a payment record, from the node's socket to its durable verdict;
-- a bargain, from the call for offers to the second counted voucher;
+- a negotiation, from the call for offers to the second counted voucher;
 - a value of a station's meter, from its frame to the bill.
 """
 
@@ -46,19 +46,20 @@ CARRIERS = (
     "ledger_core/engines/",
     "ledger_core/engine_choice.py",
 )
-"""Where stands what carries a bargain, and the ledger that both sides ask: walks of their own."""
+"""The transport and the ledger, which a negotiation uses but does not count."""
 
 PAYMENTS = 300
-"""Followed one after the other; the shortest way counts, for others ask the node meanwhile."""
+"""The number of payments to trace. The shortest trace counts, because others include requests from
+other clients."""
 
 COUNTED = 2
-"""Vouchers that a seller has counted when the walk through a bargain ends."""
+"""The trace of a negotiation ends when the seller has counted this many vouchers."""
 
 WARM_WH = 100
-"""What a car has got when a value of its meter is followed. [Wh]"""
+"""The energy that a car has received when its meter value is traced. [Wh]"""
 
 LOOK_S = 0.05
-"""How often it is looked whether a flow has come to its end. [s]"""
+"""Interval between checks whether a flow has ended. [s]"""
 
 
 _GivenT = TypeVar("_GivenT")
@@ -66,11 +67,11 @@ _ResultT = TypeVar("_ResultT")
 
 
 class Walk:
-    """The files that were entered while it was watched.
+    """The files whose functions ran during a trace.
 
     Args:
-        without: Where stands what is not counted.
-        only: Whether a task is followed; None: all are.
+        without: Paths that are not counted.
+        only: Returns whether to trace a task; None traces all.
         beside: What runs for other reasons or after the end; what that calls is not counted.
     """
 
@@ -88,7 +89,7 @@ class Walk:
         self._known: dict[str, str | None] = {}
 
     def note(self, frame, event, _argument) -> None:
-        """Note a call; Python's profiler asks for it."""
+        """Record a call; Python's profiler calls this."""
         if self.is_watched and event == "call" and (self._only is None or self._only.get()):
             name = frame.f_code.co_filename
             if name not in self._known:
@@ -99,7 +100,7 @@ class Walk:
 
     @property
     def files(self) -> set[str]:
-        """The files that were entered."""
+        """The files whose functions ran."""
         return set(self.functions.values())
 
     def _is_beside(self, frame) -> bool:
@@ -117,7 +118,7 @@ class Walk:
         return None if is_left_out or str(own).startswith(self._without) else str(own)
 
     def apart(self, work: Callable[[_GivenT], _ResultT]) -> Callable[[_GivenT], _ResultT]:
-        """Return what does the same and is not watched: in the product another process does it."""
+        """Wrap a function so that it is not traced, because it belongs to another process."""
 
         def work_apart(given: _GivenT) -> _ResultT:
             was_watched, self.is_watched = self.is_watched, False
@@ -130,7 +131,7 @@ class Walk:
 
     @contextmanager
     def noted(self) -> Iterator[None]:
-        """Note this thread's calls for the length of a block, while `is_watched` says so."""
+        """Record this thread's calls in a `with` block, while `is_watched` returns true."""
         sys.setprofile(self.note)
         try:
             yield
@@ -216,7 +217,7 @@ def bargain() -> set[str]:
 
 
 def metering() -> set[str]:
-    """Follow a value of a station's meter, as a frame, until it stands in the bill."""
+    """Follow a station's meter value from its frame to the bill."""
     upkeep = (SellerStatus.report, OutletWatch.run, OutletWatch._watch_outlet)
     walk = Walk(without=CARRIERS, only=AT_SITE, beside=tuple(each.__code__ for each in upkeep))
 
@@ -247,7 +248,7 @@ WALKS: dict[str, tuple[Callable[[], set[str]], int]] = {
     "bargain": (bargain, 40),
     "metering": (metering, 30),
 }
-"""The flows, and how many files each may enter."""
+"""The flows, each with its maximum number of files."""
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
-"""What `tangleway backup` makes of a site with its own ledger and a kiosk, after one charge.
+"""Records the backup of a site with its own ledger and a kiosk, after one charge.
 
-Copy this file into the sources of a version, and run `python -m tests.released.backups FILE` there.
-The backup's keys were made for it, and guard nothing.
+Copy this file into a release's source, and run `python -m tests.released.backups FILE` there. The
+backup's keys are only for tests, and protect nothing.
 """
 
 import asyncio
@@ -19,7 +19,7 @@ ROOT = "/home/owner"
 
 
 def backed_up(folder):
-    """Return what the owner knows, and each file of the backup as text."""
+    """Return the facts that tests compare, and each file of the backup as text."""
     with new_shop(folder / "mill") as shop:
         shop.start(START_SITE)
         shop.add_kiosk()

@@ -1,8 +1,8 @@
-"""What a kiosk and Stripe know about a payment by bank card, at each of its stages.
+"""Records the state of a kiosk and of Stripe at each stage of a payment by bank card.
 
-Copy this file and `debts.py` into the sources of a version, and run
+Copy this file and `debts.py` into a release's source, and run
 `python -m tests.released.bank_payments FILE LOCALSTRIPE` there, with the address that
-`tests/support/kiosk/localstripe_server.py` serves. Each story stops as if all agents were killed.
+`tests/support/kiosk/localstripe_server.py` serves. Each case stops as if all agents were killed.
 """
 
 import asyncio
@@ -39,7 +39,7 @@ async def go_until(stage, street, visitor):
 
 
 async def left_at(stage, localstripe):
-    """Return the town at a stage, with Stripe's page and what the visitor's phone has."""
+    """Return the town at a stage, with Stripe's page and the state of the visitor's phone."""
     with tempfile.TemporaryDirectory() as folder:
         async with open_street(localstripe, Path(folder), MILL) as street:
             visitor = await street.visitor()
@@ -60,7 +60,7 @@ async def left_at(stage, localstripe):
 
 
 async def main(output, localstripe):
-    """Write down all stages, and a charge that was paid on a link which all visitors shared."""
+    """Record all stages, and a charge that was paid through a link shared by all visitors."""
     with patch.object(SimulatedCharger, "capabilities", frozenset()):
         left = {stage: await left_at(stage, localstripe) for stage in STAGES}
         with patch("tangleway.kiosk.bank.sales.PAGES_MAX", 0):

@@ -1,7 +1,7 @@
-"""What a car park and its kiosk have saved while a car is in each of its states.
+"""Records the data that a car park and its kiosk save in each state of a car.
 
-Copy this file into the sources of a version, and run `python -m tests.released.car_parks FILE`
-there. Each story stops as if all agents were killed. Anna's car is then still inside.
+Copy this file into a release's source, and run `python -m tests.released.car_parks FILE`
+there. Each case stops as if all agents were killed. Anna's car is then still inside.
 """
 
 import asyncio
@@ -34,7 +34,7 @@ class Square:
         return QueuedGate.lanes[barrier].drive_through(name)
 
     async def parks(self, name, *, car=""):
-        """Let a driver pay for the entry, through which their own car drives, or another one."""
+        """Let a driver pay for the entry; either that driver's car or another one enters."""
         self.cards[name] = await self.at.card()
         await asyncio.gather(self.drives(car or name, "entry"), self._enters(name))
         await self.sleep(20)
@@ -102,7 +102,7 @@ async def opening_taken(square):
 
 
 async def miscounted(square, *others):
-    """One vehicle more has left than stays have ended."""
+    """More vehicles have left than parking sessions have ended."""
     for name in ("anna", *others, "carl"):
         await square.parks(name)
     await asyncio.gather(square.drives("stranger", "exit"), square.pays("carl"))
@@ -120,7 +120,7 @@ async def said_left(square, *others):
 
 
 async def slipped_in(square):
-    """Anna's car has entered on Ben's payment, and she has bought no stay."""
+    """Anna's car has entered on Ben's payment, and she has no parking session."""
     await square.parks("ben", car="anna")
     square.cards["anna"] = await square.at.card()
     async with beside(square.drives("ben", "entry")):
@@ -162,7 +162,7 @@ STORIES = {
 
 
 async def play(town, name, lines):
-    """Add a story's town to the lines, with the cards of its drivers. Nobody shuts down."""
+    """Append a case's town to the lines, with its drivers' cards. No agent shuts down."""
     async with open_square(town, has_cameras="cameras" in name) as square:
         try:
             await STORIES[name](square)

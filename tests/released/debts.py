@@ -1,7 +1,7 @@
-"""What a town has on its ledger and in its journals while one of its agents owes money.
+"""Records a town's ledger and journals while one of its agents owes money.
 
-`PYTHONPATH=. python tests/released/debts.py FILE`, in the sources of a version, writes it down.
-Each story stops at the moment of its debt, as if all agents were killed.
+Run `PYTHONPATH=. python tests/released/debts.py FILE` in a release's source. Each case stops when
+its debt exists, as if all agents were killed.
 """
 
 import asyncio
@@ -36,11 +36,11 @@ MILL = charger(outlets=(OutletSettings(name="left"),))
 
 
 class KilledError(Exception):
-    """Ends a story at once; its argument is what the town has left."""
+    """Ends a case at once; its argument is the town's saved state."""
 
 
 def kill(town):
-    """End a story with a town's time, ledger and journals; nothing is continued from messages."""
+    """End a case with the town's time, ledger and journals. Recovery needs no messages."""
     records = [(each.record.tobytes(), each.at_us) for each in town.ledger.records.values()]
     journals = {
         name: {
@@ -82,7 +82,7 @@ async def until(town, reached):
 
 
 async def kill_when_offline(town, work):
-    """End a story a second after its node has gone offline during some work."""
+    """End a case one second after its node has gone offline during some work."""
     async with beside(work):
         await until(town, lambda: town.ledger.away)
         await town.clock.sleep(1)
@@ -96,7 +96,7 @@ async def pay_toll(anna):
 
 
 async def ordered_refund(town, *, is_accepted):
-    """None for `is_accepted`: the node is offline before the refund is signed."""
+    """If `is_accepted` is None, the node is offline before the refund is signed."""
     async with open_shop(town, gate()) as shop, shopper(town) as anna:
         await pay_toll(anna)
         await town.until_idle(shop.desk)
@@ -134,7 +134,7 @@ async def payout(town, *, is_accepted):
 
 @asynccontextmanager
 async def open_car_park(town):
-    """Run a car park that keeps its stays in its journal, and yield its trade."""
+    """Run a car park that saves its parking sessions in its journal, and yield its seller."""
     settings = car_park(position_m=SQUARE)
     async with town.runtime(settings, "car_park") as runtime:
         agent = ParkingAgent(settings, runtime)
@@ -207,7 +207,7 @@ async def visitors_refund(town):
 
 
 async def unbilled_energy(town):
-    """The kiosk was killed during a charge. Since a1c7b6cc it goes on, and owes nothing."""
+    """The kiosk was killed during a charge. Since a1c7b6cc the charge continues, without a debt."""
     async with open_shop(town, MILL):
         async with town_kiosk(town, "mill") as at:
             live = await at.kiosk.begin(
@@ -242,7 +242,7 @@ STORIES = {
 
 
 async def main(output):
-    """Write down all towns."""
+    """Record all cases."""
     lines = []
     for name, story in STORIES.items():
         town = Town()

@@ -1,6 +1,6 @@
-"""What dialogues of a version leave in the journal, and how they go on from it, as lines of JSON.
+"""Records the saved state of a release's dialogues, and how they resume, as JSON lines.
 
-`PYTHONPATH=. python tests/released/dialogues.py FILE`, in the sources of a version, writes it down.
+Run `PYTHONPATH=. python tests/released/dialogues.py FILE` in a release's source.
 """
 
 import base64
@@ -33,14 +33,14 @@ from tests.support.dialogues.scenes import (
 from tests.support.dialogues.transcript import Crashes, Does, Hears, Send, Transcript, Waits, unseal
 
 AWAY_S = 1
-"""How long the process is away that goes on from what it had written. [real s]"""
+"""The downtime of the process before it resumes. [real s]"""
 
 PARK = msgspec.structs.replace(TERMS, service=type(TERMS.service)("park"), place="bay 1")
 PARK_HOLD = dataclasses.replace(HOLD, digest=PARK.digest())
 
 
 def parked_buyer():
-    """Return a buyer whose car stands in a bay, with one chunk vouched for."""
+    """Return a buyer whose car is parked, and which has sent a voucher for one chunk."""
     confirm = Hears(Confirm(terms_digest=PARK.digest()), reply_s=60)
     scene = accepted_buyer(PARK) >> confirm >> Does("prepared", HOLD_ID, PARK.hold_until_us)
     scene = scene >> Does("held") >> Does("start", 0) >> Hears(meter(A, A, terms=PARK))
@@ -48,14 +48,14 @@ def parked_buyer():
 
 
 def parked_seller():
-    """Return a car park in which a car stands, with one chunk vouched for."""
+    """Return a car park with a parked car, and a voucher for one chunk."""
     scene = confirmed_seller(PARK) >> Hears(Start(hold=HOLD_ID), reply_s=30)
     scene = scene >> Does("hold_seen", PARK_HOLD) >> Does("metered", A)
     return (scene >> Hears(pays(0, 0))).played()
 
 
 def tolled_seller():
-    """Return a gate that waits for the ledger's word about its toll."""
+    """Return a gate that waits for the ledger to confirm its toll."""
     return (confirmed_seller(TOLL) >> Hears(Start(transfer=toll_transfer()))).played()
 
 
@@ -92,18 +92,18 @@ SCENES = {
         >> Does("credit_signed", toll_transfer())
     ),
 }
-"""Each role, service and important state."""
+"""A case for each role, service and important state."""
 
 
 def told(command):
-    """Return the name of a command or of the message in it, and all that it says."""
+    """Return the name and the fields of a command, or of the message in it."""
     if isinstance(command, Send):
         command = unseal(command.frame).body
     return [type(command).__name__, json.loads(msgspec.json.encode(command))]
 
 
 def resumed(play):
-    """Return what a dialogue asks for that goes on after a crash, and the state it is in then."""
+    """Return the commands and the state of a dialogue that resumes after a crash."""
     follows = Crashes(AWAY_S).happen(play)
     return [[told(each) for each in follows], str(play.dialogue.state)]
 

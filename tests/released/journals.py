@@ -1,6 +1,6 @@
-"""What agents of a version have in their journals while a car charges and another one is parked.
+"""Records the agents' journals while one car charges and another one is parked.
 
-`PYTHONPATH=. python tests/released/journals.py FILE`, in the sources of a version, writes it down.
+Run `PYTHONPATH=. python tests/released/journals.py FILE` in a release's source.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ SESSIONS = {
     "charge": (charger("mill"), Service.CHARGE, type(CHARGE)(energy_wh=20_000), 22_000),
     "stay": (car_park("mill"), Service.PARK, PARK, 0),
 }
-"""What is sold: by whom, and what the car needs."""
+"""For each service, its seller and the car's needs."""
 
 
 CHUNKS = 3
@@ -28,7 +28,7 @@ CHUNKS = 3
 
 
 async def copied(journal, dialogue, file):
-    """Return one dialogue of a journal in memory as this version has it in a file.
+    """Return one dialogue of an in-memory journal, in the form that this version stores.
 
     Its messages are left out: nothing is continued from them.
     """
@@ -72,7 +72,7 @@ async def half_done(name, folder):
 
 
 async def main(output):
-    """Write down all journals."""
+    """Record all journals."""
     with tempfile.TemporaryDirectory() as folder:
         lines = [line for name in SESSIONS for line in await half_done(name, folder)]
     output.write_text("\n".join(lines) + "\n", "utf-8")

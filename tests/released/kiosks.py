@@ -1,7 +1,7 @@
-"""What a kiosk has saved, printed and put on a phone, with and without sales in progress.
+"""Records what a kiosk has saved, printed and sent to a phone, with and without running sales.
 
-Copy this file and `debts.py` into the sources of a version, and run
-`python -m tests.released.kiosks FILE` there. Each story stops as if all agents were killed.
+Copy this file and `debts.py` into a release's source, and run
+`python -m tests.released.kiosks FILE` there. Each case stops as if all agents were killed.
 """
 
 import asyncio
@@ -25,7 +25,7 @@ from tests.support.town.town import GRANT, Town
 
 
 def cable_since(town, plugged_us):
-    """Let each outlet have a cable for the length of a block."""
+    """Plug a cable into each outlet during a `with` block."""
     return patch.object(
         SeenCars, "present_s", lambda *_: (town.clock.now_us() - plugged_us) // 1_000_000
     )
@@ -135,7 +135,7 @@ STORIES = {
 
 
 async def main(output):
-    """Write down all towns, each with what its visitor knows."""
+    """Record all cases, each with the visitor's codes and links."""
     lines = []
     for name, story in STORIES.items():
         town = Town(speed=1.0)

@@ -1,6 +1,6 @@
-"""What a version offers to programs, as lines of JSON: names of packages, verbs of the command.
+"""Records a release's public names and commands, as JSON lines.
 
-`PYTHONPATH=. python tests/released/offered.py FILE`, in the sources of a version, writes them.
+Run `PYTHONPATH=. python tests/released/offered.py FILE` in a release's source.
 """
 
 import ast
@@ -23,7 +23,7 @@ FOLDERS = (
     "charger_agent/drivers",
     "parking_agent/drivers",
 )
-"""Where the packages stand whose names are offered."""
+"""The folders of the packages whose names are public."""
 
 PACKAGES = sorted(
     ".".join(file.parent.relative_to(ROOT).parts)
@@ -36,7 +36,7 @@ KINDS = {
     inspect.Parameter.KEYWORD_ONLY: "=",
     inspect.Parameter.VAR_KEYWORD: "**",
 }
-"""Marks before a parameter that is more than a name at its place."""
+"""The prefix of each kind of parameter that cannot be passed by position."""
 
 
 def find(package, name):
@@ -45,7 +45,7 @@ def find(package, name):
 
 
 def parameters(offered):
-    """Return what a call takes, None if unknown: `=name` by name only, `name?` is optional."""
+    """Return a callable's parameters, or None: `=name` is keyword-only, `name?` optional."""
     try:
         found = inspect.signature(offered).parameters.values()
     except (TypeError, ValueError):
@@ -73,7 +73,7 @@ def assigned_in_init(cls):
 
 
 def described(offered):
-    """Return the parameters of a name, as "", and of each public member that the project wrote."""
+    """Return the parameters of an object under "", and those of each of its own public members."""
     found = {"": None if isinstance(offered, EnumType) else offered}  # Python makes their calls.
     if isinstance(offered, type):
         roots = {package.partition(".")[0] for package in PACKAGES}
@@ -89,7 +89,7 @@ def described(offered):
 
 
 def verbs(command, path=()):
-    """Yield each verb of the command with its arguments, as `<1>`, and options in all spellings."""
+    """Yield each command with its arguments, as `<1>`, and its options in all spellings."""
     options = [each for each in command.params if each.param_type_name == "option"]
     arguments = range(1, len(command.params) - len(options) + 1)
     spelled = {one for each in options for one in (*each.opts, *each.secondary_opts)}

@@ -1,7 +1,7 @@
-"""The folder of a whole site with a member, a refund, and two receipts "no. 1".
+"""Records the folder of a site with a member, a refund, and two receipts "no. 1".
 
-Run `python -m tests.released.sites FILE` with this file in the sources of a version. The folder's
-keys were made for it, and guard nothing.
+Run `python -m tests.released.sites FILE` with this file in a release's source. The folder's keys
+are only for tests, and protect nothing.
 """
 
 import json
@@ -52,7 +52,7 @@ def as_json(file, folder):
 
 
 def recorded_site(folder):
-    """Return what the owner knows, and each file of the site as text."""
+    """Return the facts that tests compare, and each file of the site as text."""
     with owner_in(folder) as owner:
         owner.create()
         owner.start()
@@ -72,7 +72,7 @@ def recorded_site(folder):
 
 
 def put_folders_back(record, folder, *, home):
-    """Make the files of a record again, at free ports; return what their owner knew."""
+    """Restore a recording's files with free ports, and return its facts."""
     files = dict(map(json.loads, Path(__file__).with_name(record).read_bytes().splitlines()))
     facts, ports = files.pop("facts"), defaultdict(free_port)
     for name, content in files.items():

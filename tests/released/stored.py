@@ -1,7 +1,7 @@
-"""What a version has stored, as text: a run's ledger, receipts, policy and journals.
+"""Records a run's ledger, receipts, policy and journals as text.
 
-`python tests/released/stored.py RUN FILE` writes down a run's folder, whichever version has made
-it, as lines of JSON: the name of each file with its text, or with what makes its database anew.
+`python tests/released/stored.py RUN FILE` writes a run's folder from any version as JSON lines: the
+name of each file with its text, or with the SQL statements that recreate its database.
 """
 
 import json
@@ -15,16 +15,16 @@ KEPT = (
     "policy.toml", "ledger/genesis.bin", "ledger/data/log.sqlite", "ledger/data/checkpoints.sqlite",
     "*/journal.db", "*/receipts/*.json",
 )  # fmt: skip
-"""All that nobody could make anew."""
+"""The files that cannot be generated again."""
 
 NUMBERS = ("application_id", "user_version")
-"""What a dump leaves out, by which a file says what it is."""
+"""The pragmas that identify a database's format; a dump omits them."""
 
 STORED = [
     json.loads(line)
     for line in Path(__file__).with_name("stored_440eed2.jsonl").read_text("utf-8").splitlines()
 ]
-"""Made by main at 440eed2, of its story `one_charge`."""
+"""Recorded with 440eed2, from its scenario `one_charge`."""
 
 
 def written(file: Path) -> str:
@@ -39,7 +39,7 @@ def written(file: Path) -> str:
 
 
 def put_back(text: str, file: Path) -> None:
-    """Make a file again from its text."""
+    """Restore a file from its text."""
     file.parent.mkdir(parents=True, exist_ok=True)
     if not text.startswith("PRAGMA "):
         file.write_bytes(bytes.fromhex(text) if file.suffix == ".bin" else text.encode())
@@ -49,7 +49,7 @@ def put_back(text: str, file: Path) -> None:
 
 
 def recorded(kind: str) -> dict[str, Any]:
-    """Return the stories in all files `KIND_RELEASE.jsonl`, by names like `STORY at RELEASE`."""
+    """Return the cases in all files `KIND_RELEASE.jsonl`, by names like `CASE at RELEASE`."""
     return {
         f"{name} at {file.stem.removeprefix(f'{kind}_')}": left
         for file in sorted(Path(__file__).parent.glob(f"{kind}_*.jsonl"))

@@ -1,4 +1,4 @@
-"""A town that goes on from what a release has stored."""
+"""A town that resumes from the data of a release."""
 
 from base64 import b64decode
 
@@ -12,7 +12,7 @@ Session = tuple[Entry, list[JournalChunk], list[JournalVoucher]]
 
 
 async def town_of(left: dict, town: Town, *, outage_s: float) -> Town:
-    """Put a ledger and journals that `kill` has written down into a new town."""
+    """Put the ledger and journals that `kill` has recorded into a new town."""
     for record, at_us in left["records"][1:]:  # Each town has the same genesis.
         town.ledger._judge(parse_records(b64decode(record)), at=at_us)
     assert len(town.ledger.records) == len(left["records"])

@@ -1,4 +1,4 @@
-"""A released backup is restored on a new machine, with its books, and its business goes on."""
+"""A release's backup is restored on a new machine, and the site sells again."""
 
 import asyncio
 import csv
@@ -15,7 +15,7 @@ from tests.support.processes.owners_business import START_KIOSK, START_SITE, Sho
 FILES = dict(
     map(json.loads, Path(__file__).with_name("backup_a1c7b6cc.jsonl").read_bytes().splitlines())
 )
-"""Written by `backups.py` in the sources of that version. The site's bill is packed."""
+"""Recorded by `backups.py` with that release. The site's bill is in the packed format."""
 
 FACTS = FILES.pop("facts")
 
@@ -41,7 +41,7 @@ def sold(shop: Shop) -> list[int]:
     return [round(float(row["tokens"]) * 1e6) for row in csv.DictReader(table.splitlines())]
 
 
-def test_the_books_are_whole(shop: Shop) -> None:
+def test_all_sales_are_restored(shop: Shop) -> None:
     (receipt,) = shop.folder.glob("data/receipts/*.json")
     shop.do(f"tangleway receipt verify '{receipt}' --policy data/policy.toml")
     shop.do("tangleway ledger verify data")

@@ -1,4 +1,4 @@
-"""A payment by bank card that a released kiosk has left is taken once, and exactly."""
+"""A bank payment that a released kiosk has left unfinished is captured once, and exactly."""
 
 import json
 from base64 import b64decode, b64encode
@@ -19,7 +19,7 @@ from tests.support.town.shops import open_shop
 from tests.support.town.town import Town
 
 LEFT = recorded("bank_payments")
-"""Written by `bank_payments.py` in the sources of each version."""
+"""Recorded by `bank_payments.py` with each release."""
 
 
 def stages(*beginnings: str) -> pytest.MarkDecorator:
@@ -27,7 +27,7 @@ def stages(*beginnings: str) -> pytest.MarkDecorator:
 
 
 async def repeat_payment(stripe: Checkout, left: dict, visitor: Visitor) -> Session:
-    """Give Stripe the page and the money that it had. The payment gets a new id."""
+    """Recreate the page and the payment at Stripe. The payment gets a new id."""
     # With a link's mark, the repeated payment would be reported as a second one.
     order = {key: value for key, value in left["page"]["order"].items() if "metadata" not in key}
     page = stripe.sessions[left["page"]["id"]] = Session(left["page"]["id"], order)
@@ -49,7 +49,7 @@ async def upgraded(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
 ) -> AsyncIterator[tuple[Street, Visitor, str]]:
-    """Return today's street on what a stage has left, the visitor's phone, and the sale's page."""
+    """Return today's agents with a stage's data, the visitor's phone, and the sale's page."""
     monkeypatch.setattr(SimulatedCharger, "capabilities", frozenset())
     with patch.object(memory_ledger, "SUPPLY", FUNDS):
         town = Town(speed=1.0)

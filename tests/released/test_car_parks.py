@@ -1,4 +1,4 @@
-"""Each car that a released car park and its kiosk have saved gets out after an upgrade."""
+"""Each car that a released car park and its kiosk have saved can leave after an upgrade."""
 
 from base64 import b64decode
 
@@ -15,10 +15,10 @@ from tests.support.patience import beside
 from tests.support.town.town import GRANT, Town
 
 LEFT = recorded("car_parks")
-"""Written by `car_parks.py` in the sources of each version."""
+"""Recorded by `car_parks.py` with each release."""
 
 LISTED = {"in doubt", "presumed gone", "said left, claimed", "slipped in, with cameras"}
-"""The stories that leave something for staff to check."""
+"""The cases that leave something for staff to check."""
 
 LISTED_BY_RELEASE = {"said left, counted at c509a979", "said left, counted at 38c4e5b8"}
 """These releases have themselves saved an entry for staff."""
@@ -45,7 +45,7 @@ async def asks_for_the_exit(square: Square) -> None:
 
 
 @pytest.mark.parametrize("name", LEFT)
-async def test_the_car_gets_out(name: str) -> None:
+async def test_the_car_can_leave(name: str) -> None:
     town = await town_of(LEFT[name], Town(speed=1.0), outage_s=5)
     async with town.playing(step_s=0.1), open_square(town, has_cameras="cameras" in name) as square:
         square.cards = LEFT[name]["cards"]

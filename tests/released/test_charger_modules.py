@@ -80,7 +80,7 @@ async def test_the_agent_calls_the_overrides_of_a_subclass():
     assert calls == {"cars", "defer_charging"}
 
 
-async def test_a_cable_that_was_pulled_in_vain_is_remembered_for_a_while():
+async def test_a_futile_replug_is_remembered_for_a_while():
     clock = ManualClock()
     trade = ChargingTrade(
         charger(), DevicePorts(clock=clock, random=random.Random(1)), account=bytes(32)

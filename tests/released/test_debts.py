@@ -1,4 +1,4 @@
-"""Debts that a released version has left in its journals are paid by today's agents, once."""
+"""Today's agents pay each debt in a release's journals exactly once."""
 
 import pytest
 
@@ -12,7 +12,7 @@ from tests.support.town.till import VALUE, open_till, purse
 from tests.support.town.town import GRANT, Town
 
 LEFT = recorded("debts")
-"""Written by `debts.py` in the sources of each version."""
+"""Recorded by `debts.py` with each release."""
 
 
 OUTAGES = pytest.mark.parametrize("outage_s", [5, 100_000], ids=["valid", "expired"])
@@ -24,7 +24,7 @@ def stories(beginning: str) -> pytest.MarkDecorator:
 
 
 async def town_after(name: str, outage_s: float = 5) -> Town:
-    """Return the town that a story has left, some time later."""
+    """Return the town of a recorded case, some time later."""
     return await town_of(LEFT[name], Town(), outage_s=outage_s)
 
 
@@ -34,7 +34,7 @@ async def has_notes(town: Town, agent: str, released_prefix: str) -> bool:
 
 @OUTAGES
 @stories("refund")
-async def test_an_ordered_refund(name: str, outage_s: float) -> None:
+async def test_an_ordered_refund_is_paid_once(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     assert await has_notes(town, "gate", "refund/")
     async with town.playing(), open_shop(town, gate()):
@@ -45,7 +45,7 @@ async def test_an_ordered_refund(name: str, outage_s: float) -> None:
 
 @OUTAGES
 @stories("toll")
-async def test_the_toll_of_a_gate_that_stayed_closed(name: str, outage_s: float) -> None:
+async def test_a_gate_that_stayed_closed_refunds_its_toll(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     async with town.playing(), open_shop(town, gate()) as shop:
         await town.clock.sleep(1)
@@ -57,7 +57,7 @@ async def test_the_toll_of_a_gate_that_stayed_closed(name: str, outage_s: float)
 
 @OUTAGES
 @stories("token sale")
-async def test_a_purchase_of_tokens(name: str, outage_s: float) -> None:
+async def test_a_purchase_of_tokens_is_completed(name: str, outage_s: float) -> None:
     """The car asks again before its next purchase."""
     town = await town_after(name, outage_s)
     assert await has_notes(town, "till", "till/asked/")
@@ -72,7 +72,7 @@ async def test_a_purchase_of_tokens(name: str, outage_s: float) -> None:
 
 @OUTAGES
 @stories("payout")
-async def test_a_tills_payout(name: str, outage_s: float) -> None:
+async def test_a_tills_payout_is_paid_once(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     assert await has_notes(town, "till", "till/asked/")
     async with town.playing(), open_till(town) as till:
@@ -84,7 +84,7 @@ async def test_a_tills_payout(name: str, outage_s: float) -> None:
 
 @OUTAGES
 @stories("promise")
-async def test_a_cars_promise(name: str, outage_s: float) -> None:
+async def test_a_car_pays_its_deferred_parking_fee(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     earned = town.balance("square")
     async with town.playing(), open_car_park(town) as trade:
@@ -97,7 +97,7 @@ async def test_a_cars_promise(name: str, outage_s: float) -> None:
 
 @OUTAGES
 @stories("kiosk's promise")
-async def test_a_kiosks_promise(name: str, outage_s: float) -> None:
+async def test_a_kiosk_pays_its_deferred_parking_fee(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     earned = town.balance("square")
     async with town.playing(limit_s=100_000), open_car_park(town) as trade:
@@ -111,7 +111,7 @@ async def test_a_kiosks_promise(name: str, outage_s: float) -> None:
 
 
 @stories("visitor's refund")
-async def test_a_visitors_refund(name: str) -> None:
+async def test_a_refund_reaches_its_visitor(name: str) -> None:
     town = await town_after(name)
     assert await has_notes(town, "kiosk", "kiosk refund due/")
     (note,) = await town.journals["kiosk"].notes("kiosk sale/")
@@ -125,7 +125,7 @@ async def test_a_visitors_refund(name: str) -> None:
 
 
 @stories("unbilled energy")
-async def test_unbilled_energy(name: str) -> None:
+async def test_unbilled_energy_is_paid_with_the_next_charge(name: str) -> None:
     """The kiosk pays it with the next charge, and its visitor does not."""
     town = await town_after(name)
     async with town.playing(), open_shop(town, MILL), town_kiosk(town, "mill") as at:

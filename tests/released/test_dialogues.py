@@ -1,4 +1,4 @@
-"""Today's agents open what released versions have left in their journals, and go on from it."""
+"""Today's agents resume the dialogues in the journals of each release."""
 
 import base64
 import json
@@ -17,7 +17,7 @@ LEFT = {
     for file in sorted(Path(__file__).parent.glob("dialogues_*.jsonl"))
     for row in map(json.loads, file.read_text("utf-8").splitlines())
 }
-"""What `dialogues.py` wrote in the sources of each release, by commit and scene."""
+"""The output of `dialogues.py` for each release, by commit and case."""
 
 OPEN = ["Deliver", {"demand_w": 0, "after_voucher": False}]
 SUBMIT = ["Submit", {"record": base64.b64encode(toll_transfer()).decode()}]
@@ -29,12 +29,12 @@ BETTER = {
     "seller of a toll on trust": [[OPEN, SUBMIT], "closing"],
     "gate that waits to open": [[OPEN], "closing"],
 }
-"""What has changed since: a parked car stays where it is, and a gate that is paid opens."""
+"""Intended differences: a parked car stays in its bay, and a gate that was paid opens."""
 
 
 @pytest.mark.parametrize(("name", "snapshot", "at_us", "follows", "state"), LEFT.values(), ids=LEFT)
-def test_a_dialogue_goes_on(name, snapshot, at_us, follows, state):
-    """Nothing that was written is lost, and what is said and done next is what it was."""
+def test_a_dialogue_resumes(name, snapshot, at_us, follows, state):
+    """No saved field is lost, and the next commands are the same as in the release."""
     written = base64.b64decode(snapshot)
     memory = Memory.decode(written)
     kept = msgspec.msgpack.decode(memory.encode())

@@ -1,4 +1,4 @@
-"""Charges and stays that were going on in a released version's journal go on in today's."""
+"""Charging and parking sessions that were running in a release continue after an upgrade."""
 
 import msgspec
 import pytest
@@ -11,17 +11,17 @@ from tests.support.town.cars import car
 from tests.support.town.town import Town
 
 LEFT = recorded("journals")
-"""Written by `journals.py` in the sources of each version."""
+"""Recorded by `journals.py` with each release."""
 
 
 async def bill_of(journal, dialogue):
-    """Return the chunks that stand beside a dialogue."""
+    """Return the chunks that are stored with a dialogue."""
     return tuple(msgspec.convert(each.readings, Chunk) for each in await journal.chunks(dialogue))
 
 
 @pytest.mark.parametrize("name", LEFT)
 async def test_a_bill_is_continued(name, tmp_path):
-    """All that was billed and paid is there, also when a further chunk has been written."""
+    """All billed and paid amounts are kept, also after a further chunk is written."""
     put_back(LEFT[name], tmp_path / "journal.db")
     journal, town = await SqlJournal.open(tmp_path / "journal.db"), Town()
     (entry,) = await journal.open_dialogues()

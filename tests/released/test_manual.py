@@ -1,4 +1,4 @@
-"""What released manuals named is found, beyond the names that packages offer."""
+"""Modules and names that released manuals mentioned still work, even if they were not public."""
 
 import subprocess
 import sys
@@ -18,8 +18,8 @@ from tests.support.project import ROOT
         ("tangleway.lab.fakes.outlet_physics", "StoryTime"),
     ],
 )
-def test_the_serial_charger_is_still_a_start(package, names):
-    """A driver that began as a copy of the example finds what its emulated device imports."""
+def test_copies_of_the_serial_charger_example_still_import(package, names):
+    """A driver that was copied from the example can still import its emulated device's helpers."""
     assert all(callable(find(package, name)) for name in names.split())
 
 
@@ -43,7 +43,7 @@ def test_processes_start_by_their_old_names(module, tmp_path):
     assert "--config" in done.stdout
 
 
-def test_a_start_of_python_runs_nothing():
-    """The file that Python reads at each start holds the folder of old names, and no code."""
+def test_starting_python_runs_none_of_our_code():
+    """The .pth file only adds the folder of old names, and contains no code."""
     (folder,) = (ROOT / "tangleway/old_names/tangleway_old_names.pth").read_text("utf-8").split()
     assert (ROOT / folder / "wallet.py").is_file()

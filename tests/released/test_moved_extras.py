@@ -1,4 +1,4 @@
-"""The extras are still found where releases had them."""
+"""Moved packages can still be imported by their released paths."""
 
 import subprocess
 import sys
@@ -27,7 +27,7 @@ def test_both_paths_name_one_module(old, new):
     assert module.__spec__.name == new
 
 
-def test_a_package_still_has_the_modules_that_went_to_the_core():
+def test_modules_that_moved_to_the_core_still_import():
     from tangleway.grid import quarters
 
     assert quarters is import_module("tangleway.capacity.quarters")

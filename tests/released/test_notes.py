@@ -1,4 +1,4 @@
-"""Small values that agents have kept in their journals are read whole, with every field."""
+"""Every field of the small values in released journals can still be read."""
 
 import base64
 import json
@@ -23,7 +23,7 @@ KEPT = [
     json.loads(line)
     for line in Path(__file__).with_name("notes_86395d08.jsonl").read_text("utf-8").splitlines()
 ]
-"""Written by tests and stories of main at 86395d08: one of each kind."""
+"""One value of each kind, recorded with 86395d08."""
 
 KINDS = {
     "dialogue": Memory,
@@ -43,11 +43,11 @@ KINDS = {
     released_notes.OWED_STAY_NOTE: released_notes.OwedStay,
     stays.PARKED_NOTE: stays.ParkedCar,
 }
-"""What each is today, by the beginning of its name."""
+"""Today's type of each value, by the prefix of its name."""
 
 
 def keeps(before, now):
-    """Return whether all that was there still is; there may be new fields."""
+    """Return whether all old fields are unchanged; there may be new ones."""
     match before:
         case dict():
             return all(name in now and keeps(each, now[name]) for name, each in before.items())
@@ -57,8 +57,8 @@ def keeps(before, now):
 
 
 @pytest.mark.parametrize(("name", "text"), KEPT, ids=[name for name, _ in KEPT])
-def test_a_kept_value_loses_nothing(name, text):
-    """No field is missing after reading and writing: none has another name today."""
+def test_a_stored_value_keeps_all_its_fields(name, text):
+    """Reading and writing a value loses no field, so none has been renamed."""
     value = base64.b64decode(text)
     (kind,) = (kind for beginning, kind in KINDS.items() if name.startswith(beginning))
     form = msgspec.json if value[:1] in b"[{" else msgspec.msgpack

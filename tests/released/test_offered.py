@@ -1,4 +1,4 @@
-"""All that released versions offered is still found, and takes what it took."""
+"""Every public name and command of a release still exists, and accepts the same arguments."""
 
 import json
 from itertools import groupby
@@ -16,7 +16,7 @@ RELEASED = {
     ]
     for file in sorted(Path(__file__).parent.glob("offered_*.jsonl"))
 }
-"""What `offered.py` wrote in the sources of main, by commit."""
+"""The output of `offered.py` for each release, by commit."""
 
 NAMES = {
     (commit, package): list(rows)
@@ -29,7 +29,7 @@ VERBS = {
 
 
 def broken_parameters(before, now):
-    """Return the parameters at which a call that was right before would now fail."""
+    """Return the parameters that would make a formerly valid call fail."""
     if before is None or now is None or "**" in now:
         return []
     known, taken = (
@@ -44,7 +44,7 @@ def broken_parameters(before, now):
 
 
 def broken(package, name, before):
-    """Yield what a program would miss that uses a released name as it was."""
+    """Yield each incompatibility for a program that uses a released name."""
     try:
         now = described(find(package, name))
     except (AttributeError, ImportError):
@@ -60,7 +60,7 @@ def broken(package, name, before):
 
 @pytest.mark.parametrize(("commit", "package"), NAMES)
 def test_programs_keep_working(commit, package):
-    """A name is found in its released package, with its members, and takes what it took."""
+    """Each name is in its released package, with the same members and parameters."""
     found = [line for _, name, had in NAMES[commit, package] for line in broken(package, name, had)]
     if found:
         pytest.fail("\n".join(found), pytrace=False)
@@ -68,7 +68,7 @@ def test_programs_keep_working(commit, package):
 
 @pytest.mark.parametrize("commit", VERBS)
 def test_commands_keep_working(commit):
-    """Each verb still has every argument and every option, in every spelling."""
+    """Each command still has every argument and every option, in every spelling."""
     now = dict(verbs(get_command(app)))
     found = [
         f"tangleway {verb}: {one} is gone"
@@ -80,8 +80,8 @@ def test_commands_keep_working(commit):
         pytest.fail("\n".join(found), pytrace=False)
 
 
-def test_broken_calls_are_noticed():
-    """A parameter that is gone, new and needed, or at another place breaks a call."""
+def test_checker_finds_incompatible_signatures():
+    """A removed, moved or newly required parameter breaks a call."""
     assert broken_parameters("a b? =c?", "a b? d? =c?") == []
     assert broken_parameters("a b?", "a") == ["b"]
     assert broken_parameters("a", "a b") == ["b"]

@@ -52,7 +52,7 @@ def test_a_car_that_was_let_out_is_seen_in_its_bay(car, resumes):
     assert car.is_presumed_gone is resumes
 
 
-def test_a_copy_moves_to_a_place_that_the_car_has_had(car):
+def test_a_copy_moves_to_the_cars_earlier_bay(car):
     inside = car.place
     car.note_followed_out(now_us=6)
     assert (car.place.at_us, car.place.departure) == (6, "counted")
@@ -63,7 +63,7 @@ def test_a_copy_moves_to_a_place_that_the_car_has_had(car):
     assert msgspec.to_builtins(car)["place"] is None
 
 
-def test_a_second_entry_ends_a_doubt(car):
+def test_a_second_entry_ends_the_uncertainty(car):
     car.note_followed_out(now_us=6)
     car.note_second_entry()
 

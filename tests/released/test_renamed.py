@@ -58,7 +58,7 @@ class Grandchild(Mixed):
 
 
 class WithOwnMembers(MemoryLink):
-    """Uses today's names for something else."""
+    """Uses today's names for other purposes."""
 
     retain = b"!"
 

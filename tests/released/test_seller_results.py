@@ -1,4 +1,4 @@
-"""Programs in which a seller answers with sentences. This file also passes in efeec6e3."""
+"""Sellers that return sentences instead of refusals still work. This also passes in efeec6e3."""
 
 import random
 from types import SimpleNamespace
@@ -96,7 +96,7 @@ async def test_sentences_refuse_and_an_empty_text_reserves(monkeypatch, seller):
         await town.until_idle(shop.desk)
 
 
-async def test_a_replaced_method_answers(monkeypatch):
+async def test_a_replaced_method_is_called(monkeypatch):
     monkeypatch.setattr(ChargingTrade, "quote", lambda *_: "from the class")
     town = await Town.of("anna", "mill")
     async with (
@@ -112,7 +112,7 @@ async def test_a_replaced_method_answers(monkeypatch):
         assert deal.memory.reason == "from the instance"
 
 
-def test_a_restart_asks_the_override():
+def test_a_restart_calls_the_override():
     answers = []
 
     class Channel(DataTrade):
@@ -128,7 +128,7 @@ def test_a_restart_asks_the_override():
     assert answers == [""]
 
 
-def test_a_seller_still_needs_a_way_to_offer():
+def test_a_seller_must_still_define_how_it_offers():
     with pytest.raises(TypeError, match="abstract"):
         type("Mute", (BaseSeller,), {"deliver": None, "read": None})()
 

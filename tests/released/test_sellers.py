@@ -64,7 +64,7 @@ async def test_a_released_seller_sells(monkeypatch, bases):
 
 
 def test_a_protocol_counts_only_with_all_its_members():
-    """The methods that are now one answer keep their meaning."""
+    """Methods that were merged into one result keep their meaning."""
     seller = as_base_seller(
         SimpleNamespace(
             holds_back=lambda _: True,
@@ -84,7 +84,7 @@ def test_a_protocol_counts_only_with_all_its_members():
 
 
 def test_released_protocols_are_found_and_checked():
-    """Also under their first names."""
+    """Their oldest names work too."""
 
     class Gate(protocols.TrustingTrade):
         patience_s = 2.0
@@ -100,7 +100,7 @@ def test_released_protocols_are_found_and_checked():
     assert not hasattr(protocols, "SupportsAnything")
 
 
-def test_a_method_that_was_added_to_an_offered_seller_counts():
+def test_a_method_added_to_a_public_seller_is_called():
     class Showing(DataTrade):
         async def show(self, memory):
             pass
@@ -113,7 +113,7 @@ def test_a_method_that_was_added_to_an_offered_seller_counts():
     assert as_base_seller(seller).delivery_state(None) == DeliveryState(obstacle="too hot")
 
 
-async def test_a_charging_site_asks_the_methods_of_its_subclass(monkeypatch):
+async def test_a_charging_site_calls_the_methods_of_its_subclass(monkeypatch):
     held_back = []
 
     class Site(ChargingTrade):
@@ -139,7 +139,7 @@ async def test_a_charging_site_asks_the_methods_of_its_subclass(monkeypatch):
     assert False in held_back
 
 
-async def test_a_car_park_asks_the_methods_of_its_subclass(monkeypatch):
+async def test_a_car_park_calls_the_methods_of_its_subclass(monkeypatch):
     class CarPark(ParkingTrade):
         def plugged_in_s(self, terms):
             return super().plugged_in_s(terms) or super().may_have_left_s(terms) or 7
@@ -152,7 +152,7 @@ async def test_a_car_park_asks_the_methods_of_its_subclass(monkeypatch):
         assert deal.memory.plugged_in_s == 7
 
 
-def test_our_sellers_answer_without_a_detour():
+def test_our_own_sellers_need_no_adapter():
     ports = DevicePorts(clock=ManualClock(), random=random.Random(0))
     seller = as_base_seller(ChargingTrade(shops.charger(), ports, account=bytes(32)))
     assert not vars(seller).keys() & {"seen_car", "delivery_state", "offer_or_refuse"}

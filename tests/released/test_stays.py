@@ -1,4 +1,4 @@
-"""A car park opens the stays that earlier versions have saved, and knows where their cars are."""
+"""A car park loads the parking sessions of earlier versions, and knows where their cars are."""
 
 import base64
 import json
@@ -16,7 +16,7 @@ WITH_DOUBTS = [
     json.loads(line)
     for line in Path(__file__).with_name("stays_816b0e4a.jsonl").read_text("utf-8").splitlines()
 ]
-"""One stay in each state of main's random days at 816b0e4a, and until when it was billed."""
+"""A parking session in each state, from random days with 816b0e4a, and its billed time."""
 
 RELEASED = {
     "stay": bytes(range(16)),
@@ -28,7 +28,7 @@ RELEASED = {
     "booked_until_us": 3,
     "promised": 4,
 }
-"""A stay of 86395d08 and d4799dc2 without its flags. 440eed2 has saved no stays."""
+"""A parking session of 86395d08 and d4799dc2, without its flags. 440eed2 saved none."""
 
 
 async def opened_twice(value: bytes) -> ParkedCar:
@@ -43,7 +43,7 @@ async def opened_twice(value: bytes) -> ParkedCar:
 
 
 @pytest.mark.parametrize("text", [text for text, _ in WITH_DOUBTS], ids=range(len(WITH_DOUBTS)))
-async def test_a_stay_keeps_its_doubt(text: str) -> None:
+async def test_an_uncertain_parking_session_stays_uncertain(text: str) -> None:
     saved = msgspec.msgpack.decode(value := base64.b64decode(text))
     parked = await opened_twice(value)
     del saved["excused_in_doubt"], saved["departure"]
@@ -61,7 +61,7 @@ async def test_a_stay_keeps_its_doubt(text: str) -> None:
         {"is_in": True, "is_out": True, "out_since_us": 5, "left_us": 6},
     ],
 )
-async def test_a_released_stay_keeps_its_place(flags: dict[str, int]) -> None:
+async def test_a_released_parking_session_keeps_its_bay(flags: dict[str, int]) -> None:
     parked = await opened_twice(msgspec.msgpack.encode(RELEASED | flags))
     assert parked.has_left is flags["is_out"]
     assert {name: getattr(parked, name) for name in RELEASED | flags} == RELEASED | flags

@@ -1,4 +1,4 @@
-"""What the released version has stored opens today: ledger, receipts and journals."""
+"""The first release's ledger, receipts and journals still open."""
 
 from pathlib import Path
 
@@ -17,8 +17,8 @@ def run(tmp_path: Path) -> Path:
     return tmp_path
 
 
-def test_the_ledger_is_right(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Every record, and every signature by the policy of that time."""
+def test_the_ledger_passes_its_audit(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """Every transaction is checked, and every signature against the policy of that time."""
     assert run_command(["ledger", "verify", str(run), "--policy", str(run / "policy.toml")]) == 0
     said = capsys.readouterr().out
     assert "valid: 6 transactions are valid" in said
@@ -26,15 +26,15 @@ def test_the_ledger_is_right(run: Path, capsys: pytest.CaptureFixture[str]) -> N
 
 
 def test_the_ledger_is_backed_up_and_restored(run: Path) -> None:
-    """As before an upgrade; what comes back is the same ledger."""
+    """A backup before an upgrade restores the same ledger."""
     kept, back = str(run / "kept"), str(run / "back")
     assert run_command(["ledger", "backup", str(run), "-o", kept]) == 0
     assert run_command(["ledger", "restore", kept, "--data", back]) == 0
     assert run_command(["ledger", "verify", back, "--policy", str(run / "policy.toml")]) == 0
 
 
-def test_receipts_are_proofs_still(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Those of sessions, with all that was agreed, metered and paid."""
+def test_receipts_still_verify(run: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """Session receipts still prove the terms, the meter readings and the payment."""
     receipts = sorted(run.glob("*/receipts/*.json"))
     assert receipts
     for receipt in receipts:
@@ -43,7 +43,7 @@ def test_receipts_are_proofs_still(run: Path, capsys: pytest.CaptureFixture[str]
 
 
 async def test_journals_open(run: Path) -> None:
-    """Each dialogue is read whole, and the next start is counted on."""
+    """Each dialogue is read completely, and the count of starts continues."""
     journals = sorted(run.glob("*/journal.db"))
     assert journals
     for file in journals:

@@ -1,4 +1,4 @@
-"""A town that a release has left goes on: its network, validator, joined site, gate and car."""
+"""A release's town runs again: its network, validator, joined site, gate and car."""
 
 import asyncio
 import sqlite3

@@ -1,7 +1,7 @@
-"""The folders of a town: its treasury, a validator, a joined site, two tolls, a shop and a car.
+"""Records the folders of a town: treasury, validator, joined site, two tolls, a shop and a car.
 
-Run `python tests/released/towns.py FILE` with the sources of a version on `PYTHONPATH`. The town's
-keys were made for it, and guard nothing.
+Run `python tests/released/towns.py FILE` with a release's source on `PYTHONPATH`. The town's keys
+are only for tests, and protect nothing.
 """
 
 import asyncio
@@ -91,7 +91,7 @@ def trade(town, site):
 
 
 def recorded_town(folder):
-    """Return what the owners know, and each file as text."""
+    """Return the facts that tests compare, and each file as text."""
     os.environ["XDG_STATE_HOME"] = str(folder / "state")
     town, site = TownOwners(), Owner(folder / "mill", folder / "mill.log")
     try:

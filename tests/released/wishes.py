@@ -1,6 +1,6 @@
-"""The journals and the ledger of a version while a car with a `[wish]` charges at home.
+"""Records the journals and the ledger while a car with a `[wish]` charges at home.
 
-`PYTHONPATH=. python tests/released/wishes.py FILE`, in the sources of a version, writes them down.
+Run `PYTHONPATH=. python tests/released/wishes.py FILE` in a release's source.
 """
 
 import asyncio

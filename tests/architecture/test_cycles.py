@@ -1,4 +1,4 @@
-"""No module imports, by whatever way, one that imports it; imports for type checking count."""
+"""There are no import cycles. Imports for type checking count too."""
 
 from collections.abc import Iterable, Mapping
 
@@ -7,8 +7,8 @@ import pytest
 from tests.support.project import PACKAGES, ROOT, imports, sources
 
 
-def circles(arrows: Mapping[str, Iterable[str]]) -> list[list[str]]:
-    """Return the groups of modules that reach each other, each in order of names."""
+def cycles(arrows: Mapping[str, Iterable[str]]) -> list[list[str]]:
+    """Return the groups of modules that import each other, each sorted by name."""
     reached = {}
     for start in arrows:
         waiting, seen = list(arrows[start]), set()
@@ -32,20 +32,20 @@ def module_of(path):
     return ".".join(parts[:-1] if is_package else parts), is_package
 
 
-def test_modules_stand_in_no_circle():
-    """Whoever reads a module from below meets nothing that leads back to it."""
+def test_there_are_no_import_cycles():
+    """No module imports itself, directly or through other modules."""
     texts = {module_of(path): path.read_text("utf-8") for path in sources(*PACKAGES)}
     modules = {module for module, _ in texts}
     arrows = {
         module: imports(text, module, modules, is_package=is_package)
         for (module, is_package), text in texts.items()
     }
-    if found := circles(arrows):
+    if found := cycles(arrows):
         pytest.fail("\n".join(" - ".join(each) for each in found), pytrace=False)
 
 
-def test_circles_are_found():
-    """A circle is found by its members, also one that is made for types alone."""
+def test_checker_finds_cycles():
+    """The checker names a cycle's members, even if one import is only for type checking."""
     texts = {
         "a.one": "from a import two",
         "a.two": "if TYPE_CHECKING:\n    from a.three import Three",
@@ -53,5 +53,5 @@ def test_circles_are_found():
         "a.four": "import a.one",
     }
     arrows = {module: imports(text, module, set(texts)) for module, text in texts.items()}
-    assert circles(arrows) == [["a.one", "a.three", "a.two"]]
-    assert circles({"a": ["b"], "b": []}) == []
+    assert cycles(arrows) == [["a.one", "a.three", "a.two"]]
+    assert cycles({"a": ["b"], "b": []}) == []
