@@ -5,7 +5,7 @@ TanglewayError (ledger_core)
 ├── DeadlockError          all tasks wait for each other
 ├── LivelockError          events repeat endlessly while no time passes
 └── SimulationFailedError  a worker process failed during a simulation
-JournalUnavailableError (agent_runtime)
+JournalUnavailableError (tangleway.runtime)
 └── PowerLostError         a simulated machine is switched off
 ```
 """
