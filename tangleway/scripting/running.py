@@ -13,6 +13,7 @@ from typing import Any
 from ledger_core import CheckFailedError, InputError, UnavailableError
 from scenarios.story.doubts import save_warnings
 from scenarios.story.loading import check_live
+from tangleway.basics.other_systems import needs_linux
 from tangleway.basics.own_code import lent_name, name_in_messages
 from tangleway.scripting.copying import pickled_with_code
 from tangleway.scripting.story_tables import checked_story, warn_script
@@ -46,10 +47,14 @@ def run(
         data: The folder for the processes' data and logs, and the page; by default a new one.
 
     Raises:
-        InputError: The scenario has a mistake, or one of its functions cannot be copied.
+        InputError: The scenario has a mistake, one of its functions cannot be copied, or the
+            system is Windows.
         CheckFailedError: An invariant does not hold, or the scenario's `must` is not met.
         UnavailableError: The scenario could not be played; the command has printed why.
     """
+    if sys.platform == "win32":
+        raise InputError(needs_linux("`tangleway.run`"))
+
     functions: dict[str, object] = {}
     with TemporaryDirectory() as folder, ExitStack() as names:
 

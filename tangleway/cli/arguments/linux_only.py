@@ -1,9 +1,10 @@
-"""The commands that cannot run on every system, and the sentence with which they say so."""
+"""The commands that cannot run on every system."""
 
 import sys
 
 from ledger_core import InputError
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
+from tangleway.basics.other_systems import needs_linux as needs_linux
 
 NOT_ON_MACOS = frozenset({"bench"})
 """Verbs that measure processes as only Linux can."""
@@ -23,8 +24,3 @@ def check_system(verb: str) -> None:
     missing = {"win32": NOT_ON_WINDOWS, "darwin": NOT_ON_MACOS}.get(sys.platform, ())
     if verb in missing:
         raise InputError(needs_linux(f"`tangleway {verb}`"))
-
-
-def needs_linux(what: str) -> str:
-    """Return the sentence for a command that cannot run on this system."""
-    return f"{what} needs Linux: run it there, for example in a virtual machine or in WSL"
