@@ -14,7 +14,7 @@ from typing import Any, TypeGuard
 import numpy as np
 
 from ledger_core import InputError
-from tangleway.records.past import TextTable, cell_text, plain_number, table_text
+from tangleway.records.past import TextTable, cell_text, number_of, plain_number, table_text
 
 ROWS_MAX = 2_000_000
 """An iterator with more rows is taken for endless. Lists and DataFrames may have more."""
@@ -40,6 +40,8 @@ def is_table(value: object) -> bool:
     """Return whether a value is a file, a DataFrame or a list of dicts."""
     if isinstance(value, list | tuple):
         return bool(value) and isinstance(value[0], Mapping)
+    if isinstance(value, str):
+        return number_of(value) is None
     return is_file(value) or hasattr(value, "columns")
 
 
@@ -136,6 +138,9 @@ def _without_nesting(columns: Iterable[Column]) -> Iterator[Column]:
         if dict not in set(map(type, cells)):
             yield name, cells
             continue
+        others = [None if isinstance(cell, dict) else cell for cell in cells]
+        if any(map(_text, others)):
+            yield name, others
         inner = _columns_of(cell if isinstance(cell, dict) else {} for cell in cells)
         yield from _without_nesting((f"{name} {key}", values) for key, values in inner)
 

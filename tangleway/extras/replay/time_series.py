@@ -56,7 +56,7 @@ class QuarterValues:
             return self._of_times(given, what, count)
         if hasattr(given, "items"):
             return self._of_series(given, what, count)
-        if isinstance(given, Iterable):
+        if isinstance(given, Iterable) and not isinstance(given, str):
             return self._of_day(given, what, count)
         return [inputs.number(given, what)] * count
 

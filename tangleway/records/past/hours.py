@@ -6,6 +6,9 @@ from ledger_core.units import S_PER_HOUR
 from tangleway.records.past.numbers import NumberColumn, is_empty, is_number, likely_decimal
 from tangleway.records.past.times import is_time
 
+HOURS_MAX = 1e7
+"""A larger number is no time. This is over a thousand years."""
+
 SAMPLE = 40
 """Number of cells, spread over a column, that show which kind of times it has."""
 
@@ -22,7 +25,7 @@ class HourColumn:
         self._times_s = {
             text: round(hours * S_PER_HOUR)
             for text in set(values)
-            if (hours := number.read(text)) is not None and hours >= 0
+            if (hours := number.read(text)) is not None and 0 <= hours < HOURS_MAX
         }
 
     def read(self, text: str) -> int | None:

@@ -6,7 +6,7 @@ from functools import cache
 
 from ledger_core.units import S_PER_HOUR
 from tangleway.records.errors import PastFileError
-from tangleway.records.past.times import offset_s
+from tangleway.records.past.times import SECONDS, offset_s
 from tangleway.records.past.zones import PlaceClock
 
 CANDIDATES = """
@@ -44,7 +44,7 @@ def zone_of_offsets(offsets: Iterable[tuple[int, int]]) -> str:
     Args:
         offsets: Times, each with how far its local time was ahead of UTC. [s since 1970, s]
     """
-    offsets = list(offsets)
+    offsets = [each for each in offsets if SECONDS[0] < each[0] < SECONDS[1]]  # No placeholders.
     counts = Counter(ahead_s for _, ahead_s in offsets)
     if not any(counts):
         return ""

@@ -127,7 +127,9 @@ def _timed_values(
             f"{name} repeats {found.repeated:,} of its times, so the first value holds: remove the"
             " others"
         )
-    if unusable := found.missing + starts_s.count(None):
+    rows = zip(starts_s, values, strict=True)
+    without_time = sum(at_s is None and value is not None for at_s, value in rows)
+    if unusable := found.missing + without_time:
         notes.append(
             f"{name} lacks the time or the number in {unusable:,} of its rows, so an earlier value"
             " holds: complete them"

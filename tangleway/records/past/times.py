@@ -183,30 +183,31 @@ class _Survey:
         """How many dates fit only the order with the day first, or only that with the month."""
         self.unclear: dict[str, str] = {}
         """The dates that fit both orders, as `a/b/c`, each with the first cell that has it."""
-        self._has_fixed_zone = False
+        self._fixed_zones = 0
         self._cells_by_has_zone: Counter[bool] = Counter()
         for text in values:
             self._add(text)
 
     @property
     def is_zoned(self) -> bool:
-        """Whether the times include a time zone.
+        """Whether at least half of the times include a time zone.
 
         Abbreviations such as `CEST` count only if all times have one: some exchanges write them
         only in the hour that is repeated in autumn.
         """
-        return self._has_fixed_zone or set(self._cells_by_has_zone) == {True}
+        has_most = self._fixed_zones * 2 >= max(1, self._cells_by_has_zone.total())
+        return has_most or set(self._cells_by_has_zone) == {True}
 
     @property
     def mixes_zones(self) -> bool:
         """Whether some times lack the time zone that others have."""
-        return self._has_fixed_zone and len(self._cells_by_has_zone) > 1
+        return self._fixed_zones > 0 and len(self._cells_by_has_zone) > 1
 
     def _add(self, text: str) -> None:
         if moment := _iso_time(text):
             has_zone = moment.tzinfo is not None
             self._cells_by_has_zone[has_zone] += 1
-            self._has_fixed_zone |= has_zone
+            self._fixed_zones += has_zone
             self.has_only_dates = False
             return
 
@@ -215,12 +216,12 @@ class _Survey:
             number = number_of(plain)
             self.has_only_dates &= _time_of_number(plain) is None
             # Seconds since 1970 are in UTC.
-            self._has_fixed_zone |= number is not None and number >= SECONDS[0]
+            self._fixed_zones += number is not None and number >= SECONDS[0]
             return
 
         has_zone = match["zone"] is not None
         self._cells_by_has_zone[has_zone] += 1
-        self._has_fixed_zone |= has_zone and not _is_seasonal(match["zone"])
+        self._fixed_zones += has_zone and not _is_seasonal(match["zone"])
         self.has_only_dates &= match["hour"] is None
         if names := {folded(part) for part in match.group("a", "b") if not part.isdigit()}:
             self.month_names |= names
@@ -263,7 +264,7 @@ class TimeColumn:
         self.is_zoned = survey.is_zoned
         """Whether the times include a time zone."""
         self.mixes_zones = survey.mixes_zones
-        """Whether some times lack the time zone that others have, and are read as UTC."""
+        """Whether some times lack the time zone that others have."""
         self.has_only_dates = survey.has_only_dates
         """Whether the column contains only dates, without times."""
         self._months = month_numbers(
@@ -286,7 +287,9 @@ class TimeColumn:
         Local times are read as if they were UTC. [s since 1970]
         """
         if moment := _iso_time(text):
-            return math.floor(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp() + 0.5)
+            if moment.tzinfo is None or not self.is_zoned:
+                moment = moment.replace(tzinfo=UTC)
+            return math.floor(moment.timestamp() + 0.5)
 
         text = plain_time(text)
         match = _match_time(text)
@@ -305,9 +308,11 @@ class TimeColumn:
 
     def ahead_s(self, text: str) -> int:
         """Return how far the time in a text is ahead of UTC; 0 if it names no zone. [s]"""
+        if not self.is_zoned:
+            return 0
         if moment := _iso_time(text):
             return round((moment.utcoffset() or timedelta()).total_seconds())
-        match = _match_time(plain_time(text)) if self.is_zoned else None
+        match = _match_time(plain_time(text))
         return offset_s(match["zone"] or "Z") or 0 if match else 0
 
     def has_days(self, cells: Iterable[str]) -> bool:

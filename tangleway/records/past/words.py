@@ -20,6 +20,8 @@ _JOINT = re.compile(
 _UNIT = re.compile(r"\b(?:([km]) ?)?w ?[.·*-]? ?h(?=e?\b)")
 """Matches a unit of energy in any spelling, such as `kw·h`."""
 
+_KILOWATT = re.compile(r"\bk w\b")
+
 _PER_UNIT = re.compile(r"(?:/|\b(?:per|pro|je|par|por|al|pr|za|a|na)\b) ?1? ?([km]?wh)")
 """Matches "per kilowatt-hour" in many languages."""
 
@@ -41,5 +43,5 @@ def words_of(name: str) -> tuple[str, ...]:
         if not unicodedata.combining(each)
     )
     parted = _JOINT.sub(" ", plain.replace("_", " ")).lower()
-    units = _PER_UNIT.sub(r" per\1 ", _UNIT.sub(r"\1wh", parted))
+    units = _PER_UNIT.sub(r" per\1 ", _KILOWATT.sub("kw", _UNIT.sub(r"\1wh", parted)))
     return tuple(re.findall(r"co2|[^\W\d_]+|\d+|[%€$£¥¢]", _CO2.sub(" co2 ", units)))

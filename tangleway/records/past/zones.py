@@ -65,13 +65,16 @@ class PlaceClock:
 
     def _find_ahead_s(self, hour: int) -> int:
         """Return how far local time is ahead of UTC in an hour, which is counted since 1970. [s]"""
-        ahead = datetime.fromtimestamp(hour * S_PER_HOUR, UTC).astimezone(self._zone).utcoffset()
+        ahead = _moment(hour).astimezone(self._zone).utcoffset()
         return 0 if ahead is None else round(ahead.total_seconds())
 
     def _find_shown_ahead_s(self, hour: int, is_second: bool) -> int:
         """Return the same for an hour of local time, see `moment_s`. [s]"""
-        shown = datetime.fromtimestamp(hour * S_PER_HOUR, UTC).replace(
-            tzinfo=self._zone, fold=int(is_second)
-        )
+        shown = _moment(hour).replace(tzinfo=self._zone, fold=int(is_second))
         ahead = shown.utcoffset()
         return 0 if ahead is None else round(ahead.total_seconds())
+
+
+def _moment(hour: int) -> datetime:
+    """Return an hour since 1970, or a near one for placeholders in the years 1 and 9999."""
+    return datetime.fromtimestamp(min(max(hour, -17_000_000), 70_000_000) * S_PER_HOUR, UTC)

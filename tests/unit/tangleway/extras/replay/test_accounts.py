@@ -102,7 +102,7 @@ def test_neither_a_total_nor_an_overflow_is_a_large_loss(tmp_path):
         (
             [DAYS[0], DAYS[1] | {"arrival": "2026-06-02 08:00Z"}],
             {},
-            "some times lack a time zone",
+            "only some times have a time zone",
         ),
     ],
 )
@@ -116,7 +116,7 @@ def test_a_probable_mistake_in_a_python_object_gives_a_warning(rows, more, warni
         {"prices": {0: 0.2, 7: 0.4, 22: 0.2}},
         {"prices": {hour + 24 * day: 0.3 for day in range(4) for hour in (0, 6, 22)}},
         {"prices": {0: 0.2, 1: 0.3, 2: 0.2, 3: 0.3} | {at / 4: 0.3 for at in range(16, 96)}},
-        {"limit_kw": 1e9},
+        {"limit_kw": 1e9, "building_kw": "5"},
         {"limit_kw": 11, "building_kw": -15},
     ],
 )
@@ -132,7 +132,8 @@ def test_max_kw_in_watts_is_converted_but_a_lorry_keeps_its_megawatt():
 
 def test_a_zone_named_utc_is_not_taken_for_the_sites():
     times = {key: JUNE.replace(hour=CAR[key] - 2, tzinfo=ZoneInfo("UTC")) for key in [*CAR][:2]}
-    warned("hours are in UTC", [CAR | times], prices=HOURLY)
+    for prices in (HOURLY, PRICES, [{"Time": at, "EUR/kWh": each} for at, each in PRICES.items()]):
+        warned("hours are in UTC", [CAR | times], prices=prices)
     assert total(tw.replay([CAR | times], prices=HOURLY, time_zone="Europe/Berlin"), "cost") == 4.4
 
 
@@ -142,9 +143,10 @@ def test_solar_surplus_is_free_and_shared():
     assert [row["cost"] for row in run.sessions] == [0.5, 1.5]
 
 
-def test_a_load_table_may_have_energies_per_interval():
-    rows = [{"Time": JUNE + timedelta(minutes=15 * at), "Use (kWh)": 0.5} for at in range(96)]
-    assert tw.replay(DAYS[:1], building_kw=rows).power[0]["building_kw"] == 2
+@pytest.mark.parametrize("load", [{"Use (kWh)": 0.5}, {"Load K W": 2}, {"P (W)": 2_000}])
+def test_a_load_table_has_powers_or_energies_per_interval(load):
+    rows = [{"Time": JUNE + timedelta(minutes=15 * at)} | load for at in range(96)]
+    assert tw.replay(DAYS[:1], building_kw=[*rows, {}]).power[0]["building_kw"] == 2
 
 
 @pytest.mark.heavy

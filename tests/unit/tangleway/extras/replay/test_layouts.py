@@ -4,6 +4,7 @@ import gzip
 import itertools
 import json
 import re
+from random import Random
 
 import pytest
 
@@ -191,3 +192,25 @@ def test_endless_iterators_are_refused(monkeypatch):
         with pytest.raises(InputError, match="more than 96 values"):
             tw.replay([car], **{argument: itertools.cycle([0.3, 0.2])})
     assert len(tw.replay([car] * 101).sessions) == 101
+
+
+@pytest.mark.heavy
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_no_single_cell_refuses_a_table():
+    cells = [None, "", "x", "0", "-1", "1e99", "1,5", "24:00", "PDT", "+99:00", "a/../b", {}, [1]]
+    cells += ["0001-01-01T00:00+01:00", "0001-01-01", "9999-12-31 23:59-08:00", 45_000, 1e300]
+    own = {"arrival": "2019-05-06 08:00-07:00", "departure": "2019-05-06 12:00-07:00", "kwh": 5}
+    city = {"Start Date": "2019-05-16T00:00", "Start Time": "08:00", "End Time": "09:00"}
+    layouts = [
+        own | {"max_kw": 7, "announced_departure": own["departure"], "announced_kwh": 9},
+        {"arrival": 8, "departure": 12, "kwh": 5, "announced_departure": 17},
+        city | {"Energy": 5, "Time zone": "America/Denver", "Connector": 1},
+        acn_row(),
+    ]
+    dice = Random(130_000)
+    for _ in range(100):
+        layout = dice.choice(layouts)
+        rows = [layout | {"station": name} for name in "ABCDEF"]
+        rows[0][dice.choice([*layout])] = dice.choice(cells)
+        run = tw.replay(rows, prices=MORNING, sharing=lambda car: car.leaves_in_s, limit_kw=9)
+        assert [row["session"] for row in run.sessions[-5:]] == [1, 2, 3, 4, 5], rows[0]
