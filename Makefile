@@ -70,7 +70,8 @@ plain: $(SETUP)
 OTHER_PYTHON ?= $(PYTHON)
 
 installed: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel and the quick tests on OTHER_PYTHON
-	@rm -rf build/wheel && $(UV) build --quiet --wheel --out-dir build/wheel
+	@rm -rf build/wheel build/image && $(OTHER_PYTHON) tests/installed/image_files.py build/image
+	@$(UV) build --quiet --wheel --out-dir build/wheel build/image
 	@$(OTHER_PYTHON) tests/installed/readme.py build/wheel/*.whl
 	@$(UV) run --quiet --isolated --frozen --extra fast --python $(OTHER_PYTHON) \
 		pytest -n 2 $(BY_FILE) --tier first

@@ -203,8 +203,8 @@ def _no_primary_error(errors: list[BaseException | None]) -> BaseException:
     if len(errors) == 1:
         return first
     return StoreAwayError(
-        f"None of {len(errors)} PostgreSQL servers accepts writes: promote a replica, then start"
-        f" again. {' '.join(str(error) for error in errors)}"
+        f"None of {len(errors)} PostgreSQL servers accepts writes: wait for Patroni, or promote a"
+        f" replica, then start again. {' '.join(str(error) for error in errors)}"
     )
 
 

@@ -86,7 +86,7 @@ def no_node_advice(folder: Path) -> str:
 
 def store_of(folder: Path) -> StoreAddress:
     """Return the database of a machine's folder."""
-    settings = load(folder / NODE_SETTINGS, NodeSettings)
+    settings = load(folder / NODE_SETTINGS, NodeSettings, environment={})
     if settings.store is None or not settings.standby:
         raise SettingsError(
             f"{folder / NODE_SETTINGS} lacks store or standby: put back what ledger new wrote"

@@ -22,7 +22,7 @@ CUT_OFF = (
     "it serves, but misses sellers that another machine reaches: stop ledger run there, so that"
     " another machine serves, and repair its network"
 )
-NO_DATABASE = "it reaches no database that accepts payments: check its network and the others"
+NO_DATABASE = "it reaches no database that accepts payments: check its network, and the servers"
 NOBODY_SERVES = "no machine's node serves: read logs/node.log"
 
 

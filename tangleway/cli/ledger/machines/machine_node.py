@@ -107,7 +107,7 @@ class MachineNode:
     async def _prepare(self) -> None:
         """Check the key, adopt the town's currency, and import a converted town's ledger."""
         folder = self._folder
-        settings = load(folder / NODE_SETTINGS, NodeSettings)
+        settings = load(folder / NODE_SETTINGS, NodeSettings, environment={})
         invitation = Invitation.read(folder / INVITATION)
         if read_key(settings.key_file).public_key != invitation.trusted.log.public_key:
             raise InputError(

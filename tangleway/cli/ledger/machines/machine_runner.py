@@ -59,7 +59,8 @@ class MachineRunner:
 
     def __init__(self, folder: Path, machine: Machine, recipient: Recipient) -> None:
         self._folder, self._machine, self._recipient = folder, machine, recipient
-        self._settings, self._store = load(folder / NODE_SETTINGS, NodeSettings), store_of(folder)
+        self._settings = load(folder / NODE_SETTINGS, NodeSettings, environment={})
+        self._store = store_of(folder)
         self._programs = database_programs(folder)
         self._node = MachineNode(folder, machine)
         self._alerts = MachineAlerts(machine, now_s=time.monotonic())
@@ -192,7 +193,7 @@ class MachineRunner:
                 now = {} if self._is_serving() else self._alerts.of_standby(time.monotonic())
                 for about, problem in now.items() - before.items():
                     tell(f"alert: {about}: {problem}")
-                    if files.trouble:
+                    if files.trouble and not self._programs:  # Its advice is not for Patroni.
                         warn(files.trouble)
                 for about in before.keys() - now.keys():
                     tell(f"alert is over: {about}: {before[about]}")

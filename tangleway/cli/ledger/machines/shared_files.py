@@ -45,8 +45,8 @@ _ONE_WRITER = text(
 )
 """Lets machines write one after the other. A frozen one loses its turn."""
 
-_HAS_TABLE = text("SELECT to_regclass('town_file') IS NOT NULL")
-_HAS_SCHEMA = text("SELECT current_schema() IS NOT NULL")
+_HAS_TABLE = text("SELECT FROM pg_tables WHERE schemaname = :schema AND tablename = 'town_file'")
+_HAS_SCHEMA = text("SELECT FROM pg_namespace WHERE nspname = :schema")
 
 
 class _SharedTables(SQLModel, registry=registry()):
@@ -76,7 +76,7 @@ def exchange_files(folder: Path, database: PostgresDatabase, *, schema: str) -> 
     """
     contents, before = _read_files(folder), _read_exchanged(folder)
     own = {name: sha256(content).hexdigest() for name, content in contents.items()}
-    stored = _stored_digests(database.session)
+    stored = _stored_digests(database.session, schema)
 
     def changed_here() -> list[str]:
         differing = (name for name in own if own[name] != stored.get(name))
@@ -87,7 +87,7 @@ def exchange_files(folder: Path, database: PostgresDatabase, *, schema: str) -> 
     if changed_here():
         with database.writing() as session:
             _begin_writing(session, schema)
-            stored = _stored_digests(session)
+            stored = _stored_digests(session, schema)
             for name in changed_here():
                 row = {"digest": own[name], "content": contents[name]}
                 new = insert(_FILES).values(name=name, **row)
@@ -144,14 +144,15 @@ def _replace(file: Path, content: bytes) -> None:
     draft.replace(file)
 
 
-def _stored_digests(session: Connection) -> dict[str, str]:
-    if not session.execute(_HAS_TABLE).scalar():
+def _stored_digests(session: Connection, schema: str) -> dict[str, str]:
+    if not session.execute(_HAS_TABLE, {"schema": schema}).rowcount:
         return {}
     return {row.name: row.digest for row in session.execute(select(_FILES.c.name, _FILES.c.digest))}
 
 
 def _begin_writing(session: Connection, schema: str) -> None:
     session.execute(_ONE_WRITER, {"schema": schema})
-    if not session.execute(_HAS_SCHEMA).scalar():
+    if not session.execute(_HAS_SCHEMA, {"schema": schema}).rowcount:
         session.execute(CreateSchema(schema))
-    _FILES.create(session, checkfirst=True)
+    if not session.execute(_HAS_TABLE, {"schema": schema}).rowcount:
+        _FILES.create(session)

@@ -104,3 +104,12 @@ def signed_now(notary: Notary, name: str, clock: HandClock) -> Note:
     """Sign the latest checkpoint for a validator."""
     note = notary.latest.note
     return Note(note.text, (cosign(OPERATORS[name], name, note, at_s=clock.now_us // 10**6),))
+
+
+def test_after_a_promotion_the_lost_validator_is_not_awaited() -> None:
+    clock, sizes = HandClock(), {"city": 5}
+    guard = OldCopyGuard(POLICY, sizes, clock=clock, on_confirmed=lambda: None, is_promoted=True)
+    clock.now_us += ASKED_FOR_US
+    assert not guard.may_continue()
+    sizes["toll"] = 5
+    assert guard.may_continue()

@@ -100,3 +100,12 @@ def test_a_small_budget_leaves_no_room_for_an_extended_write_ahead_file(tmp_path
         directory.keep_reserve(budget_bytes=RESERVE_BUDGET_MIN - 1)
         directory.extend_write_ahead_file()
         assert log.disk_bytes() == before
+
+
+def test_a_promotion_does_not_shorten_the_wait_of_a_real_copy(tmp_path: Path) -> None:
+    with DataDirectory(tmp_path) as directory:
+        directory.mark_as_promoted()
+        assert (directory.is_copy, directory.is_promoted) == (True, True)
+        directory.mark_as_copy()
+        directory.mark_as_promoted()
+        assert (directory.is_copy, directory.is_promoted) == (True, False)

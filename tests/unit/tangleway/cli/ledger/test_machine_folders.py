@@ -1,0 +1,99 @@
+"""`ledger new` writes the machines' folders, and commands say what they need there."""
+
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tangleway.node.operators import Invitation
+from tangleway.runtime import BrokerSettings
+from tangleway.settings import read_table
+from tests.support.processes.running_command import run_here
+from tests.support.processes.servers import free_port
+
+pytestmark = pytest.mark.heavy
+
+
+@pytest.fixture(autouse=True)
+def _in_empty_folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+def do(line, code=0):
+    done = run_here(*line.split())
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+def contents():
+    files = (each for each in Path().rglob("*") if each.is_file() and each.suffix != ".lock")
+    return {each: each.read_bytes() for each in files}
+
+
+def test_each_machine_gets_a_strict_database_and_the_invitation_names_all():
+    do("ledger new street --host a.example --host b.example:6000 --host [fd00::3]")
+    [first] = Invitation.in_folder(Path("street")).operators
+    assert first.node == "tcp://a.example:5600,tcp://b.example:6000,tcp://[fd00::3]:5600"
+    brokers = BrokerSettings(url=first.broker).alternatives
+    assert [each.place for each in brokers] == ["a.example:5602", "b.example:6002", "fd00::3:5602"]
+    assert len({each.password for each in brokers}) == 1
+
+    for folder in Path("street").glob("machine-*"):
+        patroni = yaml.safe_load((folder / "database/patroni.yml").read_text())
+        assert patroni["bootstrap"]["dcs"]["synchronous_mode_strict"]
+        assert yaml.safe_load((folder / "database/etcd.yml").read_text())["name"] == folder.name
+        assert not (folder / "treasury.key").exists()
+        for secret in ("node.toml", "database/patroni.yml", "database/town.key"):
+            assert (folder / secret).stat().st_mode & 0o077 == 0
+    assert read_table(Path("street/machine-2/node.toml"))["bind"] == "tcp://*:6000"
+
+
+def test_two_hosts_without_a_store_warn_and_use_the_last_as_before():
+    assert "only the last --host counts" in do("ledger new street --host a --host b")
+    assert Invitation.in_folder(Path("street/node")).operators[0].node == "tcp://b:5600"
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ("--host a --host b --host A", "name each machine once"),
+        ("--host a --host b --host a:5608", "name each machine once"),
+        ("--host a --host b --host c:65530", "another port"),
+        ("--host a --host b --host c/d", "no address for a node"),
+        (" ".join(f"--host {each * 100}" for each in "abc"), "fewer or shorter names"),
+        ("--host a --host b --store mysql://user:secret@host/db", "is unknown"),
+        ("--from nowhere", "nowhere has no node"),
+        ("--from nowhere --currency EUR", "leave those out"),
+    ],
+)
+def test_bad_options_write_nothing(options, advice):
+    said = do(f"ledger new street {options}", 2)
+    assert advice in said
+    assert "secret" not in said
+    assert list(Path().iterdir()) == []
+
+
+@pytest.mark.parametrize(
+    ("line", "code", "advice"),
+    [
+        ("run street", 2, "with that machine's folder"),
+        ("password street", 2, "with that machine's folder"),
+        ("change street --validator city", 2, "with that machine's folder"),
+        ("password street/machine-1", 3, "nothing was changed"),
+        ("change street/machine-1 --validator city", 3, "nothing was changed"),
+        ("currency street/machine-1 EUR", 3, "nothing was changed"),
+        ("forget street/machine-1 --silent", 3, "nothing was changed"),
+        ("change street/machine-1 --host d", 2, "ledger new --from"),
+        ("move street --to other", 2, "--from and one --host"),
+        ("restore backup --config street/machine-1/node.toml", 2, "ledger new --from"),
+        ("prune street/machine-1", 2, "cannot prune"),
+    ],
+)
+def test_a_command_that_cannot_work_says_what_to_do_and_changes_nothing(line, code, advice):
+    store = f"postgresql://town@127.0.0.1:{free_port()}/town"
+    do(f"ledger new street --host 127.0.0.1:7000 --host 127.0.0.1:7010 --store {store}")
+    Path("street/machine-1/data").mkdir()
+    Path("street/machine-1/data/store.url").write_text(store)
+    before = contents()
+    assert advice in do(f"ledger {line}", code)
+    assert contents() == before
