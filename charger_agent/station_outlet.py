@@ -5,6 +5,7 @@ owner's own back end, whose power the site limits with `set_limit`, like that of
 """
 
 from collections import deque
+from collections.abc import Hashable
 from typing import NamedTuple, Protocol, cast
 
 STEP_DOWN_S = 1_800.0
@@ -13,6 +14,9 @@ So a dead station does not keep its share all night. [story s]"""
 
 STATION_BUSY = "its station is serving another connector: wait until that car has left"
 """Why an outlet cannot be sold although nothing is broken. It raises no alert."""
+
+STATION_RESTARTS = "is restarting: wait a minute"
+"""Why a sale waits for a station that is connected."""
 
 
 class OutletLoad(NamedTuple):
@@ -35,8 +39,24 @@ class UnsoldEnergy(NamedTuple):
     """When the transaction has ended. [µs since 1970]"""
 
 
+class OverbilledEnergy(NamedTuple):
+    """Energy that a sale has billed, although a late stop message shows that it did not flow."""
+
+    token: str
+    """The token of the sale's session."""
+    energy_wh: int
+
+
+OVERBILLED = "overbilled energy"
+"""The key of the shared queue in which drivers report `OverbilledEnergy`."""
+
+
 class StationOutlet(Protocol):
     """The driver of a station's outlet."""
+
+    @property
+    def device(self) -> Hashable:
+        """A value that is the same for all outlets of the station."""
 
     @property
     def is_online(self) -> bool: ...
@@ -67,6 +87,29 @@ class StationOutlet(Protocol):
     @property
     def stopped_at_us(self) -> int:
         """When the latest session ended, if that was reported late; else 0. [µs since 1970]"""
+
+    @property
+    def is_unguarded(self) -> bool:
+        """Whether it follows limits, but may give its whole rating after a power cut."""
+
+    @property
+    def reported_at_us(self) -> int:
+        """When the outlet's state was reported; 0 if it is only assumed. [µs since 1970]"""
+
+    @property
+    def is_state_current(self) -> bool:
+        """Whether the station has reported that state since it last connected."""
+
+    @property
+    def limit_form(self) -> str:
+        """How the station gets its limits, in words; empty if it takes none."""
+
+    @property
+    def station_alert(self) -> str:
+        """The problem of the station as a whole, with a remedy; empty if it has none."""
+
+    def runs_session(self, token: str) -> bool:
+        """Return whether a session's transaction still runs, which shows that its car is there."""
 
     async def await_reboot(self, *, within_s: float, alone_s: float) -> bool:
         """Wait for a reboot, and answer it only after `alone_s`; return whether one has come."""

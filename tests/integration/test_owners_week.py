@@ -14,7 +14,7 @@ BADGE, STRANGER = "04A1B2C3D4E5F6", "0499AABBCCDD77"
 
 def it_does_not_start(site, code):
     site.at("CP1", "fault 2 GroundFailure")
-    assert site.until_outlet("2", state="faulted")["why"] == "GroundFailure"
+    assert "a ground fault (GroundFailure)" in site.until_outlet("2", state="faulted")["why"]
     site.at("CP1", "repair 2")
 
     site.at("CP1", "plug 1")

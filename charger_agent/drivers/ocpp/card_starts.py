@@ -195,6 +195,10 @@ class CardStarts:
         is_held = any(each.transaction.token.casefold() == token for each in self._held.values())
         return is_held or self._clock.now_us() < self._accepted_until_us.get(token, 0)
 
+    def holds(self, connector: Connector) -> bool:
+        """Return whether a transaction at a connector waits for its sale."""
+        return connector.number in self._held
+
     def hold(
         self,
         connector: Connector,

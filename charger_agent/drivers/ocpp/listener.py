@@ -2,8 +2,8 @@
 
 One listener serves all stations of an agent. An unknown station gets HTTP 404, and a station with a
 wrong password gets 401. If a station supports no common version, the handshake is completed without
-a subprotocol, and the station is then disconnected, as the specification requires. TLS is on if the
-settings name a certificate.
+a subprotocol, and the station is then disconnected, as the specification requires. One that names
+no version at all is taken to speak 1.6. TLS is on if the settings name a certificate.
 
 Stations write their address in many ways: with an extra slash, in other letter case, or with their
 identity twice. A request is accepted if it can only mean one known station.
@@ -32,7 +32,7 @@ from websockets.typing import Subprotocol
 from charger_agent.drivers.agent_ports import DriverClock
 from charger_agent.drivers.ocpp.certificate import ServerCertificate
 from charger_agent.drivers.ocpp.handshakes import HANDSHAKE_S, HandshakeLog, IncomingConnection
-from charger_agent.drivers.ocpp.payloads import DIALECTS, Dialect
+from charger_agent.drivers.ocpp.payloads import DIALECTS, OCPP16, Dialect
 from charger_agent.drivers.ocpp.wire import FRAME_SIZE_MAX, UNWANTED, StationLink, WireClosedError
 from ledger_core.units import US_PER_S
 from tangleway.basics.connections import (
@@ -243,7 +243,7 @@ class StationListener:
         """Refuse a station, or choose its version: `_select_version` cannot wait for a back end."""
         refusal = await self._find_refusal(connection, request)
         if refusal is None and (station := self._requested_station(request)):
-            names = _offered_names(request)
+            names = _offered_names(request) or [OCPP16.subprotocol]
             offered = [each for name, each in DIALECTS.items() if name in names]
             if dialect := await station.choose_dialect(offered):
                 self._chosen[connection] = dialect
@@ -301,7 +301,7 @@ class StationListener:
 
     async def _serve(self, connection: ServerConnection) -> None:
         station = self._requested_station(connection.request)
-        if station is None or connection.subprotocol is None:
+        if station is None or connection not in self._chosen:
             offered = _offered_names(connection.request)
             self._refusals.write(
                 self._log.warning,
@@ -383,6 +383,7 @@ class Socket:
                 self._heard.clear()
                 await clock.sleep(PING_S)
                 pong = asyncio.ensure_future(await self._connection.ping())
+                pong.add_done_callback(lambda done: done.cancelled() or done.exception())
                 heard = asyncio.create_task(self._heard.wait())
                 with contextlib.suppress(TimeoutError):
                     async with clock.timeout(PONG_S):

@@ -6,7 +6,9 @@ the same, and the session starts another transaction. Otherwise the session ends
 
 from charger_agent.drivers.contract import ConnectionState
 from charger_agent.drivers.ocpp.connector import Connector
-from charger_agent.drivers.ocpp.station import STATE_REPORT_S, Station
+from charger_agent.drivers.ocpp.reported_states import STATE_REPORT_S
+from charger_agent.drivers.ocpp.station import Station
+from charger_agent.station_outlet import STATION_RESTARTS
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import StopReason
 from tangleway.runtime import DriverSilentError
@@ -43,11 +45,12 @@ def check_rebooted(station: Station, connector: Connector) -> None:
         connector.set_ended(StopReason.FAULT)
         return
 
-    has_reported = waited_s * station.clock.speed >= STATE_REPORT_S
+    has_found_cable = connector.has_cable and connector.reported_at_us >= station.booted_at_us
+    has_reported = has_found_cable or waited_s * station.clock.speed >= STATE_REPORT_S
     is_ready = has_booted and has_reported and station.provisioning.is_done
     is_known = connector.connection is not ConnectionState.FAULTED
     if not (is_ready and is_known) and waited_s < BOOT_S:
-        raise DriverSilentError(f"station {station.identity!r} is restarting: wait a minute")
+        raise DriverSilentError(f"station {station.identity!r} {STATION_RESTARTS}")
 
     connector.rebooted_at_us = 0
     if connector.connection is ConnectionState.AVAILABLE:

@@ -29,7 +29,8 @@ async def release_connector(station: Station, connector: Connector) -> Released:
             cleared += [profile] if await station.clear_profile(profile) else []
         except DriverRefusedError:
             # Only the default stops the power, and a station without profiles has none.
-            is_default = profile == DEFAULT_ID + connector.number and station.features.offers_limits
+            has_profiles = station.features.offers_limits or station.takes_limits
+            is_default = profile == DEFAULT_ID + connector.number and has_profiles
             if is_default and not await station.limits.lift_default(connector):
                 kept += [] if station.limits.are_unsupported else [profile]
     if not kept:

@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable
 
-from charger_agent.drivers.ocpp.connector import Connector
+from charger_agent.drivers.ocpp.connector import UNAVAILABLE, Connector
 from charger_agent.drivers.ocpp.frame_trace import TracedFrame, masked_frames
 from charger_agent.drivers.ocpp.payloads import OCPP16, Dialect, Payload
 from charger_agent.drivers.ocpp.wire import StationConnection
@@ -21,7 +21,9 @@ class StaffCalls:
         connector: Connector,
         *,
         request_stop: Callable[[str], Awaitable[None]],
+        clear_state: Callable[[Connector], Awaitable[None]],
     ) -> None:
+        self._clear_state = clear_state
         self._state, self._request_stop = connector, request_stop
         self._connection = connection
         self._is_v16 = connection.dialect is OCPP16
@@ -58,10 +60,20 @@ class StaffCalls:
         return await self._ask("Reset", {"type": kind})
 
     async def set_available(self, *, is_available: bool) -> str:
-        """Ask the station to put the connector into service or out of it."""
+        """Ask the station to put the connector into service or out of it.
+
+        A return to service also clears the last reported state, unless the station repeats it.
+        """
         dialect = self._connection.dialect
         payload = availability_request(dialect, self.connector, is_operative=is_available)
-        return await self._ask("ChangeAvailability", payload)
+        answer = ""
+        try:
+            answer = await self._ask("ChangeAvailability", payload)
+        finally:
+            is_refused = self._state.fault == UNAVAILABLE and not answer.startswith("Accepted")
+            if is_available and self.is_online and not is_refused:
+                await self._clear_state(self._state)
+        return answer
 
     async def _ask(self, action: str, payload: Payload) -> str:
         answer = await self._connection.call(action, payload)

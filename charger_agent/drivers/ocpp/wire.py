@@ -389,6 +389,8 @@ class StationConnection:
         """When the station was last heard before its present connection. [µs since 1970]"""
         self.connected_at_us = 0
         """When the station last connected. [µs since 1970]"""
+        self.has_answered = False
+        """Whether the station has ever answered a request with anything but an error."""
         self.station_clock = StationClock(clock)
         """All times that are sent to the station follow this clock, even if it is wrong."""
         self.trace: Trace = deque(maxlen=FRAMES_KEPT)
@@ -483,7 +485,7 @@ class StationConnection:
                 " address"
             )
         answer = await self._link.call(action, payload, within_s=within_s)
-        self.heard_at_us = self.clock.now_us()
+        self.heard_at_us, self.has_answered = self.clock.now_us(), True
         return answer
 
     async def require_accepted(self, action: str, payload: Payload) -> None:

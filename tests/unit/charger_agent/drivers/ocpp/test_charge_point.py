@@ -54,7 +54,7 @@ ANSWERS: list[tuple[str, dict[str, Any], dict[str, Any]]] = [
     ("MeterValues", {"connectorId": 1, "transactionId": 77, "meterValue": [VALUE]}, {}),
     ("StopTransaction", STOP, {}),
     ("StopTransaction", STOP | {"transactionId": -1}, {}),
-    ("StopTransaction", STOP | {"idTag": "T"}, {"idTagInfo": {"status": "Invalid"}}),
+    ("StopTransaction", STOP | {"idTag": "T"}, {}),
     ("StopTransaction", STOP | {"timestamp": "1970-01-01T00:00:00Z", "meterStop": -5}, {}),
 ]
 

@@ -223,7 +223,10 @@ async def test_a_fault_has_a_name() -> None:
     async with open_driver() as charger, point_at(charger) as point:
         await charger.begin(TOKEN)
         await point.state("Faulted", "GroundFailure")
-        assert (await charger.status()).fault == "GroundFailure"
+        assert (await charger.status()).fault == (
+            "station 'CP1' reports a ground fault (GroundFailure): have an electrician check the"
+            " cable and the RCD"
+        )
         with pytest.raises(DriverFaultedError):
             await charger.enable(True)
         await point.state("Available")
@@ -258,8 +261,10 @@ async def test_a_station_without_limits_is_switched() -> None:
                 {"key": "SupportedFeatureProfiles", "value": "Core", "readonly": True}
             ]
         }
+        point.says["SetChargingProfile"] = {"status": "NotSupported"}
         transaction = await begun(charger, point)
-        assert await profiles(point) == []
+        sent = {each["chargingProfilePurpose"] for each in await profiles(point)}
+        assert sent == {"TxDefaultProfile"}
         pausing = asyncio.create_task(charger.enable(False))
         await point.until_asked("RemoteStopTransaction")
         await point.say(

@@ -244,10 +244,19 @@ def test_a_hexadecimal_key_is_good_in_both_forms() -> None:
     assert good_passwords("") == ()
 
 
-async def test_a_station_without_a_version_gets_a_remedy_that_helps(
-    listener: StationListener,
+async def test_a_station_without_a_version_speaks_1_6(listener: StationListener) -> None:
+    async with connect(listener.url + "CP1") as socket:
+        await socket.send('[2,"1","Heartbeat",{}]')
+        assert "currentTime" in await socket.recv()
+
+
+async def test_a_newer_station_without_a_version_gets_a_remedy_that_helps(
+    listener: StationListener, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """No other driver would accept it either."""
+    async def refuse_1_6(self, offered):
+        return None
+
+    monkeypatch.setattr(Parrot, "choose_dialect", refuse_1_6)
     with capture_logs() as lines:
         async with connect(listener.url + "CP1") as socket:
             await socket.wait_closed()

@@ -1,0 +1,44 @@
+"""The sentences for staff about the faults that a station reports."""
+
+from charger_agent.drivers.ocpp.payloads import Payload
+
+UNKNOWN = "a fault", "look at its display or log, and restart it"
+
+FAULTS = {
+    "ConnectorLockFailure": (
+        "a jammed cable lock",
+        "check the socket, and plug the cable in again",
+    ),
+    "EVCommunicationError": ("that it cannot talk to the car", "use another cable or car"),
+    "GroundFailure": ("a ground fault", "have an electrician check the cable and the RCD"),
+    "HighTemperature": ("overheating", "let it cool down, and check its vents and contacts"),
+    "InternalError": ("an internal error", "restart it, and call its maker if the error stays"),
+    "LocalListConflict": ("a conflict with its list of cards", "clear its local list"),
+    "OtherError": UNKNOWN,
+    "OverCurrentFailure": ("too much current", "unplug the car, and check the breaker"),
+    "OverVoltage": ("too high a voltage", "have an electrician check its supply"),
+    "PowerMeterFailure": ("a broken meter", "have the meter and its wiring checked"),
+    "PowerSwitchFailure": ("a broken contactor", "switch its breaker off, and have it repaired"),
+    "ReaderFailure": ("a broken card reader", "restart it, or have the reader replaced"),
+    "ResetFailure": ("that it cannot restart", "switch its breaker off and on"),
+    "UnderVoltage": ("too low a voltage", "check the fuses of all phases"),
+    "WeakSignal": ("a weak radio signal", "move its antenna, or connect it by cable"),
+}
+"""For each error code of OCPP 1.6: what the station reports, and the remedy."""
+
+
+def fault_details(status: Payload) -> str:
+    """Return the station's own codes and words in a status, or an empty text."""
+    parts = [status.get(field, "") for field in ("errorCode", "vendorErrorCode", "info")]
+    return " ".join(part for part in dict.fromkeys(parts) if part and part != "NoError")
+
+
+def fault_sentence(identity: str, status: Payload) -> str:
+    """Return the fault in a status as a sentence, with the station and a remedy.
+
+    >>> fault_sentence("CP1", {"errorCode": "UnderVoltage"})
+    "station 'CP1' reports too low a voltage (UnderVoltage): check the fuses of all phases"
+    """
+    problem, remedy = FAULTS.get(status.get("errorCode", ""), UNKNOWN)
+    details = f" ({words})" if (words := fault_details(status)) else ""
+    return f"station {identity!r} reports {problem}{details}: {remedy}"

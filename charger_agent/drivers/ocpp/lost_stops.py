@@ -1,0 +1,143 @@
+"""Ends a sale whose car has left without a stop message, and checks a message that comes later.
+
+The sale is billed by its last meter value. If a late message shows more energy, staff find the rest
+among the energy without a sale. If it shows less, the site refunds the difference.
+"""
+
+import asyncio
+import contextlib
+from functools import partial
+from typing import Protocol
+
+import msgspec
+
+from charger_agent.drivers.contract import DriverSetup
+from charger_agent.drivers.ocpp.connector import Connector
+from charger_agent.drivers.ocpp.unsold_transactions import UnsoldTransactions
+from charger_agent.drivers.ocpp.wire import StationConnection
+from charger_agent.station_outlet import OVERBILLED, OverbilledEnergy
+from tangleway.negotiation import StopReason
+from tangleway.runtime import DriverRefusedError, DriverSilentError
+
+NOTE = "ocpp_lost_stops/"
+"""Prefix of the journal key. The station's identity follows it."""
+
+LOST_STOP_S = 45.0
+"""How long a meter must stand still at an available connector until its sale ends. [real s]"""
+
+CHECK_INTERVAL_S = 5.0
+"""The interval at which that meter is looked at. [real s]"""
+
+LOST_STOPS_KEPT = 20
+"""For how many of a station's transactions a late stop message is still compared."""
+
+
+class _Billed(msgspec.Struct, frozen=True):
+    """The values of the station's register between which a sale was billed. [Wh]"""
+
+    token: str
+    from_wh: float
+    until_wh: float
+
+
+class _Station(Protocol):
+    """What this module needs of a station."""
+
+    identity: str
+    connection: StationConnection
+    connectors: dict[int, Connector]
+    unsold: UnsoldTransactions
+
+    async def ask_meter(self, connector: Connector) -> bool: ...
+
+
+class LostStops:
+    """The transactions of one station whose stop messages are missing."""
+
+    def __init__(self, station: _Station, setup: DriverSetup) -> None:
+        self._station = station
+        self._clock = setup.clock
+        self._notes = setup.notes
+        self._name = NOTE + station.identity
+        self._overbilled = setup.shared.part(OVERBILLED, asyncio.Queue[OverbilledEnergy])
+        self._billed: dict[str, _Billed] | None = None  # by transaction
+        self._watched: dict[int, str] = {}  # the transaction of each connector whose car has left
+        self._tasks: dict[int, asyncio.Task[None]] = {}
+
+    def watch(self, connector: Connector) -> None:
+        """Wait for the stop message of a connector that has reported its cable as pulled."""
+        if connector.transaction is not None:
+            self._watched[connector.number] = connector.transaction.id
+            self._start_task(connector)
+
+    def forget(self, connector: Connector) -> None:
+        """Stop waiting, because the station reports that the transaction goes on."""
+        self._watched.pop(connector.number, None)
+
+    def watch_again(self) -> None:
+        """Begin the wait again after a reconnection, since the message may be in a queue."""
+        for number in self._watched.keys() & self._station.connectors.keys():
+            self._start_task(self._station.connectors[number])
+
+    def _start_task(self, connector: Connector) -> None:
+        if before := self._tasks.get(connector.number):
+            before.cancel()
+        work = partial(self._end_when_still, connector)
+        self._tasks[connector.number] = self._station.connection.start_task(work)
+
+    async def _end_when_still(self, connector: Connector) -> None:
+        await self._clock.sleep(CHECK_INTERVAL_S)  # Usually the message has come by then.
+        if connector.transaction is not None:
+            with contextlib.suppress(DriverSilentError, DriverRefusedError):
+                await self._station.ask_meter(connector)
+            await self._clock.sleep(CHECK_INTERVAL_S)  # Its answer has the last energy.
+        still_s = 2 * CHECK_INTERVAL_S
+        while True:
+            running, meter = connector.transaction, connector.meter.session
+            if running is None or running.id != self._watched.get(connector.number):
+                return
+            if still_s >= LOST_STOP_S:
+                break
+            before_wh = meter.register_wh
+            await self._clock.sleep(CHECK_INTERVAL_S)
+            still_s = still_s + CHECK_INTERVAL_S if meter.register_wh == before_wh else 0.0
+
+        self._station.connection.log.warning(
+            "a transaction ended, but the station sent no end message", id=running.id
+        )
+        token, latest_wh = connector.token, meter.latest_value_wh
+        connector.set_ended(StopReason.CABLE)
+        if latest_wh is not None:
+            from_wh = latest_wh - meter.register_wh
+            billed = await self._load()
+            billed[running.id] = _Billed(token, from_wh, from_wh + meter.energy_wh)
+            await self._save(dict([*billed.items()][-LOST_STOPS_KEPT:]))
+
+    async def compare(
+        self, connector: Connector, transaction: str, *, stop_wh: float | None, dated_us: int | None
+    ) -> bool:
+        """Compare a stop message with its ended sale; return False if that did not lack one."""
+        known = await self._load()
+        if (billed := known.pop(transaction, None)) is None:
+            return False
+        await self._save(known)
+
+        if stop_wh and billed.from_wh <= stop_wh <= billed.until_wh - 1:
+            excess_wh = round(billed.until_wh - stop_wh)
+            self._overbilled.put_nowait(OverbilledEnergy(billed.token, excess_wh))
+        else:
+            connector.sold_until_wh.append((transaction, billed.until_wh))
+            self._station.unsold.record_energy(
+                connector, transaction, start_wh=None, stop_wh=stop_wh, dated_us=dated_us
+            )
+        return True
+
+    async def _load(self) -> dict[str, _Billed]:
+        if self._billed is None:
+            note = (await self._notes.notes(self._name)).get(self._name, b"{}")
+            self._billed = self._billed or msgspec.json.decode(note, type=dict[str, _Billed])
+        return self._billed
+
+    async def _save(self, billed: dict[str, _Billed]) -> None:
+        self._billed = billed
+        await self._notes.note(self._name, msgspec.json.encode(billed) if billed else None)

@@ -1,0 +1,212 @@
+"""What a station has last reported about itself and its connectors, saved across restarts.
+
+A station that reconnects need not repeat unchanged states, and many cannot be asked for them. So
+the last reported state counts until the station reports again or boots, or staff clear it. Only a
+connector without any such state is assumed to be free.
+"""
+
+import contextlib
+from typing import Protocol
+
+import msgspec
+
+from charger_agent.drivers.agent_ports import DriverNotes
+from charger_agent.drivers.contract import ConnectionState
+from charger_agent.drivers.ocpp.connector import UNAVAILABLE, Connector
+from charger_agent.drivers.ocpp.fault_texts import fault_sentence
+from charger_agent.drivers.ocpp.payloads import Payload
+from charger_agent.drivers.ocpp.wire import StationConnection
+from charger_agent.station_outlet import STATION_BUSY
+from ledger_core.units import US_PER_S
+from tangleway.runtime import DriverSilentError, JournalDamagedError, JournalUnavailableError
+
+NOTE = "ocpp_states/"
+"""Prefix of the journal key. The station's identity follows it."""
+
+STATE_REPORT_S = 10.0
+"""How long a station may take to report the state of its connectors after a request. [real s]"""
+
+ANSWER_S = 2.0
+"""How long staff wait for such a report. [real s]"""
+
+TOGETHER_US = 30 * US_PER_S
+"""A connector that goes out of service this close to the arrival or start of its neighbour's car
+has only made way for it. [µs]"""
+
+
+class _SavedState(msgspec.Struct, frozen=True):
+    connection: ConnectionState
+    fault: str
+    is_blocked: bool
+    at_us: int
+    """Since when the station has reported this. [µs since 1970]"""
+
+
+class _SavedStates(msgspec.Struct):
+    connectors: dict[int, _SavedState] = {}
+    fault: str = ""
+
+
+class _Station(Protocol):
+    """What this module needs of a station."""
+
+    identity: str
+    connection: StationConnection
+    connectors: dict[int, Connector]
+
+    @property
+    def has_shown_life(self) -> bool: ...
+
+    async def ask_state(self, number: int) -> bool: ...
+
+
+class ReportedStates:
+    """The reported states of one station."""
+
+    def __init__(self, station: _Station, notes: DriverNotes) -> None:
+        self._station = station
+        self._notes = notes
+        self._name = NOTE + station.identity
+        self._connection = station.connection
+        self._clock = station.connection.clock
+        self._saved = _SavedStates()
+        self._written: bytes | None = None  # None until the journal was read
+
+    @property
+    def fault(self) -> str:
+        """The fault of the whole station; empty if there is none."""
+        return self._saved.fault
+
+    # --- the journal
+
+    async def restore(self) -> None:
+        """Read what an earlier run has saved. It counts if the station does not report again."""
+        note = (await self._notes.notes(self._name)).get(self._name)
+        if self._written is None:
+            self._saved = msgspec.json.decode(note, type=_SavedStates) if note else _SavedStates()
+            self._written = msgspec.json.encode(self._saved)
+
+    async def save(self) -> None:
+        """Save the states if a cable or a fault has come or gone."""
+        for number, connector in self._station.connectors.items():
+            if connector.connection is None or not connector.reported_at_us:
+                continue
+            state = ConnectionState.CONNECTED if connector.has_cable else connector.connection
+            new = state, connector.fault, self._detect_blocked(connector)
+            old = self._saved.connectors.get(number)
+            if old is None or (old.connection, old.fault, old.is_blocked) != new:
+                self._saved.connectors[number] = _SavedState(*new, connector.reported_at_us)
+
+        note = msgspec.json.encode(self._saved)
+        if self._written not in {None, note}:
+            self._written = note
+            # The station must get its answer even if the journal fails; the seller notices that.
+            with contextlib.suppress(JournalDamagedError, JournalUnavailableError):
+                await self._notes.note(self._name, note)
+
+    # --- reports
+
+    def process_whole(self, word: str, status: Payload) -> None:
+        """Process the state of the whole station, such as `Faulted`."""
+        fault = fault_sentence(self._station.identity, status) if word == "Faulted" else ""
+        self._saved.fault = UNAVAILABLE if word == "Unavailable" else fault
+        for connector in self._station.connectors.values():
+            connector.notify_waiters()
+
+    def record_report(self, connector: Connector, before: ConnectionState | None) -> None:
+        """Record that a connector's state was just reported, and which one it had before."""
+        now_us = connector.reported_at_us = self._clock.now_us()
+        if connector.has_cable and before is ConnectionState.AVAILABLE:
+            connector.plugged_at_us = now_us
+        if connector.connection is not ConnectionState.FAULTED:
+            connector.failed_at_us = 0
+            if self._saved.fault == UNAVAILABLE:  # Many report that only while they boot.
+                self.process_whole("Available", {})
+        elif before not in {None, ConnectionState.FAULTED}:
+            connector.failed_at_us = now_us
+        elif before is None and (saved := self._saved.connectors.get(connector.number)):
+            connector.is_blocked = saved.is_blocked
+
+    def process_boot(self) -> None:
+        """Forget what the station has reported before it booted; a sale keeps its cable."""
+        self._saved = _SavedStates()
+        for connector in self._station.connectors.values():
+            if not (self.is_current(connector) or connector.token):
+                connector.connection, connector.fault, connector.reported_at_us = None, "", 0
+
+    def is_current(self, connector: Connector) -> bool:
+        """Return whether a connector's state was reported since the station has connected."""
+        return connector.reported_at_us >= self._connection.connected_at_us > 0
+
+    # --- states that are not reported
+
+    async def ask_all(self) -> None:
+        """Ask for the states that the station has not reported since it has connected."""
+        with contextlib.suppress(DriverSilentError):
+            for connector in [*self._station.connectors.values()]:
+                if not (
+                    self.is_current(connector) or await self._station.ask_state(connector.number)
+                ):
+                    self.fill_in(connector)
+            if self.fault:
+                await self._station.ask_state(0)
+        await self._clock.sleep(STATE_REPORT_S)
+        while not self._station.has_shown_life:
+            await self._clock.sleep(STATE_REPORT_S)
+        for connector in self._station.connectors.values():
+            self.fill_in(connector)
+
+    def fill_in(self, connector: Connector) -> None:
+        """Give a connector without a state its saved one, or else assume that it is free."""
+        if connector.connection is not None:
+            return
+        if saved := self._saved.connectors.get(connector.number):
+            connector.connection, connector.fault = saved.connection, saved.fault
+            connector.is_blocked, connector.reported_at_us = saved.is_blocked, saved.at_us
+        else:
+            connector.connection = ConnectionState.AVAILABLE
+        connector.notify_waiters()
+
+    async def clear(self, connector: Connector) -> None:
+        """Forget a fault or an old state for staff, unless the station reports it again."""
+        is_stale = bool(connector.fault) or not self.is_current(connector)
+        if self.fault:
+            self.process_whole("Available", {})
+            await self._station.ask_state(0)
+        if is_stale and connector.transaction is None:
+            before_us = connector.reported_at_us
+            if await self._station.ask_state(connector.number):
+                await connector.wait_until(
+                    lambda: connector.reported_at_us != before_us, within_s=ANSWER_S
+                )
+            if connector.reported_at_us == before_us:
+                self._saved.connectors.pop(connector.number, None)
+                connector.connection, connector.fault, connector.reported_at_us = None, "", 0
+                self.fill_in(connector)
+        await self.save()
+
+    # --- what they mean
+
+    def trouble_of(self, connector: Connector) -> str:
+        """Return why a connector cannot be used, with a remedy; empty if it can."""
+        is_in_use = connector.transaction is not None or connector.serves_back_end
+        trouble = connector.trouble or ("" if is_in_use else self.fault)
+        if trouble != UNAVAILABLE:
+            return trouble
+        if not is_in_use and self._detect_blocked(connector):
+            return STATION_BUSY
+        remedy = "run tangleway site resume, or check the station"
+        if connector.gives_direct_current and not connector.fallback_w:
+            remedy += "; if it needs free power while idle, set its fallback_w"
+        return f"{UNAVAILABLE} at station {self._station.identity!r}: {remedy}"
+
+    def _detect_blocked(self, connector: Connector) -> bool:
+        """Return whether a connector has worked until the car of a neighbour came."""
+        others = [each for each in self._station.connectors.values() if each is not connector]
+        busy = [each for each in others if each.has_cable or each.transaction]
+        may_be_busy = busy or any(each.connection is None for each in others)
+        times_us = (at for each in busy for at in (each.plugged_at_us, each.meter.began_at_us))
+        is_caused = any(at and abs(connector.failed_at_us - at) <= TOGETHER_US for at in times_us)
+        is_unavailable = connector.fault == UNAVAILABLE and bool(may_be_busy)
+        connector.is_blocked = is_unavailable and (connector.is_blocked or is_caused)
+        return connector.is_blocked

@@ -1,0 +1,58 @@
+"""Refunds energy that a sale has billed, if its station's late stop message shows less."""
+
+import asyncio
+import contextlib
+
+from charger_agent.drivers import SharedParts, session_token
+from charger_agent.station_outlet import OVERBILLED, OverbilledEnergy
+from ledger_core import TanglewayError
+from ledger_core.units import WH_PER_KWH, ceil_div
+from tangleway.negotiation import DialogueState, ElementKind, unearned
+from tangleway.runtime import Entry, Refunds, Runtime
+
+SALES_SEARCHED = 500
+"""Among how many of the latest sales the one of a late message is looked for."""
+
+PAYMENT_POLL_S, PAYMENT_POLLS = 15.0, 40
+"""The interval and number of looks for that sale, whose payment may still be open. [real s]"""
+
+LEDGER_TIMEOUT_S = 10.0
+"""How long to wait for the ledger; after that, a refund is paid in the background. [real s]"""
+
+
+async def refund_overbilled(shared: SharedParts, runtime: Runtime) -> None:
+    """Refund what the drivers report as overbilled, until cancelled."""
+    reports = shared.part(OVERBILLED, asyncio.Queue[OverbilledEnergy])
+    async with contextlib.AsyncExitStack() as stack:
+        refunds = Refunds(runtime)
+        stack.push_async_callback(refunds.close)
+        while True:
+            excess = await reports.get()
+            log = runtime.log.bind(energy_wh=excess.energy_wh)
+            try:
+                if (sale := await _find_sale(runtime, excess.token)) is None:
+                    log.warning("a sale has billed too much, but was not paid")
+                elif amount := _price_of(sale, excess.energy_wh):
+                    await refunds.give_back(sale, amount, within_s=LEDGER_TIMEOUT_S)
+                    log.info("refunded energy that did not flow", dialogue=sale.dialogue[:8])
+            except TanglewayError as error:
+                log.warning("overbilled energy is not refunded yet", reason=str(error))
+
+
+async def _find_sale(runtime: Runtime, token: str) -> Entry | None:
+    for _ in range(PAYMENT_POLLS):
+        for sale in await runtime.journal.latest_sales(SALES_SEARCHED):
+            if session_token(bytes.fromhex(sale.dialogue)) == token:
+                return sale
+        await runtime.clock.sleep(PAYMENT_POLL_S)
+    return None
+
+
+def _price_of(sale: Entry, energy_wh: int) -> int:
+    """Return what the last energy of a sale has cost. [Wh, base units]"""
+    memory = DialogueState.decode(sale.snapshot)
+    if memory.terms is None or memory.latest is None:
+        return 0
+    price = memory.terms.tariff.at(memory.latest.at_us).price(ElementKind.ENERGY)
+    billed_wh = min(energy_wh, memory.bill.usage.energy_wh)
+    return min(ceil_div(price * billed_wh, WH_PER_KWH), sale.paid - unearned(memory))
