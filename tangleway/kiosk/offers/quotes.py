@@ -67,6 +67,8 @@ class ShownPrice(msgspec.Struct, frozen=True, kw_only=True):
     """False if the site's owner has switched that choice off."""
     time_zone: str = ""
     """The site's time zone, if its prices follow the clock."""
+    must_wait: bool = False
+    """Whether the outlet needs its whole rated power, and other cars use that for now."""
     is_estimate: bool = False
     """Always false, except in sales of earlier releases, which could show another place's price."""
     is_place_unknown: bool = False

@@ -287,6 +287,7 @@ class SellerOffers:
             tariff=terms.tariff,
             at_most=self._up_to if is_charge else offer.terms.limits.amount_max,
             plugged_us=offer.plugged_us,
+            must_wait=offer.deal.memory.must_wait,
             shown_us=now_us,
             service=service,
             time_s=time_s,
