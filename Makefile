@@ -21,8 +21,8 @@ unexport VIRTUAL_ENV PYTHONPATH PYTHONHOME
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help setup demo test check second-tier plain installed lowest lint manual pictures rates format \
-	translations audit clean python
+.PHONY: help setup demo test check second-tier plain installed lowest windows lint manual pictures \
+	rates format translations audit clean python
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "make %-12s %s\n", $$1, $$2}' Makefile
@@ -83,6 +83,11 @@ lowest: | python $(filter .uv/bin/uv,$(UV))  ## try the wheel with the lowest al
 	@rm -rf build/wheel && $(UV) build --quiet --wheel --out-dir build/wheel
 	@$(UV) run --quiet --no-project --isolated --python $(LOWEST_PYTHON) \
 		python tests/installed/readme.py build/wheel/*.whl $(abspath $(UV))
+
+# This needs micromamba, and Debian's packages wine, wine64 and binutils-mingw-w64-x86-64.
+windows: $(SETUP)  ## compare scripts under Wine with those on Linux
+	@UV=$(abspath $(UV)) tests/windows/set_up.sh .venv/windows
+	@WINDOWS_PYTHON="'$(CURDIR)/.venv/windows/python'" $(BIN)/pytest -m slow tests/windows
 
 # The first of the seeds that are played: `make rates SEED=9000` tries other days.
 SEED ?= 10000
