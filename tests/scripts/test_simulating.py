@@ -198,6 +198,7 @@ def test_examples_are_short():
     whole_studies |= {"battery_swap", "cheap_hours", "haggling", "tournament"}
     limits = dict.fromkeys(whole_studies, 50) | {"auction": 45, "reporting_fleet": 45}
     limits["compare_strategies"] = 70
+    limits["notebook"] = 140  # Half of its lines are JSON.
     for file in EXAMPLES.glob("*.*"):
         assert len(file.read_text().splitlines()) < limits.get(file.stem, 40), file
 

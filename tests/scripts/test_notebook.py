@@ -1,0 +1,126 @@
+"""The example notebook runs in a real Jupyter kernel, and so does what users do next."""
+
+import base64
+import json
+import os
+import re
+import signal
+import sys
+import threading
+import time
+
+import nbformat
+import pytest
+from nbclient import NotebookClient
+
+from tangleway.cli.example import examples_folder
+from tests.support.patience import PATIENCE_S
+
+FOLDER = examples_folder() / "scenarios"
+
+REUSE = """
+import os
+def pids():
+    rows = tw.sweep(lambda: os.getpid(), rows=lambda pid: {"pid": pid}, seeds=2, processes=2)
+    return {row["pid"] for row in rows}
+print(pids() == pids())
+"""
+
+BROKEN = """
+class Broken(BatterySwap):
+    def quote(self, request):
+        return request.prise
+town = swap_town(5)
+town["shop"][0]["seller"] = Broken(5)
+tw.sweep(town, processes=2)
+"""
+
+HANGING = """
+import pathlib, time
+class Stuck(BatterySwap):
+    def quote(self, request):
+        pathlib.Path({mark!r}).write_text(str(os.getpid()))
+        time.sleep(3600)
+town["shop"][0]["seller"] = Stuck(5)
+tw.simulate(town)
+"""
+
+AFTERWARDS = """
+import asyncio, sys
+await asyncio.sleep(0)
+hangs = any(frame.f_code.co_name == "quote" for frame in sys._current_frames().values())
+print(hangs, len(tw.simulate(swap_town(3)).sales))
+"""
+
+
+def interrupt_twice(mark):
+    """Interrupt the kernel as Jupyter does, once it has written its process id to a file."""
+    until_s = time.monotonic() + PATIENCE_S
+    while not (mark.exists() and mark.read_text()) and time.monotonic() < until_s:
+        time.sleep(0.05)
+    for _ in range(2):
+        os.kill(int(mark.read_text()), signal.SIGINT)
+        time.sleep(1)  # Signals that arrive together count as one.
+
+
+def text_of(cell):
+    """Return a cell's printed text and tracebacks, without colours and progress bars."""
+    printed = [each.text for each in cell.outputs if each.get("name") == "stdout"]
+    errors = ["\n".join(each.traceback) for each in cell.outputs if "traceback" in each]
+    return re.sub(r"\x1b\[[0-9;]*m", "", "".join(printed + errors))
+
+
+@pytest.fixture(scope="module")
+def cells(tmp_path_factory):
+    """Run the example and the further cells; return the example's code cells and the others."""
+    home = tmp_path_factory.mktemp("jupyter")
+    kernel = home / "kernels" / "python3"
+    kernel.mkdir(parents=True)
+    command = [sys.executable, "-m", "ipykernel_launcher", "-f", "{connection_file}"]
+    (kernel / "kernel.json").write_text(json.dumps({"argv": command, "display_name": "test"}))
+
+    book = nbformat.read(FOLDER / "notebook.ipynb", as_version=4)
+    example = [cell for cell in book.cells if cell.cell_type == "code"]
+    sources = (REUSE, BROKEN, HANGING.format(mark=str(home / "mark")), AFTERWARDS)
+    further = [nbformat.v4.new_code_cell(source) for source in sources]
+    book.cells += further
+
+    user = threading.Thread(target=interrupt_twice, args=(home / "mark",))
+    with pytest.MonkeyPatch.context() as patch:
+        for name in ("JUPYTER_PATH", "JUPYTER_RUNTIME_DIR", "IPYTHONDIR"):
+            patch.setenv(name, str(home))
+        patch.delenv("MPLBACKEND", raising=False)
+        NotebookClient(
+            book,
+            allow_errors=True,
+            resources={"metadata": {"path": FOLDER}},
+            on_cell_execute=lambda cell, **_: cell is further[2] and user.start(),
+        ).execute()
+    user.join()
+    nbformat.write(book, home / "executed.ipynb")
+    return example, further
+
+
+def test_the_example_shows_a_table_a_short_sweep_and_two_plots(cells):
+    outputs = [output for cell in cells[0] for output in cell.outputs]
+    assert [each for each in outputs if each.output_type == "error"] == []
+    assert not any("Warning" in each.get("text", "") for each in outputs)
+
+    sales, sweep, *plots = (each.data for each in outputs if "data" in each)
+    assert "buyer" in sales["text/html"]
+    assert sweep["text/plain"].startswith("<Sweep: 12 rows from 12 cases, 0 failed>")
+    assert len(sweep["text/plain"].splitlines()) == 9
+    assert [base64.b64decode(each["image/png"])[1:4] for each in plots] == [b"PNG"] * 2
+
+
+def test_a_second_sweep_uses_the_same_workers(cells):
+    assert text_of(cells[1][0]) == "True\n"
+
+
+def test_a_traceback_from_a_worker_shows_the_source_of_the_cell(cells):
+    assert "return request.prise" in text_of(cells[1][1])
+
+
+def test_the_second_interrupt_stops_a_function_that_hangs_and_shows_its_line(cells):
+    assert re.search(r"-> +\d+ +time.sleep\(3600\)", text_of(cells[1][2]))
+    assert text_of(cells[1][3]) == "False 4\n"
