@@ -80,6 +80,16 @@ def test_a_sweep_has_its_columns_without_rows_and_one_period_for_all_cases():
     assert len(rows) == 2
 
 
+def test_the_state_of_a_site_has_a_short_display():
+    seen = []
+    sessions = [{"arrival": 8, "departure": 17, "kwh": 12}] * 20
+    tw.replay(sessions, prices=0.3, control=lambda site: seen.append(site) or {})
+    first, *cars = repr(seen[0]).splitlines()
+    assert first.startswith("SiteState(hour=8, time_s=28800,")
+    assert first.endswith("prices=(0.3, 0.3, 0.3, 0.3, ... 188 more), cars=(")
+    assert [line.split("(")[0].strip() for line in cars] == [*["ChargingCar"] * 3, "... 17 more))"]
+
+
 def test_an_unknown_table_and_a_missing_package_are_explained(run, monkeypatch):
     with pytest.raises(InputError, match="no table 'sale': choose 'sales' or 'power'"):
         run.to_pandas("sale")

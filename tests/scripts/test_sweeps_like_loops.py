@@ -291,10 +291,10 @@ def test_function_and_arguments_share_their_variables(copies):
 
 def test_a_hook_object_is_called_itself_and_its_old_state_gives_a_warning(copies):
     words = "the Rising object keeps the state of an earlier run (price)"
-    assert copies["hook_once"] == [[0.7, 0.35], []]
-    assert warned(copies["hook_again"], words) == 0.8
-    assert warned(copies["hook_in_a_sweep"], words) == [0.9, 0.9]
-    assert copies["hook_reset"] == [[0.7, 0.7], []]
+    assert copies["hook_once"] == [[0.35, 0.35], []]
+    assert warned(copies["hook_again"], words) == 0.4
+    assert warned(copies["hook_in_a_sweep"], words) == [0.45, 0.45]
+    assert copies["hook_reset"] == [[0.35, 0.35], []]
 
 
 def test_workers_are_used_again_unless_they_would_differ_from_new_ones(copies):
