@@ -3,6 +3,7 @@
 import pytest
 
 from ledger_core import TOKEN
+from tangleway.kiosk.sales.buying import VisitorPurchases
 from tests.visits.stage import visit
 from tests.visits.virtual_time import MINUTE, now, rest, wait
 
@@ -20,6 +21,31 @@ async def test_plug_in_scan_pay_and_stop_on_the_phone(site):
     await driver.press("Stop")
     await wait(20)
     assert not driver.outlet.power_w
+    await driver.leave()
+
+
+@visit(usual=4)
+@pytest.mark.parametrize("order", ["plug scan pay", "scan plug pay", "scan pay plug"])
+async def test_the_page_asks_only_for_a_cable_that_is_not_in(site, order, monkeypatch):
+    async def on_a_slow_disk(*arguments):
+        await wait(0.3)
+        await save(*arguments)
+
+    save = VisitorPurchases.save_payments
+    monkeypatch.setattr(VisitorPurchases, "save_payments", on_a_slow_disk)
+    await site.charger()
+    driver = await site.driver()
+    pages = []
+    for step in order.split():
+        await getattr(driver, step)()
+        for _ in range(5 * (step == "pay")):
+            pages.append(driver.phone.text)
+            await wait(0.2)
+            await driver.phone.open()
+
+    assert any("Plug in now" in each for each in pages) is order.endswith("plug")
+    await driver.expect_energy()
+    await driver.charge(1)
     await driver.leave()
 
 
