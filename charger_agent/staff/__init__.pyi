@@ -38,4 +38,5 @@ from .wording import (
     natural_order as natural_order,
     power_text as power_text,
     span_text as span_text,
+    why_text as why_text,
 )

@@ -14,7 +14,7 @@ from charger_agent.staff.messages import (
 )
 from ledger_core.units import US_PER_S
 from tangleway.basics.staff_link import KioskPurchase, SeenBadge
-from tangleway.basics.staff_text import staff_text
+from tangleway.basics.staff_text import is_device_ending, staff_text
 from tangleway.basics.visible_text import visible
 from tangleway.negotiation import DialogueState, State, StopReason
 
@@ -92,6 +92,8 @@ def failure_code(negotiation: DialogueState) -> str:
 
 def ending_text(sale: DialogueState, purchase: KioskPurchase | None) -> str:
     """Return how a sale ended, for staff."""
+    if is_device_ending(sale.reason):
+        return f"ended: {sale.reason}"
     if purchase is not None and purchase.why and not purchase.is_running:
         return f"ended: {purchase.why}"
     if sale.stopped is StopReason.BUYER and purchase is None:

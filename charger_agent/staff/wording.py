@@ -5,11 +5,14 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from charger_agent.staff.messages import STARTED, SiteEvent, SiteEventKind, SiteView
+from charger_agent.staff.messages import STARTED, OutletView, SiteEvent, SiteEventKind, SiteView
 from ledger_core import format_sum
 from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE, US_PER_S, W_PER_KW, WH_PER_KWH
 from tangleway.basics.staff_text import staff_text
 from tangleway.records import RECEIPT_NUMBER_DIGITS
+
+RESERVED_NAMED_W = 1_000
+"""The reserved power from which an outlet's row names it."""
 
 
 def event_words(event: SiteEvent) -> tuple[str, str]:
@@ -54,6 +57,13 @@ def power_text(view: SiteView) -> str:
     limit_w = (view.capacity_w or None) if view.limit_w is None else view.limit_w
     total = f"{(view.power_w + (view.building_w or 0)) / W_PER_KW:z.1f}"
     return f"{total} kW" if limit_w is None else f"{total} of {kw_text(limit_w)} kW"
+
+
+def why_text(outlet: OutletView) -> str:
+    """Return an outlet's reason, and the power that is kept for it although it is not drawn."""
+    reserved_w = outlet.reserved_w or 0
+    is_named = reserved_w >= RESERVED_NAMED_W and outlet.limited_by in {"", "car"}
+    return "; ".join(filter(None, (outlet.why, f"{kw_text(reserved_w)} kW reserved" * is_named)))
 
 
 def kwh_text(energy_wh: int) -> str:

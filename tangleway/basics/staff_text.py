@@ -20,6 +20,8 @@ DEVICE_ENDINGS = {
 
 _DEVICE_CODE = re.compile(r"the charger has ended the session: (\w+)")
 
+_CALL_FOR_STAFF = re.compile(r": (tell|ask|call) the staff( of this site)?$")
+
 _FOR_DRIVERS = {
     "you have stopped it": "the driver has stopped it",
     "you have left": "the driver has left",
@@ -31,6 +33,11 @@ _FOR_DRIVERS = {
 _DRIVERS_WORDS = re.compile(rf"\b({'|'.join(_FOR_DRIVERS)})\b")
 
 
+def is_device_ending(reason: str) -> bool:
+    """Return whether a reason has a station's own code, which says more than the driver's page."""
+    return _DEVICE_CODE.fullmatch(reason) is not None
+
+
 def staff_text(reason: str) -> str:
     """Return a reason without codes, and not addressed to the driver.
 
@@ -38,4 +45,5 @@ def staff_text(reason: str) -> str:
     ('the driver unplugged the car', 'the driver has stopped it')
     """
     reason = _DEVICE_CODE.sub(lambda it: DEVICE_ENDINGS.get(it[1], "the station ended it"), reason)
+    reason = _CALL_FOR_STAFF.sub("", reason)
     return _DRIVERS_WORDS.sub(lambda it: _FOR_DRIVERS[it[1]], reason)

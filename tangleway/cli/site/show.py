@@ -17,6 +17,7 @@ from charger_agent.staff import (
     kwh_text,
     moment_text,
     power_text,
+    why_text,
 )
 from ledger_core import Currency, currency_in_use, format_sum
 from ledger_core.units import W_PER_KW
@@ -98,7 +99,7 @@ def _outlet_row(outlet: OutletView, *, now_us: int) -> tuple[str, ...]:
         moment_text(outlet.since_us, now_us=now_us),
         *(figures if outlet.receipt else (figures[0] if outlet.power_w else "", "", "")),
         outlet.receipt,
-        ": ".join(filter(None, (outlet.who, outlet.why))),
+        ": ".join(filter(None, (outlet.who, why_text(outlet)))),
     )
 
 

@@ -32,14 +32,17 @@ class Notice(NamedTuple):
 
 def notices_of(view: SiteView, model: Model) -> list[Notice]:
     """Return the site's alerts, then those about its node and broker, then unknown badges."""
-    outlets, notices = {each.name for each in view.outlets}, []
+    stations, notices = {each.name: each.station for each in view.outlets}, []
     for alert in view.alerts:
         problem, remedy = cause_and_remedy(alert.text)
         about = ", ".join(alert.about)
         if len(alert.about) > OUTLETS_NAMED_MAX:
             about = count(len(alert.about), "outlet")
-        elif outlets.issuperset(alert.about):
+        elif stations.keys() >= set(alert.about):
             about = f"outlet {about}"
+        at = {stations.get(name, "") for name in alert.about}
+        if len(at) == 1 and (station := at.pop()) and repr(station) not in problem:
+            about += f" at {station}"
         is_station = problem.startswith("station ")  # The line already starts with its time.
         problem = problem.partition(" since ")[0] if is_station else f"{about}: {problem}"
         notices.append(Notice(alert.since_us, FAULT, _capitalised(problem), _sentence(remedy)))

@@ -4,7 +4,7 @@ import math
 import time
 from collections import defaultdict
 from collections.abc import Sequence
-from itertools import groupby
+from itertools import chain, groupby
 from typing import NamedTuple, Self
 
 from charger_agent.staff import MINUTE_US, OutletView
@@ -98,15 +98,14 @@ def power_legend(day: SiteDay, signs: Signs, *, columns: int) -> Line:
         ("export", EXPORT, any(each.export_w for each in day.columns)),
         ("planned", PLANNED, any(each.cars_w for each in day.columns[day.past :])),
     )
-    entries = [(_swatch(tone, signs), name) for name, tone, is_drawn in parts if is_drawn]
-    line: Line = ()
-    for swatch, name in (*entries, (Span(signs.box[LEFT | RIGHT], LIMIT), "limit")):
-        if (
-            width(longer := (*line, Span("  " if line else ""), swatch, Span(f" {name}")))
-            <= columns
-        ):
-            line = longer
-    return line
+    entries = {name: _swatch(tone, signs) for name, tone, is_drawn in parts if is_drawn}
+    entries["limit"] = Span(signs.box[LEFT | RIGHT], LIMIT)
+    for obvious in ("limit", "cars", "planned", "building", "export", "overload"):
+        spans = ((Span("  "), swatch, Span(f" {name}")) for name, swatch in entries.items())
+        if width(line := tuple(chain.from_iterable(spans))[1:]) <= columns:
+            return line
+        entries.pop(obvious, None)
+    return ()
 
 
 def price_chart(day: SiteDay, signs: Signs, *, rows: int, unit: str) -> list[Line]:

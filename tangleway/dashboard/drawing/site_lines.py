@@ -14,6 +14,7 @@ from charger_agent.staff import (
     event_words,
     moment_text,
     power_text,
+    why_text,
 )
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, width
 from tangleway.dashboard.model import money
@@ -54,7 +55,7 @@ def headline(view: SiteView, *, columns: int) -> Line:
 
 
 def who_and_why(outlet: OutletView) -> str:
-    return ": ".join(filter(None, (outlet.who, outlet.why)))
+    return ": ".join(filter(None, (outlet.who, why_text(outlet))))
 
 
 def notices(view: SiteView) -> Iterator[Span]:

@@ -149,7 +149,9 @@ def test_power_that_a_car_leaves_unused_is_not_free():
 
     assert (view.power_w, view.outlets[1].reserved_w) == (0, 0)
     title = "Power 0.0 of 33.1 kW, 11.0 reserved, 22.1 kW free"
-    assert title in asyncio.run(site_picture(view, history, (80, 24)))
+    picture = asyncio.run(site_picture(view, history, (80, 24)))
+    assert title in picture
+    assert "; 11 kW reserved" in next(each for each in picture.splitlines() if "CP1/1" in each)
     assert "0.0 of 33.1 kW, 11 kW reserved" in site_lines(view)[0]
 
 
@@ -181,13 +183,15 @@ def test_the_history_explains_an_ending_and_has_no_outdated_state(act, ending):
     async def observe(garage):
         await garage.until(22.05)
         act(garage.bays[1])
-        for _ in range(200):  # Each question makes the site record its state.
-            await asyncio.sleep(0.05)
+        for pause_s in (0.01,) * 20 + (1, 2, 70):  # Each question makes the site record its state.
+            await asyncio.sleep(pause_s)
             view = await garage.ask()
-        return [event_words(each) for each in view.events]
+        return view
 
-    events = watch(Night([car(1)]), observe)
+    view = watch(Night([car(1)]), observe)
 
+    events, [outlet] = [event_words(each) for each in view.events], view.outlets
     later = events[[word for word, _ in events].index("charging") + 1 :]
     assert {word for word, _ in later} - {"attempt", "plugged", "free"} == {"sale"}, later
     assert next(text for word, text in later if word == "sale").endswith(ending)
+    assert (outlet.state, outlet.why) in {("free", ""), ("plugged", f"ended: {ending}")}

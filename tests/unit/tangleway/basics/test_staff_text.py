@@ -18,6 +18,7 @@ def test_each_code_of_a_charge_has_a_sentence():
         ("you have stopped it", "the driver has stopped it"),
         ("your car has taken no power for a day", "the car has taken no power for a day"),
         ("your card pays for another charge", "the driver's card pays for another charge"),
+        ("the kiosk cannot pay now: tell the staff of this site", "the kiosk cannot pay now"),
         ("paused by your control function", "paused by your control function"),
     ],
 )

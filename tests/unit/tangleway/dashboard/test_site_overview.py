@@ -3,7 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
+from charger_agent.staff import SiteAlert
 from tangleway.dashboard.drawing.signs import ASCII
+from tangleway.dashboard.drawing.site_alerts import notices_of
 from tangleway.dashboard.drawing.site_charts import power_chart, price_chart
 from tangleway.dashboard.drawing.site_day import SiteDay
 from tangleway.dashboard.model import Owner, stage, take
@@ -106,6 +108,13 @@ async def test_the_key_of_a_hidden_tab_opens_it():
     tabs = (await site_picture(VIEW, HISTORY, (80, 24), "7")).splitlines()[1]
 
     assert " ".join(tabs.split()) == "1 outlets 2 overview 4 sessions 5 tangle 6 ledger 7 map 8 log"
+
+
+def test_an_outlets_alert_names_its_station():
+    alert = SiteAlert(about=("5",), text=FAULT, since_us=0)
+    [notice] = notices_of(replace(twelve_outlets(), alerts=(alert,)), model_of())
+
+    assert notice.problem == "Outlet 5 at ABB: the station has found a ground fault"
 
 
 def test_the_owners_kiosk_has_a_name():
