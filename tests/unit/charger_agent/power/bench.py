@@ -65,7 +65,8 @@ class Wallbox:
 
 class Station(Wallbox):
     runs_alone = is_online = limits_guests = True
-    has_guest, load, stepped_down_w = False, None, None
+    has_guest = is_unguarded = False
+    load = stepped_down_w = None
 
     def cut_power(self):
         self.is_enabled = False
