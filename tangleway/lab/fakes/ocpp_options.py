@@ -6,6 +6,7 @@ from typing import Annotated, Literal
 import msgspec
 
 from tangleway.lab.fakes.errors import FakeOptionError
+from tangleway.lab.fakes.ocpp_habits import read_habits
 
 CONNECTED, AUTHORISED, CLOSED = "EVConnected", "Authorized", "PowerPathClosed"
 """Conditions that start or end a transaction: a plugged-in car, an authorised customer, or both."""
@@ -42,6 +43,8 @@ class StationOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     """Whether the station refuses a limit that is no whole number, as open-ocpp often does."""
     ignores_limits: bool = False
     """Whether the station accepts new limits during a charge, but keeps the one that it has."""
+    habits: str = ""
+    """Habits of real stations, separated by commas, such as `level_zero,no_stop`."""
     starts_offline: bool = False
     """Whether any card starts a transaction while the station is offline."""
     authorises_remote: bool = False
@@ -74,6 +77,7 @@ class StationOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     is no longer met."""
 
     def __post_init__(self) -> None:
+        read_habits(self.habits)
         known = {CONNECTED, AUTHORISED, CLOSED}
         if not points(self.start_points) | points(self.stop_points) <= known:
             raise ValueError(f"a point must be one of {', '.join(sorted(known))}")

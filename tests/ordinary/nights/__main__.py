@@ -8,7 +8,14 @@ from collections import Counter
 from contextlib import redirect_stdout
 
 from tests.ordinary.nights.garage import play
-from tests.ordinary.nights.judge import Failure, at_once, failures, is_counted_apart, worth
+from tests.ordinary.nights.judge import (
+    Failure,
+    at_once,
+    failures,
+    is_counted_apart,
+    overloads,
+    worth,
+)
 from tests.ordinary.nights.plan import generated_night, time_of_day
 
 COMMAND = "python -m tests.ordinary.nights"
@@ -20,6 +27,9 @@ def say(*words):
 
 def totals_of(night, outcomes):
     totals, fair = Counter(), at_once(night)
+    for each in overloads(night, outcomes):
+        totals["brief overloads"] += each.is_accepted
+        totals["brief overloads s"] += each.seconds * each.is_accepted
     for stay, outcome in outcomes.items():
         totals["apart" if is_counted_apart(night, stay, outcome) else "stays"] += 1
         totals["preheating"] += outcome.has_preheated
@@ -33,6 +43,7 @@ def totals_of(night, outcomes):
 
 def show_stays(night, outcomes):
     say(f"{night.driver}, outlets of {night.outlet_a} A, fee {night.fee}", *night.outages)
+    say("habits of stations:", night.habits)
     for stay, outcome in outcomes.items():
         say(f"\n{stay}\n  {outcome.kwh:.2f} kWh for {outcome.paid:.2f}", *outcome.alerts)
         say("".join(f"  {line}\n" for line in outcome.lines), " drawn/offered A:", *_steps(outcome))
@@ -52,6 +63,10 @@ def show_rates(totals, found):
     say(f"visitors refused during an outage, counted apart: {totals['apart']}")
     say(f"{totals['members']} overnight members save {saved / (totals['at once'] or 1):.1%}")
     say(f"preheated: {totals['preheating'] - counts['no preheating']} of {totals['preheating']}")
+    say(
+        "overloads by a station's habit, ended within two minutes:",
+        f"{totals['brief overloads']}, together {totals['brief overloads s']:.0f} s",
+    )
     for cause in dict.fromkeys(("overload", "wrong bill", "unfair fee", *counts)):
         say(f"{cause}: {counts[cause]}")
         for seed, failure in found:
@@ -66,11 +81,13 @@ def main():
     parser.add_argument("--verbose", action="store_true", help="show each stay and its currents")
     parser.add_argument("--exact", action="store_true", help="use the product's intervals (slow)")
     parser.add_argument("--minimum", type=float, metavar="KWH", help="set every minimum charge")
+    parser.add_argument("--plain", action="store_true", help="give the stations no habits")
     options = parser.parse_args()
 
     totals, found = Counter(), []
     for seed in range(options.first_seed, options.first_seed + options.count):
-        night, began_s = generated_night(seed), time.process_time()
+        night = generated_night(seed, has_plain_stations=options.plain)
+        began_s = time.process_time()
         for stay in night.stays:
             stay.minimum_kwh = options.minimum
         try:
@@ -91,6 +108,7 @@ def main():
             f"night {seed}: {len(night.stays)} stays, currents {currents.hexdigest()[:8]},"
             f" {time.process_time() - began_s:.0f} s",
             *(f"[{each.outlet}: {each.cause}, {each.detail}]" for each in own),
+            *([night.habits] if own and night.habits else []),
         )
         if options.verbose:
             show_stays(night, outcomes)

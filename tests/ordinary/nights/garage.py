@@ -242,12 +242,13 @@ class Garage:
         )
 
     def _new_bay(self, number):
+        habits = ",".join(self.night.habits.get(number, ()))
         setup = fake_setup(
             self._url,
             name=f"CP{number}",
             clock=self.site.clock,
             power_w=self.night.outlet_a * AMPERE_W,
-            options={"connectors": "1", "unit": "A"},
+            options={"connectors": "1", "unit": "A", "habits": habits},
         )
         bay = Bay(KINDS[PROTOCOLS[self.night.driver]](setup), self.hour)
         bay.station.link.sent_frames = deque(maxlen=5)

@@ -4,7 +4,7 @@ Hours count from the first day's midnight, so 31 is 07:00 on the next morning.
 """
 
 import math
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 from random import Random
 from typing import NamedTuple
 
@@ -32,8 +32,25 @@ HABITS = {
     "a station reboots": 1 / 7,
     "the site restarts": 1 / 7,
     "a car arrives during such an outage": 0.3,
+    "a station has a habit": 0.5,
+    "such a station has a second one, which does not concern limits": 0.3,
 }
 """The probability of each habit in a night. All are assumptions."""
+
+LIMIT_HABITS = (
+    "level_zero", "no_relative", "no_absolute", "no_tx_profile", "no_default", "no_profiles",
+    "least_6a", "ignores_absolute", "ignores_tx_profile", "drops_while_suspended",
+    "full_after_pause", "current_steps", "stops_at_zero", "start_delay",
+)  # fmt: skip
+OTHER_HABITS = ("values_on_request", "no_boot", "quiet_states", "no_stop")
+LIMIT_HABITS_16 = ("hidden_watts", "unlisted_smart_charging", "spaced_features")
+OTHER_HABITS_16 = (
+    "lower_case_keys", "quoted_measurands", "few_measurands", "reboots_on_measurands",
+    "drops_on_availability", "no_vendor", "stale_status", "available_after_stop", "long_tags",
+    "value_after_stop", "neutral_currents",
+)  # fmt: skip
+"""The emulator's habits, all equally likely. Those that need staff or an option are left out:
+`inoperative` and `locks_after_stop`."""
 
 PAYERS = ("member",) * 4 + ("agent",) * 2 + ("visitor",) * 2
 
@@ -121,6 +138,8 @@ class Night:
     driver: str = "ocpp16"
     accepts_ready_by: bool = True
     seed: int = 0
+    habits: dict = field(default_factory=dict)
+    """The habits of some stations, by outlet."""
 
     def market(self, hour):
         return round(MARKET[hour % 24] * Random(f"{self.seed}/{hour}").uniform(0.9, 1.1), 2)
@@ -139,7 +158,7 @@ class Dice(Random):
         return self.random() < HABITS[habit]
 
 
-def generated_night(seed):
+def generated_night(seed, *, has_plain_stations=False):
     """Return a night at eight outlets on 32 A."""
     dice, stays = Dice(seed), []
     while not stays:
@@ -152,7 +171,7 @@ def generated_night(seed):
     for stay in stays:
         if stay.payer == "member" and arrives_in_outage(stay, outages):
             stay.has_own_outlet = True  # A tap would be lost.
-    return Night(
+    night = Night(
         stays,
         outages,
         fee=0.5 * dice.says("the site has an idle fee"),
@@ -161,6 +180,20 @@ def generated_night(seed):
         driver=dice.choice(["ocpp16", "ocpp16", "ocpp201"]),
         seed=seed,
     )
+    if not has_plain_stations:
+        night.habits = dict(_station_habits(dice, night))
+    return night
+
+
+def _station_habits(dice, night):
+    is_16 = night.driver == "ocpp16"
+    others = OTHER_HABITS + OTHER_HABITS_16 * is_16
+    for outlet in range(1, night.outlets + 1):
+        if dice.says("a station has a habit"):
+            habits = {dice.choice(LIMIT_HABITS + LIMIT_HABITS_16 * is_16 + others)}
+            if dice.says("such a station has a second one, which does not concern limits"):
+                habits.add(dice.choice(others))
+            yield outlet, tuple(sorted(habits))
 
 
 def arrives_in_outage(stay, outages):

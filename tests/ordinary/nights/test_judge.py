@@ -47,3 +47,14 @@ def test_a_member_who_leaves_early_is_owed_the_minimum_charge(kwh, causes):
     stay = replace(STAY, kwh=20, ready=31)
     found = failures(Night([stay]), {stay: outcome(kwh=kwh, idle_h=0.25)})
     assert [each.cause for each in found] == causes
+
+
+@pytest.mark.parametrize(
+    ("habit", "seconds", "is_found"),
+    [("full_after_pause", 110, False), ("full_after_pause", 130, True), ("no_stop", 1, True)],
+)
+def test_only_a_station_that_ignores_its_limit_may_overload_briefly(habit, seconds, is_found):
+    planted = outcome(amperes=17)
+    planted.cable.insert(1, CableValue(22 + seconds / 3600, 0.3, 16, 16))
+    found = failures(replace(NIGHT, habits={1: (habit,)}), {STAY: planted})
+    assert [each.cause for each in found] == ["overload"] * is_found

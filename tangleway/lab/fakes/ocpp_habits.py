@@ -1,0 +1,163 @@
+"""The habits of real stations that a fake station can have, named in its option `habits`.
+
+They are those that evcc and Home Assistant's OCPP integration work around, as their issues and
+templates describe them. None was compared with hardware.
+"""
+
+from enum import StrEnum
+from typing import Any
+
+from tangleway.lab.fakes.ocpp_profiles import TX
+
+Json = dict[str, Any]
+
+LEAST_A = 6
+STEPS_A = (0, 6, 8, 10, 13, 16, 20, 25, 32)
+"""The currents of a station that has `CURRENT_STEPS`. [A]"""
+
+START_DELAY_S = 480.0
+"""How long a station with `START_DELAY` gives no power; Britain allows up to 600. [story s]"""
+
+ZERO_LASTS_S = 2.0
+"""How long a station that `STOPS_AT_ZERO` keeps a transaction without power. [story s]"""
+
+MEASURANDS = "MeterValuesSampledData"
+FEW_MEASURANDS = frozenset(
+    {"Energy.Active.Import.Register", "Power.Active.Import", "Current.Import", "Voltage"}
+)
+"""What a simple station can measure."""
+
+
+class Habit(StrEnum):
+    """A way in which a station differs from the specification, or from most others."""
+
+    LEVEL_ZERO = "level_zero"
+    NO_RELATIVE = "no_relative"
+    NO_ABSOLUTE = "no_absolute"
+    NO_TX_PROFILE = "no_tx_profile"
+    NO_DEFAULT = "no_default"
+    NO_PROFILES = "no_profiles"
+    LEAST_6A = "least_6a"
+    IGNORES_ABSOLUTE = "ignores_absolute"
+    IGNORES_TX_PROFILE = "ignores_tx_profile"
+    DROPS_WHILE_SUSPENDED = "drops_while_suspended"
+    FULL_AFTER_PAUSE = "full_after_pause"
+    CURRENT_STEPS = "current_steps"
+    STOPS_AT_ZERO = "stops_at_zero"
+    START_DELAY = "start_delay"
+    VALUES_ON_REQUEST = "values_on_request"
+    NO_BOOT = "no_boot"
+    QUIET_STATES = "quiet_states"
+    NO_STOP = "no_stop"
+    LOCKS_AFTER_STOP = "locks_after_stop"
+    INOPERATIVE = "inoperative"
+
+    # Only with OCPP 1.6.
+    HIDDEN_WATTS = "hidden_watts"
+    UNLISTED_SMART_CHARGING = "unlisted_smart_charging"
+    SPACED_FEATURES = "spaced_features"
+    LOWER_CASE_KEYS = "lower_case_keys"
+    QUOTED_MEASURANDS = "quoted_measurands"
+    FEW_MEASURANDS = "few_measurands"
+    REBOOTS_ON_MEASURANDS = "reboots_on_measurands"
+    DROPS_ON_AVAILABILITY = "drops_on_availability"
+    NO_VENDOR = "no_vendor"
+    STALE_STATUS = "stale_status"
+    AVAILABLE_AFTER_STOP = "available_after_stop"
+    LONG_TAGS = "long_tags"
+    VALUE_AFTER_STOP = "value_after_stop"
+    NEUTRAL_CURRENTS = "neutral_currents"
+
+
+def read_habits(words: str) -> frozenset[Habit]:
+    """Return the habits that an option lists, separated by commas.
+
+    Raises:
+        ValueError: There is no such habit.
+    """
+    names = {word.strip() for word in words.split(",")} - {""}
+    if unknown := sorted(names - set(Habit)):
+        raise ValueError(f"there is no habit {unknown[0]!r}: choose from {', '.join(Habit)}")
+    return frozenset(map(Habit, names))
+
+
+def refuses_profile(habits: frozenset[Habit], profile: Json) -> bool:
+    """Return whether a station with some habits rejects a charging profile."""
+    schedule = profile["chargingSchedule"]
+    periods = (schedule[0] if isinstance(schedule, list) else schedule)["chargingSchedulePeriod"]
+    is_relative = profile["chargingProfileKind"] == "Relative"
+    is_for_transaction = profile["chargingProfilePurpose"] == TX
+    causes = {
+        Habit.LEVEL_ZERO: profile["stackLevel"] > 0,
+        Habit.NO_RELATIVE: is_relative,
+        Habit.NO_ABSOLUTE: not is_relative,
+        Habit.NO_TX_PROFILE: is_for_transaction,
+        Habit.NO_DEFAULT: not is_for_transaction,
+        Habit.NO_PROFILES: True,
+        Habit.LEAST_6A: any(each["limit"] < LEAST_A for each in periods),
+    }
+    return any(causes.get(each) for each in habits)
+
+
+def discards_profile(habits: frozenset[Habit], profile: Json, *, is_suspended: bool) -> bool:
+    """Return whether a station with some habits accepts a profile, and does not store it."""
+    is_for_transaction = profile["chargingProfilePurpose"] == TX
+    causes = {
+        Habit.IGNORES_ABSOLUTE: profile["chargingProfileKind"] != "Relative",
+        Habit.IGNORES_TX_PROFILE: is_for_transaction,
+        Habit.DROPS_WHILE_SUSPENDED: is_for_transaction and is_suspended,
+    }
+    return any(causes.get(each) for each in habits)
+
+
+def lacks_measurand(listed: str) -> bool:
+    """Return whether a list of measurands has one that a simple station cannot measure."""
+    return not {each.strip() for each in listed.split(",")} <= FEW_MEASURANDS
+
+
+def written_key(habits: frozenset[Habit], key: str, value: str) -> Json:
+    """Return a configuration key and its value as a station with some habits writes them."""
+    if key == "SupportedFeatureProfiles" and Habit.UNLISTED_SMART_CHARGING in habits:
+        value = value.replace(",SmartCharging", "")
+    if key == "SupportedFeatureProfiles" and Habit.SPACED_FEATURES in habits:
+        value = value.replace("Charging", " Charging").replace("Trigger", " Trigger")
+    if key == MEASURANDS and Habit.QUOTED_MEASURANDS in habits:
+        value = ", ".join(f"'{each}'" for each in value.split(","))
+    return {"key": key.lower() if Habit.LOWER_CASE_KEYS in habits else key, "value": value}
+
+
+class PowerHabits:
+    """Turns the limit of one connector into the power that a station with some habits offers.
+
+    Args:
+        ampere_w: The power of one ampere on all phases. [W]
+    """
+
+    def __init__(self, habits: frozenset[Habit] = frozenset(), *, ampere_w: int = 1) -> None:
+        self._habits = habits
+        self._ampere_w = ampere_w
+        self._was_paused = False
+        self._ignored: object = None  # the profiles that have ended the latest pause
+
+    @property
+    def delay_s(self) -> float:
+        """How long each transaction gets no power. [story s]"""
+        return START_DELAY_S if Habit.START_DELAY in self._habits else 0.0
+
+    def offered_w(self, limit_w: float, *, age_s: float | None, profiles: object) -> float:
+        """Return the power that a connector offers. [W]
+
+        Args:
+            age_s: How long its transaction has run; None without one. [story s]
+            profiles: Its present profiles, to notice a new one.
+        """
+        if Habit.FULL_AFTER_PAUSE in self._habits:
+            is_first = self._was_paused or profiles == self._ignored
+            is_running = age_s is not None
+            self._was_paused = is_running and not limit_w
+            self._ignored = profiles if is_first and is_running and limit_w else None
+            limit_w = limit_w if self._ignored is None else float("inf")
+        if Habit.CURRENT_STEPS in self._habits:
+            steps_w = (each * self._ampere_w for each in STEPS_A)
+            limit_w = max(each for each in steps_w if each <= limit_w * 1.004)  # 11 kW are 16 A.
+        return 0.0 if age_s is not None and age_s < self.delay_s else limit_w
