@@ -129,8 +129,12 @@ def test_a_failure_lifts_the_pause_and_raises_an_alert_until_it_ends(error):
 
 def test_negative_watts_raise_an_alert_and_the_car_charges():
     stay = member()
-    outcomes, _ = controlled(Night([stay]), lambda _: {"1": -7_000})
-    assert "this car sells no energy" in " ".join(outcomes[stay].alerts)
+
+    async def check(garage):
+        await garage.until(22.2)
+        assert "this car sells no energy" in garage.seller.trade.overview.faults["control"]
+
+    outcomes, _ = controlled(Night([stay]), lambda _: {"1": -7_000}, beside=check)
     assert outcomes[stay].kwh == pytest.approx(8)
 
 

@@ -5,7 +5,7 @@ from tangleway.dashboard.model.deal_words import selling_words
 from tangleway.dashboard.observed import AdvertSeen
 from tests.support.dashboard.heard import at, began, key, model_of, news, said, session
 
-SOLD = {"sold_wh": 5_000, "lost_wh": 5_882, "earned": 2_600_000}
+SOLD = {"unit": "Wh", "sold_wh": 5_000, "lost_wh": 5_882, "earned": 2_600_000}
 
 
 def test_a_car_sells_and_then_pays_its_whole_bill():
