@@ -46,7 +46,14 @@ class MachineAlerts:
         if view.holder.startswith(SERVES):
             self._served_s = view.at_s
         problems = {number: _problem_of(number, view) for number in self._machine.numbers}
-        self._views = Counter({each: self._views[each] + 1 for each in problems if problems[each]})
+        starting = {number for number, each in view.reports.items() if each.is_starting}
+        self._views = Counter(
+            {
+                each: self._views[each] + (each not in starting)
+                for each in problems
+                if problems[each]
+            }
+        )
         self.of_town = {
             self._machine.name_of(number): problems[number]
             for number, views in self._views.items()

@@ -44,6 +44,7 @@ class MachineNode:
         self._process_id: int | None = None
         self._serves_since_s: float | None = None
         self._is_hopeless = False
+        self.is_starting = False
         self.revision = ""
         """The revision of the shared files with which it was started; empty while it is stopped."""
 
@@ -95,14 +96,20 @@ class MachineNode:
             warn("the town has moved to other folders: stop this ledger run")
             await asyncio.Event().wait()
         try:
-            await self._prepare()
-            self._is_hopeless = False
-            await self.runner.start(node, [replace(node_part(self._folder), stands_by=True)])
+            await self._start(node)
             while not self._is_hopeless:  # noqa: ASYNC110 (it is rare, and in no hurry)
                 await asyncio.sleep(RETRY_S)
         except (TanglewayError, OSError) as error:
             warn(str(error))
         await asyncio.sleep(RETRY_S)
+
+    async def _start(self, node: AsyncExitStack) -> None:
+        self.is_starting, self._is_hopeless = True, False
+        try:
+            await self._prepare()
+            await self.runner.start(node, [replace(node_part(self._folder), stands_by=True)])
+        finally:
+            self.is_starting = False
 
     async def _prepare(self) -> None:
         """Check the key, adopt the town's currency, and import a converted town's ledger."""

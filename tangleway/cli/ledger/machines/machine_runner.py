@@ -33,7 +33,7 @@ from tangleway.dashboard.model import RUNNER, Model
 from tangleway.node import NodeSettings
 from tangleway.node.operators import serve_machines
 from tangleway.node.store import SILENT_S, PostgresDatabase
-from tangleway.runtime import SystemClock, is_loopback, run_until_first_done
+from tangleway.runtime import SystemClock, end_tasks, is_loopback, run_until_first_done
 from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.runtime.links import shakes_hands
 from tangleway.settings import load
@@ -107,6 +107,7 @@ class MachineRunner:
         own = MachineReport(
             number=self._machine.number,
             has_node=self._node.is_running,
+            is_starting=self._node.is_starting,
             is_serving=self._is_serving(),
             has_disk=not unusable_disk(self._folder),
             reaches_silent=self._reaches_silent,
@@ -151,7 +152,7 @@ class MachineRunner:
             while True:
                 try:
                     await run_broker(self._folder, is_open, machine=self._machine.number)
-                except TanglewayError as error:
+                except (TanglewayError, OSError) as error:
                     warn(str(error))
                 await asyncio.sleep(RETRY_S)
 
@@ -159,11 +160,12 @@ class MachineRunner:
             return self._faults.present() | self._alerts.of_town
 
         self._services.append(service)
+        broker = asyncio.create_task(keep_broker())
         try:
-            watch = watch_town(self._folder, service, faults, is_open=is_open)
-            await run_until_first_done(keep_broker(), watch)
+            await watch_town(self._folder, service, faults, is_open=is_open)
         finally:
             self._services.remove(service)
+            await end_tasks(broker)  # Last, so that the watch can disconnect.
 
     async def _dial_silent_sellers(self) -> None:
         """Find out whether this machine reaches a seller that the serving one misses."""

@@ -30,6 +30,8 @@ class MachineReport(msgspec.Struct, frozen=True, kw_only=True, array_like=True):
     number: int
     has_node: bool = False
     """Whether its node runs, as the serving one or on standby."""
+    is_starting: bool = False
+    """Whether its `ledger run` is starting the node, which may take long with a large ledger."""
     is_serving: bool = False
     has_disk: bool = True
     """Whether its disk can be written, and has room."""

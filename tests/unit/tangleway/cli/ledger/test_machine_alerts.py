@@ -73,3 +73,11 @@ def test_without_a_database_each_machine_speaks_for_itself_after_a_minute():
 def test_the_longest_report_fits_into_a_sessions_name():
     report = MachineReport(number=99, has_disk=False, revision="f" * 8)
     assert len(b"tangleway 123456 " + msgspec.json.encode(report)) <= 63
+
+
+def test_a_slow_start_raises_no_alert_and_ends_none():
+    starting = {"has_node": False, "is_starting": True}
+    assert after(60, m2=starting).of_town == {}
+    alerts = after(25, absent=[2])
+    alerts.observe(view(26, m2=starting))
+    assert alerts.of_town == {"machine 2 (b)": texts.NO_NODE}

@@ -1,0 +1,228 @@
+"""A town on three machines pays again after the loss of one, and keeps what it knows."""
+
+import asyncio
+import os
+import shutil
+import signal
+import tempfile
+import time
+from contextlib import ExitStack, suppress
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+import tangleway as tw
+from ledger_core import KeyPair
+from tangleway.cli.files.network_folder import KnownNetwork
+from tangleway.cli.ledger.known_sellers import KnownSellers
+from tangleway.node import LedgerClient, read_policy, write_policy
+from tangleway.node.operators import Invitation
+from tangleway.node.snapshots import SnapshotFolder
+from tangleway.settings import read_key, read_table
+from tangleway.wallet import Teller
+from tests.integration.town_machines import Machines, accepts
+from tests.support.patience import PATIENCE_S, until
+from tests.support.processes.postgres_server import store_of
+from tests.support.processes.running_command import read_until, run_command, running_command
+
+pytestmark = pytest.mark.timeout(600)
+
+SHOP = KeyPair.from_seed(bytes([9]) * 32).public_key
+
+RESUMED_MAX_S = 60
+
+
+@pytest.fixture
+def machines(monkeypatch, server_program):
+    server_program("mosquitto")
+    monkeypatch.setenv("TANGLEWAY_ENGINE", "sodium")
+    with tempfile.TemporaryDirectory() as name:  # PostgreSQL's user cannot enter `tmp_path`.
+        Path(name).chmod(0o755)
+        monkeypatch.chdir(name)
+        monkeypatch.setenv("XDG_STATE_HOME", f"{name}/state")
+        with Machines(Path(name, "street"), engine="sodium") as found:
+            yield found
+            with suppress(OSError):
+                print(found.said())  # noqa: T201 (shown if the test fails)
+
+
+@pytest.fixture
+def start(machines):
+    """Return a function that starts a command, which ends with the test."""
+    with ExitStack() as stack:
+        yield lambda line: stack.enter_context(running_command(*line.split()))
+
+
+async def do(line, *more, code=0):
+    done = await asyncio.to_thread(run_command, *line.split(), *more)
+    assert done.returncode == code, done.stdout + done.stderr
+    return done.stdout + done.stderr
+
+
+async def pays_toll(card):
+    """Return whether a car that starts now pays."""
+    done = await asyncio.to_thread(run_command, "buy", "bridge", "--yes", "--card", card)
+    return done.returncode == 0
+
+
+def client_of(folder="street"):
+    node, policy = KnownNetwork.read(Path(folder)).node, read_policy(f"{folder}/policy.toml")
+    return LedgerClient(node.endpoint, node_key=node.key, policy=policy, timeout_s=PATIENCE_S)
+
+
+async def pay(client, folder="street"):
+    return await Teller(client, network="street").pay(read_key(f"{folder}/treasury.key"), SHOP, 1)
+
+
+def start_gate(start, town="street"):
+    gate = start(f"toll --name bridge --price 0.01 --location 48.1,11.5 --join {town}")
+    read_until(gate, '"ready"')
+    return gate
+
+
+async def test_the_town_pays_again_after_the_primarys_machine_is_killed(
+    machines, start, server_program
+):
+    for program in ("etcd", "patroni", "postgres"):
+        server_program(program)
+    validators = " ".join(f"--validator v{number}" for number in machines.numbers)
+    await do(f"ledger new street --currency EUR {machines.options} {validators}")
+    machines.town.chmod(0o755)
+    machines.start(*machines.numbers)
+    signing = {n: start(f"validator --config street/v{n}/validator.toml") for n in machines.numbers}
+    await until(lambda: "is open" in machines.said())
+    start_gate(start)
+    await do("ledger card street 5 -o anna.toml")
+    await do("ledger card street 5 -o ben.toml")
+    await until(machines.has_replicas)
+
+    bridge = f"bridge@{read_key('bridge/toll.key').public_key.hex()}"
+    async with client_of() as client, tw.Vehicle.open(card="anna.toml", sellers=[bridge]) as car:
+        assert (await car.toll(bridge)).paid
+        payments = [await pay(client) for _ in range(20)]
+        lost = machines.primary()
+        machines.kill(lost)
+        signing[lost].kill()
+        lost_s = time.monotonic()
+
+        payments.append(await pay(client))
+        await until(lambda: pays_toll("ben.toml"))
+        assert (await car.toll(bridge)).paid
+        assert time.monotonic() - lost_s < RESUMED_MAX_S
+        for each in payments:
+            assert (await client.transaction(each.id)).position == each.position
+        assert (await client.account(SHOP)).balance == len(payments)
+
+    missing = f"ledger run: machine {lost} (127.0.0.1): its node and its replica are missing"
+    await until(lambda: f"alert: {missing}" in machines.said())
+    machines.start(lost)
+    await until(machines.has_replicas)
+    await until(lambda: f"alert is over: ledger run: machine {lost}" in machines.said())
+    assert len(machines.brokers()) == 1
+    assert machines.said().count("alert: ledger run") == 1
+    assert not any(each in machines.said() for each in ("silent", "keeps dying", "take-over"))
+    await do(f"ledger verify {machines.folder(lost)}")  # It finds the database's password.
+
+
+async def test_a_converted_town_serves_old_cards_after_a_node_has_frozen(
+    machines, start, postgres_server
+):
+    await do(
+        f"ledger new street --folder old --currency EUR --port {machines.ports[1]} --validator city"
+    )
+    for file in Path("old").rglob("policy.toml"):
+        write_policy(file, replace(read_policy(file), snapshot_every=4))
+    alone = start("ledger run old")
+    start("validator --config old/city/validator.toml")
+    await until(lambda: accepts(machines.ports[1] + 2))
+    start_gate(start, "old")
+    await do("ledger card old 5 -o anna.toml")
+    await do("ledger card old 5 -o ben.toml")
+    async with client_of("old") as client:
+        payments = [await pay(client, "old") for _ in range(4)]
+    snapshots = SnapshotFolder(Path("old/node/data/snapshots"))
+    await until(lambda: 4 in snapshots.sizes and len(snapshots.note(4).signatures) > 1)
+    await until(lambda: KnownSellers(Path("old")).all() != [])
+
+    converting = f"ledger new street --from old {machines.options} --store"
+    store = store_of(postgres_server)
+    assert "stop it first" in await do(converting, store, code=3)
+    alone.terminate()
+    alone.wait(PATIENCE_S)
+    assert "from position 4 on" in await do("ledger prune old")
+    await do(converting, store)
+    assert "was converted" in await do("ledger run old", code=2)
+
+    machines.start(2, 3, 1)
+    await until(lambda: machines.said().count("node runs") == 3 and machines.brokers() != [])
+    # Neither card has been used since the conversion, and they know only the first machine.
+    await freeze_serving_node(machines)
+    if machines.brokers() == [1]:
+        await freeze_serving_node(machines)
+    await until(lambda: pays_toll("anna.toml"))
+    assert "," not in read_table(Path("ben.toml"))["node"]
+    assert await pays_toll("ben.toml")
+
+    async with client_of() as client:
+        await client.final((await pay(client)).position, timeout_s=PATIENCE_S)
+        assert (await client.account(SHOP)).balance == len(payments) + 1
+    assert "silent" not in machines.said()
+
+
+async def freeze_serving_node(machines):
+    """Wait until the broker has moved, and the frozen node is on standby again."""
+    [former] = machines.brokers()
+    os.kill(frozen := machines.node_of(former), signal.SIGSTOP)
+
+    def has_moved():
+        brokers = machines.brokers()
+        # The ports are probed one after the other, so a move may fall between two probes.
+        assert len(brokers) <= 1 or len(machines.brokers()) <= 1
+        return len(brokers) == 1 and brokers != [former]
+
+    await until(has_moved)
+    await until(lambda: machines.node_of(former) != frozen)
+
+
+async def test_what_one_machine_is_told_survives_its_loss(machines, start, postgres_server):
+    await do(f"ledger new street {machines.options} --store", store_of(postgres_server))
+    machines.start(1)
+    await until(lambda: machines.brokers() == [1])
+    machines.start(2, 3)
+    gate = start_gate(start)
+    await until(lambda: machines.said().count("node runs") == 3)
+    await until(lambda: KnownSellers(machines.folder(3)).all() != [])
+    gate.kill()
+    await until(lambda: "alert: bridge" in machines.said(1))
+    await until(lambda: KnownSellers(machines.folder(3)).all()[0].silent_since_us > 0)
+
+    machines.kill(3)
+    first = machines.folder(1)
+    await do(f"ledger currency {first} EUR")
+    assert "all machines have the change" in await do(f"ledger change {first} --validator city")
+    await do(f"ledger password {first}")
+    machines.kill(1)
+    machines.kill(2)
+    latest = Invitation.read(first / "invitation.toml")
+    assert latest.operators[0].broker != Invitation.in_folder(machines.town).operators[0].broker
+
+    machines.start(3)  # It was off during all these changes.
+    await until(lambda: "alert: bridge" in machines.said(3))
+    third = machines.folder(3)
+    assert Invitation.in_folder(third) == latest
+    assert read_table(third / "node.toml")["currency"] == "EUR"
+    start(f"validator --config {first}/city/validator.toml")
+    shutil.copy("street/treasury.key", third)
+    async with client_of(third) as client:
+        assert [each.name for each in client.policy.validators] == ["city"]
+        await client.final((await pay(client)).position, timeout_s=PATIENCE_S)
+
+    machines.start(2)
+    await do(f"ledger forget {machines.folder(2)} bridge")
+    await until(lambda: KnownSellers(third).all() == [])
+
+    await do(f"ledger new street --folder single --from {third} --port {machines.ports[1]}")
+    assert machines.brokers() == []
+    assert "was converted" in await do(f"ledger run {third}", code=2)
+    await do("ledger verify single")

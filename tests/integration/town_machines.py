@@ -1,0 +1,130 @@
+"""The machines of a town as processes on loopback, each with its own ports."""
+
+import os
+import re
+import signal
+import socket
+import subprocess
+from contextlib import ExitStack, suppress
+from pathlib import Path
+
+import psycopg
+
+from tangleway.settings import read_table
+from tangleway.settings.editing import change_settings
+from tests.support.processes import forked_process
+from tests.support.processes.forked_process import COMMAND
+from tests.support.processes.postgres_server import AS_NOBODY
+from tests.support.processes.servers import KEPT_PORTS, free_port
+
+PORTS = 9
+"""The number of ports in a row that a machine uses."""
+
+NOT_AS_ROOT = AS_NOBODY and (*AS_NOBODY, "--inh-caps=+dac_override", "--ambient-caps=+dac_override")
+"""PostgreSQL refuses root. With this capability, another user can still read root's checkout."""
+
+
+def machine_ports():
+    """Return the first of a machine's free ports."""
+    while True:
+        port = free_port()
+        with suppress(OSError), ExitStack() as probes:
+            for neighbour in range(port + 1, port + PORTS):
+                probe = probes.enter_context(socket.socket())
+                probe.bind(("127.0.0.1", neighbour))
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            KEPT_PORTS.push(probes.pop_all())
+            return port
+
+
+def accepts(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def family(process_id):
+    """Return a process and its descendants."""
+    found = [process_id]
+    for each in found:
+        for file in Path(f"/proc/{each}/task").glob("*/children"):
+            with suppress(OSError):
+                found += map(int, file.read_text().split())
+    return found
+
+
+class Machines:
+    """Runs `ledger run` in the folders that `ledger new` writes with `options`, during a block."""
+
+    numbers = (1, 2, 3)
+
+    def __init__(self, town, *, engine="auto"):
+        self.town, self._engine, self._running = town, engine, {}
+        self.ports = {number: machine_ports() for number in self.numbers}
+        self.options = " ".join(f"--host 127.0.0.1:{port}" for port in self.ports.values())
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *reason):
+        for number in list(self._running):
+            self.kill(number)
+
+    def folder(self, number):
+        return self.town / f"machine-{number}"
+
+    def start(self, *numbers):
+        for number in numbers:
+            folder = self.folder(number)
+            change_settings(folder / "node.toml", {"engine": self._engine})
+            words, start = [COMMAND, "ledger", "run", folder], forked_process.start
+            if (folder / "database").exists():
+                words, start = [*NOT_AS_ROOT, *words], subprocess.Popen
+                if NOT_AS_ROOT:
+                    subprocess.run(["chown", "-R", "nobody:", folder], check=True)
+            with (self.town / f"{number}.out").open("a") as output:
+                self._running[number] = start(list(map(str, words)), stdout=output, stderr=output)
+
+    def kill(self, number):
+        """End all of a machine's processes at once, as a power cut does."""
+        runner = self._running.pop(number)
+        processes = family(runner.pid)
+        with suppress(OSError, IndexError):  # PostgreSQL detaches from Patroni.
+            pid_file = self.folder(number) / "database/postgresql/postmaster.pid"
+            server = int(pid_file.read_text().split()[0])
+            if Path(f"/proc/{server}/cwd").resolve() == pid_file.parent.resolve():
+                processes += family(server)
+        for each in (signal.SIGSTOP, signal.SIGKILL):
+            for process_id in processes:
+                with suppress(ProcessLookupError):
+                    os.kill(process_id, each)
+        runner.wait()
+
+    def said(self, *numbers):
+        return "".join((self.town / f"{each}.out").read_text() for each in numbers or self.numbers)
+
+    def node_of(self, number):
+        """Return the process id of a machine's latest node."""
+        return int(re.findall(r"node runs(?: again)? \(process (\d+)", self.said(number))[-1])
+
+    def brokers(self):
+        """Return the machines whose brokers accept connections."""
+        return [number for number, port in self.ports.items() if accepts(port + 2)]
+
+    def ask_primary(self, query):
+        """Return the first column of a query's rows; no rows while there is no primary."""
+        store = read_table(self.folder(1) / "node.toml")["store"].partition("&schema=")[0]
+        with (
+            suppress(psycopg.OperationalError),
+            psycopg.connect(store, target_session_attrs="primary", connect_timeout=2) as primary,
+        ):
+            return [row[0] for row in primary.execute(query)]
+        return []
+
+    def primary(self):
+        [port] = self.ask_primary("SELECT inet_server_port()")
+        return next(number for number, first in self.ports.items() if first < port < first + PORTS)
+
+    def has_replicas(self):
+        """Return whether both replicas stream, and one of them is synchronous."""
+        query = "SELECT sync_state FROM pg_stat_replication WHERE state = 'streaming'"
+        return sorted(self.ask_primary(query)) == ["async", "sync"]
