@@ -1,4 +1,4 @@
-"""What differs on Windows and macOS, where the commands for buyers and owners also run.
+"""What differs on Windows and macOS, where studies and the commands for buyers and owners run.
 
 Programs that sell or keep a ledger need Linux. This module imports little, because each command
 loads it.
@@ -34,6 +34,11 @@ def prepare_process() -> None:
             if isinstance(stream, io.TextIOWrapper) and not stream.isatty():
                 encoding = stream.encoding if "PYTHONIOENCODING" in os.environ else "utf-8"
                 stream.reconfigure(encoding=encoding, errors=stream.errors, newline="\n")
+
+
+def needs_linux(what: str) -> str:
+    """Return the sentence for a command or function that cannot run on this system."""
+    return f"{what} needs Linux: run it there, for example in a virtual machine or in WSL"
 
 
 def is_open_to(users: int, status: os.stat_result) -> bool:

@@ -2,15 +2,24 @@
 
 import asyncio
 import signal
+import sys
 import threading
 from collections.abc import Callable, Coroutine, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from typing import Any, TypeVar
 
+from ledger_core import InputError
+from tangleway.basics.platforms import needs_linux
 from tangleway.basics.quiet_log import log_quietly as log_quietly
 
 ResultT = TypeVar("ResultT")
+
+
+def refuse_windows(name: str) -> None:
+    """Raise an `InputError` on Windows, for the function `tangleway.name` that runs live agents."""
+    if sys.platform == "win32":
+        raise InputError(needs_linux(f"`tangleway.{name}`"))
 
 
 def beside_any_loop(work: Callable[[], ResultT], *, stop: Callable[[], object]) -> ResultT:
@@ -81,6 +90,8 @@ def orderly_interrupt(stop: Callable[[], object]) -> Iterator[None]:
     signal.signal(signal.SIGINT, interrupt)
     try:
         yield
+    except KeyboardInterrupt as error:
+        raise error from None  # The tasks that it has cancelled would hide the user's line.
     finally:
         is_interrupted = signal.signal(signal.SIGINT, signal.default_int_handler) is not interrupt
     if is_interrupted:
@@ -99,4 +110,10 @@ def run_blocking(work: Coroutine[Any, Any, ResultT]) -> ResultT:
         with suppress(IndexError, RuntimeError):  # It has not begun, or it has ended.
             running[0].get_loop().call_soon_threadsafe(running[0].cancel)
 
-    return beside_any_loop(lambda: asyncio.run(run()), stop=cancel)
+    def run_in_new_loop() -> ResultT:
+        # ZeroMQ and MQTT need `add_reader`, which the default loop of Windows lacks.
+        new_loop = asyncio.SelectorEventLoop if sys.platform == "win32" else None
+        with asyncio.Runner(loop_factory=new_loop) as runner:
+            return runner.run(run())
+
+    return beside_any_loop(run_in_new_loop, stop=cancel)

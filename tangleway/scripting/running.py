@@ -13,8 +13,8 @@ from typing import Any
 from ledger_core import CheckFailedError, InputError, UnavailableError
 from scenarios.story.doubts import save_warnings
 from scenarios.story.loading import check_live
-from tangleway.basics.other_systems import needs_linux
 from tangleway.basics.own_code import lent_name, name_in_messages
+from tangleway.scripting.calling import refuse_windows
 from tangleway.scripting.copying import pickled_with_code
 from tangleway.scripting.story_tables import checked_story, warn_script
 from tangleway.settings import dump
@@ -52,9 +52,7 @@ def run(
         CheckFailedError: An invariant does not hold, or the scenario's `must` is not met.
         UnavailableError: The scenario could not be played; the command has printed why.
     """
-    if sys.platform == "win32":
-        raise InputError(needs_linux("`tangleway.run`"))
-
+    refuse_windows("run")
     functions: dict[str, object] = {}
     with TemporaryDirectory() as folder, ExitStack() as names:
 

@@ -18,7 +18,7 @@ from tangleway.buying import SOLD_BY, OfferRefusedError, PurchaseOrder, read_car
 from tangleway.negotiation import SERVICES, CarDetails, ElementKind, Service
 from tangleway.runtime import Advert
 from tangleway.scripting.bought import Bought, bought_in
-from tangleway.scripting.calling import log_quietly
+from tangleway.scripting.calling import log_quietly, refuse_windows
 from tangleway.scripting.checkout import (
     FREE_PASSAGE,
     ProgramPurchase,
@@ -97,6 +97,7 @@ class Vehicle:
             tell: Is called with a line for people about each purchase, made or not.
             settings: Keys of that file, such as `card`, `plate` and `sellers`. They override it.
         """
+        refuse_windows("Vehicle")
         log_quietly()
         own = _read_settings(file, settings)
         card = read_card(own.card)

@@ -1,15 +1,7 @@
 """The commands for buyers and owners work without Unix, against a site that runs on Linux.
 
 Usually they run in a Python from which Unix is taken away. With `-m slow`, they also run in the
-command that `WINDOWS_PYTHON` names: a Python for Windows under Wine, with the packages installed.
-To get one:
-
-    micromamba create -p py --platform win-64 -c conda-forge python=3.11
-    uv pip install --python-platform windows --python-version 3.11 --target site -r pyproject.toml
-
-The command is a script that runs `wine py/python.exe "$@"` with `PYTHONPATH='.;site'`,
-`WINEPATH=py/Library/bin` and `WINEDLLOVERRIDES=ucrtbase=n`. Wine 8.0 also needs a
-`bcryptprimitives.dll` that forwards `ProcessPrng` to `advapi32.SystemFunction036`.
+command that `WINDOWS_PYTHON` names, such as `.venv/windows/python` after `make windows`.
 """
 
 import json

@@ -106,17 +106,23 @@ def test_workers_end_with_their_caller(tmp_path):
     ]
 
 
-def test_it_is_a_virtual_environment_in_which_a_live_run_recommends_wsl(tmp_path):
+def test_it_is_a_virtual_environment_in_which_live_agents_recommend_wsl(tmp_path):
     script = """
-import sys, tangleway as tw
+import asyncio, sys, tangleway as tw
 print(sys.platform, sys.prefix != sys.base_prefix)
-try:
-    tw.run("town.toml")
-except tw.TanglewayError as error:
-    print(error)
+async def drive():
+    async with tw.Vehicle.open():
+        pass
+sell = lambda: tw.sell("wash", name="foam", price="8", card="foam.toml")
+for call in (lambda: tw.run("town.toml"), sell, lambda: asyncio.run(drive())):
+    try:
+        call()
+    except tw.TanglewayError as error:
+        print(error)
 """
+    advice = "run it there, for example in a virtual machine or in WSL"
     (tmp_path / "live.py").write_text(script)
     assert output(WINDOWS_PYTHON, "live.py", folder=tmp_path).splitlines() == [
         "win32 True",
-        "`tangleway.run` needs Linux: run it there, for example in a virtual machine or in WSL",
+        *(f"`tangleway.{name}` needs Linux: {advice}" for name in ("run", "sell", "Vehicle")),
     ]

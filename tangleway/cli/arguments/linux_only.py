@@ -4,7 +4,7 @@ import sys
 
 from ledger_core import InputError
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
-from tangleway.basics.other_systems import needs_linux as needs_linux
+from tangleway.basics.platforms import needs_linux
 
 NOT_ON_MACOS = frozenset({"bench"})
 """Verbs that measure processes as only Linux can."""
