@@ -20,7 +20,7 @@ OVERFLOW_WH = 100
 """What a meter may count beyond a full battery, because a site stops a moment late. [Wh]"""
 
 WHOLE = frozenset({State.SETTLED, State.RELEASED})
-"""The final states of sessions in which both sides have seen the last reading."""
+"""The final states of sessions that have ended well."""
 
 
 def energy_conserved(
@@ -58,7 +58,7 @@ def _faults(
     for step in steps:
         low_wh = high_wh = before_wh - (step.driven_wh - driven_wh)
         for dialogue in filter(sides.__contains__, step.dialogues):
-            least_wh, most_wh = _gain_wh(sides[dialogue])
+            least_wh, most_wh = _gain_wh(sides[dialogue], is_read=not step.missed_readings)
             low_wh, high_wh = low_wh + least_wh, high_wh + most_wh
         if low_wh <= car.battery.capacity_wh + OVERFLOW_WH:
             low_wh = min(low_wh, car.battery.capacity_wh)
@@ -71,9 +71,9 @@ def _faults(
         before_wh, driven_wh = step.battery_wh, step.driven_wh
 
 
-def _gain_wh(sides: Mapping[Role, Side]) -> tuple[int, int]:
+def _gain_wh(sides: Mapping[Role, Side], *, is_read: bool) -> tuple[int, int]:
     """Return the least and the most that a battery has gained in a session. [Wh]"""
-    if len(sides) == len(Role) and all(side.state in WHOLE for side in sides.values()):
+    if is_read and len(sides) == len(Role) and all(side.state in WHOLE for side in sides.values()):
         gain_wh = sides[Role.SELLER].quantity - sides[Role.SELLER].lost_wh
         return gain_wh, gain_wh
     return -max(side.lost_wh for side in sides.values()), max(it.quantity for it in sides.values())
