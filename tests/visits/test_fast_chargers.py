@@ -70,3 +70,18 @@ async def test_a_station_that_serves_one_connector_at_a_time_raises_no_alert(sit
     await driver.leave()
     await wait(MINUTE)
     assert overview.status["outlets"] == {"1": "free", "2": "free"}
+
+
+@pytest.mark.parametrize("breaks_after_s", [None, 300])
+@visit(usual=4, drivers=["ocpp16"])
+async def test_a_broken_connector_beside_a_busy_one_raises_an_alert(site, breaks_after_s):
+    await site.charger(kw=11, outlets=2)
+    driver = await site.driver()
+    if breaks_after_s:
+        await driver.start()
+        await wait(breaks_after_s)
+    site.station.make_available([site.station.connectors[2]], is_available=False)
+    await wait(MINUTE)
+    await driver.plug()
+    await wait(MINUTE)
+    assert "tangleway site resume" in site.agent.trade.overview.faults["2"]

@@ -144,9 +144,9 @@ class ReportedStates:
         """Ask for the states that the station has not reported since it has connected."""
         with contextlib.suppress(DriverSilentError):
             for connector in [*self._station.connectors.values()]:
-                if not (
-                    self.is_current(connector) or await self._station.ask_state(connector.number)
-                ):
+                if self.is_current(connector) or await self._station.ask_state(connector.number):
+                    continue
+                if self._station.has_shown_life:
                     self.fill_in(connector)
             if self.fault:
                 await self._station.ask_state(0)

@@ -1,0 +1,136 @@
+"""What staff see of a station's faults and cables, also after a restart of the site."""
+
+import gc
+
+import msgspec
+import pytest
+
+from charger_agent.drivers.ocpp.fault_texts import FAULTS
+from charger_agent.staff import SiteCommand, site_socket
+from tangleway.lab.fakes.ocpp16 import FAULTS as ERROR_CODES
+from tangleway.runtime import end_tasks
+from tangleway.runtime.links import ask_agent_async
+from tests.ordinary.nights.garage import badge_of
+from tests.ordinary.nights.plan import Night, Stay
+from tests.ordinary.nights.staffed_garage import watch
+from tests.visits.habit_stage import record_requests
+from tests.visits.virtual_time import wait
+
+DRIVERS = ["ocpp16", "ocpp201"]
+
+
+async def restart(garage):
+    await end_tasks(garage.kiosk_task)
+    await end_tasks(garage.seller_task)
+    await wait(10)
+    await garage._start()
+
+
+async def rows(garage):
+    await wait(90)
+    return (await garage.ask()).outlets
+
+
+def test_each_error_code_has_a_sentence():
+    assert FAULTS.keys() == ERROR_CODES
+
+
+@pytest.mark.parametrize("driver", DRIVERS)
+def test_a_state_outlasts_a_restart_until_a_report_a_boot_or_staff_end_it(driver):
+    stays = [Stay(4, "nobody", 20, 22, 5)]
+    habits = dict.fromkeys(range(1, 5), ("quiet_states",))
+
+    async def observe(garage):
+        await garage.until(20.01)
+        stations = [garage.bays[each].station for each in (1, 2, 3)]
+        for each in stations:
+            each.break_down(1)
+        before = await rows(garage)
+        await restart(garage)
+        after = await rows(garage)
+
+        stations[0].repair(1)
+        stations[1].send_status = stations[2].send_status = lambda _: None
+        stations[1].reset("HardReset")
+        command = msgspec.json.encode(SiteCommand(verb="resume", target="3"))
+        await ask_agent_async(site_socket(garage._file, garage.site.name), command, within_s=30)
+        return before, after, await rows(garage)
+
+    before, after, cleared = watch(Night(stays, habits=habits, driver=driver), observe)
+    assert [each.state for each in after] == ["faulted"] * 3 + ["plugged"]
+    assert "station 'CP1' reports a" in before[0].why
+    assert after[0].why == f"{before[0].why} (last reported 20:00)"
+    assert [each.state for each in cleared] == ["free"] * 3 + ["plugged"]
+
+
+def test_a_fault_of_the_whole_station_raises_an_alert_until_it_ends():
+    async def observe(garage):
+        await garage.until(20.01)
+        found, link = [], garage.bays[1].station.link
+        for status, code in (("Faulted", "PowerMeterFailure"), ("Available", "NoError")):
+            link.send("StatusNotification", {"connectorId": 0, "status": status, "errorCode": code})
+            await wait(90)
+            found.append([each.text for each in (await garage.ask()).alerts])
+        return found
+
+    (alert,), none = watch(Night([Stay(1, "nobody", 20, 22, 5)]), observe)
+    assert "station 'CP1' reports a broken meter" in alert
+    assert none == []
+
+
+def test_a_station_that_has_rebooted_with_the_site_is_not_called_offline(caplog):
+    async def observe(garage):
+        await garage.until(20.03)
+        station = garage.bays[1].station
+        station.power_off()
+        await restart(garage)
+        await wait(5)
+        station.power_on()
+        seen = []
+        for _ in range(25):
+            await wait(3)
+            if garage.seller.trade.power.stations["1"].is_online:
+                seen.append((await garage.ask()).outlets[0])
+        return seen
+
+    seen = watch(Night([Stay(1, "member", 20, 23, 30)]), observe)
+    assert sum("offline" in f"{each.state} {each.why}" for each in seen) <= 3
+    assert seen[-10].state == "charging"
+    gc.collect()
+    assert "never retrieved" not in caplog.text
+
+
+def test_an_unchanged_transaction_proves_the_car_although_its_register_has_fallen():
+    async def observe(garage):
+        await garage.until(20.2)
+        connector = garage.bays[1].station.connectors[1]
+        running = connector.transaction
+        places = garage.seller.trade.overview.parts.places
+        register = places.saved_register("1", garage.seller.trade.site.outlets["1"].dialogue)
+        ahead = msgspec.structs.replace(register, device_wh=register.device_wh + 50_000)
+        await places.record_register("1", ahead)
+        await restart(garage)
+        return (await rows(garage))[0].state, connector.transaction is running
+
+    assert watch(Night([Stay(1, "member", 20, 23, 30)]), observe) == ("charging", True)
+
+
+def test_a_members_charge_gets_no_reservation_and_no_invalid_at_its_stop():
+    async def observe(garage):
+        station, answers = garage.bays[1].station, []
+        requests, call = record_requests(station), station.link.call
+
+        async def record(action, payload):
+            answers.append((action, await call(action, payload)))
+            return answers[-1][1]
+
+        station.link.call = record
+        await garage.until(20.1)
+        station.tap(1, badge_of(1))
+        await wait(30)
+        return [action for action, _ in requests], dict(answers), station.values
+
+    actions, answers, values = watch(Night([Stay(1, "member", 20, 23, 30)]), observe)
+    assert "ReserveNow" not in actions
+    assert answers["StopTransaction"] == {}
+    assert "SoC" not in values["MeterValuesSampledData"]
