@@ -15,7 +15,7 @@ def enlarged(story: Story, times: int) -> Story:
     """Return a story with several times as many vehicles, outlets and bays, but the same sellers.
 
     With more cars alone, most of them would only look for a free place. Toll gates stay as they
-    are, because they can serve any number of cars.
+    are, because they can serve any number of cars. So do the tables of cars that own shops.
 
     Args:
         story: The story.
@@ -24,9 +24,13 @@ def enlarged(story: Story, times: int) -> Story:
     assert 1 <= times <= TIMES_MAX, "a town grows, within bounds"
     if times == 1:
         return story
+    owners = {shop.owner for shop in getattr(story, "shop", ())}
     return replace(
         story,
-        vehicle=tuple(replace(table, count=table.count * times) for table in story.vehicle),
+        vehicle=tuple(
+            replace(table, count=table.count * times) if owners.isdisjoint(table.names) else table
+            for table in story.vehicle
+        ),
         charger=tuple(_more_outlets(table, times) for table in story.charger),
         car_park=tuple(_more_bays(table, times) for table in story.car_park),
     )

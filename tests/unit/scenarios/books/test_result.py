@@ -20,6 +20,7 @@ from scenarios.books.result import (
     write_result,
 )
 from scenarios.errors import ResultFileError
+from tangleway.cli.terminal.report import plain_lines, summary_lines
 
 
 @pytest.fixture
@@ -57,6 +58,21 @@ def result() -> RunResult:
     )
 
 
+def test_a_cars_income_is_counted_under_its_own_name(result: RunResult) -> None:
+    charge = replace(result.sessions[0], paid=2_664_600, sold_wh=5_000, earned=2_600_000)
+    report = replace(result.sessions[0], seller="reports", owner="anna", paid=1_500_000)
+    result = replace(result, sessions=(charge, report))
+
+    assert {
+        "anna sold 5.0 kWh for 2.60 tokens.",
+        "  mill earned 2.66 tokens",
+        "  anna earned 2.60 tokens",
+        "  reports (anna) earned 1.50 tokens",
+    } <= set(summary_lines(result))
+    rows = [line.split() for line in plain_lines(result)]
+    assert ["mill", "anna", "energy", "5.00", "kWh", "2.60", "2.60", "settled"] in rows
+
+
 def test_shape(result: RunResult, tmp_path: Path) -> None:
     """The document has the keys that its readers rely on, and amounts are integers."""
     write_result(tmp_path / "r.json", result)
@@ -70,6 +86,7 @@ def test_shape(result: RunResult, tmp_path: Path) -> None:
         "sessions",
         "dialogues",
         "skipped",
+        "alerts",
         "supply",
         "invariants",
         "validators",
@@ -95,6 +112,9 @@ def test_shape(result: RunResult, tmp_path: Path) -> None:
         "billed": 5,
         "paid": 5,
         "transactions": ["aa"],
+        "sold_wh": 0,
+        "earned": 0,
+        "owner": "",
     }
     assert found["supply"] == {"minted": 10, "balances": 10, "holds": 0}
     assert found["invariants"] == [{"name": "supply_conserved", "ok": True, "detail": "it is"}]

@@ -49,3 +49,8 @@ def test_a_larger_town_keeps_its_books() -> None:
     """Twice the demo's cars find their places, and all that must hold does."""
     outcome = simulate(enlarged(load_story(find_story("commute")), 2), 3)
     assert [each.detail for each in outcome.findings if not each.ok] == []
+
+
+def test_a_car_that_owns_a_shop_keeps_its_name() -> None:
+    story = enlarged(load_story(find_story("earning")), 2)
+    assert [table.names for table in story.vehicle[:2]] == [["van-1", "van-2"], ["taxi"]]
