@@ -135,7 +135,7 @@ def _why_no_share(site: RunningSite, name: str) -> str:
     if name in shared.switched:
         return "the charger follows no limits, so the car waits until its whole rating is free"
     if shared.claims[name].is_resting:
-        return "the car took no power when it could; it is offered some every quarter of an hour"
+        return "the car took no power; it is offered some every 15 minutes"
     if others := [each for each, w in shared.unreached_w.items() if w and each != name]:
         return f"{NO_TURN}; outlet {others[0]} is offline or follows no limit, and keeps its share"
     return NO_TURN
