@@ -150,8 +150,8 @@ def _texts(cells: list[Any]) -> list[str]:
     if kinds <= {str}:
         return cells
     if kinds <= {float, int}:  # Numbers often repeat, and are slow to write.
-        texts = {number: _text(number) for number in set(cells)}
-        return [texts[number] for number in cells]
+        texts = {number: plain_number(number) for number in set(cells)}
+        return ["" if (text := texts[number]) == "nan" else text for number in cells]
     return list(map(_text, cells))
 
 

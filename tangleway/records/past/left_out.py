@@ -111,7 +111,7 @@ class RowAccount:
                 if count == 1
                 else f"{count:,} sessions {fault}"
             )
-            + f" ({self.energies_wh[fault] / 1_000:,.1f} kWh)"
+            + f" ({self.energies_wh[fault] / 1_000:z,.1f} kWh)"
             for fault, count in self.rows.most_common()
         ]
 

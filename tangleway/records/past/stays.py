@@ -166,11 +166,12 @@ class Stays:
 
     def read(self, row: Sequence[str]) -> Stay:
         """Return arrival and departure."""
-        if self._plain_columns and len(row) > max(self._plain_columns):
+        if self._plain_columns:
             start, end = self._plain_columns
-            stay = self._time_s(row[start]), self._time_s(row[end])
-            if None not in stay:
-                return stay
+            if start < len(row) > end:
+                start_s, end_s = self._time_s(row[start]), self._time_s(row[end])
+                if start_s is not None and end_s is not None:
+                    return start_s, end_s
         shown_s = self._read_time(row, "start")
         start_s = self._in_utc(row, shown_s, "zone") if self._has_row_zones else shown_s
         if shown_s is None or start_s is None or "end" in self._positions:
