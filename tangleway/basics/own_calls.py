@@ -204,6 +204,10 @@ class OwnCaller:
         checking.run()
         return self.finish(checking, timeout_s)
 
+    def is_done_or_late(self, call: OwnCall[Result], timeout_s: float) -> bool:
+        """Return whether it is time to pass a started call to `finish`."""
+        return call.done.is_set() or self._now_s() >= call.began_s + timeout_s
+
     def finish(self, call: OwnCall[Result], timeout_s: float) -> Result | OwnFunctionError:
         """Return a call's result. If it is not done yet, it is late, and its result is dropped."""
         if not call.done.is_set() or call.error is not None:

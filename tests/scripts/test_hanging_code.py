@@ -1,5 +1,6 @@
 """Each function that an owner can supply hangs in turn, at agents that are real processes."""
 
+import asyncio
 import inspect
 import json
 import math
@@ -18,7 +19,8 @@ from ledger_core import RefusedError
 from tangleway.buying.errors import SellerAwayError
 from tangleway.pricing.own_seller import METHODS
 from tangleway.scripting.story_tables import OWN_CODE_KEYS
-from tests.support.processes.running_command import COMMAND, run_here
+from tests.support.patience import until
+from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
 from tests.support.project import ROOT
 
@@ -151,9 +153,7 @@ def test_these_are_all_functions_that_owners_can_supply():
 def wait_for(holds):
     """Return how long it took until something held. [s]"""
     began_s = time.monotonic()
-    while not holds():
-        assert time.monotonic() - began_s < 90
-        time.sleep(0.02)
+    asyncio.run(until(holds))
     return time.monotonic() - began_s
 
 
@@ -199,7 +199,8 @@ class Site:
 
     @property
     def alerts(self):
-        return str(json.loads(run_here("status", "--config", self.data, "--json").stdout)["alerts"])
+        status = run_command("status", "--config", str(self.data), "--json")
+        return str(json.loads(status.stdout)["alerts"])
 
 
 def first_purchase(seller, card):
