@@ -1,6 +1,7 @@
 """A site's own function says which car gets its power first."""
 
 import math
+import threading
 from dataclasses import astuple
 from unittest import mock
 
@@ -15,6 +16,26 @@ RULE = f"{__name__}:rank"
 
 def rank(car):
     return car.delivered_wh
+
+
+@pytest.fixture(autouse=True)
+def patient_site(monkeypatch):
+    """On a busy machine, even a quick function may answer after power control has moved on."""
+    monkeypatch.setattr("charger_agent.power.ranks.WAIT_S", 30)
+
+
+def test_power_control_does_not_wait_for_a_slow_function(monkeypatch):
+    monkeypatch.setattr("charger_agent.power.ranks.WAIT_S", 0)
+    monkeypatch.setattr("charger_agent.power.ranks.TIMEOUT_S", 30)
+    released = threading.Event()
+    monkeypatch.setitem(globals(), "rank", lambda car: released.wait() and car.delivered_wh)
+    bench, ranks = PowerBench(), OwnRanks(RULE, None)
+    bench.visit("a", demand_w=5_000).meter.add(1)
+    bench.visit("b", demand_w=5_000)
+    assert (ranks.of(bench.visits, 100), ranks.until_s) == ({"a": 0, "b": 0}, 101)
+    released.set()
+    ranks._call.done.wait()
+    assert (ranks.of(bench.visits, 101), ranks.until_s) == ({"a": 1, "b": 0}, 400)
 
 
 async def test_ranks_hold_for_five_minutes():
@@ -44,8 +65,8 @@ def test_what_the_function_knows_of_the_cars(monkeypatch):
     bench.visit("b", demand_w=50_000).meter.add(10_001)
     assert OwnRanks(RULE, None).of(bench.visits, 100) == {"a": 1, "b": 0}
     assert [astuple(*call.args) for call in rule.call_args_list] == [
-        ("a", 60, 400, 10_000, 3_000, 7_000, 5_000),
-        ("b", 100, math.inf, 10_000, 10_001, 0, 32 * A),
+        ("a", 60, 400, 10_000, 3_000, 7_000, 5_000, 0, math.inf),
+        ("b", 100, math.inf, 10_000, 10_001, 0, 32 * A, 0, math.inf),
     ]
 
 

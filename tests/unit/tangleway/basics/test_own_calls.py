@@ -43,7 +43,8 @@ def test_a_function_recovers_although_its_calls_never_return(hang):
         assert isinstance(caller.call(hang), OwnFunctionError)
     alert = "the list price holds, because price did not return within 0.05 s: make it faster"
     assert (caller.alerts, log.call_count) == ({"prices": alert}, 1)
-    assert (caller.call(lambda: 5), caller.alerts) == (5, {})
+    call = caller.start(lambda: 5, wait_s=30)
+    assert (caller.finish(call, 30), caller.alerts) == (5, {})
 
 
 def test_calls_that_never_return_get_ever_rarer(hang):
