@@ -81,6 +81,11 @@ def test_the_judge_notices_a_planted_error(true_study, kind, key, error, cause):
     assert any(each.startswith(cause) for each in faults)
 
 
+@pytest.mark.heavy
+def test_a_refunded_advance_does_not_count_as_a_loss_from_selling(tmp_path):
+    assert verdict(Study(131300).write(tmp_path), 131300) == ("true", {})
+
+
 @pytest.fixture(scope="module")
 def selling_study(tmp_path_factory):
     """A car with one phase sells what its outlet allows in the peak, and no more."""
