@@ -136,6 +136,13 @@ def copy_of(value: object, *, is_result: bool = False) -> Copy:
     return Copy(file.getvalue(), names, pickler.has_generator, warnings)
 
 
+def copied_ids(value: object) -> set[int]:
+    """Return the ids of all objects that a copy of this value contains."""
+    pickler = _Pickler(io.BytesIO(), is_result=False)
+    pickler.dump(value)
+    return set(pickler.memo.copy())
+
+
 def pickled_with_code(value: object) -> bytes:
     """Return the pickle of `copy_of`."""
     return copy_of(value).data

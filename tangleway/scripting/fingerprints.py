@@ -4,6 +4,7 @@ A pickle would not do: its bytes depend on the order of sets, and on which strin
 """
 
 import hashlib
+import marshal
 import re
 import sys
 import sysconfig
@@ -102,7 +103,9 @@ def _code_parts(value: object) -> list[object]:
 
 def _data_parts(value: Any) -> Iterable[object]:  # noqa: ANN401 (any value)
     if type(value) in {list, tuple}:
-        return iter(value)
+        is_plain = set(map(type, value)) <= {int, *_PLAIN_TYPES}
+        # This is much faster for a table. Version 2 does not mark shared values.
+        return [marshal.dumps(value, 2)] if is_plain else list(value)
     if type(value) is dict:
         return (each for pair in value.items() for each in pair)
     if isinstance(value, set | frozenset):

@@ -9,8 +9,8 @@ from typing import NamedTuple
 
 from tangleway.scripting.fingerprints import fingerprint
 
-OBJECTS_MAX = 100
-"""Only the latest changed objects are remembered, because a loop may create any number."""
+OBJECTS_MAX = 16
+"""Only the latest changed objects are remembered, because those with slots are kept alive."""
 
 
 class _Change(NamedTuple):

@@ -69,14 +69,14 @@ def seeded_case(seed: int) -> Iterator[CaseSeed]:
 
 
 def default_seed(in_table: object) -> object:
-    """Return the seed of a simulation that was given none; None for the default.
+    """Return the seed of a simulation that was given none; None for the default one.
 
     Args:
         in_table: The value of its scenario's key `seed`, if any.
     """
     case = _CASE.get()
     if in_table is None or isinstance(in_table, FileSeed):
-        return case.seed if case else in_table and int(in_table)
+        return case.seed if case else in_table
     if case:
         case.is_overruled = True
     return in_table

@@ -177,6 +177,18 @@ def hook_again():
 def hook_in_a_sweep():
     return values(lambda: price_with(HOOK), seeds=2)
 
+class Tiring:
+    __slots__ = ("kw",)
+    def __call__(self, site):
+        self.kw = 0
+        return {}
+
+@check
+def control_again():
+    control = Tiring()
+    for _ in range(2):
+        tw.replay([{"arrival": 8, "departure": 9, "kwh": 1}], control=control)
+
 @check
 def hook_reset():
     HOOK.price = 0.30
@@ -223,6 +235,18 @@ def module_changed_by_cases():
     module("config", CONFIG.format(5))
     values(lambda kw: setattr(config, "LIMIT_KW", kw) or kw, {"kw": [1, 2]}, processes=2)
     return limits()
+
+module("sites", "SITE = {'kw': 0, 'outlets': 1}\\ndef total(): return SITE['kw'] * SITE['outlets']")
+from sites import SITE, total
+
+def with_site(kw):
+    SITE["kw"] = kw
+    return total()
+
+@check
+def shared_with_a_module():
+    SITE["outlets"] = 10
+    return [values(with_site, {"kw": [1, 2]}, processes=each) for each in (1, 2)], total()
 
 @check
 def changed_surroundings():
@@ -289,11 +313,16 @@ def test_function_and_arguments_share_their_variables(copies):
     assert copies["rule_as_parameter"] == [[9, 18, 27], []]
 
 
+def test_an_object_imported_from_a_module_stays_one_object(copies):
+    assert copies["shared_with_a_module"] == [[[[10, 20], [10, 20]], 0], []]
+
+
 def test_a_hook_object_is_called_itself_and_its_old_state_gives_a_warning(copies):
     words = "the Rising object keeps the state of an earlier run (price)"
     assert copies["hook_once"] == [[0.35, 0.35], []]
     assert warned(copies["hook_again"], words) == 0.4
     assert warned(copies["hook_in_a_sweep"], words) == [0.45, 0.45]
+    warned(copies["control_again"], "the Tiring object keeps the state of an earlier run (kw)")
     assert copies["hook_reset"] == [[0.35, 0.35], []]
 
 

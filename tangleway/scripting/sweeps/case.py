@@ -17,7 +17,12 @@ from tangleway.scripting.frames import Row, TableLayout
 from tangleway.scripting.seeding import kept_generators, seeded_case
 from tangleway.scripting.simulating import ONE_AT_A_TIME, simulate
 from tangleway.scripting.sweeps.collecting import collect_rows
-from tangleway.scripting.sweeps.module_state import ModuleReport, ModuleSnapshot
+from tangleway.scripting.sweeps.module_state import (
+    ModuleReport,
+    ModuleSnapshot,
+    Variable,
+    replaced_variables,
+)
 
 GARBAGE_BYTES_MAX = 16_000_000
 """Collect garbage after cases of this total size. A copied function and its variables refer to each
@@ -33,6 +38,8 @@ class Study(NamedTuple):
     scenario: Callable[..., Any]
     takes_seed: bool
     rows: str | Callable[[Any], Any]
+    shared: Mapping[Variable, object] = {}
+    """The objects in it that are also variables of the user's modules."""
 
 
 class PackedCase(NamedTuple):
@@ -74,6 +81,8 @@ class _Process:
     sweep_id: str = ""
     modules: ModuleSnapshot = field(default_factory=ModuleSnapshot)
     garbage_bytes: int = 0
+    collections: int = 0
+    """How often Python had collected its middle generation at the last clean-up."""
 
 
 _PROCESS = _Process()
@@ -113,9 +122,15 @@ def run_case(case: PackedCase) -> bytes:
         result = _packed_result(case)
         _PROCESS.garbage_bytes += len(case.copy.data)
         if _PROCESS.garbage_bytes > GARBAGE_BYTES_MAX:
-            _PROCESS.garbage_bytes = 0
-            gc.collect()
+            _collect_garbage()
     return result
+
+
+def _collect_garbage() -> None:
+    """Free the copies of earlier cases. After short cases, they are still young, which is fast."""
+    has_aged = gc.get_stats()[1]["collections"] != _PROCESS.collections
+    gc.collect(2 if has_aged else 1)
+    _PROCESS.garbage_bytes, _PROCESS.collections = 0, gc.get_stats()[1]["collections"]
 
 
 def reset_modules() -> bool:
@@ -155,7 +170,7 @@ def _packed_result(case: PackedCase) -> bytes:
 
 def _outcome(study: Study, arguments: dict[str, Any]) -> CaseResult:
     seed = arguments["seed"] if study.takes_seed else arguments.pop("seed")
-    with seeded_case(seed) as seeded:
+    with seeded_case(seed) as seeded, replaced_variables(study.shared):
         run = study.scenario(**arguments)
         if run is None:
             raise InputError("the function returned None: return the scenario")

@@ -5,10 +5,12 @@ names the sweep's code can reach are compared: others, such as a start time, may
 """
 
 import sys
-from collections.abc import Iterable, Iterator
-from types import ModuleType
+from collections.abc import Container, Iterable, Iterator, Mapping
+from contextlib import contextmanager
+from types import FunctionType, ModuleType
 from typing import NamedTuple
 
+from tangleway.scripting.copying import copied_ids
 from tangleway.scripting.fingerprints import Fingerprint, fingerprint, own_modules
 from tangleway.scripting.story_tables import NAMED_FUNCTIONS
 
@@ -73,13 +75,43 @@ class ModuleSnapshot:
         return self._is_complete and module_digests(self._modules) == as_found
 
 
+def shared_variables(value: object) -> dict[Variable, object]:
+    """Return the modules' variables that a copy of `value` would contain as well.
+
+    After `from config import LIMITS`, script and module share a dict, and must do so in a case too.
+    """
+    copied = copied_ids(value)
+    return {
+        key: each
+        for key, each in _variables(own_modules())
+        if id(each) in copied and not issubclass(type(each), type | FunctionType | str | bytes)
+    }
+
+
+@contextmanager
+def replaced_variables(values: Mapping[Variable, object]) -> Iterator[None]:
+    """Give variables of the imported modules other values during a `with` block."""
+    earlier = {key: each for key, each in _variables({key[0] for key in values}) if key in values}
+    for module, name in earlier:
+        setattr(sys.modules[module], name, values[module, name])
+    try:
+        yield
+    finally:
+        for (module, name), value in earlier.items():
+            setattr(sys.modules[module], name, value)
+
+
 def module_digests(modules: Iterable[str]) -> dict[Variable, bytes]:
     """Return a digest for each variable of those modules that this process has imported."""
     return {key: fingerprint(value).digest for key, value in _variables(modules)}
 
 
-def module_warnings(reports: Iterable[ModuleReport]) -> Iterator[str]:
-    """Yield warnings if the workers' modules were not like those in this process."""
+def module_warnings(reports: Iterable[ModuleReport], shared: Container[Variable]) -> Iterator[str]:
+    """Yield warnings if the workers' modules were not like those in this process.
+
+    Args:
+        shared: The variables that each case has brought along.
+    """
     different: set[Variable] = set()
     generators: set[Variable] = set()
     own_digests: dict[Variable, bytes] = {}
@@ -87,7 +119,7 @@ def module_warnings(reports: Iterable[ModuleReport]) -> Iterator[str]:
         generators |= report.used_generators
         theirs = dict(report.digests)
         for key, value in _variables(report.modules):
-            if key[1] in report.names:
+            if key[1] in report.names and key not in shared:
                 own_digests[key] = own_digests.get(key) or fingerprint(value).digest
                 if own_digests[key] != theirs.get(key):
                     different.add(key)

@@ -20,7 +20,7 @@ from tangleway.scripting.fingerprints import fingerprint
 from tangleway.scripting.simulating import read_scenario
 from tangleway.scripting.sweeps.case import CaseResult, Study, packed
 from tangleway.scripting.sweeps.grid import Grid
-from tangleway.scripting.sweeps.module_state import module_warnings
+from tangleway.scripting.sweeps.module_state import module_warnings, shared_variables
 from tangleway.scripting.sweeps.results import SweepRows
 from tangleway.scripting.sweeps.runner import CaseRunner
 
@@ -65,6 +65,7 @@ def sweep(
     values = (each for each in (study, *grid.values()) if not isinstance(each, int | float | str))
     for warning in dict.fromkeys(text for each in values for text in packed(each).warnings):
         warnings.warn(warning, stacklevel=2)
+    study = study._replace(shared=shared_variables(study))
 
     try:
         with progress_bar("sweep", total=len(grid), unit="cases", is_wanted=progress) as bar:
@@ -84,7 +85,8 @@ def sweep(
     is_lost = all(outcome.error for outcome in outcomes.values())
     for warning, category in _case_warnings(grid, outcomes, with_failures=not is_lost):
         warnings.warn(warning, category, stacklevel=2)
-    for warning in (*module_warnings(runner.module_reports), *_seed_warnings(grid, runner)):
+    differences = module_warnings(runner.module_reports, study.shared)
+    for warning in (*differences, *_seed_warnings(grid, runner)):
         warnings.warn(warning, stacklevel=2)
     if is_lost:
         number, first = next(iter(outcomes.items()))
