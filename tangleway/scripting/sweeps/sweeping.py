@@ -170,8 +170,10 @@ def _case_warnings(
     firsts: dict[tuple[type[Warning], str], int] = {}
     counts = Counter[tuple[type[Warning], str]]()
     for number, outcome in outcomes.items():
-        failure = (UserWarning, f"a case failed and has no rows: {outcome.error}")
-        for warning in (*outcome.warnings, *[failure] * (bool(outcome.error) and with_failures)):
+        caught = list(outcome.warnings)
+        if outcome.error and with_failures:
+            caught.append((UserWarning, f"a case failed and has no rows: {outcome.error}"))
+        for warning in caught:
             firsts.setdefault(warning, number)
             counts[warning] += 1
 
