@@ -13,6 +13,8 @@ def table_options(columns: Mapping[str, str], dates: str | None, decimal: str) -
     Raises:
         InputError: An option is invalid.
     """
+    if not hasattr(columns, "items"):
+        raise InputError('columns must be a dict, such as {"start": "Begin"}')
     if unknown := next((what for what in columns if what not in COLUMN_NAMES), None):
         raise InputError(f"--column {unknown}= is unknown: choose one of {', '.join(COLUMN_NAMES)}")
     if dates not in (None, *DateOrder):
