@@ -150,7 +150,7 @@ def test_a_price_function_knows_hour_occupancy_and_needs():
     ("story", "error"),
     [
         (town(hook=lambda request: request.load), AttributeError),
-        (town(hook=lambda request: 0.4), TypeError),
+        (town(hook=lambda request: [0.4]), TypeError),
         (town(policy=lambda offer, wish: 1 / 0), ZeroDivisionError),
         (town(policy=lambda offer, wish: None), TypeError),
     ],
