@@ -46,7 +46,10 @@ def family(process_id):
     """Return a process and its descendants."""
     found = [process_id]
     for each in found:
-        for file in Path(f"/proc/{each}/task").glob("*/children"):
+        files = []
+        with suppress(OSError):  # Processes and threads may end meanwhile.
+            files += Path(f"/proc/{each}/task").glob("*/children")
+        for file in files:
             with suppress(OSError):
                 found += map(int, file.read_text().split())
     return found

@@ -54,6 +54,24 @@ from tangleway.node.protocol import OperatorAddress
 from tangleway.settings import SettingsError, read_key, write_key
 from tangleway.wallet import address_prefix
 
+Hosts = Annotated[
+    list[str] | None,
+    Option(
+        "--host",
+        metavar="HOST",
+        help="The machine's name or address, for agents; default: 127.0.0.1. Give three, and the"
+        " town survives the loss of one. HOST:PORT replaces --port.",
+    ),
+]
+Store = Annotated[
+    str | None,
+    Option(metavar="URL", help="A PostgreSQL that others operate; the machines then run none."),
+]
+Source = Annotated[
+    Path | None,
+    Option("--from", metavar="DIR", help="An existing town, which the new folders replace."),
+]
+
 verbs = typer.Typer(rich_markup_mode=None)
 
 
@@ -67,23 +85,9 @@ def new(
     currency: CurrencyOption = None,
     validators: Validators = None,
     quorum: Quorum = None,
-    host: Annotated[
-        list[str] | None,
-        Option(
-            "--host",
-            metavar="HOST",
-            help="The machine's name or address, for agents; default: 127.0.0.1. Give three, and"
-            " the town survives the loss of one. HOST:PORT replaces --port.",
-        ),
-    ] = None,
-    store: Annotated[
-        str | None,
-        Option(metavar="URL", help="A PostgreSQL that you operate; the machines then run none."),
-    ] = None,
-    source: Annotated[
-        Path | None,
-        Option("--from", metavar="DIR", help="An existing town, which the new folders replace."),
-    ] = None,
+    host: Hosts = None,
+    store: Store = None,
+    source: Source = None,
     port: Annotated[
         int,
         Option(min=1, max=PORT_MAX, help="Port of the node; events and broker use the next two."),
@@ -128,15 +132,22 @@ def new(
         say(f"created {place}, which replaces {source}")
         made_here = []
 
-    has_machines = len(machines) > 1 or store is not None
-    if not has_machines:
+    _say_next_steps(place, machines if _has_machines(machines, store) else (), made_here)
+
+
+def _say_next_steps(place: Path, machines: Sequence[Host], validators: Sequence[str]) -> None:
+    if not machines:
         say(f"start node and broker: tangleway ledger run {place}")
-    for number, machine in enumerate(machines if has_machines else (), 1):
+    for number, machine in enumerate(machines, 1):
         own = member_name(number)
         say(f"copy {place / own} to {machine.name}, and start it there: tangleway ledger run {own}")
-    for each in made_here:
+    for each in validators:
         say(f"and {each}: tangleway validator --config {place / each / 'validator.toml'}")
     say(f"sellers and validators join with {place / INVITATION}")
+
+
+def _has_machines(machines: Sequence[Host], store: str | None) -> bool:
+    return len(machines) > 1 or store is not None
 
 
 def _write_network(
@@ -229,7 +240,7 @@ def _write_public_files(
 
 
 def _place_node(folder: Path, machines: Sequence[Host], store: str | None) -> None:
-    if len(machines) > 1 or store is not None:
+    if _has_machines(machines, store):
         write_machines(folder / NODE, machines, store=store)
 
 

@@ -22,7 +22,7 @@ from tangleway.cli.arguments.linux_only import check_system
 from tangleway.cli.files.in_use import is_ledger_in_use
 from tangleway.cli.files.network_folder import AGENTS, POLICY, write_broker
 from tangleway.cli.files.site_folder import NODE_SETTINGS
-from tangleway.cli.ledger.machines.machine import RETIRED, Machine, no_node_advice
+from tangleway.cli.ledger.machines.machine import RETIRED, TownMachine, no_node_advice
 from tangleway.cli.ledger.operators import (
     NODE,
     OwnBroker,
@@ -81,7 +81,7 @@ def run(
         raise InputError(f"cannot use {error.filename} ({error.strerror}): {advice}") from error
     inner = node_folder(folder).absolute()
     recipient = Recipient(invitation.network, notify, notify_after)
-    if machine := Machine.in_folder(inner):
+    if machine := TownMachine.in_folder(inner):
         # A single machine does not load this.
         from tangleway.cli.ledger.machines.machine_runner import MachineRunner
 

@@ -26,13 +26,13 @@ STOP_S = 15.0
 """How long a program may take to stop. With the node's time, both fit into systemd's minute."""
 
 
-class Program(NamedTuple):
+class DatabaseProgram(NamedTuple):
     name: str
     command: tuple[str, ...]
     environment: Mapping[str, str]
 
 
-def database_programs(folder: Path) -> list[Program]:
+def database_programs(folder: Path) -> list[DatabaseProgram]:
     """Return the programs that a machine's folder needs, in the order of their start.
 
     Raises:
@@ -60,8 +60,8 @@ def database_programs(folder: Path) -> list[Program]:
     }
     etcd = common | {"ETCD_UNSUPPORTED_ARCH": "arm64"}  # Version 3.4 asks for it on ARM.
     return [
-        Program("etcd", (found["etcd"], "--config-file", ETCD_SETTINGS), etcd),
-        Program("patroni", (found["patroni"], PATRONI_SETTINGS), patroni),
+        DatabaseProgram("etcd", (found["etcd"], "--config-file", ETCD_SETTINGS), etcd),
+        DatabaseProgram("patroni", (found["patroni"], PATRONI_SETTINGS), patroni),
     ]
 
 
@@ -74,7 +74,7 @@ def _postgresql_folders(database: Path) -> list[str]:
 
 
 @asynccontextmanager
-async def running_program(program: Program, folder: Path) -> AsyncIterator[None]:
+async def running_program(program: DatabaseProgram, folder: Path) -> AsyncIterator[None]:
     """Run a program of a machine's folder during a block, and restart it whenever it ends."""
     task = asyncio.create_task(_keep_running(program, folder))
     try:
@@ -84,7 +84,7 @@ async def running_program(program: Program, folder: Path) -> AsyncIterator[None]
         await asyncio.wait({task})
 
 
-async def _keep_running(program: Program, folder: Path) -> None:
+async def _keep_running(program: DatabaseProgram, folder: Path) -> None:
     log, pause_s = folder / "logs" / f"{program.name}.log", RESTART_S
     loop = asyncio.get_running_loop()
     while True:
@@ -100,7 +100,7 @@ async def _keep_running(program: Program, folder: Path) -> None:
         await asyncio.sleep(pause_s)
 
 
-async def _run(program: Program, database: Path, log: Path) -> int:
+async def _run(program: DatabaseProgram, database: Path, log: Path) -> int:
     """Run a program until it ends, and return its exit code; stop it when cancelled."""
     setpriv = shutil.which("setpriv") if sys.platform == "linux" else None
     with log.open("ab") as output:

@@ -15,7 +15,7 @@ from tangleway.cli.ledger.machines.machine import (
     IMPORT,
     MACHINE,
     Host,
-    Machine,
+    TownMachine,
     member_name,
 )
 from tangleway.cli.ledger.operators import listening_at, operator_at
@@ -96,7 +96,7 @@ def write_machines(node: Path, hosts: Sequence[Host], *, store: str | None) -> N
         change_settings(folder / NODE_SETTINGS, changes)
 
         places = tuple(each.at() for each in hosts)
-        machine = Machine(number=number, hosts=places, is_converted=ledger.exists())
+        machine = TownMachine(number=number, hosts=places, is_converted=ledger.exists())
         (folder / MACHINE).write_text(dump(machine), "utf-8")
         if database is not None:
             database.write(folder / DATABASE, number)

@@ -40,7 +40,7 @@ class Host(NamedTuple):
         return f"{self.name}:{self.port + port_offset}"
 
 
-class Machine(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class TownMachine(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """One of a town's machines."""
 
     number: Annotated[int, msgspec.Meta(ge=1)]
@@ -55,7 +55,7 @@ class Machine(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
             raise ValueError("number must be a position in hosts")
 
     @classmethod
-    def in_folder(cls, folder: Path) -> "Machine | None":
+    def in_folder(cls, folder: Path) -> "TownMachine | None":
         """Return the machine of a folder; None for any other folder."""
         return load(folder / MACHINE, cls, environment={}) if is_machine(folder) else None
 

@@ -2,7 +2,7 @@
 
 from collections import Counter
 
-from tangleway.cli.ledger.machines.machine import Machine, member_name
+from tangleway.cli.ledger.machines.machine import TownMachine, member_name
 from tangleway.cli.ledger.machines.presence import TownView
 from tangleway.node.store import SERVES
 
@@ -33,7 +33,7 @@ class MachineAlerts:
         now_s: The time of its start, by the monotonic clock.
     """
 
-    def __init__(self, machine: Machine, *, now_s: float) -> None:
+    def __init__(self, machine: TownMachine, *, now_s: float) -> None:
         self._machine = machine
         self._viewed_s = self._served_s = now_s
         self._views = Counter[int]()

@@ -11,7 +11,7 @@ from pathlib import Path
 from ledger_core import Currency, InputError, TanglewayError
 from tangleway.cli.files.network_currency import add_currency
 from tangleway.cli.files.site_folder import NODE_SETTINGS
-from tangleway.cli.ledger.machines.machine import IMPORT, IMPORTED, RETIRED, Machine
+from tangleway.cli.ledger.machines.machine import IMPORT, IMPORTED, RETIRED, TownMachine
 from tangleway.cli.ledger.machines.presence import TownView
 from tangleway.cli.running.local_ledger import node_part
 from tangleway.cli.running.part_runner import PartRunner, tell, warn
@@ -38,7 +38,7 @@ NODE = "node"
 class MachineNode:
     """The node of a machine's folder."""
 
-    def __init__(self, folder: Path, machine: Machine) -> None:
+    def __init__(self, folder: Path, machine: TownMachine) -> None:
         self._folder, self._machine = folder, machine
         self.runner = PartRunner(folder, logs=folder / "logs", observe=self._observe)
         self._process_id: int | None = None

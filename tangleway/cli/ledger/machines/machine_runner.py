@@ -21,7 +21,7 @@ from tangleway.cli.ledger.dialing import AT_ONCE_MAX, TIMEOUT_S
 from tangleway.cli.ledger.known_sellers import KnownSellers
 from tangleway.cli.ledger.machines.database_poller import DatabasePoller
 from tangleway.cli.ledger.machines.database_programs import database_programs, running_program
-from tangleway.cli.ledger.machines.machine import Machine, store_of
+from tangleway.cli.ledger.machines.machine import TownMachine, store_of
 from tangleway.cli.ledger.machines.machine_alerts import MachineAlerts
 from tangleway.cli.ledger.machines.machine_node import MachineNode
 from tangleway.cli.ledger.machines.presence import MachineReport, TownView, read_view, send_report
@@ -57,7 +57,7 @@ class MachineRunner:
         InputError: The folder is invalid, or a program that it needs cannot run here.
     """
 
-    def __init__(self, folder: Path, machine: Machine, recipient: Recipient) -> None:
+    def __init__(self, folder: Path, machine: TownMachine, recipient: Recipient) -> None:
         self._folder, self._machine, self._recipient = folder, machine, recipient
         self._settings = load(folder / NODE_SETTINGS, NodeSettings, environment={})
         self._store = store_of(folder)

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from tangleway.cli.ledger.machines import machine_alerts as texts
-from tangleway.cli.ledger.machines.machine import Machine
+from tangleway.cli.ledger.machines.machine import TownMachine
 from tangleway.cli.ledger.machines.presence import MachineReport, TownView
 from tangleway.node.store import serving_name
 
@@ -26,7 +26,7 @@ def view(at_s, *, absent=(), no_copy=(), **changes):
 
 
 def after(seconds, *, on=1, **state):
-    alerts = texts.MachineAlerts(Machine(number=on, hosts=HOSTS), now_s=0)
+    alerts = texts.MachineAlerts(TownMachine(number=on, hosts=HOSTS), now_s=0)
     for second in range(seconds):
         alerts.observe(view(second, **state))
     return alerts
