@@ -82,7 +82,8 @@ def test_the_judge_notices_a_planted_error(true_study, kind, key, error, cause):
 
 
 @pytest.mark.heavy
-def test_a_refunded_advance_does_not_count_as_a_loss_from_selling(tmp_path):
+def test_cars_that_sell_and_then_get_little_or_nothing(tmp_path):
+    """One's refunded advance is no loss from selling, and the other's row names its site."""
     assert verdict(Study(131300).write(tmp_path), 131300) == ("true", {})
 
 
