@@ -61,7 +61,7 @@ def power_text(view: SiteView) -> str:
 
 def why_text(outlet: OutletView) -> str:
     """Return an outlet's reason, and the power that is kept for it although it is not drawn."""
-    reserved_w = outlet.reserved_w or 0
+    reserved_w = round(outlet.reserved_w or 0, -2)
     is_named = reserved_w >= RESERVED_NAMED_W and outlet.limited_by in {"", "car"}
     return "; ".join(filter(None, (outlet.why, f"{kw_text(reserved_w)} kW reserved" * is_named)))
 

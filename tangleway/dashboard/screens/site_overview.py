@@ -35,7 +35,7 @@ WIDE_COLUMNS, TALL_ROWS = 110, 30
 TOP_ROWS_MIN, SMALL_TOP_ROWS_MIN = 17, 7
 """The rows that chart and figures keep, however many outlets there are."""
 
-ROOMY_TOP_ROWS = 21
+ROOMY_TOP_ROWS = 20
 """With this many rows, the prices have a frame of their own, and the week's revenue is shown."""
 
 PRICE_ROW_FROM = 7
