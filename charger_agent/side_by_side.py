@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 from collections import defaultdict
-from collections.abc import AsyncIterator, Hashable, Mapping
+from collections.abc import AsyncIterator, Mapping
 
 from charger_agent.power.wiring import Headroom, SiteLimits
 
@@ -23,9 +23,9 @@ class SharedChecks:
         self._ratings_w = ratings_w or {}
         self._switched_on: set[str] = set()
         self._power_freed = asyncio.Event()
-        self.locks: defaultdict[Hashable, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self.locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
         """A lock for each device, for checks that concern all of its outlets."""
-        self.reconnections: dict[Hashable, float | Exception] = {}
+        self.reconnections: dict[str, float | Exception] = {}
         """For each station that was disconnected: the time until it was back, or the error. [s]"""
 
     @contextlib.asynccontextmanager

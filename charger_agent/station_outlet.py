@@ -5,7 +5,6 @@ owner's own back end, whose power the site limits with `set_limit`, like that of
 """
 
 from collections import deque
-from collections.abc import Hashable
 from typing import NamedTuple, Protocol, cast
 
 STEP_DOWN_S = 1_800.0
@@ -55,8 +54,8 @@ class StationOutlet(Protocol):
     """The driver of a station's outlet."""
 
     @property
-    def device(self) -> Hashable:
-        """A value that is the same for all outlets of the station."""
+    def device(self) -> str:
+        """The station's address, which is the same for all of its outlets."""
 
     @property
     def is_online(self) -> bool: ...

@@ -3,6 +3,9 @@
 The limit is sent in the next of the `WAYS` if a fresh value stays above it, or if no power flows
 while the station reports that it withholds it. That way is saved when the meter agrees. A car that
 takes less than its limit, or starts late, changes nothing.
+
+Some stations delay the first power, which may then come by chance during the search. So a way that
+has only brought the first power serves its session, but does not replace a proven one.
 """
 
 from collections.abc import Awaitable, Callable
@@ -70,6 +73,7 @@ class LimitEffects:
         self._repeated_excess_us = 0  # the start of the excess for which the limit was repeated
         self._is_lost_at_resume = False  # whether that excess began with the power
         self._has_tried_all = False
+        self._may_be_chance = False  # whether the way was changed for the first power
 
     @property
     def needs_values(self) -> bool:
@@ -162,11 +166,13 @@ class LimitEffects:
 
         This also records since when power has been allowed but has not flowed.
         """
-        connector, is_proven = self._connector, self._quirks.known.is_way_proven
+        connector, known = self._connector, self._quirks.known
         if connector.withheld_since_us:
-            is_suspect = not (self.is_start_delayed and (is_proven or self._has_tried_all))
+            is_suspect = not (self.is_start_delayed and (known.delays_start or self._has_tried_all))
         else:  # Some stations report charging whatever their limit is.
-            is_suspect = not (is_proven or connector.draws_no_power or self._has_tried_all)
+            is_suspect = not (
+                known.is_way_proven or connector.draws_no_power or self._has_tried_all
+            )
         is_open = is_suspect and not connector.limit_fault
         if not is_open or connector.allowed_w < CHARGING_W_MIN or self._does_power_flow:
             self._allowed_since_us = 0
@@ -195,6 +201,9 @@ class LimitEffects:
         connector = self._connector
         self._sent_at_us = self._clock.now_us()
         self._exceeded_w = connector.allowed_w if fault == EXCEEDS else None
+        if self._may_be_chance and not self.is_start_delayed:
+            connector.trial_way = None  # The search begins again with the proven way.
+        self._may_be_chance = self.is_start_delayed
         if not self._has_tried_all:
             self._station.log.warning(
                 "the station ignores its limit; sending it in another way", connector=self._name
@@ -217,4 +226,8 @@ class LimitEffects:
         if self._is_lost_at_resume:
             await self._quirks.learn(loses_limit_at_resume=True)
         self._exceeded_w, self._is_lost_at_resume, connector.limit_fault = None, False, ""
-        await self._limits.confirm_way(connector)
+        if self._may_be_chance and self._has_tried_all:
+            await self._quirks.learn(delays_start=True)
+            self._may_be_chance = False
+        if not (self._may_be_chance and self._quirks.known.is_way_proven):
+            await self._limits.confirm_way(connector)

@@ -60,7 +60,7 @@ class LostStops:
         self._notes = setup.notes
         self._name = NOTE + station.identity
         self._overbilled = setup.shared.part(OVERBILLED, asyncio.Queue[OverbilledEnergy])
-        self._billed: dict[str, _Billed] | None = None  # by transaction
+        self._lock = asyncio.Lock()  # for the journal entry
         self._watched: dict[int, str] = {}  # the transaction of each connector whose car has left
         self._tasks: dict[int, asyncio.Task[None]] = {}
 
@@ -109,18 +109,20 @@ class LostStops:
         connector.set_ended(StopReason.CABLE)
         if latest_wh is not None:
             from_wh = latest_wh - meter.register_wh
-            billed = await self._load()
-            billed[running.id] = _Billed(token, from_wh, from_wh + meter.energy_wh)
-            await self._save(dict([*billed.items()][-LOST_STOPS_KEPT:]))
+            async with self._lock:
+                billed = await self._load()
+                billed[running.id] = _Billed(token, from_wh, from_wh + meter.energy_wh)
+                await self._save(dict([*billed.items()][-LOST_STOPS_KEPT:]))
 
     async def compare(
         self, connector: Connector, transaction: str, *, stop_wh: float | None, dated_us: int | None
     ) -> bool:
         """Compare a stop message with its ended sale; return False if that did not lack one."""
-        known = await self._load()
-        if (billed := known.pop(transaction, None)) is None:
-            return False
-        await self._save(known)
+        async with self._lock:
+            known = await self._load()
+            if (billed := known.pop(transaction, None)) is None:
+                return False
+            await self._save(known)
 
         if stop_wh and billed.from_wh <= stop_wh <= billed.until_wh - 1:
             excess_wh = round(billed.until_wh - stop_wh)
@@ -133,11 +135,8 @@ class LostStops:
         return True
 
     async def _load(self) -> dict[str, _Billed]:
-        if self._billed is None:
-            note = (await self._notes.notes(self._name)).get(self._name, b"{}")
-            self._billed = self._billed or msgspec.json.decode(note, type=dict[str, _Billed])
-        return self._billed
+        note = (await self._notes.notes(self._name)).get(self._name, b"{}")
+        return msgspec.json.decode(note, type=dict[str, _Billed])
 
     async def _save(self, billed: dict[str, _Billed]) -> None:
-        self._billed = billed
         await self._notes.note(self._name, msgspec.json.encode(billed) if billed else None)
