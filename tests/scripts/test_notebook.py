@@ -2,19 +2,14 @@
 
 import base64
 import json
-import os
 import re
-import signal
 import sys
-import threading
-import time
 
 import nbformat
 import pytest
 from nbclient import NotebookClient
 
 from tangleway.cli.example import examples_folder
-from tests.support.patience import PATIENCE_S
 
 FOLDER = examples_folder() / "scenarios"
 
@@ -36,31 +31,29 @@ tw.sweep(town, processes=2)
 """
 
 HANGING = """
-import pathlib, time
+import signal, sys, threading, time
+def interrupt_twice():
+    main = threading.main_thread().ident
+    while sys._current_frames()[main].f_code.co_name != "quote":
+        time.sleep(0.01)
+    signal.pthread_kill(main, signal.SIGINT)
+    while signal.getsignal(signal.SIGINT) is not signal.default_int_handler:
+        time.sleep(0.01)
+    signal.pthread_kill(main, signal.SIGINT)
 class Stuck(BatterySwap):
     def quote(self, request):
-        pathlib.Path({mark!r}).write_text(str(os.getpid()))
         time.sleep(3600)
+threading.Thread(target=interrupt_twice).start()
 town["shop"][0]["seller"] = Stuck(5)
 tw.simulate(town)
 """
 
 AFTERWARDS = """
-import asyncio, sys
+import asyncio
 await asyncio.sleep(0)
 hangs = any(frame.f_code.co_name == "quote" for frame in sys._current_frames().values())
 print(hangs, len(tw.simulate(swap_town(3)).sales))
 """
-
-
-def interrupt_twice(mark):
-    """Interrupt the kernel as Jupyter does, once it has written its process id to a file."""
-    until_s = time.monotonic() + PATIENCE_S
-    while not (mark.exists() and mark.read_text()) and time.monotonic() < until_s:
-        time.sleep(0.05)
-    for _ in range(2):
-        os.kill(int(mark.read_text()), signal.SIGINT)
-        time.sleep(1)  # Signals that arrive together count as one.
 
 
 def text_of(cell):
@@ -81,11 +74,10 @@ def cells(tmp_path_factory):
 
     book = nbformat.read(FOLDER / "notebook.ipynb", as_version=4)
     example = [cell for cell in book.cells if cell.cell_type == "code"]
-    sources = (REUSE, BROKEN, HANGING.format(mark=str(home / "mark")), AFTERWARDS)
+    sources = (REUSE, BROKEN, HANGING, AFTERWARDS)
     further = [nbformat.v4.new_code_cell(source) for source in sources]
     book.cells += further
 
-    user = threading.Thread(target=interrupt_twice, args=(home / "mark",))
     with pytest.MonkeyPatch.context() as patch:
         for name in ("JUPYTER_PATH", "JUPYTER_RUNTIME_DIR", "IPYTHONDIR"):
             patch.setenv(name, str(home))
@@ -94,9 +86,7 @@ def cells(tmp_path_factory):
             book,
             allow_errors=True,
             resources={"metadata": {"path": FOLDER}},
-            on_cell_execute=lambda cell, **_: cell is further[2] and user.start(),
         ).execute()
-    user.join()
     nbformat.write(book, home / "executed.ipynb")
     return example, further
 

@@ -6,7 +6,6 @@ import os
 import subprocess
 import sys
 import threading
-import time
 import tracemalloc
 import warnings
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
@@ -166,7 +165,7 @@ def test_cases_continue_locally_when_an_executor_is_shut_down_before_or_during_t
     for _ in range(2):
         with pytest.warns(UserWarning, match="executor broke .*: continuing in local processes"):
             rows = tw.sweep(
-                lambda x: time.sleep(0.02) or x,
+                lambda x: x,
                 {"x": range(8)},
                 rows=lambda y: {"y": y},
                 executor=executor,
