@@ -41,6 +41,7 @@ def test_each_machine_gets_a_strict_database_and_the_invitation_names_all():
     for folder in Path("street").glob("machine-*"):
         patroni = yaml.safe_load((folder / "database/patroni.yml").read_text())
         assert patroni["bootstrap"]["dcs"]["synchronous_mode_strict"]
+        assert "etcd3" not in patroni  # There, Patroni 3.0.2 can overwrite the leader's key.
         assert yaml.safe_load((folder / "database/etcd.yml").read_text())["name"] == folder.name
         assert not (folder / "treasury.key").exists()
         for secret in ("node.toml", "database/patroni.yml", "database/town.key"):
