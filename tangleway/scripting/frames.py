@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 Row = dict[str, Any]
 
 
-class TableLayout(NamedTuple):
+class FrameLayout(NamedTuple):
     """The parts of a table that its rows may not show, for example because there are none."""
 
     columns: Mapping[str, type]
@@ -30,7 +30,7 @@ class PowerCurve(NamedTuple):
     rows: list[Row]
 
 
-def table_frame(run: object, name: str, layouts: Mapping[str, TableLayout]) -> "DataFrame":
+def table_frame(run: object, name: str, layouts: Mapping[str, FrameLayout]) -> "DataFrame":
     """Return a run's attribute `name` as a DataFrame.
 
     Raises:

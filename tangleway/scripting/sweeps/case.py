@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from ledger_core import InputError
 from tangleway.basics.progress_bars import hidden_progress
 from tangleway.scripting.copying import Copy, copy_of
-from tangleway.scripting.frames import Row, TableLayout
+from tangleway.scripting.frames import FrameLayout, Row
 from tangleway.scripting.seeding import kept_generators, seeded_case
 from tangleway.scripting.simulating import ONE_AT_A_TIME, simulate
 from tangleway.scripting.sweeps.collecting import collect_rows
@@ -56,7 +56,7 @@ class CaseResult(NamedTuple):
     """The result of a case. Errors are text, because not every exception can be unpickled."""
 
     rows: tuple[Row, ...] = ()
-    layout: TableLayout | None = None
+    layout: FrameLayout | None = None
     warnings: tuple[tuple[type[Warning], str], ...] = ()
     error: str = ""
     traceback: str = ""

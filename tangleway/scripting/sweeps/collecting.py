@@ -4,12 +4,12 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from ledger_core import InputError
-from tangleway.scripting.frames import Row, TableLayout
+from tangleway.scripting.frames import FrameLayout, Row
 
 
 def collect_rows(
     run: object, wanted: str | Callable[[Any], Any]
-) -> tuple[tuple[Row, ...], TableLayout | None]:
+) -> tuple[tuple[Row, ...], FrameLayout | None]:
     """Return the rows of a run's table or of the user's function, and their layout if it is known.
 
     Raises:
@@ -22,10 +22,10 @@ def collect_rows(
         found, layout = _table(run, wanted), getattr(run, "_layouts", {}).get(wanted)
 
     if hasattr(found, "to_dicts"):  # a DataFrame of Polars
-        found, layout = found.to_dicts(), TableLayout(dict.fromkeys(found.columns, object))
+        found, layout = found.to_dicts(), FrameLayout(dict.fromkeys(found.columns, object))
     elif hasattr(found, "to_dict") and hasattr(found, "columns"):  # a DataFrame of pandas
         frame = _with_index(found)
-        found, layout = frame.to_dict("records"), TableLayout(dict.fromkeys(frame.columns, object))
+        found, layout = frame.to_dict("records"), FrameLayout(dict.fromkeys(frame.columns, object))
     elif hasattr(found, "to_dict"):  # a Series
         found = found.to_dict()
 

@@ -21,7 +21,7 @@ from tangleway.scripting.sweeps.case import (
 )
 from tangleway.scripting.sweeps.grid import Grid
 from tangleway.scripting.sweeps.module_state import ModuleReport
-from tangleway.scripting.sweeps.workers import Worker, close_idle_workers
+from tangleway.scripting.sweeps.workers import SweepWorker, close_idle_workers
 
 ATTEMPTS_MAX = 2
 """A case whose process dies gets a second one, because the cause may lie outside of the case."""
@@ -108,9 +108,9 @@ class CaseRunner:
 
     def run_in_processes(self, count: int | None) -> None:
         """Run the waiting cases in other processes, by default one for each usable core."""
-        idle = [Worker.take() for _ in range(min(count or loky.cpu_count(), self.waiting))]
+        idle = [SweepWorker.take() for _ in range(min(count or loky.cpu_count(), self.waiting))]
         workers, deaths = list(idle), Counter[int]()
-        running: dict[Future[bytes], tuple[int, Worker]] = {}
+        running: dict[Future[bytes], tuple[int, SweepWorker]] = {}
         try:
             while (self.waiting or running) and not self.is_given_up:
                 while self.waiting and idle:
