@@ -4,6 +4,10 @@ A live agent runs each call in a daemon thread, and waits for it for a limited t
 fails or is late, the agent uses its default and raises an alert. A late call's answer is dropped,
 and the next call gets a new thread, so a function can recover even if one call never returns.
 
+Some objects work only in the thread that has created them, such as an SQLite connection. So calls
+share one thread while it is free. A function that fails because it needs the event loop's thread
+runs there instead, where only a signal can enforce its limit.
+
 A simulation calls functions directly: its results must not depend on real time.
 """
 
@@ -12,13 +16,17 @@ import contextvars
 import ctypes
 import inspect
 import math
+import re
 import threading
 import time
 from collections.abc import Awaitable, Callable
+from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager
+from functools import partial
 from typing import Generic, TypeVar, cast
 
-from tangleway.basics.daemon_executor import DaemonExecutor
+from tangleway.basics.daemon_executor import DaemonExecutor, SerialDaemonExecutor
+from tangleway.basics.interrupting import OverdueError, await_limited, run_limited
 from tangleway.basics.own_code import OwnFunctionError, is_simulation, report_alert, report_failure
 
 ANSWER_TIMEOUT_S = 1.0
@@ -41,6 +49,9 @@ hanging costs only about 450 threads. [real s]"""
 GRACE_S = 30.0
 """How long one late call may continue, for example to load a model at its first use. [real s]"""
 
+WRONG_THREAD = re.compile("same thread|main thread|no (running|current) event loop")
+"""Matches the errors of `sqlite3`, `signal`, `tkinter` and `asyncio` in another thread."""
+
 Result = TypeVar("Result")
 Checked = TypeVar("Checked")
 
@@ -60,6 +71,7 @@ class OwnCall(Generic[Result]):
         self.done = threading.Event()
         self.result: Result
         self.error: Exception | None = None
+        self.ran_in_loop = False
         self._work = work
         self._context = contextvars.copy_context()
         self._thread_id = 0
@@ -76,15 +88,28 @@ class OwnCall(Generic[Result]):
         finally:
             self.done.set()
 
+    def run_again_here(self, limit_s: float) -> None:
+        """Call the function in the event loop's thread, and forget an earlier outcome."""
+        self.error, self._work = None, partial(run_limited, self._work, limit_s)
+        self.ran_in_loop = True
+        self.run()
+
+    @property
+    def had_wrong_thread(self) -> bool:
+        """Whether the call has failed because its objects belong to another thread."""
+        errors = (self.error, self.error and self.error.__cause__)
+        return self.done.is_set() and any(WRONG_THREAD.search(repr(each)) for each in errors)
+
     def skip(self, why: str) -> None:
         """End the call without running it."""
         self.error = OwnFunctionError(why)
         self.done.set()
 
-    async def await_result(self) -> None:
+    async def await_result(self, limit_s: float) -> None:
         """Replace the result of an `async` function by its answer."""
+        answer = cast("Awaitable[Result]", self.result)
         try:
-            self.result = await cast("Awaitable[Result]", self.result)
+            self.result = await (answer if is_simulation() else await_limited(answer, limit_s))
         except (Exception, SystemExit, asyncio.CancelledError) as error:  # noqa: BLE001
             self._fail(error)
 
@@ -100,6 +125,25 @@ class OwnCall(Generic[Result]):
         self.error = error
 
 
+class _SharedThread:
+    """Runs calls in the same thread, or in a new one while that is busy."""
+
+    def __init__(self) -> None:
+        self._executor, self._lock = SerialDaemonExecutor(), threading.Lock()
+        self._is_free: Callable[[], bool] = lambda: True
+
+    def submit(self, call: OwnCall[Result]) -> Future[None]:
+        with self._lock:
+            if not self._is_free():
+                return DaemonExecutor().submit(call.run)
+            future, done = self._executor.submit(call.run), call.done
+            self._is_free = lambda: done.is_set() or future.done()
+            return future
+
+
+_SHARED_THREAD = _SharedThread()
+
+
 class OwnCaller:
     """Calls one of an owner's functions. A call returns its failure, which is also an alert.
 
@@ -111,6 +155,7 @@ class OwnCaller:
         default: What the agent does without an answer, such as "no discount is given".
         timeout_s: The time limit, if it is not the usual one for the kind of call. [real s]
         moves_devices: Whether a late call must never be interrupted.
+        may_be_slow: Whether each call needs a thread of its own, like one that moves devices.
     """
 
     def __init__(
@@ -123,11 +168,13 @@ class OwnCaller:
         default: str = "",
         timeout_s: float | None = None,
         moves_devices: bool = False,
+        may_be_slow: bool = False,
         now_s: Callable[[], float] = time.monotonic,
     ) -> None:
         self._subject, self._agent, self._key, self._log = subject, agent, key, log
         self._default, self._timeout_s = default, timeout_s
         self._moves_devices, self._now_s = moves_devices, now_s
+        self._has_own_threads, self._needs_loop = moves_devices or may_be_slow, False
         self._latest: OwnCall[object] | None = None
         self._late: list[OwnCall[object]] = []
         self._window_ends_s, self._waited_s = -math.inf, 0.0
@@ -165,8 +212,10 @@ class OwnCaller:
             )
         if not call.done.is_set():
             self._latest = cast("OwnCall[object]", call)
-            DaemonExecutor().submit(call.run)
-            call.done.wait(wait_s)
+            if not self._needs_loop:
+                self._submit(call)
+                call.done.wait(wait_s)
+            self._run_in_loop_if_needed(call, self._timeout_s or ANSWER_TIMEOUT_S)
             self._waited_s += self._now_s() - call.began_s
         return call
 
@@ -186,12 +235,14 @@ class OwnCaller:
         try:
             if is_simulation():
                 call.run()
-                await self._await_answer(call)
+                await self._await_answer(call, timeout_s)
             elif not call.done.is_set():
                 self._latest = cast("OwnCall[object]", call)
                 async with time_limit(timeout_s):
-                    await asyncio.get_running_loop().run_in_executor(DaemonExecutor(), call.run)
-                    await self._await_answer(call)
+                    if not self._needs_loop:
+                        await asyncio.wrap_future(self._submit(call))
+                    self._run_in_loop_if_needed(call, timeout_s)
+                    await self._await_answer(call, timeout_s)
         except TimeoutError:
             return self._failure_of(call, timeout_s)
         except asyncio.CancelledError:
@@ -233,11 +284,22 @@ class OwnCaller:
             )
         return call
 
-    async def _await_answer(self, call: OwnCall[Result]) -> None:
+    def _submit(self, call: OwnCall[Result]) -> Future[None]:
+        if self._has_own_threads:
+            return DaemonExecutor().submit(call.run)
+        return _SHARED_THREAD.submit(call)
+
+    def _run_in_loop_if_needed(self, call: OwnCall[Result], timeout_s: float) -> None:
+        if self._needs_loop or (call.had_wrong_thread and not self._has_own_threads):
+            call.run_again_here(timeout_s)
+            self._needs_loop = not call.had_wrong_thread
+
+    async def _await_answer(self, call: OwnCall[Result], timeout_s: float) -> None:
         """Await an `async` function in its own task, since it may ignore a cancellation."""
         if call.error is None and inspect.isawaitable(call.result):
             call.done.clear()
-            task = asyncio.create_task(call.await_result())
+            left_s = call.began_s + timeout_s - self._now_s()
+            task = asyncio.create_task(call.await_result(left_s))
             task.add_done_callback(lambda _task: call.done.set())
             try:
                 await asyncio.wait([task])
@@ -253,7 +315,9 @@ class OwnCaller:
         self._late.append(cast("OwnCall[object]", call))
 
     def _failure_of(self, call: OwnCall[Result], timeout_s: float) -> OwnFunctionError:
-        if (error := call.error) is None:
+        if call.had_wrong_thread and not self._has_own_threads and not call.ran_in_loop:
+            self._needs_loop = True  # It has failed after `start` had returned.
+        if (error := call.error) is None or isinstance(error, OverdueError):
             self._abandon(call, timeout_s)
             late = f"{self._subject} did not return within {timeout_s:g} s: make it faster"
             failure = OwnFunctionError(late)

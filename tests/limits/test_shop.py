@@ -1,7 +1,8 @@
 """A shop keeps its stock and its queue for buyers that can pay, and outlives its owner's bugs."""
 
+import sqlite3
 import threading
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 
 import msgspec
 
@@ -158,10 +159,9 @@ async def test_hung_deliveries_are_refunded_and_neither_block_nor_change_a_later
 
 
 async def test_a_late_negotiate_gives_no_discount_and_changes_no_state(town):
-    released, calls = threading.Event(), []
+    released = threading.Event()
 
     def negotiate(self, talk):
-        calls.append(threading.current_thread())
         released.wait()
         self.stock = 0
         return talk.bid
@@ -170,5 +170,36 @@ async def test_a_late_negotiate_gives_no_discount_and_changes_no_state(town):
         talk = await strangers.offered(key(1), CALL)
         answer = await talk.ask(Counter(tariff=tariff(flat=1)))
         released.set()
-        calls[0].join()
+        assert shop._callers["negotiate"]._latest.done.wait(30)
         assert (answer.terms.limits.amount_max, shop.status["stock"]) == (PRICE, 1)
+
+
+async def test_a_seller_uses_the_sqlite_connection_that_it_has_opened_at_its_start(town):
+    def quote(self, request):
+        return self._db.execute("select price from packs").fetchone()[0]
+
+    async def deliver(self, sale):
+        self._db.execute("update packs set price = 2 * price")
+
+    with closing(sqlite3.connect(":memory:")) as db:
+        db.execute("create table packs as select ? as price", [PRICE / TOKEN])
+        changes = {"stock": 2, "price": None, "quote": quote, "deliver": deliver, "_db": db}
+        async with swap_street(town, **changes) as (shop, agree, _):
+            assert [await cost_of(await agree()) for _ in range(2)] == [PRICE, 2 * PRICE]
+            assert shop.status["faults"] == {}
+
+
+async def test_a_seller_keeps_what_its_slow_first_quote_has_loaded(town):
+    released = threading.Event()
+
+    def quote(self, request):
+        if self._model is None:
+            released.wait()
+            self._model, self.stock = PRICE / TOKEN, 7
+        return self._model
+
+    async with swap_street(town, price=None, quote=quote, _model=None) as (shop, agree, strangers):
+        assert (await strangers.offered(key(1), CALL)).offer is None
+        released.set()
+        assert shop._callers["quote"]._latest.done.wait(30)
+        assert (await cost_of(await agree()), shop.status["stock"]) == (PRICE, 0)

@@ -1,13 +1,17 @@
 """An owner's function may fail or hang, and is called again afterwards."""
 
 import asyncio
+import signal
+import sqlite3
 import sys
 import threading
+from contextlib import closing, suppress
+from functools import cache
 from unittest.mock import Mock
 
 import pytest
 
-from tangleway.basics import own_calls
+from tangleway.basics import interrupting, own_calls
 from tangleway.basics.own_calls import LATE_CALLS_FREE, WINDOW_S, OwnCaller
 from tangleway.basics.own_code import OwnFunctionError, failures_to
 
@@ -108,3 +112,64 @@ async def test_a_simulation_calls_directly_and_gets_the_failure():
         found = await caller.call_async(threading.get_ident, time_limit=None, check=int)
         assert found == threading.get_ident()
         assert [caller.call(lambda: 1 / 0)] == failures
+
+
+@pytest.mark.parametrize("opens_at_first_call", [False, True])
+async def test_functions_share_an_sqlite_connection(monkeypatch, opens_at_first_call):
+    monkeypatch.setattr(own_calls, "_SHARED_THREAD", own_calls._SharedThread())
+    connection = cache(lambda: sqlite3.connect(":memory:"))
+    if not opens_at_first_call:
+        connection()
+
+    def price():
+        return connection().execute("select 5").fetchone()[0]
+
+    waited, awaited = caller_of(timeout_s=30), caller_of(timeout_s=30)
+    for _ in range(2):
+        assert waited.call(price) == 5
+        assert await awaited.call_async(price, time_limit=asyncio.timeout, check=int) == 5
+    assert waited.call(lambda: connection().close()) is None
+
+
+def test_a_function_in_the_loops_thread_has_its_limit_and_recovers(hang):
+    caller, handler = caller_of(timeout_s=0.3), signal.getsignal(signal.SIGINT)
+
+    def stuck():
+        while True:
+            with suppress(Exception):
+                hang()
+
+    with closing(sqlite3.connect(":memory:")) as db:
+        caller.call(db.commit)
+        assert "did not return within 0.3 s" in str(caller.call(stuck))
+        assert (caller.call(db.commit), caller.alert) == (None, "")
+    assert signal.getsignal(signal.SIGINT) is handler
+
+
+async def test_a_function_that_moves_devices_is_never_repeated():
+    work = Mock(side_effect=asyncio.get_running_loop)
+    caller = caller_of(timeout_s=30, moves_devices=True)
+    await caller.call_async(work, time_limit=asyncio.timeout, check=bool)
+    assert ("no running event loop" in caller.alert, work.call_count) == (True, 1)
+
+
+@pytest.mark.parametrize("is_stopped", [False, True])
+async def test_an_async_function_that_blocks_ends_at_its_limit_or_after_ctrl_c(
+    monkeypatch, hang, is_stopped
+):
+    monkeypatch.setattr(interrupting, "LAST_CHANCE_S", 0.01)
+
+    async def deliver():
+        await asyncio.sleep(0)
+        if is_stopped:
+            signal.raise_signal(signal.SIGINT)
+        hang()
+
+    caller, check = caller_of(timeout_s=600 if is_stopped else 0.2, moves_devices=True), Mock()
+    before = signal.signal(signal.SIGINT, stop := Mock())
+    try:
+        await caller.call_async(deliver, time_limit=asyncio.timeout, check=check)
+    finally:
+        signal.signal(signal.SIGINT, before)
+    assert ("did not return" in caller.alert, check.called) == (True, False)
+    assert stop.called == is_stopped
