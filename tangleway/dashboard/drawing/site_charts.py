@@ -79,11 +79,12 @@ def power_chart(
     for row in range(canvas.rows):
         canvas.write((AXIS + day.past, row), signs.of(NOW_LINE), NOW_LINE.tone)
     for index, each in enumerate(day.columns):
-        _draw_power(canvas, AXIS + index, each, scale, tone=CARS if index < day.past else PLANNED)
+        tone = CARS if index < day.past else PLANNED
+        _draw_power(canvas, AXIS + index, each, scale=scale, tone=tone)
     _draw_limit(canvas, day, scale)
     for index, each in enumerate(day.columns):
         if each.is_overloaded:
-            _draw_overload(canvas, AXIS + index, each, scale)
+            _draw_overload(canvas, AXIS + index, each, scale=scale)
     _name_lower_limits(canvas, day)
     _label_starts(canvas, day, outlets)
     return [*canvas.lines(), _time_axis(day, signs)]
@@ -167,7 +168,7 @@ def _draw_scale(canvas: Canvas, scale: PowerScale) -> None:
 
 
 def _draw_power(
-    canvas: Canvas, column: int, power: DayColumn, scale: PowerScale, *, tone: Tone
+    canvas: Canvas, column: int, power: DayColumn, *, scale: PowerScale, tone: Tone
 ) -> None:
     """Draw what is taken from the grid above zero, and an export below it, in half rows."""
     height, base = (max(0, each) / scale.row_w for each in (power.total_w, power.building_w))
@@ -182,7 +183,7 @@ def _draw_power(
             canvas.write(cell, "█" if is_full else "▀", EXPORT, back=EXPORT if is_full else None)
 
 
-def _draw_overload(canvas: Canvas, column: int, power: DayColumn, scale: PowerScale) -> None:
+def _draw_overload(canvas: Canvas, column: int, power: DayColumn, *, scale: PowerScale) -> None:
     """Draw the part of a bar from the limit's line upwards; even a small excess covers the line."""
     line = scale.row_above(power.limit_w or 0)
     height = max(0.5, power.total_w / scale.row_w - (scale.zero - line))
