@@ -11,6 +11,9 @@ from tangleway.capacity import CapacitySource
 USED_SHARE = 0.85
 """A car that draws this part of its limit uses it: cars stay a little below theirs."""
 
+RATED_SHARE = 0.9
+"""The part of its rating at which an outlet is at its maximum, even with a low voltage."""
+
 
 class LimitKind(StrEnum):
     """The limits that can bind an outlet."""
@@ -72,6 +75,6 @@ def binding_limit(
         return BindingLimit(LimitKind.CONTROL)
 
     # A car with one phase leaves most of the rated power unused, even at the highest current.
-    is_rated = power_w >= USED_SHARE * outlet.power_w_max
+    is_rated = power_w >= RATED_SHARE * outlet.power_w_max
     has_all = share_w >= outlet.whole_limit_w(outlet.power_w_max)
     return BindingLimit(LimitKind.STATION if is_rated and has_all else LimitKind.CAR)

@@ -28,6 +28,9 @@ LIMIT_TEXTS = {
 OWN_LIMITS = {LimitKind.STATION, LimitKind.CAR}
 """The limits that bind a car from which the site withholds nothing."""
 
+ONE_PHASE_SHARE = 0.4
+"""A car that draws less than this part of its load uses one of its outlet's three phases."""
+
 
 def with_binding_limit(site: RunningSite, view: OutletView) -> OutletView:
     """Return an outlet with its reserved power, and with the limit that binds its car."""
@@ -48,7 +51,12 @@ def with_binding_limit(site: RunningSite, view: OutletView) -> OutletView:
     else:
         rated = kw_text(power.site.outlets[name].power_w_max)
         note = control.note(name) if control and limit.kind in OWN_LIMITS else ""
-        notes = (view.why, note if name not in power.site.caps_w else "")
+        is_slower = limit.kind not in OWN_LIMITS and _uses_one_phase(power.site, name)
+        notes = (
+            "one-phase car" * is_slower,
+            view.why,
+            note if name not in power.site.caps_w else "",
+        )
         why = "; ".join(
             filter(None, (f"{view.power_w / W_PER_KW:.1f} of {rated} kW: {text}", *notes))
         )
@@ -74,6 +82,14 @@ def _limit_text(site: Site, name: str, limit: BindingLimit) -> str:
     if any(site.claims[each].rank < site.claims[name].rank for each in cars):
         text += ", others first"
     return text
+
+
+def _uses_one_phase(site: Site, name: str) -> bool:
+    """Return whether the measured current shows that a car gets only a third of its share."""
+    draw = site.draws.get(name)
+    if draw is None or draw.value.current_a is None:
+        return False
+    return 0 < draw.value.power_w < ONE_PHASE_SHARE * draw.load_w
 
 
 def _competes(site: Site, name: str) -> bool:

@@ -17,6 +17,7 @@ from tests.ordinary.nights.staffed_garage import watch
 from tests.support.dashboard.heard import model_of, news
 from tests.support.drivers.setups import fake_setup
 from tests.unit.tangleway.dashboard.still_site import site_picture
+from tests.visits.virtual_time import wait
 
 
 def car(outlet, **more):
@@ -59,7 +60,7 @@ def assert_shown(view, history, *rows):
 
 
 def test_circuit_station_and_car():
-    night = Night([car(1), car(2), car(3), car(4, amperes=10), car(5, phases=1)], site_a=100)
+    night = Night([car(1), car(2), car(3), car(4, amperes=14), car(5, phases=1)], site_a=100)
     view, history, _ = observed(
         night,
         wiring={name: {"circuit": "east"} for name in "12"},
@@ -71,7 +72,7 @@ def test_circuit_station_and_car():
         history,
         *[("circuit", "5.5 of 11 kW: circuit east limit shared by 2 cars")] * 2,
         ("station", "11.0 of 11 kW: station's maximum"),
-        ("car", "6.9 of 11 kW: the car takes no more"),
+        ("car", "9.7 of 11 kW: the car takes no more"),
         ("car", "3.7 of 11 kW: the car takes no more"),
     )
 
@@ -81,6 +82,18 @@ def test_the_site_limit_is_named_although_a_control_function_is_overruled():
         view, history, _ = observed(Night([car(1), car(2), car(3)], site_a=30), control=name)
 
     assert_shown(view, history, *[("site", "6.9 of 11 kW: site limit shared by 3 cars")] * 3)
+
+
+def test_a_car_that_gets_a_third_of_its_share_is_explained():
+    view, history, _ = observed(Night([car(1, phases=1), car(2)], site_a=20))
+
+    limit = "site limit shared by 2 cars"
+    assert_shown(
+        view,
+        history,
+        ("site", f"2.3 of 11 kW: {limit}; one-phase car"),
+        ("site", f"6.9 of 11 kW: {limit}"),
+    )
 
 
 def test_control_function():
@@ -184,7 +197,7 @@ def test_the_history_explains_an_ending_and_has_no_outdated_state(act, ending):
         await garage.until(22.05)
         act(garage.bays[1])
         for pause_s in (0.01,) * 20 + (1, 2, 70):  # Each question makes the site record its state.
-            await asyncio.sleep(pause_s)
+            await wait(pause_s)
             view = await garage.ask()
         return view
 
