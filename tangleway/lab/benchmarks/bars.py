@@ -57,8 +57,8 @@ PROMISES: Mapping[str, RatioLimit | Mapping[str, RatioLimit]] = {
     "site.written_mb": RatioLimit(4, "at most"),
     "study.day_s": RatioLimit(2, "at most"),
     "study.stays_s": RatioLimit(5, "at most"),
-    "study.replay": RatioLimit(4),
-    "study.replay_large": RatioLimit(4),
+    "study.replay": RatioLimit(8),
+    "study.replay_large": RatioLimit(8),
     "study.large_s": RatioLimit(12, "at most"),
 }
 """The limit of each promised result, or its limits by vector instructions."""
