@@ -75,7 +75,7 @@ OWN_NAMES = {"start": "arrival", "end": "departure", "energy": "kwh"}
 PARTS = """
     solar, *sonne, zonne, =sol, =pv, green, grun, =grid, *netz, reseau, =rete, battery, =bat, akku,
     *speicher, discharg, *entlad, =mid, request, target, =max, avg, average, loss, saving, reactive,
-    estimat, remain, announc, planned, expect, desired, capacit
+    estimat, remain, announc, planned, expect, desired, capacit, efficien, =km, mile
 """
 """Words that show that a column does not contain the charged energy, but only a part of it, a
 limit, or another quantity."""
@@ -96,6 +96,22 @@ START = WantedColumn(
     is_needed=False,
 )
 
+DURATION = WantedColumn(
+    name="duration",
+    about="how long a car was plugged in",
+    words="""
+        plug duration, total duration, connected time, time connected, *standzeit, parkdauer;
+        duration, *dauer, duree, durac, durat, varig, varakt, *duur, kesto, length,
+        czas trwania;
+        total time, connected
+    """,
+    never="idle, parking, inactiv, discharg",
+    rather_not="charg, lade, laad, activ, aktiv",
+    holds=_is_duration,
+    is_needed=False,
+    unless="end",
+)
+
 SESSION_COLUMNS = (
     START,
     WantedColumn(
@@ -109,21 +125,7 @@ SESSION_COLUMNS = (
         holds=is_time,
         is_needed=False,
     ),
-    WantedColumn(
-        name="duration",
-        about="how long a car was plugged in",
-        words="""
-            plug duration, total duration, connected time, time connected, *standzeit, parkdauer;
-            duration, *dauer, duree, durac, durat, varig, varakt, *duur, kesto, length,
-            czas trwania;
-            total time, connected
-        """,
-        never="idle, parking, inactiv, discharg",
-        rather_not="charg, lade, laad, activ, aktiv",
-        holds=_is_duration,
-        is_needed=False,
-        unless="end",
-    ),
+    DURATION,
     WantedColumn(
         name="energy",
         about="the energy that a car has charged",

@@ -11,7 +11,7 @@ from tangleway.records.past.hours import HourColumn, are_hours, spread_sample
 from tangleway.records.past.numbers import NumberColumn, is_empty
 from tangleway.records.past.questions import VALUE_LENGTH_MAX
 from tangleway.records.past.row_zones import local_zone, zone_in, zone_of_offsets
-from tangleway.records.past.session_columns import CLOCK_COLUMNS
+from tangleway.records.past.session_columns import CLOCK_COLUMNS, DURATION
 from tangleway.records.past.tables import TableOptions, TextTable
 from tangleway.records.past.times import (
     UNITS_S,
@@ -56,8 +56,6 @@ class Stays:
         self._positions = positions
         self.unreadable = ""
         """The first cell with a time that could not be read; empty if there was none."""
-        self.has_lengths = "duration" in positions and "end" not in positions
-        """Whether the file has the lengths of stays instead of their ends."""
         self.is_zoned = False
         """Whether the times are in UTC; if not, they are local."""
         self.zone = ""
@@ -66,7 +64,6 @@ class Stays:
         """Whether some times lack the time zone that others have."""
         self._has_row_zones = False
         self._time_s: Callable[[str], int | None]
-        self._length = _length_reader(sheet, positions, options)
 
         names = [name for name in ("start", "end", "announced_departure") if name in positions]
         cells = [cell for name in names for cell in sheet.cells(positions[name])]
@@ -83,6 +80,9 @@ class Stays:
         else:
             self._time_s = HourColumn(start, cells, decimal=options.decimal).read
 
+        self.has_lengths = "duration" in positions and "end" not in positions
+        """Whether the file has the lengths of stays instead of their ends."""
+        self._length = _length_reader(sheet, positions, options)
         self._plain_columns: tuple[int, int] | None = None
         """The columns of start and end, if each has a whole time. That is much faster to read."""
         has_parts = self._has_row_zones or {"start_clock", "end_clock"} & positions.keys()
@@ -97,7 +97,7 @@ class Stays:
         if not {"end", "end_clock", "duration"} & self._positions.keys():
             raise PastFileError(
                 "no column seems to contain when sessions end, or how long they are: name the"
-                " column with --column end=NAME"
+                " column with --column end=NAME or --column duration=NAME"
             )
         self._find_zone(sheet, time)
 
@@ -124,6 +124,8 @@ class Stays:
                 clocks.questions.miss(column.name, column.about)
         clocks.questions.check()
         positions |= clocks.positions
+        if "duration" not in options.columns and _is_other_duration(sheet, positions):
+            del positions["duration"]
 
     def _find_zone(self, sheet: TextTable, time: TimeColumn) -> None:
         """Find the zone in a column of zones, in the heading of the starts, or in their cells."""
@@ -213,6 +215,18 @@ class Stays:
         if isinstance(zone, int):
             return shown_s - zone
         return (zone or self._site_clock).moment_s(shown_s)
+
+
+def _is_other_duration(sheet: TextTable, positions: dict[str, int]) -> bool:
+    """Return whether the column that looks like the length of stays contains something else.
+
+    `Connected Time` may be the time of day of the arrival. `Charge Duration` may end long before
+    the departure. Both are ignored if another column has the time of day of the departure.
+    """
+    if (column := positions.get("duration")) is None or "end_clock" not in positions:
+        return False
+    is_charging_time = (DURATION.rank(sheet.header[column]) or 0) >= RATHER_NOT
+    return is_charging_time or column == positions.get("start_clock")
 
 
 def holds_days(sheet: TextTable, column: int) -> bool:

@@ -17,6 +17,10 @@ _JOINT = re.compile(
 )
 """Matches the boundaries of words in `startDateTime`, `HourUTC` and `UTCTransactionStart`."""
 
+_JOINED_KWH = re.compile(r"(?<=[A-Za-z])(?i:(?<!pea|bul|pac|wee|wor|bru|rui))(?=kWh)")
+"""Matches the start of the unit in `ConsumedkWh`. In `PeakWh` or `VerbruikWh`, the k ends a
+word."""
+
 _UNIT = re.compile(r"\b(?:([km]) ?)?w ?[.·*-]? ?h(?=e?\b)")
 """Matches a unit of energy in any spelling, such as `kw·h`."""
 
@@ -42,6 +46,6 @@ def words_of(name: str) -> tuple[str, ...]:
         for each in unicodedata.normalize("NFKD", name[:NAME_LENGTH_MAX].translate(_LETTERS))
         if not unicodedata.combining(each)
     )
-    parted = _JOINT.sub(" ", plain.replace("_", " ")).lower()
+    parted = _JOINT.sub(" ", _JOINED_KWH.sub(" ", plain).replace("_", " ")).lower()
     units = _PER_UNIT.sub(r" per\1 ", _KILOWATT.sub("kw", _UNIT.sub(r"\1wh", parted)))
     return tuple(re.findall(r"co2|[^\W\d_]+|\d+|[%€$£¥¢]", _CO2.sub(" co2 ", units)))

@@ -214,3 +214,31 @@ def test_no_single_cell_refuses_a_table():
         rows[0][dice.choice([*layout])] = dice.choice(cells)
         run = tw.replay(rows, prices=MORNING, sharing=lambda car: car.leaves_in_s, limit_kw=9)
         assert [row["session"] for row in run.sessions[-5:]] == [1, 2, 3, 4, 5], rows[0]
+
+
+@pytest.mark.parametrize(
+    ("name", "energy"),
+    [("ConsumedkWh", 12), ("TotalkWh", 12), ("VerbruikkWh", 12), ("VerbruikWh", 12_000)],
+)
+def test_a_unit_may_be_joined_to_the_name(replay, name, energy):
+    run = replay(f"Start,End,{name}", f"2018-03-14 18:00,2018-03-15 07:00,{energy}")
+    assert cells(run, "kwh") == [(12,)]
+
+
+def test_energy_by_distance_is_not_the_charged_energy(replay):
+    run = replay("Start,End,kwhTotal,Efficiency_WhKm", "2018-03-14 18:00,2018-03-15 07:00,7,161")
+    assert cells(run, "kwh") == [(7,)]
+
+
+@pytest.mark.parametrize("names", ["Connected Time,Disconnected Time", "Start Time,End Time"])
+def test_times_of_day_are_preferred_to_the_time_spent_charging(replay, names):
+    run = replay(f"Date,{names},Charge Duration (min),kWh", "08/21/2023,22:30:00,01:15:00,60,20")
+    assert cells(run, "arrival_h", "departure_h") == [(22.5, 25.25)]
+
+
+def test_a_length_with_an_unknown_name_is_asked_for_as_a_length(replay):
+    lines = ("start_date;charging_time_hh_mm_ss;energy_kwh", "2022-07-06T12:00:00;08:15:00;27")
+    with pytest.raises(InputError, match=re.escape('columns={"duration": "NAME"}')):
+        replay(*lines)
+    run = replay(*lines, columns={"duration": "charging_time_hh_mm_ss"})
+    assert cells(run, "arrival_h", "departure_h") == [(12, 20.25)]
