@@ -21,7 +21,7 @@ class Dated(Enum):
     shown in their messages."""
 
 
-class Way(NamedTuple):
+class LimitWay(NamedTuple):
     """One form in which a limit can be sent."""
 
     has_other_unit: bool
@@ -31,16 +31,18 @@ class Way(NamedTuple):
     purpose: str
 
 
-WAYS = tuple(Way(*each) for each in product((False, True), (False, True), Dated, (TX, TX_DEFAULT)))
+WAYS = tuple(
+    LimitWay(*each) for each in product((False, True), (False, True), Dated, (TX, TX_DEFAULT))
+)
 """The ways to set a limit, the usual one first. A learned way is saved as its index in this list,
 so add new ways at the end."""
 
 
-def other_ways(present: Way, *, fixed: set[str], is_clock_off: bool) -> list[Way]:
+def other_ways(present: LimitWay, *, fixed: set[str], is_clock_off: bool) -> list[LimitWay]:
     """Return the ways that would change a profile, those with the fewest changes first.
 
     Args:
-        fixed: The fields of `Way` that must stay as they are.
+        fixed: The fields of `LimitWay` that must stay as they are.
         is_clock_off: Whether the station's clock differs from the agent's.
 
     >>> fixed = {"has_other_unit", "dated"}
@@ -48,8 +50,8 @@ def other_ways(present: Way, *, fixed: set[str], is_clock_off: bool) -> list[Way
     [1, 6, 7]
     """
 
-    def changes(way: Way) -> set[str]:
-        return {name for name in Way._fields if getattr(way, name) != getattr(present, name)}
+    def changes(way: LimitWay) -> set[str]:
+        return {name for name in LimitWay._fields if getattr(way, name) != getattr(present, name)}
 
     ways = (each for each in WAYS if is_clock_off or each.dated is not Dated.BY_US)
     possible = [each for each in ways if changes(each) and not changes(each) & fixed]
