@@ -49,7 +49,7 @@ def measure(load, traffic):
 def main(runs):
     alone, together = Traffic(), Traffic()
     with tempfile.TemporaryDirectory() as name, Machines(Path(name, "street")) as machines:
-        os.chmod(name, 0o755)  # noqa: PTH101 (PostgreSQL may run as another user)
+        Path(name).chmod(0o755)  # PostgreSQL may run as another user.
         Path(name, "alone").mkdir()
         with running_node(Path(name, "alone"), alone) as one:
             if os.geteuid() == 0:  # The machines' user needs a cache of its own.

@@ -88,7 +88,6 @@ async def test_the_town_pays_again_after_the_primarys_machine_is_killed(
         server_program(program)
     validators = " ".join(f"--validator v{number}" for number in machines.numbers)
     await do(f"ledger new street --currency EUR {machines.options} {validators}")
-    machines.town.chmod(0o755)
     machines.start(*machines.numbers)
     signing = {n: start(f"validator --config street/v{n}/validator.toml") for n in machines.numbers}
     await until(lambda: "is open" in machines.said())

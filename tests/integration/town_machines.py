@@ -83,6 +83,7 @@ class Machines:
             if (folder / "database").exists():
                 words, start = [*NOT_AS_ROOT, *words], subprocess.Popen
                 if NOT_AS_ROOT:
+                    self.town.chmod(0o755)
                     subprocess.run(["chown", "-R", "nobody:", folder], check=True)
             with (self.town / f"{number}.out").open("a") as output:
                 self._running[number] = start(list(map(str, words)), stdout=output, stderr=output)

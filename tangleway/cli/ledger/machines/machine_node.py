@@ -21,8 +21,9 @@ from tangleway.node.operators import INVITATION, Invitation
 from tangleway.node.store import SILENT_S, serving_name
 from tangleway.runtime import run_until_first_done
 from tangleway.settings import load, read_key
+from tangleway.supervision.errors import ProcessFailedError
 from tangleway.supervision.events import NodeTookOver, ProcessDied, ProcessEvent, ProcessReady
-from tangleway.supervision.keeper import is_hopeless
+from tangleway.supervision.keeper import HOPELESS_EXIT_CODES
 
 POLL_INTERVAL_S = 0.2
 
@@ -43,7 +44,6 @@ class MachineNode:
         self.runner = PartRunner(folder, logs=folder / "logs", observe=self._observe)
         self._process_id: int | None = None
         self._serves_since_s: float | None = None
-        self._is_hopeless = False
         self.is_starting = False
         self.revision = ""
         """The revision of the shared files with which it was started; empty while it is stopped."""
@@ -91,20 +91,26 @@ class MachineNode:
         tell("the town's files have changed")
 
     async def _run(self, node: AsyncExitStack) -> None:
-        """Start the node. Return after a pause if its keeper will not restart it."""
+        """Start the node; return after a pause if another attempt may help.
+
+        A node that has found its ledger damaged or outdated stays off, as on a single machine.
+        """
         if (self._folder / RETIRED).exists():
             warn("the town has moved to other folders: stop this ledger run")
-            await asyncio.Event().wait()
-        try:
-            await self._start(node)
-            while not self._is_hopeless:  # noqa: ASYNC110 (it is rare, and in no hurry)
-                await asyncio.sleep(RETRY_S)
-        except (TanglewayError, OSError) as error:
-            warn(str(error))
-        await asyncio.sleep(RETRY_S)
+        else:
+            try:
+                await self._start(node)
+            except (TanglewayError, OSError) as error:
+                warn(str(error))
+                if not (
+                    isinstance(error, ProcessFailedError) and error.code in HOPELESS_EXIT_CODES
+                ):
+                    await asyncio.sleep(RETRY_S)
+                    return
+        await asyncio.Event().wait()
 
     async def _start(self, node: AsyncExitStack) -> None:
-        self.is_starting, self._is_hopeless = True, False
+        self.is_starting = True
         try:
             await self._prepare()
             await self.runner.start(node, [replace(node_part(self._folder), stands_by=True)])
@@ -144,4 +150,3 @@ class MachineNode:
                 self._serves_since_s = time.monotonic()
             case ProcessDied():
                 self._process_id = self._serves_since_s = None
-                self._is_hopeless = is_hopeless(event)
