@@ -149,3 +149,12 @@ def test_a_folder_without_measurements_is_named(tmp_path: Path) -> None:
     with pytest.raises(BenchFileError, match="has no measurements: run `tangleway bench all"):
         write_page(tmp_path)
     assert list(tmp_path.parent.glob(f"{tmp_path.name}*")) == [tmp_path]
+
+
+def test_a_row_shows_one_run():
+    """The median figure is 30, but the run with the median ratio had 40."""
+    result = summarize(
+        "node.throughput", [10, 30, 40], unit="s", peer_name="p", peer_figures=[10, 10, 20]
+    )
+    text = page_text({"node": document(result)}, Notes(), folder="performance")
+    assert row(text, "node.throughput")[1:3] == ["40 s", "2x p (40 ÷ 20)"]
