@@ -121,7 +121,8 @@ def _delivery_text(line: TranscriptLine, *, has_one_journal: bool) -> str:
 
 def _session_cells(picture: Picture, session: SessionPicture) -> tuple[str, ...]:
     row = session.row
-    reason = f": {row.reason}" if row.reason and not session.is_good else ""
+    is_usual = session.is_good and row.paid  # A refunded sale ends well, too.
+    ending = f"{row.state}: {row.reason}" if row.reason and not is_usual else row.state
     share = (
         f"{HUNDRED * session.open_max / session.slice_amount:.0f} % of a slice"
         if session.slice_amount and session.pieces
@@ -138,7 +139,7 @@ def _session_cells(picture: Picture, session: SessionPicture) -> tuple[str, ...]
         tokens(row.billed),
         tokens(row.paid),
         share,
-        sign(session.is_good, row.state, f"{row.state}{reason}"),
+        sign(session.is_good, ending, ending),
     )
 
 
