@@ -1,5 +1,6 @@
 """Functions see their sales and their money, and a car's shop pays its bills."""
 
+import asyncio
 import datetime as dt
 import re
 import runpy
@@ -276,3 +277,29 @@ def test_refunds_of_its_shop_fail_no_purchase_of_a_car(kind):
     assert any("SEQUENCE_USED" in sale["reason"] for sale in own)
     assert sum(sale["paid"] > 0 for sale in own) == 60
     assert [step for step in run.skipped if step["vehicle"] == "owner"] == []
+
+
+@pytest.mark.heavy
+def test_a_refund_whose_money_the_owner_has_spent_is_explained():
+    class Late(tw.Seller):
+        item, price = "ride", 3
+
+        async def deliver(self, sale):
+            await asyncio.sleep(5)
+            return tw.Refusal("the taxi has left")
+
+    def taxi(car):
+        wait = {"step": "drive", "to": "yard", "depart_s": car.time_s + 10}
+        return None if car.hour > 8.1 else BUY if car.balance >= 2 else wait
+
+    cars = [
+        {"name": "taxi", "funds": "0.01", "itinerary": taxi},
+        {"name": "guest", "itinerary": [BUY | {"item": "ride"}]},
+    ]
+    with pytest.raises(tw.TanglewayError, match=r"fares .* must refund 3\b.* has only 1\.01"):
+        tw.simulate(town(*cars, shop=[shop(), shop("fares", seller=Late, owner="taxi")]))
+
+
+def test_a_car_without_funds_is_told_the_least_amount():
+    with pytest.raises(tw.TanglewayError, match=r'funds: must be more than 0, such as "0\.01"'):
+        tw.simulate(town({"name": "taxi", "funds": "0", "itinerary": [BUY]}))
