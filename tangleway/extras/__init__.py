@@ -3,8 +3,8 @@
 - `till`: anonymous tokens, so that a car's trips cannot be linked;
 - `channels`: signed and encrypted sensor data, which can be sold;
 - `grid`: grid capacity, booked by quarter hours;
-- `community`: solar power that neighbours share;
-- `replay`: a site's past sessions, charged again with other strategies.
+- `community`: solar power that neighbours share.
 """
 
 __all__: list[str] = []
+__path__.append(f"{__path__[0]}/old_names")

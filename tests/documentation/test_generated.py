@@ -1,7 +1,6 @@
 """What the manual says about verbs, documents and figures is what the program has."""
 
 import json
-import re
 
 import pytest
 
@@ -27,7 +26,7 @@ def test_the_house_has_its_floors() -> None:
     """The table of the packages has each of them, from the top down as pyproject.toml does."""
     page = (ROOT / "docs/concepts/architecture.md").read_text("utf-8")
     table = page[page.index("| layer | packages |") :]
-    names = [re.sub(r"^tangleway|(?<=\.lab)\..*", "", package) for package in PACKAGES]
+    names = [package.removeprefix("tangleway") for package in PACKAGES]
     floors = [table.index(f"`{name}`") for name in names]
     assert floors == sorted(floors)
 

@@ -143,7 +143,7 @@ def test_these_are_all_functions_that_owners_can_supply():
     } == {
         "scenarios/story/loading.py",  # It only checks that they exist.
         "tangleway/basics/own_code.py",
-        "tangleway/extras/replay/study.py",  # A replay is a simulation.
+        "tangleway/session_replay/study.py",  # A replay is a simulation.
         "tangleway/pricing/bidding.py",
         "tangleway/pricing/own_seller.py",  # `own_shop` calls it.
         "vehicle_agent/bargaining.py",  # `own_bids` calls it.

@@ -1,5 +1,5 @@
-"""The old name of `tangleway.extras.replay`."""
+"""The old name of `tangleway.session_replay`."""
 
-from tangleway.basics.add_ons import load_add_on
+from tangleway.basics.old_names.moved_packages import redirect
 
-load_add_on("replay", "old_names").redirect(__name__)
+redirect(__name__, "tangleway.session_replay")

@@ -1,5 +1,5 @@
 """The old name of `tangleway.extras.till`."""
 
-from tangleway.extras.old_names import redirect
+from tangleway.basics.old_names.moved_packages import redirect
 
-redirect(__name__)
+redirect(__name__, "tangleway.extras.till")

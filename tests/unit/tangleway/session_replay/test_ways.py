@@ -7,10 +7,10 @@ import pytest
 from scipy.optimize import linprog
 from scipy.sparse import coo_array
 
-from tangleway.extras.replay import PastSite, PlayedPast, replay
-from tangleway.extras.replay.playing import QUARTER_S, quarters_of
-from tangleway.extras.replay.ways import ALONE, AT_ONCE, BOOKED, FAIR
-from tests.unit.tangleway.extras.replay.evenings import LIMIT_W, street
+from tangleway.session_replay import PastSite, PlayedPast, replay
+from tangleway.session_replay.playing import QUARTER_S, quarters_of
+from tangleway.session_replay.ways import ALONE, AT_ONCE, BOOKED, FAIR
+from tests.unit.tangleway.session_replay.evenings import LIMIT_W, street
 
 
 def played(seed: int) -> PlayedPast:

@@ -5,7 +5,7 @@ from typing import Any
 
 from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
 from tangleway.basics.text_table import table_lines
-from tangleway.extras.replay.balance import (
+from tangleway.session_replay.balance import (
     balance_of,
     best_strategy,
     gain_of,
@@ -14,8 +14,8 @@ from tangleway.extras.replay.balance import (
     peaks_verdict,
     verdict,
 )
-from tangleway.extras.replay.playing import QUARTER_S, WayOutcome
-from tangleway.extras.replay.ways import PlayedPast
+from tangleway.session_replay.playing import QUARTER_S, WayOutcome
+from tangleway.session_replay.ways import PlayedPast
 
 SCHEMA = "tangleway.replay/1"
 """Name and version of the document's format."""

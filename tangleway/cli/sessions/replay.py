@@ -12,17 +12,6 @@ from tangleway.capacity import QUARTERS_A_DAY
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.files.network_currency import provisional_amount
 from tangleway.cli.terminal.lines import remark, say, say_json
-from tangleway.extras.replay import (
-    PastSite,
-    in_currency,
-    replay as play,
-    summary_document,
-    summary_lines,
-    with_tariff,
-    write_replay,
-)
-from tangleway.extras.replay.file_options import table_options
-from tangleway.extras.replay.tables import table_of
 from tangleway.records.past import (
     EnergyPrices,
     OpenQuestions,
@@ -34,6 +23,17 @@ from tangleway.records.past import (
     read_prices,
     read_sessions,
 )
+from tangleway.session_replay import (
+    PastSite,
+    in_currency,
+    replay as play,
+    summary_document,
+    summary_lines,
+    with_tariff,
+    write_replay,
+)
+from tangleway.session_replay.file_options import table_options
+from tangleway.session_replay.tables import table_of
 from tangleway.settings import UNITS, quantity
 
 SessionFile = Annotated[

@@ -15,7 +15,8 @@ from dataclasses import dataclass
 
 from ledger_core.units import S_PER_HOUR, WH_PER_KWH
 from scenarios.errors import ReplayError
-from tangleway.extras.replay.playing import (
+from tangleway.records.past import EnergyPrices, PastSession
+from tangleway.session_replay.playing import (
     ENOUGH_WH,
     QUARTER_S,
     PastSite,
@@ -23,8 +24,7 @@ from tangleway.extras.replay.playing import (
     PluggedCar,
     WayOutcome,
 )
-from tangleway.extras.replay.unshared import play_unshared
-from tangleway.records.past import EnergyPrices, PastSession
+from tangleway.session_replay.unshared import play_unshared
 from vehicle_agent import Quarter, plan_charging
 
 AT_ONCE, FAIR, ALONE, BOOKED = "at once", "fair shares", "each alone by price", "capacity booked"

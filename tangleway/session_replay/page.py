@@ -7,7 +7,7 @@ from pathlib import Path
 from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
 from scenarios.books.result import write_file
 from scenarios.reporting import STYLE, Axis, Chart, linear_axis, safe
-from tangleway.extras.replay.balance import (
+from tangleway.session_replay.balance import (
     balance_of,
     best_strategy,
     gain_of,
@@ -17,9 +17,9 @@ from tangleway.extras.replay.balance import (
     peaks_verdict,
     verdict,
 )
-from tangleway.extras.replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite, WayOutcome
-from tangleway.extras.replay.summary import ESTIMATED, missed_percent, rows_sentence
-from tangleway.extras.replay.ways import ALONE, AT_ONCE, BOOKED, FAIR, PlayedPast
+from tangleway.session_replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite, WayOutcome
+from tangleway.session_replay.summary import ESTIMATED, missed_percent, rows_sentence
+from tangleway.session_replay.ways import ALONE, AT_ONCE, BOOKED, FAIR, PlayedPast
 
 GUARD = "default-src 'none'; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'"
 """Content security policy of the page: it may load and run nothing."""

@@ -10,9 +10,6 @@ from msgspec.structs import replace
 
 from ledger_core import InputError
 from ledger_core.units import S_PER_HOUR
-from tangleway.extras.replay import inputs
-from tangleway.extras.replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite
-from tangleway.extras.replay.tables import text_table
 from tangleway.records.past import (
     SPRING,
     PlaceClock,
@@ -23,6 +20,9 @@ from tangleway.records.past import (
     rows_by_utc,
     usual_step_s,
 )
+from tangleway.session_replay import inputs
+from tangleway.session_replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite
+from tangleway.session_replay.tables import text_table
 
 REGULAR_MIN = 3
 """The number of equal steps from which a series may have a fixed interval."""

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from ledger_core.units import S_PER_HOUR
-from tangleway.extras.replay.playing import (
+from tangleway.session_replay.playing import (
     ENOUGH_WH,
     QUARTER_S,
     PastSite,

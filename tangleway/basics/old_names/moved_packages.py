@@ -1,4 +1,4 @@
-"""Keeps the import paths that the extras had in earlier releases, such as `tangleway.till`."""
+"""Keeps the import paths that packages had in earlier releases, such as `tangleway.till`."""
 
 import sys
 from importlib import import_module
@@ -14,12 +14,11 @@ MOVED = {
 """Modules that are now in the core."""
 
 
-def redirect(old: str) -> None:
-    """Make an old package, and each module in it, another name of the one in the extras.
+def redirect(old: str, new: str) -> None:
+    """Make an old package, and each module in it, another name of the new one.
 
     Without the finder, Python would load each module a second time, with classes of its own.
     """
-    new = f"tangleway.extras.{old.rpartition('.')[2]}"
     sys.modules[old] = import_module(new)
     sys.meta_path.insert(0, _OldModules(old, new))
     for name in MOVED:

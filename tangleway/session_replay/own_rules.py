@@ -18,7 +18,8 @@ from charger_agent import (
     share_power,
 )
 from ledger_core.units import S_PER_HOUR
-from tangleway.extras.replay.playing import (
+from tangleway.records.past import PastSession
+from tangleway.session_replay.playing import (
     ENOUGH_WH,
     QUARTER_S,
     QUARTERS_A_DAY,
@@ -26,7 +27,6 @@ from tangleway.extras.replay.playing import (
     PluggedCar,
     SharedPower,
 )
-from tangleway.records.past import PastSession
 
 PRICES_SHOWN = 2 * QUARTERS_A_DAY
 """The number of quarter hours in `SiteState.prices`."""

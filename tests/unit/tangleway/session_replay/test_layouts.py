@@ -10,7 +10,7 @@ import pytest
 
 import tangleway as tw
 from ledger_core import InputError
-from tangleway.extras.replay import tables
+from tangleway.session_replay import tables
 
 MORNING = [0.1] * 12 + [0.3] * 12
 

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Sequence
 from statistics import median
 
 from ledger_core.units import S_PER_HOUR
-from tangleway.extras.replay.playing import PastSite
 from tangleway.records.past import PastSessions, looks_like_watts
+from tangleway.session_replay.playing import PastSite
 
 USUAL_W = 11_000
 """The highest power of a session in our own layout that names none. [W]"""

@@ -3,7 +3,8 @@
 import msgspec
 import pytest
 
-from tangleway.extras.replay import (
+from tangleway.records.past.left_out import RowFault
+from tangleway.session_replay import (
     PastSite,
     PlayedPast,
     best_strategy,
@@ -14,9 +15,8 @@ from tangleway.extras.replay import (
     summary_lines,
     with_tariff,
 )
-from tangleway.extras.replay.ways import AT_ONCE, BOOKED
-from tangleway.records.past.left_out import RowFault
-from tests.unit.tangleway.extras.replay.evenings import LIMIT_W, street
+from tangleway.session_replay.ways import AT_ONCE, BOOKED
+from tests.unit.tangleway.session_replay.evenings import LIMIT_W, street
 
 
 def played(*, price: float | None = 0.35, currency: str = "EUR", peaks: float = 0.0) -> PlayedPast:

@@ -11,12 +11,6 @@ from ledger_core import InputError
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 from tangleway.basics.own_code import import_function
 from tangleway.basics.progress_bars import progress_bar
-from tangleway.extras.replay import checks, inputs
-from tangleway.extras.replay.file_options import in_python_terms, table_options
-from tangleway.extras.replay.own_rules import PRICES_SHOWN, OwnRules
-from tangleway.extras.replay.playing import ENOUGH_WH, QUARTER_S, QUARTERS_A_DAY, PastSite
-from tangleway.extras.replay.tables import is_table, row_labels, table_of
-from tangleway.extras.replay.time_series import QuarterValues
 from tangleway.records.past import (
     PastSessions,
     PlaceClock,
@@ -29,6 +23,12 @@ from tangleway.records.past import (
     read_sessions,
     sessions_in_utc,
 )
+from tangleway.session_replay import checks, inputs
+from tangleway.session_replay.file_options import in_python_terms, table_options
+from tangleway.session_replay.own_rules import PRICES_SHOWN, OwnRules
+from tangleway.session_replay.playing import ENOUGH_WH, QUARTER_S, QUARTERS_A_DAY, PastSite
+from tangleway.session_replay.tables import is_table, row_labels, table_of
+from tangleway.session_replay.time_series import QuarterValues
 
 Row = dict[str, Any]
 
