@@ -4,7 +4,8 @@ import msgspec
 from structlog import get_logger
 
 from charger_agent import MemoryNotes
-from charger_agent.drivers.ocpp.learned_quirks import LearnedQuirksStore
+from charger_agent.drivers.ocpp.learned_quirks import NOTE, LearnedQuirksStore
+from charger_agent.drivers.ocpp.limit_ways import WAYS, Dated, LimitWay
 from charger_agent.drivers.ocpp.v16.transaction_book import TransactionBook
 from charger_agent.drivers.ocpp.v201.transaction_events import OpenTransactions
 from tangleway.runtime import SystemClock
@@ -70,3 +71,13 @@ async def test_a_station_that_may_only_have_refused_tenths_gets_limits_again():
         await before.learn(takes_no_limits=True, refuses_whole_amperes=is_proved)
         await after.load("")
         assert after.known.takes_no_limits is is_proved
+
+
+async def test_a_way_that_was_saved_without_a_unit_keeps_its_meaning():
+    notes = MemoryNotes()
+    saved = {"way": 5, "takes_amperes": True, "obeys_late": True}
+    await notes.note(f"{NOTE}CP1", msgspec.msgpack.encode(saved))
+    quirks = LearnedQuirksStore("CP1", notes=notes, log=get_logger())
+    await quirks.load("")
+    assert WAYS[quirks.known.way] == LimitWay(True, False, Dated.BY_BEGIN, "TxDefaultProfile")
+    assert quirks.known.obeys_late
