@@ -5,16 +5,16 @@ import contextlib
 
 from charger_agent.drivers import SharedParts, session_token
 from charger_agent.station_outlet import OVERBILLED, OverbilledEnergy
-from ledger_core import TanglewayError
+from ledger_core import TanglewayError, UnavailableError
 from ledger_core.units import WH_PER_KWH, ceil_div
 from tangleway.negotiation import DialogueState, ElementKind, unearned
-from tangleway.runtime import Entry, Refunds, Runtime
+from tangleway.runtime import Entry, LedgerAwayError, Refunds, Runtime
 
 SALES_SEARCHED = 500
 """Among how many of the latest sales the one of a late message is looked for."""
 
 PAYMENT_POLL_S, PAYMENT_POLLS = 15.0, 40
-"""The interval and number of looks for that sale, whose payment may still be open. [real s]"""
+"""The interval and number of attempts, since the sale's payment may still be open. [real s]"""
 
 LEDGER_TIMEOUT_S = 10.0
 """How long to wait for the ledger; after that, a refund is paid in the background. [real s]"""
@@ -26,26 +26,40 @@ async def refund_overbilled(shared: SharedParts, runtime: Runtime) -> None:
     async with contextlib.AsyncExitStack() as stack:
         refunds = Refunds(runtime)
         stack.push_async_callback(refunds.close)
-        while True:
-            excess = await reports.get()
-            log = runtime.log.bind(energy_wh=excess.energy_wh)
-            try:
-                if (sale := await _find_sale(runtime, excess.token)) is None:
-                    log.warning("a sale has billed too much, but was not paid")
-                elif amount := _price_of(sale, excess.energy_wh):
+        tasks = await stack.enter_async_context(asyncio.TaskGroup())
+        while True:  # A sale that is never paid must not delay the refunds of others.
+            tasks.create_task(_refund_when_paid(await reports.get(), refunds))
+
+
+async def _refund_when_paid(excess: OverbilledEnergy, refunds: Refunds) -> None:
+    """Refund one excess as soon as its sale's payment allows that."""
+    runtime, reason = refunds.runtime, "its sale was not paid"
+    log = runtime.log.bind(energy_wh=excess.energy_wh)
+    for _ in range(PAYMENT_POLLS):
+        try:
+            if (sale := await _find_sale(runtime, excess.token)) is not None:
+                log = log.bind(dialogue=sale.dialogue[:8])
+                if amount := _price_of(sale, excess.energy_wh):
                     await refunds.give_back(sale, amount, within_s=LEDGER_TIMEOUT_S)
-                    log.info("refunded energy that did not flow", dialogue=sale.dialogue[:8])
-            except TanglewayError as error:
-                log.warning("overbilled energy is not refunded yet", reason=str(error))
+                    log.info("refunded energy that did not flow")
+                return
+        except LedgerAwayError:
+            log.info("overbilled energy will be refunded when the node answers")
+            return
+        except UnavailableError as error:
+            reason = str(error)
+        except TanglewayError as error:
+            reason = str(error)
+            break
+        await runtime.clock.sleep(PAYMENT_POLL_S)
+    log.warning("overbilled energy is not refunded", reason=reason)
 
 
 async def _find_sale(runtime: Runtime, token: str) -> Entry | None:
-    for _ in range(PAYMENT_POLLS):
-        for sale in await runtime.journal.latest_sales(SALES_SEARCHED):
-            if session_token(bytes.fromhex(sale.dialogue)) == token:
-                return sale
-        await runtime.clock.sleep(PAYMENT_POLL_S)
-    return None
+    sales = await runtime.journal.latest_sales(SALES_SEARCHED)
+    return next(
+        (each for each in sales if session_token(bytes.fromhex(each.dialogue)) == token), None
+    )
 
 
 def _price_of(sale: Entry, energy_wh: int) -> int:

@@ -1,7 +1,11 @@
 """A pulled cable ends a sale without a stop message; one that comes later corrects the bill."""
 
+from unittest.mock import patch
+
 import pytest
 
+from ledger_core import UnavailableError
+from tangleway.runtime import Refunds
 from tests.visits.habit_stage import arrive, overpaid
 from tests.visits.stage import visit
 from tests.visits.virtual_time import MINUTE, wait
@@ -46,6 +50,20 @@ async def test_a_late_stop_is_refunded_or_listed_and_never_billed_to_the_next(si
     assert unsold == ([500] if more_wh > 0 else [])
     assert await overpaid(site, first, first_wh + min(0, more_wh)) == pytest.approx(0, abs=0.02)
     assert await overpaid(site, second, second.got_wh) == pytest.approx(0, abs=0.02)
+
+
+@visit(usual=4, drivers=["ocpp16", "ocpp201"])
+async def test_a_refund_waits_for_a_payment_that_is_not_final_yet(site):
+    await site.charger(kw=11, habit=HoldsStopBack)
+    driver = await arrive(site, 1)
+    await wait(5 * MINUTE)
+    driver.unplug()
+    await wait(2 * MINUTE)
+    with patch.object(Refunds, "give_back", side_effect=UnavailableError("not final yet")):
+        site.station.send_stop(-500)
+        await wait(MINUTE)
+    await wait(MINUTE)
+    assert await overpaid(site, driver, driver.got_wh - 500) == pytest.approx(0, abs=0.02)
 
 
 @visit(usual=4, drivers=["ocpp16", "ocpp201"])
