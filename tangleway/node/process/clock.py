@@ -26,6 +26,7 @@ import structlog
 
 from ledger_core import CLOCK_SKEW_MAX_US
 from ledger_core.units import US_PER_S
+from tangleway.basics.boot import boot_id
 from tangleway.node.errors import LogWriteError, WrongClockError
 
 STEP_MAX_US = 10 * US_PER_S
@@ -50,9 +51,6 @@ _Result = TypeVar("_Result")
 UPTIME = Path("/proc/uptime")
 """The file in which Linux shows the seconds since the machine's start, including suspended time."""
 
-BOOT = Path("/proc/sys/kernel/random/boot_id")
-"""The file with an id that Linux creates at each start of the machine."""
-
 
 def now_us() -> int:
     """Return the time of day. [µs since 1970]"""
@@ -65,14 +63,6 @@ def uptime_us() -> int:
         return round(float(UPTIME.read_text("ascii").split()[0]) * US_PER_S)
     except (OSError, ValueError, IndexError):
         return time.monotonic_ns() // 1_000
-
-
-def boot_id() -> str:
-    """Return an id for this start of the machine, or an empty text if there is none."""
-    try:
-        return BOOT.read_text("ascii").strip()
-    except OSError:
-        return ""
 
 
 _TIMEX_SIZE = 512

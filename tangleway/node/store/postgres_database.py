@@ -18,6 +18,7 @@ from sqlalchemy import Connection, Engine, text
 from sqlalchemy.exc import DBAPIError, PendingRollbackError
 from sqlalchemy.schema import CreateSchema
 
+from tangleway.basics.boot import boot_id
 from tangleway.node.errors import (
     DataInUseError,
     LogDamagedError,
@@ -148,8 +149,14 @@ def lock_holder(session: Connection, schema: str) -> str:
 
 
 def serving_name(process_id: int) -> str:
-    """Return the session name of a serving node on this machine."""
-    return f"{SERVES}, process {process_id} on {socket.gethostname()}"[:NAME_MAX]
+    """Return the session name of a serving node on this machine.
+
+    By this name, a machine knows that its own node serves. Machines from one disk image may have
+    the same host name and process ids, so a mark of the machine comes before the end is cut off.
+    """
+    host = socket.gethostname()
+    mark = sha256(f"{boot_id()} {host}".encode()).hexdigest()[:8]
+    return f"{SERVES} [{mark}], process {process_id} on {host}"[:NAME_MAX]
 
 
 def _lock_key(schema: str) -> int:
