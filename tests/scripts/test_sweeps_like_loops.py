@@ -53,6 +53,12 @@ SEEDS = """
 start = lambda run: run.sales[0]["start_h"]
 
 @check
+def first_use():
+    random.seed(1)
+    tw.simulate
+    return random.random() == random.Random(1).random()
+
+@check
 def loop():
     return [start(tw.simulate(depot(), seed=seed)) for seed in (1, 2, 3)]
 
@@ -296,6 +302,10 @@ def test_the_seed_of_a_case_reaches_each_simulation_without_its_own(seeds):
 def test_global_generators_are_seeded_and_restored(seeds):
     assert seeds["global_generators"] == [[True, True], []]
     assert seeds["callers_generators"] == [True, []]
+
+
+def test_the_first_case_of_a_loop_keeps_its_random_numbers(seeds):
+    assert seeds["first_use"] == [True, []]
 
 
 def test_a_generator_that_ignores_the_seed_gives_a_warning(seeds):
