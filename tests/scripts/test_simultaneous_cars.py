@@ -24,7 +24,7 @@ def charger(name, place, outlets, price):
 
 SERVICES = {
     "bay": (
-        {"car_park": [car_park("near", "centre", 3, "3"), car_park("cheap", "market", 1, "1")]},
+        {"car_park": [car_park("near", "centre", 8, "3"), car_park("cheap", "market", 1, "1")]},
         {"step": "park", "duration_s": 3600, "budget": "20"},
     ),
     "outlet": (
@@ -38,7 +38,8 @@ def steps(service, policies):
     sellers, step = SERVICES[service]
     car = {"place": "centre", "funds": "50", "itinerary": [step]}
     cars = [
-        car | {"name": name, "policy": each} for name, each in zip("abc", policies, strict=False)
+        car | {"name": name, "policy": each}
+        for name, each in zip("abcdefgh", policies, strict=False)
     ]
     return sorted(
         tw.simulate(PLACES | sellers | {"vehicle": cars}).steps, key=lambda r: r["vehicle"]
@@ -51,6 +52,7 @@ def steps(service, policies):
         ("bay", ["fastest", "cheapest"]),
         ("bay", ["cheapest", "fastest"]),
         ("bay", ["fastest", "fastest", "cheapest"]),
+        ("bay", ["cheapest", *["fastest"] * 7]),
         ("outlet", ["fastest", "cheapest"]),
     ],
 )

@@ -167,6 +167,7 @@ class QueuePlaces:
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._called = asyncio.Event()
+        self._called_in_round = asyncio.Event()  # Separate, so that a call also ends a later wait.
         self._released: dict[bytes, asyncio.Event] = {}  # By seller, for its latest refusal.
         self._has_left = False
         self._pause_s = 0.0
@@ -191,6 +192,14 @@ class QueuePlaces:
     def record_call(self) -> None:
         """Record that a seller has called the car."""
         self._called.set()
+        self._called_in_round.set()
+
+    async def wait_within_round(self, at_most_s: float) -> None:
+        """Wait briefly for a call, while the car has offers of other sellers. [real s]"""
+        with contextlib.suppress(TimeoutError):
+            async with self._clock.timeout(at_most_s):
+                await self._called_in_round.wait()
+        self._called_in_round.clear()
 
     async def wait_for_turn(self, at_most_s: float) -> None:
         """Wait until a seller calls the car, for a limited time. [real s]"""
