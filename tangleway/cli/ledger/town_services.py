@@ -1,6 +1,7 @@
 """What `ledger run` runs beside a serving node: the broker, and the town's watch."""
 
 import asyncio
+import socket
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext, suppress
 from functools import partial
@@ -62,6 +63,25 @@ async def run_broker(folder: Path, is_open: asyncio.Event, *, machine: int = 1) 
         greet = partial(tell, "the broker has its new password")
 
 
+async def check_broker(folder: Path, *, machine: int) -> None:
+    """Start a machine's broker for a moment, so that a fault shows before a failover needs it.
+
+    It gets another port, since devices must find only the serving machine's broker.
+
+    Raises:
+        BrokerUnavailableError: The machine has no working mosquitto.
+    """
+    invitation = Invitation.read(node_folder(folder) / INVITATION)
+    broker = BrokerSettings(url=invitation.operators[0].broker)
+    if invitation.own_broker or is_loopback(_place_of(broker, machine).host):
+        return
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        port = unused.getsockname()[1]
+    async with _broker_at(broker, machine, port=port):
+        pass
+
+
 async def watch_town(
     folder: Path,
     service: AlertService,
@@ -93,10 +113,16 @@ async def watch_town(
             await asyncio.sleep(NODE_START_S)
 
 
-def _broker_at(broker: BrokerSettings, machine: int) -> AbstractAsyncContextManager[str]:
-    place = broker.alternatives[machine - 1] if broker.alternatives else broker
+def _place_of(broker: BrokerSettings, machine: int) -> BrokerSettings:
+    return broker.alternatives[machine - 1] if broker.alternatives else broker
+
+
+def _broker_at(
+    broker: BrokerSettings, machine: int, *, port: int | None = None
+) -> AbstractAsyncContextManager[str]:
+    place = _place_of(broker, machine)
     login = (place.user, place.password or "") if place.user else None
-    return local_broker(place.port, login=login, is_shared=not is_loopback(place.host))
+    return local_broker(port or place.port, login=login, is_shared=not is_loopback(place.host))
 
 
 async def _next_login(folder: Path, present: BrokerSettings) -> BrokerSettings:

@@ -26,7 +26,7 @@ from tangleway.cli.ledger.machines.machine_alerts import MachineAlerts
 from tangleway.cli.ledger.machines.machine_node import MachineNode
 from tangleway.cli.ledger.machines.presence import MachineReport, TownView, read_view, send_report
 from tangleway.cli.ledger.machines.shared_files import LOCK, exchange_files, revision_of
-from tangleway.cli.ledger.town_services import run_broker, watch_town
+from tangleway.cli.ledger.town_services import check_broker, run_broker, watch_town
 from tangleway.cli.running.part_runner import tell, warn
 from tangleway.cli.watching.alert_service import AlertService, serving_metrics
 from tangleway.dashboard.model import RUNNER, Model
@@ -88,6 +88,7 @@ class MachineRunner:
             raise UnavailableError(
                 f"cannot listen ({error.strerror}): stop the ledger run or other program that does"
             ) from error
+        await check_broker(self._folder, machine=machine.number)
         for program in self._programs:
             await running.enter_async_context(running_program(program, self._folder))
         running.enter_context(DatabasePoller(self._store, self._exchange_reports))
