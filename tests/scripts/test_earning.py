@@ -285,7 +285,7 @@ def test_a_refund_whose_money_the_owner_has_spent_is_explained():
         item, price = "ride", 3
 
         async def deliver(self, sale):
-            await asyncio.sleep(5)
+            await asyncio.wait([asyncio.Future()], timeout=5)  # in simulated time
             return tw.Refusal("the taxi has left")
 
     def taxi(car):

@@ -18,7 +18,10 @@ VERBS = {
         "site.stickers",
         "Write one sheet to print, with the QR codes of all outlets and barriers.",
     ),
-    "show": ("site.show", "Show each outlet: its state, power, cost, who pays, and why it waits."),
+    "show": (
+        "site.show",
+        "Show each outlet: its state, power, cost, who pays, and why it waits or is slow.",
+    ),
     "stop": ("site.outlets", "End the sale at an outlet."),
     "start": ("site.outlets", "Start a free charge for the cable that is in."),
     "refund": ("site.refund", "Refund a charge to the card or account that has paid it."),
