@@ -9,7 +9,7 @@ from typing import NamedTuple, Protocol, cast
 
 STEP_DOWN_S = 1_800.0
 """Where power can be short, a station lowers a limit to 6 A unless it is renewed within this time.
-So a dead station does not keep its share all night. [story s]"""
+So a dead station does not keep its share all night. [simulated s]"""
 
 STATION_BUSY = "its station is serving another connector: wait until that car has left"
 """Why an outlet cannot be sold although nothing is broken. It raises no alert."""
@@ -22,7 +22,7 @@ class OutletLoad(NamedTuple):
     """The latest values of an outlet's meter, with or without a sale."""
 
     at_s: float
-    """When they were measured. [story s]"""
+    """When they were measured. [simulated s]"""
     power_w: int = 0
     energy_wh: int = 0
     current_a: float | None = None

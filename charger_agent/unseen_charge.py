@@ -13,7 +13,7 @@ TOLERANCE_S, TOLERANCE_SHARE = 120.0, 0.05
 
 
 class UnseenCharge(NamedTuple):
-    """A car's last meter value before an outage. Times are story seconds."""
+    """A car's last meter value before an outage. Times are simulated seconds."""
 
     at_s: float
     energy_wh: int

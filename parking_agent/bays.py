@@ -1,7 +1,7 @@
 """The bays of a car park, and how long each car has been there.
 
 Reservation and occupation work in the same way for all kinds of places: see
-`tangleway.runtime.places.places`. Times are arguments, in story seconds.
+`tangleway.runtime.places.places`. Times are arguments, in simulated seconds.
 """
 
 import math
@@ -19,9 +19,9 @@ class Stay:
     time, which is overstay.
 
     Args:
-        started_s: When the stay began. [story s]
-        booked_s: The booked time. [story s]
-        reserved_s: How long the bay was reserved before. [story s]
+        started_s: When the stay began. [simulated s]
+        booked_s: The booked time. [simulated s]
+        reserved_s: How long the bay was reserved before. [simulated s]
         latest: The latest counters, if a restart has interrupted the stay.
     """
 
@@ -55,7 +55,7 @@ class Stay:
         """Return the current counters; they never decrease, even if a clock is set back.
 
         Args:
-            at_s: The current time. [story s]
+            at_s: The current time. [simulated s]
             at_us: The current time. [µs since the Unix epoch, real time]
         """
         self._at_us = max(self._at_us, at_us)
@@ -80,7 +80,7 @@ class ParkingVisit:
     stay: Stay
     """Counts the time of this part only; `parked.stay` is the id of the whole stay."""
     time: ServiceTime = field(default_factory=ServiceTime)
-    """Story time without pauses."""
+    """Simulated time without pauses."""
     is_opened: bool = False
     """Whether the bill of the stay has begun: its first meter reading was taken."""
     is_ledger_slow: bool = False

@@ -132,7 +132,7 @@ class GantryTrade(TollTrade):
             self._paying[memory.dialogue] = passage
 
     def _ahead_s(self, arrival_us: int) -> float:
-        """Return the time until a passage, which is negative for a past one. [story s]"""
+        """Return the time until a passage, which is negative for a past one. [simulated s]"""
         ahead_us = max(-KEPT_US, arrival_us - self._clock.now_us()) if arrival_us else 0
         return ahead_us / US_PER_S * self._clock.speed
 

@@ -13,7 +13,7 @@ def posting_alerts(
     """Post a seller's lasting alerts during a block, if its settings have `notify`."""
     if not settings.notify:
         return nullcontext()
-    from tangleway.supervision.notifier import Recipient  # Stories start sooner without these.
+    from tangleway.supervision.notifier import Recipient  # Scenarios start sooner without these.
     from tangleway.supervision.own_posts import posting
 
     recipient = Recipient(settings.name, settings.notify, settings.notify_after_s)

@@ -403,7 +403,7 @@ class ParkingTrade(BarrierRequests):
         return self._reading(visit, at_s=self._clock.story_s())
 
     def news(self, terms: Terms) -> asyncio.Event | None:
-        """Let a story's stay with large slices go unread until its bill is due."""
+        """Let a scenario's stay with large slices go unread until its bill is due."""
         settings = self._settings
         is_quiet = settings.slice_amount and self._clock.speed > 1
         has_camera = any(each.camera for each in settings.ways_out.values())
@@ -463,7 +463,7 @@ class ParkingTrade(BarrierRequests):
         return visit
 
     def _reading(self, visit: ParkingVisit, *, at_s: float) -> Reading:
-        """Return a visit's counters at a given time. The first reading is zero. [story s]"""
+        """Return a visit's counters at a given time. The first reading is zero. [simulated s]"""
         now_us = self._clock.now_us()
         if not visit.is_opened:
             visit.is_opened = True

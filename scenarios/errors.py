@@ -3,20 +3,20 @@
 ```
 InputError (ledger_core)
 ├── ReplayError            a site's past cannot be replayed with this input
-├── StoryError             a story is invalid
+├── ScenarioError          a scenario is invalid
 ├── ResultFileError        the result cannot be written to this path
 └── DataFolderError        the folder for the run's data is in use or cannot be written
 UnavailableError (ledger_core)
 ├── BrokerAwayError        there is no broker at this address
-└── DatabaseMissingError   the story needs a PostgreSQL server, and there is none
+└── DatabaseMissingError   the scenario needs a PostgreSQL server, and there is none
 ```
 """
 
 from ledger_core import InputError, UnavailableError
 
 
-class StoryError(InputError):
-    """A story is invalid; the message names the file, the key and the valid values."""
+class ScenarioError(InputError):
+    """A scenario is invalid; the message names the file, the key and the valid values."""
 
 
 class ReplayError(InputError):
@@ -36,4 +36,4 @@ class BrokerAwayError(UnavailableError):
 
 
 class DatabaseMissingError(UnavailableError):
-    """The story needs a PostgreSQL server, which is not installed or does not start."""
+    """The scenario needs a PostgreSQL server, which is not installed or does not start."""

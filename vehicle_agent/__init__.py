@@ -3,7 +3,7 @@
 The three agent packages have the same structure:
 
 - *the device*: `RoadMap`, `RoadNetwork`, `Route` (where the car can drive), `Journey` (its position
-  and consumption at any story time), `Battery` (its energy and charging speed);
+  and consumption at any simulated time), `Battery` (its energy and charging speed);
 - *its needs*: `Drive`, `Charge`, `Park`, `Pass`, `Itinerary`; and `SpendingLimits`, which its owner
   sets;
 - *its progress*: saved, so that a restarted car continues where it was;
@@ -11,9 +11,9 @@ The three agent packages have the same structure:
   needs;
 - *its settings*: `VehicleSettings`;
 - *its agent*: `vehicle_agent.agent` runs the car, and `trip` takes its steps. They wait, send and
-  save; device, needs and policy only compute from their arguments, story time included.
+  save; device, needs and policy only compute from their arguments, simulated time included.
 
-Battery and movement are simulated in story time. A real car has no itinerary:
+Battery and movement are simulated in simulated time. A real car has no itinerary:
 `vehicle_agent.drivers` reads its signals, and `vehicle_agent.real` buys by them.
 """
 

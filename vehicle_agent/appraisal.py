@@ -31,7 +31,7 @@ SHARE_MIN = 2
 
 LATE_S = 900
 """Assumed delay of a car that leaves a car park. When offers are compared, their prices include
-this time. [story s]"""
+this time. [simulated s]"""
 
 
 def expected_usage(
@@ -40,8 +40,8 @@ def expected_usage(
     """Return what the car will use if everything goes as planned.
 
     Args:
-        overstay_s: How much longer than booked the car will park. [story s]
-        reserved_s: How long the place is reserved. [story s]
+        overstay_s: How much longer than booked the car will park. [simulated s]
+        reserved_s: How long the place is reserved. [simulated s]
     """
     usage = msgspec.structs.replace(needed_usage(terms, needs), reserved_s=reserved_s)
     if terms.service is not Service.PARK:
@@ -75,7 +75,7 @@ def is_dearer_than_offered(
     A charger with a price for time earns more if it delivers less power than promised.
 
     Args:
-        charge_s: How long the car's own battery needs to charge. [story s]
+        charge_s: How long the car's own battery needs to charge. [simulated s]
         start_percent: The share of the price that the car has accepted to pay in advance. [%]
     """
     terms, call = memory.terms, memory.call
@@ -97,8 +97,8 @@ def stay_cost_max(stay: DialogueState, now: Instant, *, left_s: float, speed: fl
 
     Args:
         stay: The first dialogue of the stay.
-        left_s: How much longer the car wants to stay, if it has not asked to leave. [story s]
-        speed: Story seconds in a real second.
+        left_s: How much longer the car wants to stay, if it has not asked to leave. [simulated s]
+        speed: Simulated seconds in a real second.
     """
     terms, began, until = stay.terms, stay.started, stay.leaves_since or now
     if terms is None or began is None:

@@ -93,7 +93,7 @@ class BatteryModel(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
             power_w_limit: The charger's highest power; with 0, charging never ends. [W]
 
         Returns:
-            The time. [story s]
+            The time. [simulated s]
         """
         to_wh = min(to_wh, self.capacity_wh)
         if from_wh >= to_wh:
@@ -177,7 +177,7 @@ class Battery:
         return max(0, math.ceil(self.model.capacity_wh * percent / 100) - self._energy_wh)
 
     def time_to_charge_s(self, energy_wh: int, *, power_w_limit: float) -> float:
-        """Return how long it takes to charge an amount of energy at a charger's power. [story s]"""
+        """Return how long it takes to charge an amount of energy at a charger's power. [simulated s]"""
         return self.model.time_to_charge_s(
             from_wh=self._energy_wh,
             to_wh=self._energy_wh + energy_wh,

@@ -1,8 +1,8 @@
 """Decides whether a car asks its sellers again, and when.
 
 Two things keep a car asking. The *network* may have lost a message, or a seller may be restarting:
-that takes real seconds, whatever the story's speed. And the *driver* may wait for a place to become
-free: that counts in story time, so that a town sells the same at every speed.
+that takes real seconds, whatever the scenario's speed. And the *driver* may wait for a place to become
+free: that counts in simulated time, so that a town sells the same at every speed.
 """
 
 from random import Random
@@ -31,10 +31,10 @@ ROUNDS_MAX = 20
 eight if no seller answers."""
 
 QUEUE_S = 90.0
-"""How long a car without `patience_s` asks while all places are taken. Stories set it. [real s]"""
+"""How long a car without `patience_s` asks while all places are taken. Scenarios set it. [real s]"""
 
 WAITING_INTERVAL_S = 240.0
-"""The longest pause between the rounds of a driver who waits. [story s]"""
+"""The longest pause between the rounds of a driver who waits. [simulated s]"""
 
 WAITING_SHARE = 0.2
 """Such a pause is this share of the time waited so far, so a short wait ends soon."""
@@ -47,9 +47,9 @@ class Patience:
         self._clock = clock
         self._random = random
         self.began_s = clock.story_s()
-        """When the car began to ask. [story s]"""
+        """When the car began to ask. [simulated s]"""
         self.retried_at_s = self.began_s
-        """When the latest of its quick rounds after an unclear answer has ended. [story s]"""
+        """When the latest of its quick rounds after an unclear answer has ended. [simulated s]"""
         self._unclear_rounds = 0
         self._retry_s = SEEK_AGAIN_S
 
@@ -59,7 +59,7 @@ class Patience:
         Args:
             is_clear: Whether the car has heard all sellers, so that only waiting can help.
             are_busy: Whether most sellers did not answer.
-            until_s: Until when the driver waits. [story s]
+            until_s: Until when the driver waits. [simulated s]
         """
         jitter = self._random.uniform(1, PAUSE_GROWTH)
         retry_s = 0.0

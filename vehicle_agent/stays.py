@@ -64,7 +64,7 @@ must call the operator."""
 
 SHORT_S = 60
 """Parking time that a car books in order to leave, if its car park cannot sell only the exit: the
-shortest time that every car park sells. [story s]"""
+shortest time that every car park sells. [simulated s]"""
 
 CLOSE_S = 20.0
 """How long a car waits for the ledger's result of a payment before it continues; the dialogue is
@@ -120,7 +120,7 @@ class ParkingStays:
         self._vehicle_class = vehicle_class
 
     def bookable_s(self, duration_s: float) -> float:
-        """Return how much of a stay one agreement can book. [story s]"""
+        """Return how much of a stay one agreement can book. [simulated s]"""
         return min(duration_s, BOOKING_MAX_S * self._clock.speed)
 
     async def park(
@@ -129,8 +129,8 @@ class ParkingStays:
         """Stay as long as wanted and ask to leave, unless the agreement ends earlier.
 
         Args:
-            left_s: The rest of the stay, which was booked as far as possible. [story s]
-            overstay_s: How much longer the car stays without booking it. [story s]
+            left_s: The rest of the stay, which was booked as far as possible. [simulated s]
+            overstay_s: How much longer the car stays without booking it. [simulated s]
         """
         booked_s = self.bookable_s(left_s)
         stays_on = booked_s < left_s
@@ -155,7 +155,7 @@ class ParkingStays:
         itself. Only an exit that opens without an agreement must be recorded.
 
         Args:
-            until_s: Until when the car wants to stay. [story s]
+            until_s: Until when the car wants to stay. [simulated s]
 
         Returns:
             Whether the car was still inside. If not, the car park had nothing to sell.
@@ -194,7 +194,7 @@ class ParkingStays:
         return was_inside
 
     async def _pause(self, pause_s: float, *, until_s: float) -> None:
-        """Wait before the next agreement, but not beyond the end of the stay. [real s, story s]"""
+        """Wait before the next agreement, but not beyond the end of the stay. [real s, simulated s]"""
         left_s = (until_s - self._clock.story_s()) / self._clock.speed
         await self._clock.sleep(min(pause_s, left_s if left_s > 0 else ASK_AGAIN_S))
 
@@ -271,7 +271,7 @@ class ParkingStays:
         lower.
 
         Args:
-            left_s: How much longer the car wants to stay. [story s]
+            left_s: How much longer the car wants to stay. [simulated s]
         """
         budget = visit.record.order.at_most or 0
         entry = await self._runtime.journal.session(stay.entry.hex()) if stay.entry else None
@@ -289,7 +289,7 @@ class ParkingStays:
         """Return a dialogue in which the time is agreed, or which has ended with `EXIT_OPENS`.
 
         Args:
-            left_s: The time to book; 0 to leave. [story s]
+            left_s: The time to book; 0 to leave. [simulated s]
             budget: The highest price. [base units]
             place: `PAID_LATER` to pay only a promise, which opens no exit.
 

@@ -1,6 +1,6 @@
 """The power that a simulated car asks for while its battery takes less and less.
 
-Only vouchers tell a site of a new demand, and in a fast story they are many minutes apart. So the
+Only vouchers tell a site of a new demand, and in a fast scenario they are many minutes apart. So the
 car asks for the mean power until the next one. If that voucher comes sooner or later than expected,
 the car makes up for the difference. A charge then takes the same time whatever its tariff is.
 """
@@ -14,7 +14,7 @@ ESTIMATES = 5
 """Number of rounds in which a mean power is estimated; each removes most of the error."""
 
 ON_TIME_S = 20
-"""A smaller difference from the battery's curve may come from rounding, and stays. [story s]"""
+"""A smaller difference from the battery's curve may come from rounding, and stays. [simulated s]"""
 
 SERVED_SHARE = 0.9
 """A car that gets less than this share of its demand is slowed down by the site."""
@@ -24,7 +24,7 @@ class Taper:
     """Follows a battery's curve during one agreement.
 
     Args:
-        speed: Story seconds in a real second.
+        speed: Simulated seconds in a real second.
     """
 
     def __init__(self, battery: Battery, charge: DialogueState, *, speed: float) -> None:

@@ -15,7 +15,7 @@ ROUTES_MAX = 32
 """Maximum number of routes that are searched for one drive: all ways round five gates in a row."""
 
 TollQuote = Callable[[str, float], Awaitable[int | None]]
-"""Returns a gate's toll at a story time; None if the gate refuses the car. [base units]"""
+"""Returns a gate's toll at a simulated time; None if the gate refuses the car. [base units]"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +55,7 @@ class Ways:
         avoid: frozenset[str] = NO_GATES,
         needs_toll: bool = False,
     ) -> Way:
-        """Return the best way for a departure at `at_s`. [story s]
+        """Return the best way for a departure at `at_s`. [simulated s]
 
         Args:
             needs_toll: Whether to ask for the tolls even if there is only one way.

@@ -33,7 +33,7 @@ class KnownPrices:
         self._log = log
         self._version = 0
         self._versions: dict[int, tuple[float, dict[int, float]]] = {0: (-math.inf, {})}
-        """By number: since when each version is known, and its prices. [story s]"""
+        """By number: since when each version is known, and its prices. [simulated s]"""
         self._secondary: set[int] = set()  # The times with prices of a secondary auction.
         self._notes: tuple[str, ...] = ()
         self._problem = self._doubt = ""
@@ -63,7 +63,7 @@ class KnownPrices:
         return () if all(map(math.isnan, prices)) else prices
 
     def version_before(self, ago_s: float) -> int:
-        """Return the version that held some time ago, or the oldest that is kept. [story s]"""
+        """Return the version that held some time ago, or the oldest that is kept. [simulated s]"""
         then_s = self._quarters.now_s() - ago_s
         earlier = (number for number, (since_s, _) in self._versions.items() if since_s <= then_s)
         return max(earlier, default=min(self._versions))

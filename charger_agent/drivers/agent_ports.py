@@ -13,7 +13,7 @@ class StoryClock(Protocol):
     """The part of a clock that a simulation needs."""
 
     def story_s(self) -> float:
-        """Return the story time. [s]"""
+        """Return the simulated time. [s]"""
         ...
 
 
@@ -22,7 +22,7 @@ class DriverClock(StoryClock, Protocol):
 
     @property
     def speed(self) -> float:
-        """The story seconds per real second."""
+        """The simulated seconds per real second."""
         ...
 
     def now_us(self) -> int:

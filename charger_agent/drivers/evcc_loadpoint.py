@@ -21,10 +21,10 @@ SAME_TURN_S = 0.3
 
 
 class Loadpoint:
-    """The latest values of a loadpoint. All times are story time.
+    """The latest values of a loadpoint. All times are simulated time.
 
     Args:
-        speed: The story seconds per real second.
+        speed: The simulated seconds per real second.
     """
 
     def __init__(self, speed: float) -> None:

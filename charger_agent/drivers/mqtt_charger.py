@@ -118,7 +118,7 @@ class MqttCharger(MqttDevice):
 
     @property
     def limit_left_s(self) -> float:
-        """The remaining duration of the current limit; infinite for the fallback. [story s]"""
+        """The remaining duration of the current limit; infinite for the fallback. [simulated s]"""
         left_s = self._until_s - self._now_s()
         return left_s if left_s > 0 else FOREVER_S
 

@@ -37,7 +37,7 @@ class MeterJudge:
     Args:
         metered_w: The highest power that the meter may show. [W]
         coarse_wh: The largest step of the meter's energy register that is allowed. [Wh]
-        slack_s: The longest delay between measuring a value and receiving it. [story s]
+        slack_s: The longest delay between measuring a value and receiving it. [simulated s]
         meter: The meter's name in error messages.
     """
 
@@ -57,7 +57,7 @@ class MeterJudge:
         self._spare_wh = 1.0
 
     def possible_wh(self, elapsed_s: float) -> float:
-        """Return the most energy that can flow within a given time. [Wh, story s]"""
+        """Return the most energy that can flow within a given time. [Wh, simulated s]"""
         return self._metered_w * (max(0.0, elapsed_s) + self._slack_s) / S_PER_HOUR
 
     def objection(self, before_wh: float, now_wh: float, *, within_s: float) -> str:
@@ -66,7 +66,7 @@ class MeterJudge:
         Args:
             before_wh: The earlier value. [Wh]
             now_wh: The later value. [Wh]
-            within_s: The time between the two values. [story s]
+            within_s: The time between the two values. [simulated s]
         """
         if now_wh < before_wh:
             return f"{self._meter} fell from {before_wh:.0f} to {now_wh:.0f} Wh: have it checked"
@@ -86,7 +86,7 @@ class MeterJudge:
 
         Args:
             counted_wh: What the meter has counted and nobody has been billed for. [Wh]
-            within_s: The time since the last call. [story s]
+            within_s: The time since the last call. [simulated s]
         """
         room_wh = self._metered_w * within_s / S_PER_HOUR + self._spare_wh
         flowed_wh = int(min(counted_wh, room_wh))
@@ -105,11 +105,11 @@ class _Backlog:
         self._judge = judge
         self._used_until_s = 0.0  # by `clock`
         self.clock = ServiceTime()
-        """Story time without the pauses."""
+        """Simulated time without the pauses."""
         self.energy_wh = 0.0
 
     def release_wh(self, at_s: float) -> int:
-        """Use the time up to `at_s`, and return the energy that passes in it. [story s, Wh]"""
+        """Use the time up to `at_s`, and return the energy that passes in it. [simulated s, Wh]"""
         time_s = max(0.0, self.clock.at_s(at_s) - self._used_until_s)
         self.skip(at_s)
         passed_wh = self._judge.flowed_wh(self.energy_wh, within_s=time_s)
@@ -117,7 +117,7 @@ class _Backlog:
         return passed_wh
 
     def skip(self, at_s: float) -> None:
-        """Let no energy pass for the time up to `at_s`. [story s]"""
+        """Let no energy pass for the time up to `at_s`. [simulated s]"""
         self._used_until_s = self.clock.at_s(at_s)
 
 
@@ -143,7 +143,7 @@ class PlausibleRegister:
         self.energy_wh = 0
         """The register's value, which never decreases. [Wh]"""
         self.at_s = 0.0
-        """When the device last sent a value. [story s]"""
+        """When the device last sent a value. [simulated s]"""
         self.power_w = 0
         """The power when the device last sent a value. [W]"""
 
@@ -158,7 +158,7 @@ class PlausibleRegister:
         Args:
             raw_wh: The device's value, which for some devices restarts at zero in each session.
                 [Wh]
-            at_s: The current time. [story s]
+            at_s: The current time. [simulated s]
         """
         self._raw_wh, self.power_w = raw_wh, 0
         self._raw_since_s = self.at_s = at_s
@@ -192,9 +192,9 @@ class PlausibleRegister:
 
         Args:
             raw_wh: The device's value. [Wh]
-            at_s: When the value arrived. [story s]
+            at_s: When the value arrived. [simulated s]
             elapsed_s: The time since the last value by the device's own clock, for queued values
-                that arrive together. [story s]
+                that arrive together. [simulated s]
             counts: False to only check the value. Its energy then waits for a later call.
             has_restarted: Whether the meter had a reason to restart since the last value: the
                 device has rebooted, or another car is connected.
@@ -248,7 +248,7 @@ class PlausibleRegister:
 
         Args:
             raw_wh: The device's value. [Wh]
-            at_s: When the value arrived. [story s]
+            at_s: When the value arrived. [simulated s]
             has_restarted: The same as for `take`.
 
         Raises:
@@ -267,7 +267,7 @@ class PlausibleRegister:
 
         Args:
             raw_wh: The device's value, read for the second time. [Wh]
-            at_s: The current time. [story s]
+            at_s: The current time. [simulated s]
         """
         fell = self._raw_wh is not None and raw_wh < self._raw_wh
         return fell and raw_wh <= self._judge.possible_wh(at_s - self.at_s) + 1

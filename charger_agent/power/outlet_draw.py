@@ -34,21 +34,21 @@ CURRENT_ERROR, CURRENT_ERROR_A = 0.02, 0.6
 
 HOLD_S = 5.0
 """How long a limit still counts after a lower one: a car has this long to follow (IEC 61851), and
-may have started since its last meter value. [story s]"""
+may have started since its last meter value. [simulated s]"""
 
 EXCEEDS_S = 15.0
 """How long after a lower limit a meter may still show the earlier one: some stations pass a limit
-on 10 s late. [story s]"""
+on 10 s late. [simulated s]"""
 
 IGNORES_S = 45.0
-"""How long an outlet exceeds its limit until it is an offender. [story s]"""
+"""How long an outlet exceeds its limit until it is an offender. [simulated s]"""
 
 VALUE_AGE_MAX_S = 180.0
-"""How long a meter value counts if no other one follows. [story s]"""
+"""How long a meter value counts if no other one follows. [simulated s]"""
 
 
 class OutletDraw:
-    """The latest meter value of an outlet, and its recent limits. [W, Wh, story s]"""
+    """The latest meter value of an outlet, and its recent limits. [W, Wh, simulated s]"""
 
     def __init__(
         self, driver: ChargerDriver, first: OutletLoad, *, rated_w: int | None, clock: Clock

@@ -78,7 +78,7 @@ async def _send(driver: ChargerDriver, chore: Chore) -> None:
 async def reserve_at_device(
     keeper: ReservationKeeper, dialogue: bytes, *, for_s: float, ports: DevicePorts
 ) -> None:
-    """Tell a device to reserve its outlet for a given time. [story s]"""
+    """Tell a device to reserve its outlet for a given time. [simulated s]"""
 
     async def reserve() -> None:
         await answer_or_none(keeper.reserve(session_token(dialogue), for_s), "reserve", ports.log)

@@ -22,7 +22,7 @@ REQUEST_BEFORE_US = US_PER_S
 """How long before a change a station is asked for a value, so that it arrives in time. [µs]"""
 
 FIRST_ENERGY_S = 4.0
-"""How soon the first energy after a change is read, since it gets the lower price. [story s]"""
+"""How soon the first energy after a change is read, since it gets the lower price. [simulated s]"""
 
 
 @runtime_checkable
@@ -31,7 +31,7 @@ class _ReportsLate(Protocol):
 
     @property
     def measured_at_s(self) -> float:
-        """When the value that `meter` has last returned was measured. [story s]"""
+        """When the value that `meter` has last returned was measured. [simulated s]"""
 
     def request_value(self) -> None:
         """Let the next call of `meter` ask the device for a value."""
@@ -54,7 +54,7 @@ class PriceChanges:
 
     @property
     def steady_s(self) -> float:
-        """The time until a change of price needs a reading. [story s]"""
+        """The time until a change of price needs a reading. [simulated s]"""
         now_us = self._time.now_us()
         if not self._station and len(self._schedule.periods(self._arrived_us, now_us)) > 1:
             return FIRST_ENERGY_S

@@ -36,7 +36,7 @@ class Moment(ReplayViewer):
 
 
 def draw(folder: Path) -> None:
-    """Run a story with fifty cars, and write `dashboard_map.svg`."""
+    """Run a scenario with fifty cars, and write `dashboard_map.svg`."""
     file = folder / "rush.rec"
     run = ["tangleway", "run", "rush_hour", "--headless", "--data", folder / "data"]
     subprocess.run([*run, "--record", file], stdout=subprocess.DEVNULL, check=True)

@@ -25,7 +25,7 @@ from tangleway.basics.python_versions import runtime_checkable
 from tangleway.runtime import Capability as Capability, Clock
 
 PULSE_S_MAX = 60.0
-"""The longest opening time: after a minute, the next car would get through. [story s]"""
+"""The longest opening time: after a minute, the next car would get through. [simulated s]"""
 
 
 class Position(StrEnum):
@@ -48,13 +48,13 @@ class GateDriverSetup(msgspec.Struct, frozen=True, kw_only=True):
     opens_on_fault: bool
     """Whether the barrier opens if it has a fault: right for an exit, wrong for an entry."""
     pulse_s: float = 5.0
-    """The usual opening time. [story s]"""
+    """The usual opening time. [simulated s]"""
     options: Mapping[str, Any]
     """The driver's options from the settings file. The driver checks them."""
     clock: Clock
-    """The clock: the barrier moves in story time, the device's protocol uses real time."""
+    """The clock: the barrier moves in simulated time, the device's protocol uses real time."""
     random: random.Random
-    """The random number generator, seeded by the story."""
+    """The random number generator, seeded by the scenario."""
     log: FilteringBoundLogger = structlog.get_logger()
     """The agent's log; never log secrets."""
 
@@ -99,7 +99,7 @@ class GateDriver(Protocol):
         A second call can extend that time, but never shorten it.
 
         Args:
-            seconds: The time, above 0, at most `PULSE_S_MAX`. [story s]
+            seconds: The time, above 0, at most `PULSE_S_MAX`. [simulated s]
 
         Raises:
             DriverRefusedError: The time is out of range; the barrier does not move.

@@ -54,7 +54,7 @@ def silent_errors(gate: str) -> Iterator[None]:
 
 
 class LongestPulse:
-    """Remembers how long the gate will still be open after all commands so far. [story s]"""
+    """Remembers how long the gate will still be open after all commands so far. [simulated s]"""
 
     def __init__(self) -> None:
         self._until_s = 0.0
@@ -63,11 +63,11 @@ class LongestPulse:
         """Return the requested opening time, or the rest of the current one if that is longer.
 
         Args:
-            seconds: The requested time. [story s]
-            at_s: The current time. [story s]
+            seconds: The requested time. [simulated s]
+            at_s: The current time. [simulated s]
 
         Returns:
-            The opening time. [story s]
+            The opening time. [simulated s]
         """
         return max(seconds, self._until_s - at_s)
 
@@ -75,7 +75,7 @@ class LongestPulse:
         """Return whether the gate is still open.
 
         Args:
-            at_s: The current time. [story s]
+            at_s: The current time. [simulated s]
         """
         return self._until_s > at_s
 
@@ -83,7 +83,7 @@ class LongestPulse:
         """Record that the barrier is open for a limited time.
 
         Args:
-            seconds: How long it will still be open. [story s]
-            at_s: The current time. [story s]
+            seconds: How long it will still be open. [simulated s]
+            at_s: The current time. [simulated s]
         """
         self._until_s = max(self._until_s, at_s + seconds)

@@ -137,7 +137,7 @@ class PushSensor(BrokerDevice, ABC):
 
         Args:
             seconds: The opening time. `PULSE_S_MAX` means that an operator holds the gate open, for
-                example during a fire, so there may be no car. [story s]
+                example during a fire, so there may be no car. [simulated s]
         """
         self._unadmitted_vehicles = 0
         if self._silence_problem or self._value_problem or seconds >= PULSE_S_MAX:

@@ -43,7 +43,7 @@ class SensorSetup(msgspec.Struct, frozen=True, kw_only=True):
     clock: Clock
     """Real time, for the age of the sensor's messages."""
     random: random.Random
-    """The random number generator, seeded by the story."""
+    """The random number generator, seeded by the scenario."""
     log: FilteringBoundLogger = structlog.get_logger()
     """The agent's log."""
 
@@ -155,7 +155,7 @@ class WatchfulSensor(Protocol):
 
         Args:
             seconds: The opening time. `PULSE_S_MAX` means that an operator holds the gate open, so
-                there may be no car. [story s]
+                there may be no car. [simulated s]
         """
         ...
 

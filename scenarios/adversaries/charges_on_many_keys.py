@@ -31,7 +31,7 @@ class ChargesOnManyKeys:
     async def run(self) -> None:
         """Charge at all sites, under all keys at once."""
         runtime = self._runtime
-        # The time is negative until the story begins.
+        # The time is negative until the scenario begins.
         await runtime.clock.sleep_story(-runtime.clock.story_s())
         funds = await runtime.wallet.balance() // (KEYS + 1)
         async with asyncio.TaskGroup() as group:

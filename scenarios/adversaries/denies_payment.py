@@ -25,7 +25,7 @@ class ShutGate(SimulatedGate):
         """Do nothing, so that the barrier stays closed.
 
         Args:
-            seconds: Ignored. [story s]
+            seconds: Ignored. [simulated s]
         """
 
 

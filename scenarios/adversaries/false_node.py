@@ -1,4 +1,4 @@
-"""A node that lies, for stories: it keeps a correct ledger, but answers clients wrongly.
+"""A node that lies, for scenarios: it keeps a correct ledger, but answers clients wrongly.
 
 It can stop business, but it cannot cheat: what it has not signed proves nothing, and what it has
 signed can be used against it. Its current misdeeds are a set of names from `MISDEEDS`.
@@ -30,7 +30,7 @@ MISDEEDS = {
     "denies": "denies that holds and payments exist",
     "forks": "signs another history for one validator",
 }
-"""The possible misdeeds, by their name in a story."""
+"""The possible misdeeds, by their name in a scenario."""
 
 LATE_S = 3.0
 """Delay of late answers: less than the clients' time-outs. [s]"""

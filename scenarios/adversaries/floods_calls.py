@@ -43,7 +43,7 @@ class FloodsCalls:
     async def run(self) -> None:
         """Send the calls."""
         clock = self._runtime.clock
-        await clock.sleep_story(-clock.story_s())  # The time is negative until the story begins.
+        await clock.sleep_story(-clock.story_s())  # The time is negative until the scenario begins.
 
         async with contextlib.AsyncExitStack() as stack:
             find = self._runtime.discovery.find

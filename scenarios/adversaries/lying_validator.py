@@ -1,4 +1,4 @@
-"""A validator that lies, for stories and tests.
+"""A validator that lies, for scenarios and tests.
 
 `python -m scenarios.adversaries.lying_validator --config FILE` runs it.
 

@@ -19,7 +19,7 @@ from ledger_core import (
     TanglewayError,
     parse_records,
 )
-from scenarios.story.behaviours import StrangerSettings
+from scenarios.schema.behaviours import StrangerSettings
 from tangleway.negotiation import (
     DIALOGUE_SIZE,
     FRAME_SIZE_MAX,
@@ -97,7 +97,7 @@ class ProtocolFuzzer:
     async def run(self) -> None:
         """Attack for the time in the settings."""
         clock = self._runtime.clock
-        await clock.sleep_story(-clock.story_s())  # The time is negative until the story begins.
+        await clock.sleep_story(-clock.story_s())  # The time is negative until the scenario begins.
         until_us = clock.now_us() + int(self._settings.lasts_s * 1_000_000)
         link = self._runtime.discovery._link  # noqa: SLF001 (a stranger takes what is there)
         for role in ROLES:

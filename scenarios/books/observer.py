@@ -43,7 +43,7 @@ SURE = 0.1
 guess if the mean error is at most this share of the mean time between two cars."""
 
 SHIFTS_MAX = 200
-"""Maximum number of time differences that are tried for each kind of event: enough for any story,
+"""Maximum number of time differences that are tried for each kind of event: enough for any scenario,
 and still fast."""
 
 
@@ -89,7 +89,7 @@ class Linked(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def together(found: Iterable[Linked]) -> tuple[Linked, ...]:
-    """Return the combined results of several runs of a story, by kind of funding."""
+    """Return the combined results of several runs of a scenario, by kind of funding."""
     by_way: dict[str, list[Linked]] = defaultdict(list)
     for result in found:
         by_way[result.way].append(result)

@@ -1,6 +1,6 @@
 """Earlier releases' wordings of the reasons why dialogues ended.
 
-A story may require a reason by some of its words (`must.reasons`), so those words stay valid.
+A scenario may require a reason by some of its words (`must.reasons`), so those words stay valid.
 """
 
 import re

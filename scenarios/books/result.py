@@ -127,7 +127,7 @@ class Latency(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ValidatorRow(msgspec.Struct, frozen=True, kw_only=True):
-    """A validator of the story."""
+    """A validator of the scenario."""
 
     name: str
     """The validator's name in the policy."""

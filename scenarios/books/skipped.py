@@ -22,7 +22,7 @@ class SkippedStep(msgspec.Struct, frozen=True, kw_only=True):
     kind: str
     """`drive`, `charge`, `park`, `buy` or `leave`."""
     hour: float
-    """When the vehicle gave up, from the story's first midnight. [story h]"""
+    """When the vehicle gave up, from the scenario's first midnight. [simulated h]"""
     reason: str
 
     @classmethod

@@ -18,7 +18,7 @@ class JudgedStore:
     name: str
     """The store's owner: the node, or a validator."""
     lies: bool = False
-    """Whether the store belongs to a validator that lies in this story."""
+    """Whether the store belongs to a validator that lies in this scenario."""
     is_right: bool
     """Whether the audit found no fault, as in `tangleway ledger verify`."""
     reason: str

@@ -24,7 +24,7 @@ from scenarios.books.receipt_trials import failed_trial, trial_of
 from scenarios.books.trust_evidence import JudgedStore, ReceiptTrial, TrustEvidence
 from scenarios.run.cast import POLICY_FILE, Cast
 from scenarios.run.diary import RunDiary
-from scenarios.story.node_names import NODE
+from scenarios.schema.node_names import NODE
 from tangleway.node import read_policy
 from tangleway.node.audit import audit, stored_facts, stored_receipt
 from tangleway.node.log import LocalLog

@@ -1,6 +1,6 @@
-"""The invariants of a story with validators, as pure checks of what the run has left behind.
+"""The invariants of a scenario with validators, as pure checks of what the run has left behind.
 
-A result lists them after the invariants of every story, in the order of `TRUST_CHECKS`.
+A result lists them after the invariants of every scenario, in the order of `TRUST_CHECKS`.
 
 A record is *final* once a quorum of validators has signed a checkpoint that contains it. A
 validator *lies* if it signs a false checkpoint. `evidence.books` describes the stored ledger of
@@ -17,7 +17,7 @@ from ledger_core.units import US_PER_S
 from scenarios.books.finality import FinalityDelay
 from scenarios.books.invariants import Finding, counted, finding_of
 from scenarios.books.trust_evidence import TrustEvidence
-from scenarios.story.node_names import NODE
+from scenarios.schema.node_names import NODE
 
 TrustCheck: TypeAlias = Callable[[TrustEvidence], Finding]
 """A function that checks one invariant."""
@@ -83,7 +83,7 @@ def lies_are_refused(evidence: TrustEvidence) -> Finding:
     validators would have cheated only after the end of the scenario. These are not tested.
     """
     chosen = {books.name for books in evidence.books if books.lies}
-    # Of those that the story has set to lie, only these have begun before the run ended.
+    # Of those that the scenario has set to lie, only these have begun before the run ended.
     liars = chosen & {NODE, *evidence.lies_from_us}
     faults = [
         f"{alarm.by} raised an alarm about {alarm.about}, which was honest: {alarm.reason}"
@@ -186,7 +186,7 @@ TRUST_CHECKS: tuple[TrustCheck, ...] = (
     stores_pass_audit,
     receipt_proves,
 )
-"""All invariants of a story with validators, in display order."""
+"""All invariants of a scenario with validators, in display order."""
 
 
 def check_trust(evidence: TrustEvidence) -> tuple[Finding, ...]:

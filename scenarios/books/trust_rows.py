@@ -8,20 +8,22 @@ from scenarios.books.result import RunFinality, ValidatorRow
 from scenarios.books.trust_evidence import TrustEvidence
 from scenarios.run.cast import POLICY_FILE
 from scenarios.run.operators import Operator
-from scenarios.story.document import Story
+from scenarios.schema.document import Scenario
 
 
-def validator_rows(story: Story, evidence: TrustEvidence, folder: Path) -> Iterator[ValidatorRow]:
-    """Yield a row for each validator of a story.
+def validator_rows(
+    scenario: Scenario, evidence: TrustEvidence, folder: Path
+) -> Iterator[ValidatorRow]:
+    """Yield a row for each validator of a scenario.
 
     Args:
-        story: The story.
+        scenario: The scenario.
         evidence: Everything that the validators have left behind.
         folder: The run's folder.
     """
     signed = {books.name: books.signed_size for books in evidence.books}
-    for table in story.validator:
-        operator = Operator(story, table, run_folder=folder)
+    for table in scenario.validator:
+        operator = Operator(scenario, table, run_folder=folder)
         yield ValidatorRow(
             name=table.name,
             operator=table.operator,

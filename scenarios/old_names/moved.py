@@ -2,7 +2,7 @@
 
 from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.supervision.child import Part
-from tangleway.supervision.errors import ProcessFailedError, StoryPortError
+from tangleway.supervision.errors import ProcessFailedError, ScenarioPortError
 from tangleway.supervision.events import (
     LieFound,
     NodeTookOver,
@@ -28,7 +28,7 @@ __all__ = [
     "ProcessFailedError",
     "ProcessReady",
     "ProcessRestarts",
-    "StoryPortError",
+    "ScenarioPortError",
     "choose_ports",
     "fund",
 ]

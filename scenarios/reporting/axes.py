@@ -14,10 +14,10 @@ TIME_STEPS_S = (
     *(minutes * S_PER_MINUTE for minutes in (1, 2, 5, 10, 15, 30)),
     *(hours * S_PER_HOUR for hours in (1, 2, 3, 6, 12)),
 )
-"""Possible distances between two ticks of a time axis, besides whole days. [story s]"""
+"""Possible distances between two ticks of a time axis, besides whole days. [simulated s]"""
 
 A_MONDAY = dt.date(2024, 1, 1)
-"""Names the weekdays of a story without a date."""
+"""Names the weekdays of a scenario without a date."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,14 +78,14 @@ def clock_axis(
     ticks: int = 5,
     first_day: dt.date | None = None,
 ) -> Axis:
-    """Return a time axis in seconds, with the story's time and day below each tick.
+    """Return a time axis in seconds, with the scenario's time and day below each tick.
 
     Args:
         long_s: The axis's length. [s]
-        midnight_s: Position of the story's midnight, from the beginning of the axis. [s]
-        speed: How much faster than real time the story runs.
+        midnight_s: Position of the scenario's midnight, from the beginning of the axis. [s]
+        speed: How much faster than real time the scenario runs.
         ticks: Largest number of intervals.
-        first_day: The story's date, if it has one.
+        first_day: The scenario's date, if it has one.
     """
     from_s, span_s = -midnight_s * speed, long_s * speed
     days_s = math.ceil(span_s / ticks / S_PER_DAY) * S_PER_DAY

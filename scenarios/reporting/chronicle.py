@@ -1,4 +1,4 @@
-"""Records faults and alarms of a running story, with their times, for the report."""
+"""Records faults and alarms of a running scenario, with their times, for the report."""
 
 from scenarios.reporting.picture import Incident, PlotPoint
 from scenarios.run.diary import RunDiary

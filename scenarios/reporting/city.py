@@ -1,4 +1,4 @@
-"""The map of a story: places, roads, sellers, and the routes of vehicles."""
+"""The map of a scenario: places, roads, sellers, and the routes of vehicles."""
 
 import math
 from collections.abc import Iterable
@@ -6,9 +6,9 @@ from itertools import pairwise
 
 import msgspec
 
-from scenarios.story.document import Story
-from scenarios.story.programs import VEHICLE
-from scenarios.story.roster import road_map, roster
+from scenarios.schema.document import Scenario
+from scenarios.schema.programs import VEHICLE
+from scenarios.schema.roster import road_map, roster
 from tangleway.dashboard import Streets
 from tangleway.extra_settings.till import TILL_ROLE
 
@@ -60,16 +60,16 @@ class PlayedCity(msgspec.Struct, frozen=True, kw_only=True):
     river: tuple[Position, ...] = ()
 
 
-def city_of(story: Story) -> PlayedCity:
-    """Return the map of a story.
+def city_of(scenario: Scenario) -> PlayedCity:
+    """Return the map of a scenario.
 
     Args:
-        story: The story with its places, roads and agents.
+        scenario: The scenario with its places, roads and agents.
     """
-    roads = road_map(story)
+    roads = road_map(scenario)
     signs = (
         ShopSign(name=agent.name, kind=agent.kind.name, at_m=tuple(agent.own["position_m"]))
-        for agent in roster(story)
+        for agent in roster(scenario)
         if agent.kind != VEHICLE
         and agent.kind.name != TILL_ROLE
         and agent.own.get("position_m") is not None
@@ -78,7 +78,7 @@ def city_of(story: Story) -> PlayedCity:
         places={place.name: place.position_m for place in roads.places},
         roads=tuple(road.ends for road in roads.roads),
         shops=tuple(signs),
-        river=story.river,
+        river=scenario.river,
     )
 
 

@@ -110,7 +110,7 @@ def _receipt_help(picture: Picture) -> str:
 
 
 def _run_details(picture: Picture) -> str:
-    """Return the story, the seed, and the kind of run."""
+    """Return the scenario, the seed, and the kind of run."""
     verb = "simulated" if picture.kind == "simulation" else "run live"
     return (
         f'<p class="quiet">Scenario <code>{safe(picture.story)}</code>, seed {picture.seed},'

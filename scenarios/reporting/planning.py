@@ -23,7 +23,7 @@ SITES_MAX = 6
 
 
 def answers(picture: Picture) -> str:
-    """Return a line of HTML for each question that the story has."""
+    """Return a line of HTML for each question that the scenario has."""
     rows = step_rows(picture)
     sold = sold_energy(session.row for session in picture.sessions) if rows else ""
     lines = {

@@ -1,6 +1,6 @@
 """What a page's script plays: the cars' ways, each purchase's steps, and the Tangle's entries.
 
-Times are story seconds since the beginning of the animation, and positions are metres to the east
+Times are simulated seconds since the beginning of the animation, and positions are metres to the east
 and to the south.
 """
 

@@ -1,1 +1,1 @@
-"""Runs a story with real processes: starts, observes, disturbs and stops them."""
+"""Runs a scenario with real processes: starts, observes, disturbs and stops them."""

@@ -4,7 +4,7 @@ import asyncio
 
 import msgspec
 
-from scenarios.errors import BrokerAwayError, StoryError
+from scenarios.errors import BrokerAwayError, ScenarioError
 from tangleway.runtime import BrokerSettings
 
 ANSWER_S = 5.0
@@ -18,13 +18,13 @@ async def check_broker(url: str) -> None:
         url: `mqtt://[user:password@]host[:port]`, or `mqtts://`.
 
     Raises:
-        StoryError: The address is invalid.
+        ScenarioError: The address is invalid.
         BrokerAwayError: There is no answer.
     """
     try:
         broker = msgspec.convert({"url": url}, BrokerSettings)
     except msgspec.ValidationError as error:
-        raise StoryError(f"the broker's {error}") from error
+        raise ScenarioError(f"the broker's {error}") from error
     try:
         async with asyncio.timeout(ANSWER_S):
             _, writer = await asyncio.open_connection(broker.host, broker.port)

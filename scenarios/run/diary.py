@@ -26,7 +26,7 @@ class Outage:
     until_us: int | None = None
     """End of the outage; None if the process never returned. [µs since the Unix epoch]"""
     wanted: bool = False
-    """Whether the outage is part of the story's plan."""
+    """Whether the outage is part of the scenario's plan."""
 
     def covers_us(self, from_us: int, until_us: int) -> int:
         """Return for how much of a period the outage lasted. [µs]"""

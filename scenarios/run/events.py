@@ -16,11 +16,11 @@ DATABASE = "database"
 
 
 @dataclass(frozen=True, slots=True)
-class StoryBegan:
+class ScenarioBegan:
     """All files are written, and the first process is about to start."""
 
     title: str
-    """The story's title."""
+    """The scenario's title."""
     agents: tuple[tuple[str, str], ...]
     """Role and name of each agent."""
     names: Mapping[str, str]
@@ -32,7 +32,7 @@ class StoryBegan:
 
 
 @dataclass(frozen=True, slots=True)
-class StoryStepBegan:
+class ScenarioStepBegan:
     """The runner begins a step that may take some time."""
 
     text: str
@@ -43,7 +43,7 @@ class StoryStepBegan:
 
 @dataclass(frozen=True, slots=True)
 class DatabaseStruck:
-    """The story stops the database's primary, and its replica takes over."""
+    """The scenario stops the database's primary, and its replica takes over."""
 
     away_s: float
     """How long the database will have no replica. [s]"""
@@ -56,7 +56,7 @@ class DatabaseFollowed:
 
 @dataclass(frozen=True, slots=True)
 class ProcessStruck:
-    """The story kills a process."""
+    """The scenario kills a process."""
 
     name: str
     away_s: float
@@ -65,7 +65,7 @@ class ProcessStruck:
 
 @dataclass(frozen=True, slots=True)
 class LieBegan:
-    """A validator of the story starts to sign false trees."""
+    """A validator of the scenario starts to sign false trees."""
 
     name: str
     """The validator."""
@@ -110,14 +110,14 @@ class LedgerMoved:
 
 @dataclass(frozen=True, slots=True)
 class TimeIsUp:
-    """The story has reached its time limit, and is being stopped."""
+    """The scenario has reached its time limit, and is being stopped."""
 
     limit_s: float
 
 
 RunEvent: TypeAlias = (
-    StoryBegan
-    | StoryStepBegan
+    ScenarioBegan
+    | ScenarioStepBegan
     | ProcessEvent
     | ProcessStruck
     | DatabaseStruck

@@ -13,7 +13,7 @@ from tangleway.basics.private_files import FOLDER_MODE
 from tangleway.dashboard import state_folder
 
 ATTEMPTS_MAX = 100
-"""Maximum number of runs of one story that can start in the same second."""
+"""Maximum number of runs of one scenario that can start in the same second."""
 
 
 def check_run_folder(folder: Path) -> None:
@@ -52,7 +52,7 @@ def fresh_run_folder(story: str, now: datetime, environment: Mapping[str, str]) 
     """Return an unused path for a run's folder, in the user's state folder.
 
     Args:
-        story: The story's name.
+        story: The scenario's name.
         now: Start of the run, which is part of the folder's name.
         environment: The environment variables.
 

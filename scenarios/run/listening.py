@@ -1,7 +1,7 @@
 """Observes a run from outside: the agents' telemetry, and the node's events.
 
 The final checks need this data: every record that the node has announced as accepted must be in its
-log. If the story has validators, the time until records become final is also measured here. The run
+log. If the scenario has validators, the time until records become final is also measured here. The run
 continues if the broker or the node is temporarily offline.
 """
 
@@ -13,7 +13,7 @@ from ledger_core.units import US_PER_MS
 from scenarios.books.finality import FinalityWatch
 from scenarios.run.cast import Cast
 from scenarios.run.events import AgentSaid, FinalityMoved, LedgerMoved, Tell
-from scenarios.story.node_names import NODE
+from scenarios.schema.node_names import NODE
 from tangleway.node import (
     AcceptedEvent,
     AlarmEvent,

@@ -10,10 +10,10 @@ from scenarios.run.events import (
     LieBegan,
     ProcessStruck,
     RunEvent,
-    StoryStepBegan,
+    ScenarioStepBegan,
     TimeIsUp,
 )
-from scenarios.story.node_names import NODE
+from scenarios.schema.node_names import NODE
 from tangleway import dashboard
 from tangleway.dashboard import Observation
 from tangleway.supervision.child import describe_exit
@@ -41,7 +41,7 @@ def observed(happening: RunEvent, at_us: int) -> Iterator[Observation]:
         at_us: When the event happened. [µs since 1970]
     """
     match happening:
-        case StoryStepBegan(text, closes):
+        case ScenarioStepBegan(text, closes):
             yield dashboard.StepBegan(at_us=at_us, text=text, closes=closes)
         case TimeIsUp(limit_s):
             yield dashboard.StepBegan(at_us=at_us, text=f"time limit of {limit_s:.0f} s reached")

@@ -1,4 +1,4 @@
-"""The planned faults of a story: processes are killed and validators lie at certain times."""
+"""The planned faults of a scenario: processes are killed and validators lie at certain times."""
 
 import asyncio
 import time
@@ -11,14 +11,14 @@ from scenarios.run.database_pair import DatabasePair
 from scenarios.run.events import DatabaseFollowed, DatabaseStruck, LieBegan, ProcessStruck, Tell
 from scenarios.run.operators import Operator
 from scenarios.run.supervisor import Supervisor
-from scenarios.run.takeover import StoryTakeover
-from scenarios.story.node_names import NODE
-from scenarios.story.roster import planned_faults
-from scenarios.story.trust_tables import FaultTable
+from scenarios.run.takeover import ScenarioTakeover
+from scenarios.schema.node_names import NODE
+from scenarios.schema.roster import planned_faults
+from scenarios.schema.trust_tables import FaultTable
 
 
 class ScheduledFaults:
-    """Carries out the faults of a story.
+    """Carries out the faults of a scenario.
 
     Args:
         cast: The run's agents.
@@ -35,10 +35,10 @@ class ScheduledFaults:
         tell: Tell,
         *,
         database: DatabasePair | None = None,
-        takeover: StoryTakeover | None = None,
+        takeover: ScenarioTakeover | None = None,
     ) -> None:
         self._takeover = takeover
-        self._story = cast.story
+        self._scenario = cast.story
         self._operators = cast.operators
         self._nodes = cast.nodes
         self._database = database
@@ -53,11 +53,11 @@ class ScheduledFaults:
         delayed by the same time, so that they never happen at once.
 
         Args:
-            epoch_us: Real time of the story's midnight. [µs]
+            epoch_us: Real time of the scenario's midnight. [µs]
         """
         late_s = 0.0
         for at_s, act in self.timed_faults():
-            due_s = epoch_us / US_PER_S + (self._story.begins_s + at_s) / self._story.speed
+            due_s = epoch_us / US_PER_S + (self._scenario.begins_s + at_s) / self._scenario.speed
             wait_s = due_s + late_s - time.time()
             late_s -= min(0.0, wait_s)
             await asyncio.sleep(max(0.0, wait_s))
@@ -65,8 +65,8 @@ class ScheduledFaults:
         await asyncio.gather(*self._replacing)
 
     def timed_faults(self) -> list[tuple[float, Callable[[], None]]]:
-        """Return all faults in order, with their times since the beginning. [story s]"""
-        faults = planned_faults(self._story)
+        """Return all faults in order, with their times since the beginning. [simulated s]"""
+        faults = planned_faults(self._scenario)
         kills = [(fault.at_s, partial(self._kill, fault)) for fault in faults if fault.kill]
         kills += [
             (fault.at_s, partial(self._schedule_database_loss, fault))
@@ -74,7 +74,7 @@ class ScheduledFaults:
             if fault.database
         ]
         kills += [
-            (fault.at_s, partial(self._takeover.begin, fault.away_s / self._story.speed))
+            (fault.at_s, partial(self._takeover.begin, fault.away_s / self._scenario.speed))
             for fault in faults
             if fault.operator and self._takeover is not None
         ]
@@ -87,7 +87,7 @@ class ScheduledFaults:
 
     def _kill(self, fault: FaultTable) -> None:
         """Kill a process, and restart it later."""
-        away_s, whom = fault.away_s / self._story.speed, fault.whom
+        away_s, whom = fault.away_s / self._scenario.speed, fault.whom
         if whom == NODE and len(self._nodes) > 1:
             serving = self._supervisor.serving(self._nodes)
             whom = whom if serving is None else serving.name
@@ -96,11 +96,11 @@ class ScheduledFaults:
 
     def _schedule_database_loss(self, fault: FaultTable) -> None:
         """Stop the database's primary, let its replica take over, and add a new replica later."""
-        task = asyncio.create_task(self._replace_database(fault.away_s / self._story.speed))
+        task = asyncio.create_task(self._replace_database(fault.away_s / self._scenario.speed))
         self._replacing.add(task)
 
     async def _replace_database(self, away_s: float) -> None:
-        assert self._database is not None, "a story with this fault has two nodes"
+        assert self._database is not None, "a scenario with this fault has two nodes"
         self._report(DatabaseStruck(away_s))
         await asyncio.to_thread(self._database.replace_primary)
         await asyncio.sleep(away_s)

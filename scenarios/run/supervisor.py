@@ -73,7 +73,7 @@ class Supervisor:
         await asyncio.gather(*(keeper.stop(grace_s) for keeper in wanted))
 
     def strike(self, name: str, away_s: float) -> None:
-        """Kill a process for a story, and restart it later.
+        """Kill a process for a scenario, and restart it later.
 
         Args:
             name: The process.

@@ -1,4 +1,4 @@
-"""A story's fault `operator`: node and broker vanish for good, and a validator takes over."""
+"""A scenario's fault `operator`: node and broker vanish for good, and a validator takes over."""
 
 import asyncio
 from contextlib import AsyncExitStack, ExitStack
@@ -10,11 +10,11 @@ import msgspec
 
 from ledger_core import log_key
 from scenarios.run.cast import GENESIS_FILE, KEY_FILE, POLICY_FILE, SETTINGS_FILE, Cast
-from scenarios.run.events import StoryStepBegan, Tell
+from scenarios.run.events import ScenarioStepBegan, Tell
 from scenarios.run.operators import Operator
 from scenarios.run.supervisor import Supervisor
-from scenarios.story.demo_keys import demo_key
-from scenarios.story.node_names import NODE
+from scenarios.schema.demo_keys import demo_key
+from scenarios.schema.node_names import NODE
 from tangleway.node import NodeSettings, read_policy, write_policy
 from tangleway.node.audit import stored_facts
 from tangleway.node.cosigning import policy_settings, read_change, read_changes, save_change
@@ -27,7 +27,7 @@ from tangleway.supervision.events import ProcessDied
 from tangleway.supervision.ports import HOST, choose_ports
 
 
-class StoryTakeover:
+class ScenarioTakeover:
     """Does what the operators do with `ledger take-over` and `ledger sign`.
 
     Args:
@@ -90,7 +90,7 @@ class StoryTakeover:
 
         await supervisor.stop(cast.validators)
         successor = max(cast.operators, key=lambda each: int(stored_facts(each.data)["records"]))
-        self._report(StoryStepBegan(f"{successor.name} takes over, and the validators sign"))
+        self._report(ScenarioStepBegan(f"{successor.name} takes over, and the validators sign"))
         note, _ = read_change(await self._write_node(successor))
         await self._broker.enter_async_context(local_broker(self._broker_port))
         await supervisor.start(cast.nodes)
@@ -100,7 +100,7 @@ class StoryTakeover:
 
     async def _write_node(self, successor: Operator) -> Path:
         """Replace the node's folder by one from a validator's copy; return the change to sign."""
-        story, folder, old = self._cast.story, self._folder, read_policy(self._cast.policy_file)
+        scenario, folder, old = self._cast.story, self._folder, read_policy(self._cast.policy_file)
         settings = msgspec.structs.replace(
             msgspec.convert(read_table(folder / SETTINGS_FILE), NodeSettings),
             policy_file=POLICY_FILE,
@@ -110,8 +110,8 @@ class StoryTakeover:
         )
         folder.rename(folder.with_name(f".lost-{folder.name}"))
 
-        key = demo_key(story, f"{NODE}/{successor.name}")
-        new = replace(old, log=log_key(story.network.name, key.public_key))
+        key = demo_key(scenario, f"{NODE}/{successor.name}")
+        new = replace(old, log=log_key(scenario.network.name, key.public_key))
         config, data = successor.folder / SETTINGS_FILE, self._cast.ledger_data
         file = await propose_takeover(config, data, old=old, new=new, key_pair=key)
         copy(successor.folder / GENESIS_FILE, folder)

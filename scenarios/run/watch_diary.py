@@ -14,7 +14,7 @@ from scenarios.run.events import (
     RunEvent,
 )
 from scenarios.run.observations import observed
-from scenarios.story.roster import road_map
+from scenarios.schema.roster import road_map
 from tangleway import dashboard
 from tangleway.dashboard import HAPPENINGS_FILE, MapPoint, Observation, RunCard, write_card
 from vehicle_agent import Gate, RoadMap
@@ -25,7 +25,7 @@ class WatchDiary:
 
     Args:
         cast: The run's agents.
-        name: The story's name.
+        name: The scenario's name.
     """
 
     def __init__(self, cast: Cast, *, name: str) -> None:
@@ -82,7 +82,7 @@ class WatchDiary:
         )
 
     def _run_began_event(self) -> dashboard.RunBegan:
-        """Return the event with story, agents and map."""
+        """Return the event with scenario, agents and map."""
         cast = self._cast
         agents = tuple((agent.kind.name, agent.name) for agent in cast.agents)
         roads = _road_map_or_none(cast)
@@ -124,7 +124,7 @@ def _gate_position_m(
 
 
 def _road_map_or_none(cast: Cast) -> RoadMap | None:
-    """Return the map of a story, or None if it has no roads."""
+    """Return the map of a scenario, or None if it has no roads."""
     try:
         return road_map(cast.story)
     except (ValueError, TanglewayError):

@@ -1,4 +1,4 @@
-"""Simulates a story in one process, with virtual time and one random seed.
+"""Simulates a scenario in one process, with virtual time and one random seed.
 
 - `loop`: an asyncio event loop that never waits; `clock`: each agent's own clock, right or wrong.
 - `network`, `transport`, `broker`: carry messages, which may be delayed, lost or repeated.
@@ -7,7 +7,7 @@
   code; `validator_process`: a validator. All can crash at any time and restart.
 - `trust`: observes signatures, finality and alarms.
 - `trouble`: random faults; `injected_bugs`: deliberate bugs that the checks must find.
-- `world` contains everything; `play` runs a story and checks the invariants; `seeds` runs a story
+- `world` contains everything; `play` runs a scenario and checks the invariants; `seeds` runs a scenario
   with many seeds.
 
 This package does not know how agents work, and agents do not know that they are simulated.

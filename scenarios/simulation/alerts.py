@@ -3,11 +3,11 @@
 from collections import defaultdict
 from collections.abc import Mapping
 
-from scenarios.story.document import Story
+from scenarios.schema.document import Scenario
 from tangleway.runtime import UTC, place_time
 
 ALERT_LASTS_S = 90.0
-"""How long an alert must stay the same: a queue that moves at an exit is no fault. [story s]"""
+"""How long an alert must stay the same: a queue that moves at an exit is no fault. [simulated s]"""
 
 NAMES_MAX = 3
 """Maximum number of agents that a sentence names: a fleet often shares one mistake."""
@@ -33,11 +33,11 @@ class AlertLog:
         return tuple(f"{_listed(sorted(names))}: {text}" for text, names in agents.items())
 
 
-def in_story_terms(alerts: Mapping[str, str], story: Story) -> Mapping[str, str]:
+def in_scenario_terms(alerts: Mapping[str, str], scenario: Scenario) -> Mapping[str, str]:
     """Return a seller's alerts; one about its prices also names the date that it looks for."""
     if (text := alerts.get("price file")) is None:
         return alerts
-    day = place_time(UTC, first_day=story.first_day).date()
+    day = place_time(UTC, first_day=scenario.first_day).date()
     return {**alerts, "price file": f"{text} (by begins_at, the scenario's first day is {day})"}
 
 

@@ -1,6 +1,6 @@
 """The storage of a simulated node: its log and checkpoints. The index is rebuilt at each start.
 
-If a story uses snapshots, they are real files in a temporary folder.
+If a scenario uses snapshots, they are real files in a temporary folder.
 """
 
 import weakref

@@ -17,20 +17,20 @@ ROTATIONS = ("RST", "STR", "TRS")
 """Phase rotations of neighbouring outlets, as OCPP calls them."""
 
 ANSWERS_S = (0.0, 0.0, 0.05, 0.2)
-"""Response times of chargers, short enough for a story that runs faster than real time. [s]"""
+"""Response times of chargers, short enough for a scenario that runs faster than real time. [s]"""
 
 LOST_ANSWERS = 0.3
 """Share of pulses that a faulty barrier does not answer."""
 
 FAULT_S = (60.0, 1_500.0)
-"""Range for the time at which an outlet fails. [story s]"""
+"""Range for the time at which an outlet fails. [simulated s]"""
 
 
 def with_habits(settings: AgentSettings, *, chance: Random, car_phases: int) -> AgentSettings:
     """Return an agent's settings with devices that have the quirks of real ones.
 
     Args:
-        settings: The settings from the story.
+        settings: The settings from the scenario.
         chance: Random generator for the quirks.
         car_phases: Number of phases on which the cars of this simulation charge.
     """

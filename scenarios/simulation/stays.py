@@ -19,8 +19,8 @@ from ledger_core import format_amount
 from ledger_core.units import US_PER_S
 from parking_agent import NO_BAY, PARKED_NOTE, ParkedCar
 from scenarios.books.invariants import Finding, finding_of
+from scenarios.schema.programs import CAR_PARK, VEHICLE
 from scenarios.simulation.agent_process import AgentProcess
-from scenarios.story.programs import CAR_PARK, VEHICLE
 from tangleway.negotiation import DialogueState, Ending, Service, Usage
 from tangleway.runtime import Entry
 from vehicle_agent import has_left, stands_inside
@@ -41,7 +41,7 @@ class StayWatch:
 
     Args:
         processes: All agents of a world.
-        speed: How much faster than real time the story runs.
+        speed: How much faster than real time the scenario runs.
     """
 
     def __init__(self, processes: Sequence[AgentProcess], *, speed: float) -> None:

@@ -14,6 +14,7 @@ from random import Random
 from ledger_core import Checkpoint, Note, TanglewayError
 from scenarios.adversaries.lying_validator import LyingJudge
 from scenarios.run.operators import operator_key
+from scenarios.schema.trust_tables import ValidatorTable
 from scenarios.simulation.client import NODE, SimulatedClient
 from scenarios.simulation.disk import Disk
 from scenarios.simulation.empty_world import EmptyWorld
@@ -26,7 +27,6 @@ from scenarios.simulation.ledger_disk import (
 from scenarios.simulation.ledger_process import WINDOW, WORK_S
 from scenarios.simulation.machine import RESTART_S, LedgerMachine
 from scenarios.simulation.pruning import WANTED, Pruning
-from scenarios.story.trust_tables import ValidatorTable
 from tangleway.node import CheckpointEvent, DivergedError, Event, Finality, WrongClockError
 from tangleway.node.client import GapWatch, read_event
 from tangleway.node.cosigning import CheckpointRole
@@ -112,7 +112,7 @@ class ValidatorProcess:
 
     Args:
         world: The simulation.
-        table: The validator's table in the story.
+        table: The validator's table in the scenario.
         alarm: Called with the validator's name and the error that it has found in the node.
     """
 
@@ -126,7 +126,7 @@ class ValidatorProcess:
         self._world = world
         self._alarm = alarm
         self.table = table
-        """The validator's table in the story."""
+        """The validator's table in the scenario."""
         checkpoints = MemoryCheckpoints(forgets=world.plant.signs_before_sync)
         self.machine = LedgerMachine(world.new_clock(), Storage(checkpoints=checkpoints))
         self.is_lying = False
@@ -251,7 +251,7 @@ class ValidatorProcess:
             return str(error)
 
     def _new_pruning(self, clock: LedgerClock) -> Pruning | None:
-        """Return the objects that pruning needs; None if the story does not prune."""
+        """Return the objects that pruning needs; None if the scenario does not prune."""
         world = self._world
         if not world.story.trouble.snapshot_every:
             return None

@@ -7,14 +7,14 @@ from typing import Any
 from charger_agent import ChargerSettings
 from charger_agent.agent import ChargerAgent
 from scenarios.books.steps import LATE_S, MISSING_WH, TakenStep
+from scenarios.schema.document import Scenario
+from scenarios.schema.sites import SiteProfile
 from scenarios.simulation.agent_process import AgentProcess
-from scenarios.story.document import Story
-from scenarios.story.sites import SiteProfile
 from tangleway.capacity import CapacitySource
 from tangleway.runtime import Clock
 
 SAMPLE_INTERVAL_S = 60.0
-"""How often the sites at which cars can wait are sampled. [story s]"""
+"""How often the sites at which cars can wait are sampled. [simulated s]"""
 
 BUILDING, SUNSET, OTHER_CARS = "the building", "the fading sun", "other cars"
 LIMITED_BY = {CapacitySource.OPERATOR: "the grid operator", CapacitySource.BOOKED: "the feeder"}
@@ -38,8 +38,8 @@ class _Charge:
 class WaitingWatch:
     """Samples the sites at which cars wait for low prices, the sun or booked capacity."""
 
-    def __init__(self, processes: Iterable[AgentProcess], story: Story, clock: Clock) -> None:
-        tables: dict[str, Any] = {table.name: table for table in story.charger}
+    def __init__(self, processes: Iterable[AgentProcess], scenario: Scenario, clock: Clock) -> None:
+        tables: dict[str, Any] = {table.name: table for table in scenario.charger}
         self._profiles = {
             each: SiteProfile.of(tables[each.name].meter, tables[each.name].sun)
             for each in processes

@@ -4,7 +4,7 @@ A module describes its agent itself, in its `KIND` (an `AgentKind`: role, settin
 list only has the modules' names, so that `tangleway --help` can list all programs without loading
 them.
 
-Stories support each of the core's sellers at a fixed place in this list, with a table `[[ROLE]]`.
+Scenarios support each of the core's sellers at a fixed place in this list, with a table `[[ROLE]]`.
 """
 
 from collections.abc import Mapping

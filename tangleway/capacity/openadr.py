@@ -92,7 +92,7 @@ class OpenAdrOperator:
         self._log = setup.log
         self.heard_every_s = self._options.poll_s * setup.clock.speed
         """Interval between two answers of the server, which count as the operator's heartbeats.
-        [story s]"""
+        [simulated s]"""
 
         self._token = ""
         self._token_ends_s = -math.inf

@@ -76,12 +76,12 @@ class OperatorRules(msgspec.Struct, frozen=True, kw_only=True):
     """The power limit while the operator is offline; if 0, the guaranteed power is the limit.
     [W]"""
     failsafe_s: Annotated[float, msgspec.Meta(gt=0, le=86_400)] = 7_200
-    """Minimum duration of the failsafe limit. [story s]"""
+    """Minimum duration of the failsafe limit. [simulated s]"""
     autonomous_w: Annotated[int, msgspec.Meta(ge=0)] = 0
     """The limit after `failsafe_s`, if the operator is still offline; 0 means the guaranteed power.
     [W]"""
     heartbeat_s: Annotated[float, msgspec.Meta(gt=0, le=3_600)] = 120
-    """Longest time without a heartbeat. [story s]"""
+    """Longest time without a heartbeat. [simulated s]"""
 
 
 class OperatorLimitState(msgspec.Struct, frozen=True, kw_only=True):
@@ -93,13 +93,13 @@ class OperatorLimitState(msgspec.Struct, frozen=True, kw_only=True):
     state: OperatorState = OperatorState.FAILSAFE
     """The current state."""
     since_s: float
-    """Start of this state. [story s]"""
+    """Start of this state. [simulated s]"""
     limit_w: int = 0
     """The operator's limit. [W]"""
     until_s: float = math.inf
-    """When the limit expires. [story s]"""
+    """When the limit expires. [simulated s]"""
     heard_s: float = -math.inf
-    """Time of the last heartbeat. [story s]"""
+    """Time of the last heartbeat. [simulated s]"""
 
 
 def after_heartbeat(
@@ -108,7 +108,7 @@ def after_heartbeat(
     """Return the state after a heartbeat.
 
     Args:
-        at_s: When the heartbeat arrived. [story s]
+        at_s: When the heartbeat arrived. [simulated s]
     """
     return replace(advance_to(status, at_s, rules), heard_s=at_s)
 
@@ -125,8 +125,8 @@ def after_limit(
 
     Args:
         limit_w: The limit; None removes it. [W]
-        at_s: The current time. [story s]
-        until_s: When the limit expires. [story s]
+        at_s: The current time. [simulated s]
+        until_s: When the limit expires. [simulated s]
     """
     status = advance_to(status, at_s, rules)
     if at_s >= status.heard_s + rules.heartbeat_s:
@@ -143,7 +143,7 @@ def advance_to(status: OperatorLimitState, at_s: float, rules: OperatorRules) ->
     """Return the state at a later time, if no messages have arrived until then.
 
     Args:
-        at_s: The later time. [story s]
+        at_s: The later time. [simulated s]
     """
     while (change := _next_change(status, rules)) and change.at_s <= at_s:
         status = _state_after(status, change.event, change.at_s)
@@ -168,7 +168,7 @@ def expected_limits(
     """Yield the limits from now on, as they will be if no more messages arrive.
 
     Args:
-        at_s: The current time. [story s]
+        at_s: The current time. [simulated s]
     """
     status = advance_to(status, at_s, rules)
     while change := _next_change(status, rules):
@@ -189,7 +189,7 @@ class _Change(NamedTuple):
     """An event that only time causes, such as an expiry."""
 
     at_s: float
-    """When it happens. [story s]"""
+    """When it happens. [simulated s]"""
     event: OperatorEvent
 
 

@@ -92,7 +92,7 @@ class OperatorLink:
 
         Args:
             limit_w: The limit; None means unlimited. [W]
-            until_s: When the limit expires. [story s]
+            until_s: When the limit expires. [simulated s]
         """
         now_s = self._clock.story_s()
         self._status = after_limit(

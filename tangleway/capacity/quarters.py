@@ -20,14 +20,14 @@ DRIFT_MAX_S = 1.0
 
 
 class QuarterClock:
-    """Counts quarter hours since 1970, or since the beginning of a story.
+    """Counts quarter hours since 1970, or since the beginning of a scenario.
 
     At a real site, it follows the time of day. If the clock is set, it first waits until the new
     time has lasted for CLOCK_STEADY_S, because its numbers then jump, and bookings end.
 
     Args:
-        clock: Real time and story time (simulated time).
-        settings: The clock's settings, which show whether this is a story.
+        clock: Real time and simulated time (simulated time).
+        settings: The clock's settings, which show whether this is a scenario.
         zone: Time zone for the hours of the day.
     """
 
@@ -39,7 +39,7 @@ class QuarterClock:
         self._changed_at_s: float | None = None
 
     def now_s(self) -> float:
-        """Return the current time, in the form that is used to count quarter hours. [story s]"""
+        """Return the current time, in the form that is used to count quarter hours. [simulated s]"""
         at_us = clock_us(self._settings, now_us=self._clock.now_us())
         return max(0.0, self._clock.story_s()) if at_us is None else self._steady_time_s(at_us)
 
@@ -77,5 +77,5 @@ class QuarterClock:
         return (begins.hour * S_PER_HOUR + begins.minute * S_PER_MINUTE) // QUARTER_S
 
     def left_s(self) -> float:
-        """Return the remaining time of the current quarter hour. [story s]"""
+        """Return the remaining time of the current quarter hour. [simulated s]"""
         return QUARTER_S - self.now_s() % QUARTER_S

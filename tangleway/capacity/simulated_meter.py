@@ -11,10 +11,10 @@ from tangleway.capacity.drivers import ConnectionSetup
 from tangleway.runtime import driver_options
 
 AFTER_CHANGE_S = 0.01
-"""How long after a change of the load it is reported, to be safe from rounding. [story s]"""
+"""How long after a change of the load it is reported, to be safe from rounding. [simulated s]"""
 
 FOREVER_S = 1e12
-"""A time that never comes. [story s]"""
+"""A time that never comes. [simulated s]"""
 
 
 class SimulatedMeterOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -23,13 +23,13 @@ class SimulatedMeterOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_un
     building_w: Annotated[tuple[int, ...], msgspec.Meta(min_length=1, max_length=527_040)]
     """The building's load in each step from midnight on; after the last, it starts again. [W]"""
     step_s: Annotated[int, msgspec.Meta(gt=0, multiple_of=60)] = S_PER_HOUR
-    """How long each value of `building_w` lasts. [story s]"""
+    """How long each value of `building_w` lasts. [simulated s]"""
     every_s: Annotated[float, msgspec.Meta(gt=0)] = 10.0
-    """Longest interval between two values. [story s]"""
+    """Longest interval between two values. [simulated s]"""
     silent_at_s: float = FOREVER_S
-    """When the meter stops answering. [story s]"""
+    """When the meter stops answering. [simulated s]"""
     silent_for_s: float = FOREVER_S
-    """How long the meter is silent. [story s]"""
+    """How long the meter is silent. [simulated s]"""
 
     def load_w(self, at_s: float) -> int:
         return self.building_w[int(at_s // self.step_s) % len(self.building_w)]

@@ -9,17 +9,17 @@ from tangleway.capacity.drivers import ConnectionSetup, OperatorHearer
 from tangleway.runtime import driver_options
 
 BEAT_S = 30.0
-"""Interval between two heartbeats; EEBus requires one a minute. [story s]"""
+"""Interval between two heartbeats; EEBus requires one a minute. [simulated s]"""
 
 SHORTEST_S = 0.1
-"""Shortest interval between two checks whether a limit or outage begins. [story s]"""
+"""Shortest interval between two checks whether a limit or outage begins. [simulated s]"""
 
 
 class OperatorOrder(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A limit that applies from its start time until the next limit starts."""
 
     at_s: float
-    """When the limit begins. [story s]"""
+    """When the limit begins. [simulated s]"""
     limit_w: int | None = None
     """The limit; None means unlimited. [W]"""
 
@@ -28,9 +28,9 @@ class OperatorOutage(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     """A time in which the operator is offline."""
 
     at_s: float
-    """When the outage begins. [story s]"""
+    """When the outage begins. [simulated s]"""
     for_s: Annotated[float, msgspec.Meta(gt=0)]
-    """How long the outage lasts. [story s]"""
+    """How long the outage lasts. [simulated s]"""
 
 
 class SimulatedOperatorOptions(
@@ -80,6 +80,6 @@ class SimulatedOperator:
             await self._clock.sleep_story(max(SHORTEST_S, min([BEAT_S, *waits_s])))
 
     def limit_w(self, at_s: float) -> int | None:
-        """Return the operator's limit at a given time; None means unlimited. [W, story s]"""
+        """Return the operator's limit at a given time; None means unlimited. [W, simulated s]"""
         limits = [order.limit_w for order in self._options.orders if order.at_s <= at_s]
         return limits[-1] if limits else None

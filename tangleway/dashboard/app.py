@@ -168,7 +168,7 @@ class DashboardApp(ViewApp):
                 from tangleway.dashboard.screens.alerts import AlertsPane
 
                 yield AlertsPane(self, self._forget)
-            if self._site is not None:  # Stories start sooner without these modules.
+            if self._site is not None:  # Scenarios start sooner without these modules.
                 from tangleway.dashboard.screens.outlet_page import OutletPagePane
                 from tangleway.dashboard.screens.outlets import OutletsPane
 

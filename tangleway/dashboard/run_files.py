@@ -44,7 +44,7 @@ class RunCard(msgspec.Struct, frozen=True, kw_only=True):
     schema: str = "tangleway.watch/1"
     """Version of this format."""
     story: str
-    """The story's name."""
+    """The scenario's name."""
     network: str
     """The ledger's network."""
     ledger: str

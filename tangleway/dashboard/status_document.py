@@ -226,9 +226,9 @@ class RunStatus(msgspec.Struct, frozen=True, kw_only=True):
     """Status of the run."""
 
     title: str
-    """The story's title."""
+    """The scenario's title."""
     story: str
-    """The story's name."""
+    """The scenario's name."""
     step: str
     """The runner's current step."""
     ended: bool
@@ -236,7 +236,7 @@ class RunStatus(msgspec.Struct, frozen=True, kw_only=True):
     ok: bool | None
     """Whether all invariants held."""
     story_time: str
-    """The story's time of day."""
+    """The scenario's time of day."""
 
 
 class Status(msgspec.Struct, frozen=True, kw_only=True):

@@ -1,6 +1,6 @@
 """The settings of the extras' agents.
 
-They belong to the core because story files have their keys, and stories are read without extras.
+They belong to the core because scenario files have their keys, and scenarios are read without extras.
 """
 
 __all__: list[str] = []

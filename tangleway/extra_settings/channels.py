@@ -36,7 +36,7 @@ class ReaderSettings(AgentSettings, kw_only=True, frozen=True, forbid_unknown_fi
     """Number of messages to buy."""
     lasts_s: Annotated[int, msgspec.Meta(ge=1, le=7 * 86_400)] = 86_400
     """Maximum duration of the purchase. After this time, the money on hold is free again, even if
-    the publisher has disappeared. [story s]"""
+    the publisher has disappeared. [simulated s]"""
     price_max: Asked | None = None
     """Highest price of a thousand messages; None: unlimited. [base units]"""
     keep: FilePath | None = None

@@ -4,12 +4,12 @@ An agent is a class that takes its settings and a `Runtime` and has `async run()
 sockets and files only through the runtime, so the same agent runs live, in a test, and in a
 simulation in one process with virtual time:
 
-- *time*: `Clock` (real and story time); `SystemClock`, and `ManualClock` for tests.
+- *time*: `Clock` (real and simulated time); `SystemClock`, and `ManualClock` for tests.
 - *messages to other agents*: `Transport`, `Listener`, `Connection`; `ZmqTransport` (always CURVE)
   and `MemoryTransport`.
 - *discovery*: `Discovery` over a `Link` to a broker; `BrokerLink` (MQTT) and `MemoryLink`. An
   `Advert` describes an agent, `Telemetry` publishes its state (`watch_network` subscribes to it),
-  `embedded_broker` is a broker for tests, and `local_broker` one for stories and first trials.
+  `embedded_broker` is a broker for tests, and `local_broker` one for scenarios and first trials.
 - *devices behind a broker*: `client_of`, `stay_connected` and `BrokerOptions`, for
   `tangleway.devices` and fake devices.
 - *drivers*: for chargers, gates and sensors: what they get (`DevicePorts`), their capabilities

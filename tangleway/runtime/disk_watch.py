@@ -103,7 +103,7 @@ def disk_problem(folder: Path, samples: Sequence[DiskSample]) -> str:
 async def watch_disk(runtime: Runtime, telemetry: Telemetry) -> None:
     """Report a disk that fills up, until cancelled: as telemetry, and once a day in the log."""
     if runtime.folder is None or runtime.settings.clock.epoch_us:
-        await asyncio.Event().wait()  # Simulations have no disk, and stories end soon.
+        await asyncio.Event().wait()  # Simulations have no disk, and scenarios end soon.
         return
     notes = JournalNotes(runtime.journal, SAMPLES_NOTE, list[DiskSample])
     samples = await notes.get() or []

@@ -50,9 +50,9 @@ class DevicePorts:
     """Everything that an agent gives its drivers."""
 
     clock: Clock
-    """The clock for real time and story time."""
+    """The clock for real time and simulated time."""
     random: random.Random
-    """The random number generator, seeded by the story."""
+    """The random number generator, seeded by the scenario."""
     log: FilteringBoundLogger = field(default_factory=structlog.get_logger)
     """The agent's log."""
     journal: Journal | None = None

@@ -1,4 +1,4 @@
-"""Plays a script's story with real processes, by passing it to the command `tangleway run`."""
+"""Plays a script's scenario with real processes, by passing it to the command `tangleway run`."""
 
 import os
 import signal
@@ -11,19 +11,19 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from ledger_core import CheckFailedError, InputError, UnavailableError
-from scenarios.story.doubts import save_warnings
-from scenarios.story.loading import check_live
+from scenarios.schema.doubts import save_warnings
+from scenarios.schema.loading import check_live
 from tangleway.basics.own_code import lent_name, name_in_messages
 from tangleway.scripting.calling import refuse_windows
 from tangleway.scripting.copying import pickled_with_code
-from tangleway.scripting.story_tables import checked_story, warn_script
+from tangleway.scripting.scenario_tables import checked_scenario, warn_script
 from tangleway.settings import dump
 
 FUNCTIONS_MODULE = "story_functions"
-"""The module from which the story's processes import the script's functions."""
+"""The module from which the scenario's processes import the script's functions."""
 
 STOPPED = 128 + signal.SIGINT
-"""The command's exit code if the user has ended the story early."""
+"""The command's exit code if the user has ended the scenario early."""
 
 SIGNAL_S = 5.0
 """How long the command may take to end after a Ctrl+C, before it is asked to. [s]"""
@@ -62,7 +62,7 @@ def run(
             return name
 
         try:
-            played, name, doubts = checked_story(story, seed=seed, name_of=name_of)
+            played, name, doubts = checked_scenario(story, seed=seed, name_of=name_of)
             check_live(played)
             if functions:
                 Path(folder, f"{FUNCTIONS_MODULE}.py").write_text(_module_with(functions), "ascii")

@@ -1,4 +1,4 @@
-"""Turns a street graph of OSMnx, NetworkX or SUMO into a story's map, without importing them."""
+"""Turns a street graph of OSMnx, NetworkX or SUMO into a scenario's map, without importing them."""
 
 import math
 import re

@@ -1,1 +1,1 @@
-"""Starts programs as processes, and keeps them running: for sites, ledgers and stories."""
+"""Starts programs as processes, and keeps them running: for sites, ledgers and scenarios."""

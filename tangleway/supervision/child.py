@@ -27,7 +27,7 @@ LOG_SIZE_MAX = 16 * 1_024 * 1_024
 [bytes]"""
 
 ENVIRONMENT_PREFIX = "TANGLEWAY_"
-"""Variables with this prefix override settings. A story's processes do not inherit them, because
+"""Variables with this prefix override settings. A scenario's processes do not inherit them, because
 one variable would change all agents."""
 
 

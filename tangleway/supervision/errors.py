@@ -5,8 +5,8 @@ from pathlib import Path
 from ledger_core import UnavailableError
 
 
-class StoryPortError(UnavailableError):
-    """A port that a story requires is in use, or no port is free."""
+class ScenarioPortError(UnavailableError):
+    """A port that a scenario requires is in use, or no port is free."""
 
 
 class ProcessFailedError(UnavailableError):

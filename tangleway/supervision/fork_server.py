@@ -1,4 +1,4 @@
-"""Forks the processes of a story from one that has already loaded their modules.
+"""Forks the processes of a scenario from one that has already loaded their modules.
 
 Run it as a script: `python fork_server.py CHANNEL PROGRAMS LIBRARIES`, with the number of a socket
 to the runner and two comma-separated lists. An agent needs a second of processor time to load its

@@ -1,6 +1,6 @@
 """Ties a process to its parent, so that it is killed when the parent ends, and then runs a program.
 
-Run it as a script: `python -I -S parent_death.py PARENT_PID PROGRAM ARGUMENT...`. A story must
+Run it as a script: `python -I -S parent_death.py PARENT_PID PROGRAM ARGUMENT...`. A scenario must
 leave no process behind, even if its runner is killed by SIGKILL. There are three ways to ensure
 this:
 

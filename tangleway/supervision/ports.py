@@ -1,4 +1,4 @@
-"""Chooses the TCP ports of a run: any free ones, or those that the story requires.
+"""Chooses the TCP ports of a run: any free ones, or those that the scenario requires.
 
 A failed node restarts on the same port, so ports are chosen before anything starts. They are below
 the range that the system uses for outgoing connections: while the node is offline, agents try to
@@ -11,10 +11,10 @@ import socket
 import sys
 from contextlib import ExitStack
 
-from tangleway.supervision.errors import StoryPortError
+from tangleway.supervision.errors import ScenarioPortError
 
 HOST = "127.0.0.1"
-"""Address of all sockets of a story. Other machines cannot reach it."""
+"""Address of all sockets of a scenario. Other machines cannot reach it."""
 
 CHOICE = range(20_000, 32_768)
 """Range from which free ports are chosen. It is below the ports for outgoing connections of Linux
@@ -31,12 +31,12 @@ def choose_ports(*wanted: int, kept_until: ExitStack | None = None) -> tuple[int
     All ports stay bound until the last one is chosen, so that none is returned twice.
 
     Args:
-        wanted: The ports that a story requires; 0 for any free port.
+        wanted: The ports that a scenario requires; 0 for any free port.
         kept_until: If given, no other run can choose these ports until it is closed, even while
             nothing listens there. Only Linux can reserve them.
 
     Raises:
-        StoryPortError: A required port is in use, or there is no free one.
+        ScenarioPortError: A required port is in use, or there is no free one.
     """
     with ExitStack() as bound:
         ports = tuple(_bind_port(bound, port) if port else _bind_any_port(bound) for port in wanted)
@@ -50,7 +50,7 @@ def _bind_port(bound: ExitStack, port: int) -> int:
     try:
         bound.enter_context(_bound_socket(port, is_last_run_over=True))
     except OSError as error:
-        raise StoryPortError(
+        raise ScenarioPortError(
             f"port {port} of {HOST} is in use: end the program that uses it, or set the scenario's"
             " port to 0 for any free one"
         ) from error
@@ -66,7 +66,7 @@ def _bind_any_port(bound: ExitStack) -> int:
         except OSError:
             continue
         return port
-    raise StoryPortError(
+    raise ScenarioPortError(
         f"no port is free between {CHOICE.start} and {CHOICE.stop - 1}: end other programs"
     )
 

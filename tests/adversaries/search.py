@@ -26,12 +26,12 @@ RATES = (0.05, 0.1, 0.2, 0.4)
 def play(scene: str, script: Script) -> str | None:
     """Play a scene; return which promise was broken, or None."""
 
-    async def story(town: Town) -> str | None:
+    async def scenario(town: Town) -> str | None:
         await town.grant("anna")
         return await SCENES[scene](town, script)
 
     try:
-        return play_in_town(story)
+        return play_in_town(scenario)
     except Exception as error:  # noqa: BLE001 (that an honest program fails is a find as well)
         return f"crash: {error!r}"
 

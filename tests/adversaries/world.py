@@ -93,8 +93,8 @@ ResultT = TypeVar("ResultT")
 
 
 def clock_of(loop: asyncio.AbstractEventLoop) -> Any:
-    """Return a clock whose story begins now, as that of a program without `clock.epoch_us` does."""
-    return SimulatedClock(loop, began_us=BEGAN_US, story_began_s=-loop.time(), speed=1)
+    """Return a clock whose scenario begins now, as that of a program without `clock.epoch_us` does."""
+    return SimulatedClock(loop, began_us=BEGAN_US, began_simulated_s=-loop.time(), speed=1)
 
 
 def sign_quickly(pair: KeyPair, message: bytes) -> bytes:
@@ -108,8 +108,8 @@ def sign_quickly(pair: KeyPair, message: bytes) -> bytes:
     return signature
 
 
-def play_in_town(story: Callable[[Town], Coroutine[Any, Any, ResultT]]) -> ResultT:
-    """Play a story in a town of its own, and return what came of it."""
+def play_in_town(scenario: Callable[[Town], Coroutine[Any, Any, ResultT]]) -> ResultT:
+    """Play a scenario in a town of its own, and return what came of it."""
     loop = VirtualLoop()
     asyncio.set_event_loop(loop)
     with (
@@ -124,7 +124,7 @@ def play_in_town(story: Callable[[Town], Coroutine[Any, Any, ResultT]]) -> Resul
             town = Town(speed=1)  # The ledger's first record is looked at by libsodium itself.
             patch.setattr(KeyPair, "sign", sign_quickly)
             town.clock = town.ledger.clock = clock_of(loop)
-            return loop.run_until_complete(story(town))
+            return loop.run_until_complete(scenario(town))
         finally:
             loop.end()
             asyncio.set_event_loop(None)

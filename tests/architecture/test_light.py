@@ -28,15 +28,22 @@ def test_no_package_is_left_out() -> None:
 
 
 @pytest.mark.slow
-def test_a_story_runs_without_a_compiler(tmp_path: Path) -> None:
+def test_a_scenario_runs_without_a_compiler(tmp_path: Path) -> None:
     """The node and the agents trade when Numba is not installed."""
     subprocess.run([sys.executable, "-m", "venv", tmp_path / "venv"], check=True)
     programs = tmp_path / "venv" / "bin"
     subprocess.run([programs / "pip", "install", "--quiet", ROOT / "light"], check=True)
     missing = subprocess.run([programs / "python", "-c", "import numba"], check=False)
-    story = [programs / "tangleway", "run", "one_charge", "--headless", "--data", tmp_path / "run"]
+    scenario = [
+        programs / "tangleway",
+        "run",
+        "one_charge",
+        "--headless",
+        "--data",
+        tmp_path / "run",
+    ]
     assert missing.returncode
-    assert subprocess.run(story, check=False).returncode == 0
+    assert subprocess.run(scenario, check=False).returncode == 0
 
 
 @pytest.mark.parametrize(

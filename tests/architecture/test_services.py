@@ -5,7 +5,7 @@ from collections import Counter
 import msgspec
 import pytest
 
-from scenarios.story import programs
+from scenarios.schema import programs
 from tangleway.basics.add_ons import ADD_ONS, load_add_on
 from tangleway.basics.agent_programs import AGENT_PROGRAMS
 from tangleway.negotiation import SERVICES, ElementKind, Service, Usage

@@ -191,7 +191,7 @@ def bargain() -> set[str]:
     """Follow both sides from the call for offers to the second counted voucher."""
     walk = Walk(without=CARRIERS)
 
-    async def story(town: Town) -> None:
+    async def scenario(town: Town) -> None:
         async with open_shop(town, charger()) as shop, shopper(town) as anna:
             adverts = await anna.runtime.discovery.find("charger", within_s=5)
             walk.is_watched = True
@@ -209,7 +209,7 @@ def bargain() -> set[str]:
         for name in ("anna", "mill"):
             await town.grant(name)
         town.ledger._judge = walk.apart(town.ledger._judge)  # The node's part.
-        await town.play(story(town))
+        await town.play(scenario(town))
 
     with unlogged(), walk.noted():
         asyncio.run(play_it())

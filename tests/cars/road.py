@@ -47,7 +47,7 @@ def entry_of(seller):
     return f"{seller}@{key_of(seller).public_key.hex()[:12]}"
 
 
-def trip(story):
+def trip(scenario):
     """Turn `async def test_…(road, …)` into a test."""
 
     async def play(cases):
@@ -55,7 +55,7 @@ def trip(story):
             road = Road(stack)
             try:
                 async with asyncio.timeout(2 * 86_400):
-                    await story(road, **cases)
+                    await scenario(road, **cases)
             finally:
                 failed = [each for each in road.tasks if each.done() and not each.cancelled()]
                 await end_tasks(*road.tasks)
@@ -66,9 +66,9 @@ def trip(story):
         with asyncio.Runner(loop_factory=SkippingLoop) as runner:
             runner.run(play(cases))
 
-    test.__signature__ = inspect.Signature([*inspect.signature(story).parameters.values()][1:])
-    test.__name__, test.__doc__ = story.__name__, story.__doc__
-    test.pytestmark = getattr(story, "pytestmark", [])
+    test.__signature__ = inspect.Signature([*inspect.signature(scenario).parameters.values()][1:])
+    test.__name__, test.__doc__ = scenario.__name__, scenario.__doc__
+    test.pytestmark = getattr(scenario, "pytestmark", [])
     return test
 
 
@@ -113,7 +113,9 @@ class Road:
         self.stack, self.tasks = stack, []
         self.folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
         loop = asyncio.get_running_loop()
-        self.clock = SimulatedClock(loop, began_us=1_800_036_000 * 10**6, story_began_s=0, speed=1)
+        self.clock = SimulatedClock(
+            loop, began_us=1_800_036_000 * 10**6, began_simulated_s=0, speed=1
+        )
         patches = {
             "tests.support.town.memory_ledger.SUPPLY": 10_000 * TOKEN,
             "tests.support.town.town.ManualClock": lambda **_: self.clock,

@@ -1,7 +1,7 @@
 """One outlet with any emulated device, its site, one car and a ledger, in virtual time.
 
 Agents, node and drivers are the real ones. `Outlet` gives all kinds of devices the same verbs, so
-that one story can be played with each driver.
+that one scenario can be played with each driver.
 """
 
 import asyncio
@@ -19,7 +19,13 @@ from tangleway.runtime.sessions import meter_polling
 from tests.charging_outages.buyers import agent_type
 from tests.support.chargers import mqtt_site
 from tests.support.chargers.memory_broker import MemoryBroker, cut_client
-from tests.support.chargers.virtual_site import PRICE, Sold, VirtualSite, site_story, virtual_loop
+from tests.support.chargers.virtual_site import (
+    PRICE,
+    Sold,
+    VirtualSite,
+    site_scenario,
+    virtual_loop,
+)
 from tests.support.drivers.setups import fake_setup
 from tests.support.modbus.boxes import BOXES
 from tests.support.modbus.modbus_site import Wires
@@ -84,7 +90,7 @@ class Outlet(VirtualSite):
     """What had flowed when the buyer's car left; None while it is there. [Wh]"""
 
     excused = frozenset()
-    """The names of the checks that a story is known to break."""
+    """The names of the checks that a scenario is known to break."""
 
     def __init__(self, world, device, stack):
         super().__init__(world)
@@ -121,7 +127,7 @@ class Outlet(VirtualSite):
         self.site.start()
 
     async def play(self, story, limit_s):
-        """Let everybody live until the story is told and the car is done."""
+        """Let everybody live until the scenario is told and the car is done."""
         lives = [asyncio.create_task(each) for each in self.lives()]
         await self.world.begin()
         await self.clock.sleep(4)
@@ -261,20 +267,20 @@ def kind_of(device):
 
 
 def play(device, story, *, wanted_wh, limit_s=3_600.0, pricing=PRICING, buy=None, **outlet):
-    """Play a story at one outlet, and return the `Outlet` as it was at the end.
+    """Play a scenario at one outlet, and return the `Outlet` as it was at the end.
 
     Args:
         device: See `kind_of`.
         story: A coroutine function of the `Outlet`; it begins when the car is plugged in.
         wanted_wh: What the car buys. [Wh]
-        limit_s: How long the car may take after the story. [virtual s]
+        limit_s: How long the car may take after the scenario. [virtual s]
         pricing: The site's table of prices.
         buy: A function of `tests.charging_outages.buyers`; None for a car on a trip.
         outlet: Further settings of the outlet.
     """
     kind = kind_of(device)
     table = {"name": "odd", "power_w_max": POWER_W} | kind.table(device) | outlet
-    tables = site_story(
+    tables = site_scenario(
         [table],
         [("car", wanted_wh, 0)],
         slice_wh=SLICE_WH,

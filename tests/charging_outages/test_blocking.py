@@ -39,12 +39,12 @@ def paid_s(outlet):
 
 @pytest.mark.parametrize("device", ["goe", "ocpp16", "everest"])
 def test_a_charged_car_pays_from_its_hold_and_owes_the_rest(device):
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(WANTED_WH - 2)
         await outlet.clock.sleep(600)
         outlet.owed_s = await owed_s(outlet)
 
-    outlet = play(device, story, wanted_wh=WANTED_WH, pricing=WITH_FEE)
+    outlet = play(device, scenario, wanted_wh=WANTED_WH, pricing=WITH_FEE)
     assert paid_s(outlet) >= HELD_S - 5, outlet.told()
     assert paid_s(outlet) + outlet.owed_s == pytest.approx(600 - UNPLUG_S, abs=40), outlet.told()
 
@@ -58,7 +58,7 @@ def test_a_long_silence_is_blocking_unless_the_site_is_offline(
     """The small order is complete before the pause. Its bill must not grow beyond the hold."""
     monkeypatch.setattr(stalls, "STALL_FREE_S", FREE_S)
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(50)
         outlet.world.network.cut_off(silent)
         assert await outlet.until(lambda: outlet.trade._visits[0].awaits_voucher, 400)
@@ -66,5 +66,5 @@ def test_a_long_silence_is_blocking_unless_the_site_is_offline(
         outlet.owed_s = await owed_s(outlet)
         outlet.world.network.connect_again(silent)
 
-    outlet = play("goe", story, wanted_wh=wanted_wh, pricing=WITH_FEE)
+    outlet = play("goe", scenario, wanted_wh=wanted_wh, pricing=WITH_FEE)
     assert due_s / 2 <= outlet.owed_s <= due_s * 1.25, outlet.told()  # It is counted in steps.

@@ -44,33 +44,33 @@ def check_one_exact_bill(outlet):
     ],
 )
 def test_a_charge_goes_on_when_its_device_is_back(device, off_s):
-    async def story(outlet):
+    async def scenario(outlet):
         await charge_a_while(outlet, device)
         await outlet.disconnect()
         await outlet.clock.sleep(off_s)
         await outlet.reconnect()
 
-    check_one_exact_bill(play(device, story, wanted_wh=WANTED_WH))
+    check_one_exact_bill(play(device, scenario, wanted_wh=WANTED_WH))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("device", ["goe", "openevse", "evcc", "everest", "keba", "vestel"])
 def test_a_charge_goes_on_after_three_hours(device, monkeypatch):
-    monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of stories
+    monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of scenarios
     monkeypatch.setitem(evcc.OPTIONS, "car_percent", "0")
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(300)
         await outlet.disconnect()
         await outlet.clock.sleep(3 * 3_600)
         await outlet.reconnect()
 
-    check_one_exact_bill(play(device, story, wanted_wh=WANTED_WH, buy=command))
+    check_one_exact_bill(play(device, scenario, wanted_wh=WANTED_WH, buy=command))
 
 
 def test_what_evcc_delivers_without_its_site_is_paid():
-    async def story(outlet):
+    async def scenario(outlet):
         await charge_a_while(outlet, "evcc")
         await outlet.restart_site(150)
 
-    check_one_exact_bill(play("evcc", story, wanted_wh=WANTED_WH))
+    check_one_exact_bill(play("evcc", scenario, wanted_wh=WANTED_WH))

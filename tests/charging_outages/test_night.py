@@ -66,9 +66,9 @@ def restarts(*offs_s):
 
 
 def night_of(failures, *, seed, between_s):
-    """Return a story in which failures come in a random order. [s]"""
+    """Return a scenario in which failures come in a random order. [s]"""
 
-    async def story(outlet):
+    async def scenario(outlet):
         outlet.has_seen_all = False
         for fail in random.Random(seed).sample(failures, len(failures)):
             await outlet.clock.sleep(between_s)
@@ -77,7 +77,7 @@ def night_of(failures, *, seed, between_s):
             await fail(outlet)
         outlet.has_seen_all = True
 
-    return story
+    return scenario
 
 
 def check_undisturbed_price(outlet, wanted_wh):
@@ -104,9 +104,9 @@ def test_a_night_with_everything(seed):
         partial(set_clock, name=whose, by_s=-3),
         partial(set_clock, name=whose, by_s=S_PER_HOUR if seed % 4 > 1 else -S_PER_HOUR),
     ]
-    story = night_of(failures, seed=seed, between_s=1_100)
+    scenario = night_of(failures, seed=seed, between_s=1_100)
 
-    outlet = play("simulated", story, wanted_wh=8 * power_w, limit_s=9_000, power_w_max=power_w)
+    outlet = play("simulated", scenario, wanted_wh=8 * power_w, limit_s=9_000, power_w_max=power_w)
     check_undisturbed_price(outlet, 8 * power_w)
 
 
@@ -122,11 +122,11 @@ def test_a_short_night_at_each_device(device, seed):
         partial(set_clock, name="site", by_s=-30),
     ]
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(300)  # A coarse meter needs some steps to know a car again.
         await night_of(failures, seed=seed, between_s=25)(outlet)
 
-    outlet = play(device, story, wanted_wh=wanted_wh)
+    outlet = play(device, scenario, wanted_wh=wanted_wh)
     check_undisturbed_price(outlet, wanted_wh)
     assert -ROUNDING_WH <= outlet.delivered_wh - outlet.sold.wh <= 2 * BEYOND_WH, outlet.told()
 
@@ -135,12 +135,12 @@ def test_a_short_night_at_each_device(device, seed):
 def test_other_devices_end_with_an_exact_bill(device):
     """Nothing is billed that has not flowed, and the site loses less than a slice."""
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(300)
         outlet.before_wh = outlet.delivered_wh
         await outlet.restart_site(20)
 
-    outlet = play(device, story, wanted_wh=500)
+    outlet = play(device, scenario, wanted_wh=500)
     _, billed_wh, reason = outlet.sold.ends[0]
     assert reason == "the seller has restarted"
     assert outlet.before_wh - SLICE_WH < billed_wh <= outlet.before_wh, outlet.told()
@@ -153,19 +153,19 @@ def test_other_devices_end_with_an_exact_bill(device):
 def test_a_charge_goes_on_after_restarts_with_a_clock_that_was_set(whose, by_s):
     """The site has a new address then, and its adverts seem expired."""
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.clock.sleep(30)
         await set_clock(outlet, whose, by_s)
         await night_of(restarts(20), seed=0, between_s=30)(outlet)
 
-    check_undisturbed_price(play("simulated", story, wanted_wh=1_000), 1_000)
+    check_undisturbed_price(play("simulated", scenario, wanted_wh=1_000), 1_000)
 
 
 @pytest.mark.parametrize("by_s", [S_PER_HOUR, -S_PER_HOUR])
 def test_a_site_that_returns_before_the_node_with_a_wrong_clock_charges_on(by_s):
     """After a power cut, nobody can tell the site the time at first."""
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.clock.sleep(30)
         await outlet.world.ledger.crash()
         await set_clock(outlet, "site", by_s)
@@ -174,4 +174,4 @@ def test_a_site_that_returns_before_the_node_with_a_wrong_clock_charges_on(by_s)
         await outlet.world.ledger.start()
         outlet.has_seen_all = True
 
-    check_undisturbed_price(play("simulated", story, wanted_wh=1_000), 1_000)
+    check_undisturbed_price(play("simulated", scenario, wanted_wh=1_000), 1_000)

@@ -49,14 +49,14 @@ class ShortQueue(ChargePoint):
     ],
 )
 def test_a_buyer_gets_all_its_energy_and_pays_the_register(kind, off_s, wanted_wh, monkeypatch):
-    monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of stories
+    monkeypatch.setattr(cast.Cast, "_longest_outage_s", 2 * 86_400)  # as outside of scenarios
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(100)
         outlet.station.lose_packets(off_s)
         await outlet.clock.sleep(off_s)
 
-    outlet = play(kind, story, wanted_wh=wanted_wh, buy=command)
+    outlet = play(kind, scenario, wanted_wh=wanted_wh, buy=command)
     about = outlet.told()
     assert len(outlet.sides) == 1, about
     assert outlet.sold.wh >= wanted_wh - NEAR_WH, about
@@ -71,18 +71,18 @@ def test_the_energy_of_an_outage_is_not_shown_as_an_impossible_power(monkeypatch
         shown_w.extend([each.power_w async for each in purchase.progress()])
         return await result(purchase)
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(100)
         outlet.station.lose_packets(120)
         await outlet.clock.sleep(120)
 
     monkeypatch.setattr(RunningPurchase, "result", watched)
-    play(ChargePoint, story, wanted_wh=1_200, power_w_max=22_000, buy=command)
+    play(ChargePoint, scenario, wanted_wh=1_200, power_w_max=22_000, buy=command)
     assert 20_000 < max(shown_w) <= 1.1 * 22_000  # The terms allow for a high voltage.
 
 
 def test_a_steady_hour_takes_few_calls():
-    async def story(outlet):
+    async def scenario(outlet):
         station = outlet.station
         await outlet.clock.sleep(5)  # The station is configured.
         station.frames, began_s = deque(), station.now_s
@@ -93,4 +93,4 @@ def test_a_steady_hour_takes_few_calls():
         assert asked["SetChargingProfile"] <= 15
         assert calls <= 450
 
-    play(ChargePoint, story, wanted_wh=22_600, power_w_max=22_000)
+    play(ChargePoint, scenario, wanted_wh=22_600, power_w_max=22_000)

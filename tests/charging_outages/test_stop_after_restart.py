@@ -17,7 +17,7 @@ def stop_after_restart(device, *, back_after_s, early_s=0):
         sales.append(await begin(*arguments))
         return sales[-1]
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(200)
         with mock.patch.object(outlet.street, "open"):
             await outlet.end_site(is_orderly=False)
@@ -31,7 +31,7 @@ def stop_after_restart(device, *, back_after_s, early_s=0):
         await outlet.clock.sleep(60)
 
     with mock.patch.object(Kiosk, "begin", begin_and_remember):
-        return play(device, story, wanted_wh=5_000, buy=kiosk)
+        return play(device, scenario, wanted_wh=5_000, buy=kiosk)
 
 
 @pytest.mark.parametrize(

@@ -23,11 +23,11 @@ from tests.support.ocpp.meter_habits import (
     "kind", [FromZero, ZeroStop, Replays, Minute, WholeKilowattHours, Intervals]
 )
 def test_an_odd_meter_is_billed_once_across_a_restart(kind):
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(200)
         await outlet.restart_site(30)
 
-    outlet = play(kind, story, wanted_wh=400)
+    outlet = play(kind, scenario, wanted_wh=400)
     assert len(outlet.sides) == 1, outlet.told()
     assert outlet.sold.wh >= 400 - NEAR_WH, outlet.told()
     assert -ROUNDING_WH <= outlet.delivered_wh - outlet.sold.wh < SLICE_WH, outlet.told()
@@ -40,7 +40,7 @@ def test_a_sale_that_ends_before_its_station_is_back(device):
     With a session, the outlet would count as paid, and no RFID card could pay there.
     """
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(60)
         with mock.patch.object(outlet.street, "open"):
             await outlet.restart_site(3)
@@ -64,20 +64,20 @@ def test_a_sale_that_ends_before_its_station_is_back(device):
         assert billed_wh + unbilled_wh == pytest.approx(outlet.delivered_wh, abs=NEAR_WH)
         outlet.car.start()
 
-    play(device, story, wanted_wh=400, limit_s=900.0)
+    play(device, scenario, wanted_wh=400, limit_s=900.0)
 
 
 @pytest.mark.parametrize("device", ["ocpp16", "goe"])
 def test_energy_that_was_not_saved_is_billed_after_a_crash(device):
     """A kiosk's bill grows only by half slices, and nothing else saves the reading."""
 
-    async def story(outlet):
+    async def scenario(outlet):
         await outlet.flowed(200)
         await outlet.clock.sleep(25)
         await outlet.restart_site(30)
         await outlet.flowed(600)
         await outlet.change_cars()
 
-    outlet = play(device, story, wanted_wh=1_000, buy=kiosk)
+    outlet = play(device, scenario, wanted_wh=1_000, buy=kiosk)
     assert len(outlet.sides) == 1, outlet.told()
     assert outlet.sold.wh == pytest.approx(outlet.delivered_wh, abs=2), outlet.told()

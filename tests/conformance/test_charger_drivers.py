@@ -11,7 +11,7 @@ from tests.support.drivers.setups import driver_setup
 from tests.support.story_clock import BenchClock
 
 FAULT_AT_S = 500_000.0
-"""Long after all that the suite does before it breaks a device. [story s]"""
+"""Long after all that the suite does before it breaks a device. [simulated s]"""
 
 
 class SimulatedRig(ChargerRig):
@@ -42,7 +42,7 @@ class SimulatedRig(ChargerRig):
         self._cable = cable
 
     async def wait(self, story_s: float) -> None:
-        """Let story time pass. [s]"""
+        """Let simulated time pass. [s]"""
         self.clock.advance(story_s)
 
     async def plug_in(self, demand_w: int) -> None:

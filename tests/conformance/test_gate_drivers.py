@@ -10,7 +10,7 @@ from tangleway.lab.driver_suite.gate_suite import GateDriverSuite, GateRig
 from tests.support.story_clock import BenchClock
 
 FAULT_AT_S = 500_000.0
-"""Long after all that the suite does before it breaks a device. [story s]"""
+"""Long after all that the suite does before it breaks a device. [simulated s]"""
 
 SLOWEST = 1.5
 """A simulated barrier is at most half as slow again as it says."""
@@ -20,7 +20,7 @@ class SimulatedRig(GateRig):
     """A simulated barrier on a bench.
 
     Args:
-        move_s: How long it takes each way; 0 is a light. [story s]
+        move_s: How long it takes each way; 0 is a light. [simulated s]
         opens_on_fault: Whether a fault leaves it open.
         seed: What its pace is drawn from.
     """
@@ -42,7 +42,7 @@ class SimulatedRig(GateRig):
         self._lane = lane
 
     async def wait(self, story_s: float) -> None:
-        """Let story time pass. [s]"""
+        """Let simulated time pass. [s]"""
         self.clock.advance(story_s)
 
     async def vehicle_comes(self) -> None:

@@ -9,8 +9,8 @@ from tests.documentation.reference.formats import messages, verdicts
 from tests.documentation.reference.limits import limits
 from tests.documentation.reference.metrics import metrics
 from tests.documentation.reference.python import python
+from tests.documentation.reference.scenario_keys import scenario_list
 from tests.documentation.reference.settings import drivers, settings
-from tests.documentation.reference.stories import stories
 from tests.support.manual_pages import ROOT
 
 FOLDER = ROOT / "docs" / "reference"
@@ -20,7 +20,7 @@ MARK = "<!-- Generated from the code by `python -m tests.documentation.generated
 PAGES = {
     "settings.md": settings,
     "drivers.md": drivers,
-    "stories.md": stories,
+    "scenarios.md": scenario_list,
     "commands.md": commands,
     "json.md": documents,
     "python.md": python,

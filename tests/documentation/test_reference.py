@@ -9,10 +9,10 @@ import pytest
 from tangleway.settings import UNITS, quantity
 from tests.documentation.generated import FOLDER
 from tests.documentation.reference.keys import toml, written_quantity
-from tests.documentation.reference.stories import files_with_checks, listed_checks, run_checks
+from tests.documentation.reference.scenario_keys import files_with_checks, listed_checks, run_checks
 from tests.support.manual_pages import cells
 
-KEY_PAGES = ("settings.md", "drivers.md", "stories.md")
+KEY_PAGES = ("settings.md", "drivers.md", "scenarios.md")
 
 PYTHON = re.compile(
     r"\bNone\b|>>>|``|`tangleway\.\w+\.|\b[A-Z][a-z]+\w*(Settings|Options)\b|_MAX\b"

@@ -4,9 +4,9 @@ from collections import Counter
 from itertools import pairwise
 from pathlib import Path
 
+from scenarios.schema.loading import load_scenario
 from scenarios.simulation.empty_world import BEGAN_US
 from scenarios.simulation.play import simulate
-from scenarios.story.loading import load_story
 
 OTHERS_W, SPEED, BEGINS_H, US_PER_HOUR = 30_000, 600, 20 - 2 * 600 / 3_600, 3_600_000_000
 CHEAP = range(2, 4)
@@ -21,10 +21,10 @@ def test_cars_that_stay_charge_in_cheap_hours(tmp_path: Path) -> None:
     ]
     prices = tmp_path / "prices.csv"
     prices.write_text("\n".join(["Time (UTC),EUR/MWh", *rows]))
-    story = tmp_path / "night.toml"
+    scenario = tmp_path / "night.toml"
     text = Path(__file__).with_name("night.toml").read_text()
-    story.write_text(text.replace("PRICES", prices.as_posix()))
-    outcome = simulate(load_story(story), 1, is_pictured=True)
+    scenario.write_text(text.replace("PRICES", prices.as_posix()))
+    outcome = simulate(load_scenario(scenario), 1, is_pictured=True)
     assert [each for each in outcome.findings if not each.ok] == []
     assert outcome.picture is not None
     (feeder,) = outcome.picture.feeders

@@ -4,25 +4,25 @@ from pathlib import Path
 
 import pytest
 
+from scenarios.schema.loading import load_scenario
 from scenarios.simulation import Plant
 from scenarios.simulation.play import simulate
-from scenarios.story.loading import load_story
 from tests.support.shares import slow_after
 
 SITE, FEEDER = (Path(__file__).with_name(f"{name}.toml") for name in ("site", "feeder"))
 
 
-@pytest.mark.parametrize("story", [SITE, FEEDER], ids=lambda path: path.stem)
+@pytest.mark.parametrize("scenario", [SITE, FEEDER], ids=lambda path: path.stem)
 @pytest.mark.parametrize("seed", slow_after(1, [1, 2, *range(10, 60)]))
-def test_limits_hold_in_trouble(story, seed):
+def test_limits_hold_in_trouble(scenario, seed):
     """Cut links, lost heartbeats, slow devices, killed agents; more seeds by `simulate`."""
-    outcome = simulate(load_story(story), seed)
+    outcome = simulate(load_scenario(scenario), seed)
     assert [each for each in outcome.findings if not each.ok] == []
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("story", "mistake", "broken"),
+    ("scenario", "mistake", "broken"),
     [
         (SITE, "doubles_capacity", {"limits_kept"}),
         (SITE, "forgets_silence", {"operator_obeyed"}),
@@ -31,7 +31,7 @@ def test_limits_hold_in_trouble(story, seed):
         (FEEDER, "forgets_minimum", {"nobody_below_the_minimum"}),
     ],
 )
-def test_a_broken_limit_is_found(story, mistake, broken):
+def test_a_broken_limit_is_found(scenario, mistake, broken):
     """Who makes the mistake breaks what it is about."""
-    outcome = simulate(load_story(story), 1, plant=Plant(**{mistake: True}))
+    outcome = simulate(load_scenario(scenario), 1, plant=Plant(**{mistake: True}))
     assert broken <= {each.name for each in outcome.findings if not each.ok}

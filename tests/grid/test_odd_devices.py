@@ -4,11 +4,11 @@ from pathlib import Path
 
 import pytest
 
+from scenarios.schema.loading import load_scenario
 from scenarios.simulation import Plant
 from scenarios.simulation.play import simulate
-from scenarios.story.loading import load_story
 
-STORY = Path(__file__).with_name("devices.toml")
+SCENARIO = Path(__file__).with_name("devices.toml")
 
 SILENT = Path(__file__).with_name("silent.toml")
 
@@ -16,7 +16,7 @@ SILENT = Path(__file__).with_name("silent.toml")
 @pytest.mark.parametrize("seed", [1, 2, 4])
 def test_odd_devices(seed):
     """All invariants hold, and every car gets what it came for; more seeds by `simulate`."""
-    outcome = simulate(load_story(STORY), seed)
+    outcome = simulate(load_scenario(SCENARIO), seed)
     assert [each for each in outcome.findings if not each.ok] == []
     assert outcome.unfinished == ()
 
@@ -32,14 +32,14 @@ def test_odd_devices(seed):
 )
 def test_a_site_that_misjudges_its_devices_is_found(seed, mistake, invariant):
     """Who makes the mistake breaks what it is about, with this seed or one of the next."""
-    story, plant = load_story(STORY), Plant(**{mistake: True})
-    outcomes = (simulate(story, each, plant=plant) for each in range(seed, seed + 40))
+    scenario, plant = load_scenario(SCENARIO), Plant(**{mistake: True})
+    outcomes = (simulate(scenario, each, plant=plant) for each in range(seed, seed + 40))
     assert any(each.name == invariant and not each.ok for one in outcomes for each in one.findings)
 
 
 @pytest.mark.parametrize("mistake", ["", "trusts_expiry", "trusts_silence"])
 def test_a_silent_wallbox_that_goes_on_is_counted(mistake):
     """Its limit does not expire, so a site that assumes so gives its power away twice."""
-    outcome = simulate(load_story(SILENT), 1, plant=Plant(**{mistake: True} if mistake else {}))
+    outcome = simulate(load_scenario(SILENT), 1, plant=Plant(**{mistake: True} if mistake else {}))
     found = {each.name for each in outcome.findings if not each.ok}
     assert found == ({"limits_kept", "wires_kept"} if mistake else set())

@@ -3,8 +3,8 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
+from scenarios.schema.document import Scenario
 from scenarios.simulation.client import NODE
-from scenarios.story.document import Story
 from tests.harm_search.known import KnownHarm
 from tests.harm_search.outcome import Harm
 from tests.harm_search.plan import SENDS, Plan
@@ -148,13 +148,13 @@ def without_fields(trigger: frozenset[str]) -> frozenset[str]:
     )
 
 
-def roles_of(story: Story) -> dict[str, str]:
-    """Return the role of each agent in a story."""
+def roles_of(scenario: Scenario) -> dict[str, str]:
+    """Return the role of each agent in a scenario."""
     agents = {
-        "car": story.vehicle,
-        "site": story.charger,
-        "car park": story.car_park,
-        "gate": story.toll_gate,
+        "car": scenario.vehicle,
+        "site": scenario.charger,
+        "car park": scenario.car_park,
+        "gate": scenario.toll_gate,
     }
     roles = {each.name: role for role, tables in agents.items() for each in tables}
     return roles | {NODE: "node", "kiosk": "kiosk"}

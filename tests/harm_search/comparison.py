@@ -21,7 +21,7 @@ class Circumstances(NamedTuple):
     questions: Collection[str] = ()
     """The questions that were answered in another way than in the honest twin."""
     speed: float = 1.0
-    """How much faster than real time the story runs."""
+    """How much faster than real time the scenario runs."""
 
 
 def harm_without_cause(twin: Outcome) -> Found:

@@ -1,4 +1,4 @@
-"""What a scene has besides the agents of its story: people, other programs, or real drivers."""
+"""What a scene has besides the agents of its scenario: people, other programs, or real drivers."""
 
 from contextlib import ExitStack
 from typing import ClassVar
@@ -14,13 +14,13 @@ class Extras:
     """The extras of one play. This class adds nothing; scenes name a subclass.
 
     Args:
-        world: The agents of the story, before they start.
+        world: The agents of the scenario, before they start.
         plan: The choices of the play.
         street: Cables and barriers.
     """
 
     replaces: ClassVar[frozenset[str]] = frozenset()
-    """Names of the story's cars that run another program, and whose harm `measure` records."""
+    """Names of the scenario's cars that run another program, and whose harm `measure` records."""
 
     handles_cables: ClassVar[bool] = False
     """Whether cars are plugged in by `act`, not whenever their agents start a charge."""

@@ -9,11 +9,11 @@ from unittest import mock
 from ledger_core import Kind, record_ids
 from ledger_core.units import US_PER_S
 from scenarios.books.gathering import timed_records
+from scenarios.schema.programs import CAR_PARK, CHARGER, VEHICLE
 from scenarios.simulation.agent_process import AgentProcess
 from scenarios.simulation.disk import SimulatedJournal
 from scenarios.simulation.empty_world import BEGAN_US
 from scenarios.simulation.world import World
-from scenarios.story.programs import CAR_PARK, CHARGER, VEHICLE
 from tangleway.negotiation import DialogueState, ElementKind
 from tangleway.runtime import Entry
 from tangleway.runtime.places.places import PlaceState

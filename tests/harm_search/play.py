@@ -6,9 +6,9 @@ from contextlib import ExitStack
 from unittest import mock
 
 from ledger_core import KeyPair
+from scenarios.schema.programs import CHARGER
 from scenarios.simulation.loop import VirtualLoop
 from scenarios.simulation.world import World
-from scenarios.story.programs import CHARGER
 from tests.adversaries.world import sign_quickly
 from tests.harm_search.buyer import DishonestBuyer
 from tests.harm_search.cables import CableHandling
@@ -84,7 +84,7 @@ class _Stage:
                 self._street.choose_devices(process.name, self._plan)
 
     async def play(self) -> Outcome:
-        """Run the story to its end, and return what came of it."""
+        """Run the scenario to its end, and return what came of it."""
         world = self._world
         await world.begin()
         self._faults.schedule(self._scene.faults_from_s)

@@ -1,11 +1,11 @@
-"""The stories that are played. Variants differ in prices and durations, also in the honest twin."""
+"""The scenarios that are played. Variants differ in prices and durations, also in the honest twin."""
 
 from dataclasses import dataclass
 from typing import Any
 
 import msgspec
 
-from scenarios.story.document import Story
+from scenarios.schema.document import Scenario
 from tangleway.negotiation import Needs, Service
 from tests.harm_search.limits import HOUR_PRICE, KWH_PRICE, OVERSTAY_PRICE, SLICE_WH, TOLL_PRICE
 
@@ -20,7 +20,7 @@ STAY_H = 2
 """The length of a usual stay. [h]"""
 
 FAULTS_H = 30
-"""How long the faults of a play can keep a car in a car park, at the speed of its story. [h]"""
+"""How long the faults of a play can keep a car in a car park, at the speed of its scenario. [h]"""
 
 STAYS = ((STAY_H, ()), (STAY_H, ("flat",)), (30, ()), (30, ("flat",)))
 """Hours and fees of stays: short, and more than a day."""
@@ -44,9 +44,9 @@ FEES = ((), ("flat",), ("reservation",), ("parking_time",))
 
 @dataclass(frozen=True, kw_only=True)
 class Scene:
-    """A story, and which of its agents may be dishonest."""
+    """A scenario, and which of its agents may be dishonest."""
 
-    story: Story
+    story: Scenario
     service: Service
     dishonest: frozenset[str] = frozenset()
     """Names of the agents."""
@@ -112,8 +112,8 @@ def park(hours: float) -> dict[str, Any]:
     return {"step": "park", "duration_s": hours * 3_600, "budget": budget}
 
 
-def story(speed: float, limit_s: float, **tables: list[dict[str, Any]]) -> Story:
-    """Return a story on one street with a detour."""
+def scenario(speed: float, limit_s: float, **tables: list[dict[str, Any]]) -> Scenario:
+    """Return a scenario on one street with a detour."""
     places = [
         {"name": "here", "position_m": [0, 0]},
         {"name": "road", "position_m": [500, 0]},
@@ -129,7 +129,7 @@ def story(speed: float, limit_s: float, **tables: list[dict[str, Any]]) -> Story
     }
     # A scene has no time for a driver who waits an hour and a half.
     cars = [{"patience_s": 90 * speed} | each for each in tables.get("vehicle", ())]
-    return msgspec.convert(document | tables | {"vehicle": cars}, Story)
+    return msgspec.convert(document | tables | {"vehicle": cars}, Scenario)
 
 
 def buyer_at_site(fees: tuple[str, ...]) -> Scene:
@@ -141,7 +141,7 @@ def buyer_at_site(fees: tuple[str, ...]) -> Scene:
         car("ben", charge(4_000), *leaves_and_returns, charge(1_000), leaves_s=2_400),
     ]
     return Scene(
-        story=story(1.0, 14_000, charger=[site("mill", KWH_PRICE, fees)], vehicle=cars),
+        story=scenario(1.0, 14_000, charger=[site("mill", KWH_PRICE, fees)], vehicle=cars),
         dishonest=frozenset({"mallory"}),
         service=Service.CHARGE,
         bystanders=frozenset({"ben"}),
@@ -154,7 +154,7 @@ def seller_of_energy(fees: tuple[str, ...]) -> Scene:
     sites = [site("mill", KWH_PRICE, ()), site("crook", KWH_PRICE * 3 // 4, fees, 1)]
     cars = [car("anna", charge(8_000), charge(2_000))]
     return Scene(
-        story=story(1.0, 14_000, charger=sites, vehicle=cars),
+        story=scenario(1.0, 14_000, charger=sites, vehicle=cars),
         service=Service.CHARGE,
         dishonest=frozenset({"crook"}),
         bystanders=frozenset({"mill"}),
@@ -168,7 +168,7 @@ def emulated_device(driver: str) -> Scene:
     outlet = {"name": "odd", "power_w_max": power_w, "driver": driver, "options": DEVICES[driver]}
     sites = [site("site", KWH_PRICE, ()) | {"outlets": [outlet]}]
     return Scene(
-        story=story(1.0, 3_000, charger=sites, vehicle=[car("anna", charge(power_w // 12))]),
+        story=scenario(1.0, 3_000, charger=sites, vehicle=[car("anna", charge(power_w // 12))]),
         service=Service.CHARGE,
         faults_from_s=100,
         extras="tests.harm_search.devices:EmulatedDevice",
@@ -178,7 +178,9 @@ def emulated_device(driver: str) -> Scene:
 def car_at_home(fees: tuple[str, ...]) -> Scene:
     """A real car's agent charges at its own outlet."""
     return Scene(
-        story=story(1.0, 3_000, charger=[site("mill", KWH_PRICE, fees, 1)], vehicle=[car("anna")]),
+        story=scenario(
+            1.0, 3_000, charger=[site("mill", KWH_PRICE, fees, 1)], vehicle=[car("anna")]
+        ),
         service=Service.CHARGE,
         dishonest=frozenset({"guest"}),
         extras="tests.harm_search.home:HomeCharging",
@@ -188,7 +190,7 @@ def car_at_home(fees: tuple[str, ...]) -> Scene:
 def visitors_at_site(fees: tuple[str, ...]) -> Scene:
     """Three visitors charge through a kiosk; the first may be dishonest."""
     return Scene(
-        story=story(1.0, 3_000, charger=[site("mill", KWH_PRICE, fees)], vehicle=[car("kiosk")]),
+        story=scenario(1.0, 3_000, charger=[site("mill", KWH_PRICE, fees)], vehicle=[car("kiosk")]),
         service=Service.CHARGE,
         extras="tests.harm_search.visitors:ChargingVisitors",
     )
@@ -198,7 +200,7 @@ def visitors_at_car_park() -> Scene:
     """Three visitors park through a kiosk; the first may be dishonest."""
     tables = {"car_park": [car_park("square", ())], "vehicle": [car("kiosk")]}
     return Scene(
-        story=story(PARKING_SPEED, 3_000, **tables),
+        story=scenario(PARKING_SPEED, 3_000, **tables),
         service=Service.PARK,
         faults_from_s=650,
         extras="tests.harm_search.visitors:ParkingVisitors",
@@ -231,7 +233,7 @@ def parking_scene(hours: int, tables: dict[str, Any], **fields: Any) -> Scene:
     """Return a scene in which an honest car stays for some hours."""
     speed = PARKING_SPEED if hours == STAY_H else LONG_STAY_SPEED
     return Scene(
-        story=story(speed, 16_000, **tables),
+        story=scenario(speed, 16_000, **tables),
         service=Service.PARK,
         faults_from_s=100,
         is_searched=hours == STAY_H,
@@ -250,7 +252,7 @@ def start_of_holiday() -> Scene:
     """Anna parks for longer than a hold may last, in real time; only the start is played."""
     tables = {"car_park": [car_park("square", ())], "vehicle": [car("anna", park(8 * 24))]}
     return Scene(
-        story=story(1.0, 600, **tables), service=Service.PARK, is_searched=False, ends_early=True
+        story=scenario(1.0, 600, **tables), service=Service.PARK, is_searched=False, ends_early=True
     )
 
 
@@ -271,7 +273,7 @@ def toll_road(gate_name: str, dishonest: str) -> Scene:
     cars = [car("anna", leaves_s=60), *([car("mallory")] if is_buyer else [])]
     cars = [each | {"policy": "fastest"} for each in cars]  # The cheapest way has no gate.
     return Scene(
-        story=story(1.0, 3_000, toll_gate=[table], vehicle=cars),
+        story=scenario(1.0, 3_000, toll_gate=[table], vehicle=cars),
         dishonest=frozenset({dishonest}),
         service=Service.TOLL,
         needs=Needs() if is_buyer else None,

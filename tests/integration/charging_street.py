@@ -51,7 +51,7 @@ from vehicle_agent.agent import VehicleAgent
 from vehicle_agent.needs import Charge
 
 SPEED = 30.0
-"""Story seconds in a real second, where the machine keeps up: 11 kW give 92 Wh in each."""
+"""Simulated seconds in a real second, where the machine keeps up: 11 kW give 92 Wh in each."""
 
 SLOWEST = 3.0
 """The same on the busiest machine: a session then takes a minute, well within a test's patience."""
@@ -60,7 +60,7 @@ SOME_WORK = range(300_000)
 """What is computed to see how busy the machine is."""
 
 KEEPS_UP_S = 0.06
-"""How long that takes at most where stories run at full speed; a machine at rest needs 0.02. [s]"""
+"""How long that takes at most where scenarios run at full speed; a machine at rest needs 0.02. [s]"""
 
 SLICE_WH = 120
 """What is delivered before it is vouched for. [Wh]"""
@@ -81,11 +81,11 @@ CARS = 250
 empty card."""
 
 
-def story_speed() -> float:
-    """Return how many story seconds a real second has, here and now.
+def simulation_speed() -> float:
+    """Return how many simulated seconds a real second has, here and now.
 
-    In a story at full speed a message that is half a second late is 15 s late, and 50 Wh have
-    flowed meanwhile. On a slow or busy machine the story runs slower, so that it stays the same
+    In a scenario at full speed a message that is half a second late is 15 s late, and 50 Wh have
+    flowed meanwhile. On a slow or busy machine the scenario runs slower, so that it stays the same
     story: all its members must be given this one speed.
     """
     begin_s = time.perf_counter()
@@ -257,7 +257,7 @@ async def street_with(
         itinerary: What the car wants.
         name: What the site is called.
         place: Where the car is.
-        speed: Story seconds in a real second; where energy flows, what `story_speed` says.
+        speed: Simulated seconds in a real second; where energy flows, what `simulation_speed` says.
     """
     number = next(bank.numbers)
     base: dict[str, Any] = {

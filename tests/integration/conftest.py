@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tangleway.runtime import embedded_broker
-from tests.integration.charging_street import Bank, story_speed
+from tests.integration.charging_street import Bank, simulation_speed
 from tests.integration.mill import Mill, open_mill
 from tests.support.processes.forked_parts import forking_parts
 from tests.support.processes.forked_process import template
@@ -19,7 +19,7 @@ BANKS: dict[str, Bank] = {}
 
 @pytest.fixture(autouse=True, scope="module")
 def forked_parts():
-    """Let a story or a site that runs in the test's own process fork its parts, too."""
+    """Let a scenario or a site that runs in the test's own process fork its parts, too."""
     with forking_parts(template):
         yield
 
@@ -44,7 +44,9 @@ async def mill(
     bank: Bank, tmp_path: Path, server_program: Callable[[str], Path]
 ) -> AsyncIterator[Mill]:
     """Return a site whose station has come."""
-    async with open_mill(bank, tmp_path, server_program("mosquitto"), speed=story_speed()) as found:
+    async with open_mill(
+        bank, tmp_path, server_program("mosquitto"), speed=simulation_speed()
+    ) as found:
         yield found
 
 

@@ -5,7 +5,7 @@ from tangleway.lab.driver_suite.charger_suite import TOKEN
 from tests.support.drivers.mqtt_rig import MqttRig
 
 LIFE_S = 60.0
-"""How long the limits of these tests live. [story s]"""
+"""How long the limits of these tests live. [simulated s]"""
 
 
 async def sell(rig: MqttRig, *, limit_w: int | None = None, valid_for_s: float = LIFE_S) -> None:

@@ -28,7 +28,7 @@ class PythonStation(ChargePoint):  # type: ignore[misc] # the library has no typ
     Args:
         name: Its identity.
         connection: Its WebSocket.
-        speed: Story seconds in a real second.
+        speed: Simulated seconds in a real second.
     """
 
     def __init__(self, name: str, connection: object, *, speed: float) -> None:

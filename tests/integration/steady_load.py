@@ -3,7 +3,7 @@
     nice python -m tests.integration.steady_load --minutes 60
 
 Buses drive to and fro, pay at toll gates and charge, at two nodes on one database. The last line is
-the verdict; the exit code is 0 only if every process is level and all the story's invariants held.
+the verdict; the exit code is 0 only if every process is level and all the scenario's invariants held.
 Memory needs one run: who is interrupted begins anew.
 """
 
@@ -19,15 +19,15 @@ from contextlib import suppress
 from pathlib import Path
 from statistics import median
 
-from scenarios import find_story
+from scenarios import find_scenario
 from tests.support.processes.running_command import COMMAND
 
 SPEED = 60
-"""Story seconds in a real one."""
+"""Simulated seconds in a real one."""
 
 ROUND_S = 1_300
 """How long a bus takes at least from north to east and back, with its stop at the charger: on a
-busy machine three times as long, so that a run lasts as long as it shall, or longer. [story s]"""
+busy machine three times as long, so that a run lasts as long as it shall, or longer. [simulated s]"""
 
 LOOK_S = 5.0
 """Between two looks at the processes. [s]"""
@@ -50,9 +50,9 @@ TRIP = """\
 """
 
 
-def story(minutes: float) -> str:
-    """Return the story of two nodes, without faults, and for so long."""
-    text = find_story("two_nodes").read_text("utf-8")
+def scenario(minutes: float) -> str:
+    """Return the scenario of two nodes, without faults, and for so long."""
+    text = find_scenario("two_nodes").read_text("utf-8")
     text = re.sub(r"\[\[fault\]\]\n(\w+ = .*\n)+", "", text)
     text = text.partition("[[vehicle]]")[0]
     text = re.sub(r"outlets = .*", "outlets = [" + ", ".join(OUTLETS) + "]", text)
@@ -115,14 +115,14 @@ def levels(samples: list[tuple[float, int]]) -> tuple[float, float]:
 
 
 def main() -> int:
-    """Run the story, and judge."""
+    """Run the scenario, and judge."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--minutes", type=float, default=60.0)
     asked = parser.parse_args()
     grown = []
     with tempfile.TemporaryDirectory() as place:
         file, folder = Path(place) / "steady.toml", Path(place) / "run"
-        file.write_text(story(asked.minutes), "utf-8")
+        file.write_text(scenario(asked.minutes), "utf-8")
         words = [COMMAND, "run", str(file), "--headless", "--data", str(folder)]
         with subprocess.Popen(words, stdout=sys.stderr) as run:
             seen = watched(folder, run)

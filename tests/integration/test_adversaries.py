@@ -14,10 +14,10 @@ import pytest
 from charger_agent import OutletSettings
 from ledger_core import Hold, Kind
 from parking_agent.stays import PARKED_NOTE, ParkedCar
-from scenarios import find_story
+from scenarios import find_scenario
 from scenarios.adversaries import settles_first
 from scenarios.adversaries.double_spends import accomplice
-from scenarios.story.behaviours import BEHAVIOURS, StrangerSettings
+from scenarios.schema.behaviours import BEHAVIOURS, StrangerSettings
 from tangleway.negotiation import (
     DialogueState,
     ElementKind,
@@ -45,7 +45,7 @@ STRONG = OutletSettings(name="left", power_w_max=150_000)
 async def play(town: Town, *cast: tuple[AgentSettings, str, str]) -> None:
     """Play until the vehicles among the cast have ended, and the honest sellers have closed."""
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with AsyncExitStack() as stack:
             tasks = [
                 await stack.enter_async_context(living(town, settings, role, behaviour))
@@ -61,7 +61,7 @@ async def play(town: Town, *cast: tuple[AgentSettings, str, str]) -> None:
     async def is_busy(name: str) -> bool:
         return not all(entry.ended for entry in await town.entries(name))
 
-    await town.play(story(), limit_s=3_600)
+    await town.play(scenario(), limit_s=3_600)
     minted, found = town.ledger.minted_and_found
     assert minted == found
 
@@ -358,6 +358,6 @@ def test_every_behaviour_is_played() -> None:
     `test_simulation` plays those who deal in data, and `test_thief_in_simulation` the thieves.
     """
     thieves = (Path(__file__).parents[1] / "trading").glob("*thief.toml")
-    places = (Path(__file__), find_story("air_and_bays"), *thieves)
+    places = (Path(__file__), find_scenario("air_and_bays"), *thieves)
     text = "".join(place.read_text("utf-8") for place in places)
     assert [name for name in BEHAVIOURS if f'"{name}"' not in text] == []

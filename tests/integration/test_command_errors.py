@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from scenarios import find_story
+from scenarios import find_scenario
 from tests.support.processes.running_command import COMMAND, run_here
 
-ONE_CHARGE = find_story("one_charge").read_text("utf-8")
+ONE_CHARGE = find_scenario("one_charge").read_text("utf-8")
 
 
 @pytest.fixture
@@ -32,28 +32,28 @@ def complaint(*arguments: str, code: int) -> str:
     return line
 
 
-def test_story_with_an_unknown_key(tmp_path: Path) -> None:
+def test_scenario_with_an_unknown_key(tmp_path: Path) -> None:
     """The sentence names the file, the key and what is allowed; no folder is made."""
-    story = tmp_path / "mine.toml"
-    story.write_text(ONE_CHARGE.replace("seed = 1", "sed = 1"))
-    line = complaint("run", str(story), "--data", str(tmp_path / "run"), code=2)
-    assert line.startswith(f"tangleway: {story}: sed is unknown here; allowed: title, about")
+    scenario = tmp_path / "mine.toml"
+    scenario.write_text(ONE_CHARGE.replace("seed = 1", "sed = 1"))
+    line = complaint("run", str(scenario), "--data", str(tmp_path / "run"), code=2)
+    assert line.startswith(f"tangleway: {scenario}: sed is unknown here; allowed: title, about")
     assert line.endswith("(did you mean seed?)")
     assert not (tmp_path / "run").exists()
 
 
-def test_no_such_story() -> None:
+def test_no_such_scenario() -> None:
     """A wrong name gets a suggestion."""
     line = complaint("run", "one_charg", code=2)
     assert "did you mean one_charge?" in line
 
 
 def test_port_in_use(tmp_path: Path, taken_port: int) -> None:
-    """A port that the story fixes and somebody else has is named; no folder is made."""
-    story = tmp_path / "mine.toml"
+    """A port that the scenario fixes and somebody else has is named; no folder is made."""
+    scenario = tmp_path / "mine.toml"
     network = f'name = "one-charge"\nledger_port = {taken_port}'
-    story.write_text(ONE_CHARGE.replace('name = "one-charge"', network))
-    line = complaint("run", str(story), "--data", str(tmp_path / "run"), code=3)
+    scenario.write_text(ONE_CHARGE.replace('name = "one-charge"', network))
+    line = complaint("run", str(scenario), "--data", str(tmp_path / "run"), code=3)
     assert f"port {taken_port} of 127.0.0.1 is in use" in line
     assert not (tmp_path / "run").exists()
 
@@ -86,16 +86,16 @@ def test_folder_with_other_data(tmp_path: Path) -> None:
 
 
 def test_result_that_can_not_be_written(tmp_path: Path) -> None:
-    """A place where no result can go is told before the story has cost a minute."""
+    """A place where no result can go is told before the scenario has cost a minute."""
     target = tmp_path / "none" / "result.json"
     line = complaint("run", "one_charge", "--json", str(target), code=2)
     assert f"{target.parent} is not a folder, so result.json can" in line
 
 
-@pytest.mark.parametrize("story", ["real_people", "two_nodes"])
-def test_a_story_that_no_simulation_can_play(story: str) -> None:
+@pytest.mark.parametrize("scenario", ["real_people", "two_nodes"])
+def test_a_scenario_that_no_simulation_can_play(scenario: str) -> None:
     """It is refused before the first seed."""
-    assert "run this scenario with tangleway run" in complaint("simulate", story, code=2)
+    assert "run this scenario with tangleway run" in complaint("simulate", scenario, code=2)
 
 
 @pytest.mark.parametrize("verb", ["vehicle", "charger", "parking", "toll", "node"])

@@ -1,4 +1,4 @@
-"""The stories that are named after complaints from real sites, each played in simulation.
+"""The scenarios that are named after complaints from real sites, each played in simulation.
 
 They say themselves what must hold. Each is played on its own seed and on another one, and one that
 is made worse on purpose shows that its checks can fail.
@@ -13,12 +13,12 @@ import pytest
 from charger_agent.sale.delivery import OutletDelivery
 from ledger_core import parse_records, record_ids
 from scenarios.books.invariants import Finding
-from scenarios.errors import StoryError
+from scenarios.errors import ScenarioError
 from scenarios.run.events import RunEvent
-from scenarios.run.runner import RunOptions, run_story
+from scenarios.run.runner import RunOptions, run_scenario
+from scenarios.schema.document import Must, Scenario
+from scenarios.schema.loading import find_scenario, load_scenario
 from scenarios.simulation import simulate
-from scenarios.story.document import Must, Story
-from scenarios.story.loading import find_story, load_story
 from tangleway.negotiation import SellerDialogue, State, exposure, seller
 from tangleway.node.server import Payees
 from tangleway.runtime.ledger.checks import LedgerChecks, SubmissionOutcome
@@ -41,7 +41,7 @@ COMPLAINTS = (
     "villains",
     "wrong_clock",
 )
-"""The stories."""
+"""The scenarios."""
 
 
 async def open_at_once(self: LedgerChecks, signed: bytes) -> SubmissionOutcome:
@@ -71,16 +71,16 @@ PLANTED: list[tuple[str, object, str, object, str]] = [
     # A node that takes a SETTLE from anybody: a car closes its own hold.
     ("villains", Payees, "refuse_others", lambda *_: None, "delivery_within_one_slice"),
 ]
-"""Story, what is spoilt, and the check that finds it."""
+"""Scenario, what is spoilt, and the check that finds it."""
 
 
-def story_of(name: str) -> Story:
-    """Return a story at hand."""
-    return load_story(find_story(name))
+def scenario_of(name: str) -> Scenario:
+    """Return a scenario at hand."""
+    return load_scenario(find_scenario(name))
 
 
-def with_few(story: Story, *more: str) -> Story:
-    """Return the villains' story with those alone who make it short, at twice the speed."""
+def with_few(scenario: Scenario, *more: str) -> Scenario:
+    """Return the villains' scenario with those alone who make it short, at twice the speed."""
     cast = {"anna", "crier", "twofold", "mill-charger", "far-gate", *more}
 
     def chosen(table: tuple[Any, ...]) -> tuple[Any, ...]:
@@ -94,16 +94,16 @@ def with_few(story: Story, *more: str) -> Story:
         "twofold": lambda each: msgspec.structs.replace(each, itinerary=through),
     }
     return msgspec.structs.replace(
-        story,
+        scenario,
         speed=120.0,
         time_limit_s=60.0,
-        charger=chosen(story.charger),
-        toll_gate=chosen(story.toll_gate),
+        charger=chosen(scenario.charger),
+        toll_gate=chosen(scenario.toll_gate),
         car_park=(),
         vehicle=tuple(
-            vehicles.get(each.name, lambda each: each)(each) for each in chosen(story.vehicle)
+            vehicles.get(each.name, lambda each: each)(each) for each in chosen(scenario.vehicle)
         ),
-        stranger=tuple(msgspec.structs.replace(each, lasts_s=10.0) for each in story.stranger),
+        stranger=tuple(msgspec.structs.replace(each, lasts_s=10.0) for each in scenario.stranger),
         must=Must(charge=1, toll=1, ends={State.UNPAID: 1}),
     )
 
@@ -115,9 +115,9 @@ def failures(findings: tuple[Finding, ...]) -> list[str]:
 
 @pytest.mark.parametrize("name", COMPLAINTS)
 def test_what_must_hold_holds(name: str) -> None:
-    """The story comes to what it must, on its own seed."""
-    story = story_of(name)
-    outcome = simulate(story, story.seed)
+    """The scenario comes to what it must, on its own seed."""
+    scenario = scenario_of(name)
+    outcome = simulate(scenario, scenario.seed)
     assert not failures(outcome.findings), "\n".join(outcome.told)
 
 
@@ -125,10 +125,10 @@ def test_what_must_hold_holds(name: str) -> None:
 @pytest.mark.parametrize("seed", [1])
 @pytest.mark.parametrize("name", COMPLAINTS)
 def test_invariants_hold_whenever_it_strikes(name: str, seed: int) -> None:
-    """On any seed the books agree, though what the story must show may not come about."""
-    story = with_few(story_of(name)) if name == "villains" else story_of(name)
-    story = msgspec.structs.replace(story, must=Must())
-    assert not failures(simulate(story, seed).findings)
+    """On any seed the books agree, though what the scenario must show may not come about."""
+    scenario = with_few(scenario_of(name)) if name == "villains" else scenario_of(name)
+    scenario = msgspec.structs.replace(scenario, must=Must())
+    assert not failures(simulate(scenario, seed).findings)
 
 
 @pytest.mark.slow
@@ -141,18 +141,18 @@ def test_a_planted_fault_is_found(
     spoilt: object,
     found: str,
 ) -> None:
-    """Where an agent leaves out what the story is about, its checks say so."""
-    story = with_few(story_of(name), "hasty") if name == "villains" else story_of(name)
+    """Where an agent leaves out what the scenario is about, its checks say so."""
+    scenario = with_few(scenario_of(name), "hasty") if name == "villains" else scenario_of(name)
     monkeypatch.setattr(where, what, spoilt)
-    outcome = simulate(story, story.seed)
+    outcome = simulate(scenario, scenario.seed)
     assert found in {each.name for each in outcome.findings if not each.ok}
 
 
-def test_what_a_story_must_show_can_be_missed() -> None:
+def test_what_a_scenario_must_show_can_be_missed() -> None:
     """Ends and reasons that did not come about are named."""
     must = Must(ends={State.NO_SHOW: 3}, reasons=("it rained",))
-    story = msgspec.structs.replace(story_of("one_charge"), must=must)
-    assert failures(simulate(story, 1).findings) == [
+    scenario = msgspec.structs.replace(scenario_of("one_charge"), must=must)
+    assert failures(simulate(scenario, 1).findings) == [
         "must_end_no_show: 0 no_show, at least 3 expected",
         "must_say: no agent reported 'it rained'",
     ]
@@ -163,7 +163,7 @@ async def test_villains_live(tmp_path: Path) -> None:
     """The same actors as real processes on real sockets: honest books agree, nobody falls over."""
     told: list[RunEvent] = []
     options = RunOptions(name="villains", folder=tmp_path / "run")
-    result = await run_story(with_few(story_of("villains")), options, told.append)
+    result = await run_scenario(with_few(scenario_of("villains")), options, told.append)
     assert [each.detail for each in result.invariants if not each.ok] == []
     assert [each for each in told if isinstance(each, ProcessDied)] == []
 
@@ -172,7 +172,7 @@ async def test_villains_live(tmp_path: Path) -> None:
 async def test_power_cut_live(tmp_path: Path) -> None:
     """A charger that is killed with SIGKILL in mid-session comes back, and bills it once."""
     options = RunOptions(name="power_cut", folder=tmp_path / "run")
-    result = await run_story(story_of("power_cut"), options, lambda _: None)
+    result = await run_scenario(scenario_of("power_cut"), options, lambda _: None)
     assert [each.detail for each in result.invariants if not each.ok] == []
 
 
@@ -180,6 +180,6 @@ async def test_a_live_run_refuses_what_it_can_not_do(tmp_path: Path) -> None:
     """Before anything starts, it names the fault and the command that can play it."""
     options = RunOptions(name="link_lost", folder=tmp_path / "run")
     words = r"fault\[0\].cut: this only works in a simulation: run it with tangleway simulate"
-    with pytest.raises(StoryError, match=words):
-        await run_story(story_of("link_lost"), options, lambda _: None)
+    with pytest.raises(ScenarioError, match=words):
+        await run_scenario(scenario_of("link_lost"), options, lambda _: None)
     assert not (tmp_path / "run").exists()

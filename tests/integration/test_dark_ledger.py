@@ -2,9 +2,9 @@
 
 import pytest
 
-from scenarios import find_story, load_story
+from scenarios import find_scenario, load_scenario
+from scenarios.schema.document import Scenario
 from scenarios.simulation import Plant, simulate
-from scenarios.story.document import Story
 from tests.integration.simulated_failures import failures
 
 PLANTS = {
@@ -17,24 +17,24 @@ PLANTS = {
 
 
 @pytest.fixture(scope="module")
-def story() -> Story:
-    """Load the story."""
-    return load_story(find_story("dark_ledger"))
+def scenario() -> Scenario:
+    """Load the scenario."""
+    return load_scenario(find_scenario("dark_ledger"))
 
 
 @pytest.mark.parametrize("seed", [7, 43, 420])
-def test_whoever_delivered_before_an_outage_is_paid_after_it(story: Story, seed: int) -> None:
+def test_whoever_delivered_before_an_outage_is_paid_after_it(scenario: Scenario, seed: int) -> None:
     """After a minute, and after holds have ended; snapshots get their quorum on an old disk too."""
-    assert not failures(simulate(story, seed))
+    assert not failures(simulate(scenario, seed))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PLANTS)
-def test_a_planted_fault_is_found(story: Story, name: str) -> None:
+def test_a_planted_fault_is_found(scenario: Scenario, name: str) -> None:
     """Each costs a seller its money, or keeps snapshots from counting."""
     plant = Plant(**{name: True})
     assert any(
         each.startswith(("paid_after_outages", "snapshots_signed"))
         for seed in PLANTS[name]
-        for each in failures(simulate(story, seed, plant=plant))
+        for each in failures(simulate(scenario, seed, plant=plant))
     )

@@ -58,7 +58,7 @@ def test_a_charger_that_is_away_ends_with_3(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """One line says what is away, and no story can be played."""
+    """One line says what is away, and no scenario can be played."""
     monkeypatch.setattr("charger_agent.drivers.mqtt_device.OPEN_S", 0.2)
     broker = f"mqtt://127.0.0.1:{free_port()}"
     site = write_site(

@@ -40,7 +40,7 @@ VERSIONS = ("440eed2", "86395d08", "d4799dc2", "a1c7b6cc")
 """Commits that count as released."""
 
 SPEED = 10.0
-"""Story seconds in a real second."""
+"""Simulated seconds in a real second."""
 
 ENERGY_WH = 240
 """What each buyer wants. [Wh]"""

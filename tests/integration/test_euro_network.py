@@ -196,14 +196,14 @@ def test_a_new_network_names_its_currency_to_node_and_agents(tmp_path):
     assert "like EUR" in shown("ledger", "new", "x", "--currency", "Euro", code=2)
 
 
-def test_a_story_in_euros(tmp_path):
-    text = scenarios.find_story("demo").read_text("utf-8")
-    story, page = tmp_path / "euros.toml", tmp_path / "page.html"
+def test_a_scenario_in_euros(tmp_path):
+    text = scenarios.find_scenario("demo").read_text("utf-8")
+    scenario, page = tmp_path / "euros.toml", tmp_path / "page.html"
     text = re.sub(r'price = "([\d.]+)"', r'price = "\1 EUR"', text)
     assert "[network]\n" in text
-    story.write_text(text.replace("[network]\n", '[network]\ncurrency = "EUR"\n'), "utf-8")
+    scenario.write_text(text.replace("[network]\n", '[network]\ncurrency = "EUR"\n'), "utf-8")
 
-    shown("simulate", story, "--seed", "1", "--report", page)
+    shown("simulate", scenario, "--seed", "1", "--report", page)
     words = re.sub(
         r"<(script|style).*?</\1>|<[^>]*>", " ", page.read_text("utf-8"), flags=re.DOTALL
     )

@@ -19,7 +19,7 @@ from tests.integration.charging_street import (
     Bank,
     Street,
     charging_street,
-    story_speed,
+    simulation_speed,
 )
 from tests.integration.python_station import python_station
 from tests.support.processes.foreign_station import ForeignStation, foreign_station
@@ -80,7 +80,7 @@ async def scene(
 ) -> AsyncIterator[Scene]:
     """Return a site with a foreign station that has come, and a car that is about to."""
     version: Version = request.param
-    speed = story_speed()
+    speed = simulation_speed()
     listen = f"ws://127.0.0.1:{free_port()}/ocpp"
     outlet = OutletSettings(
         name="CP1-1",
@@ -216,7 +216,7 @@ async def test_a_station_of_a_third_make(
 ) -> None:
     """The Python library `ocpp` as a charge point: without units, reservations or power values.
 
-    It sends values only on request, and the driver waits real seconds before it asks. So this story
+    It sends values only on request, and the driver waits real seconds before it asks. So this scenario
     runs in real time, and lasts long enough for a value to become overdue.
     """
     order_wh, slice_wh = 100, 20

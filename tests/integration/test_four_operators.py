@@ -1,4 +1,4 @@
-"""Operators who share a ledger without trust: the story through the real command, and by hand."""
+"""Operators who share a ledger without trust: the scenario through the real command, and by hand."""
 
 import json
 import shutil
@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from scenarios import TRUST_CHECKS, find_story
+from scenarios import TRUST_CHECKS, find_scenario
 from tangleway.node import read_policy, write_policy
 from tests.support.processes.running_command import run_command, run_here
 
@@ -38,11 +38,11 @@ away_s = 600
 """Two who must both sign stand no death: finality waits until the dead one is back."""
 
 
-def played(story: str, folder: Path, *, code: int) -> tuple[dict[str, Any], str]:
-    """Run a story to its end, and return its result and all that it wrote."""
+def played(scenario: str, folder: Path, *, code: int) -> tuple[dict[str, Any], str]:
+    """Run a scenario to its end, and return its result and all that it wrote."""
     target = folder / "result.json"
     arguments = ("--headless", "--json", str(target), "--data", str(folder / "run"))
-    done = run_command("run", story, *arguments)
+    done = run_command("run", scenario, *arguments)
     said = done.stdout + done.stderr
     assert done.returncode == code, said
     return json.loads(target.read_text()), said
@@ -136,9 +136,9 @@ def check_receipt(transaction: str, folder: Path, elsewhere: Path) -> None:
 @pytest.mark.slow
 def test_a_quorum_that_stands_no_death(tmp_path: Path) -> None:
     """Where both have to agree, one that is dead stops finality; the run says so, and ends."""
-    story = tmp_path / "both.toml"
-    story.write_text(find_story("one_charge").read_text("utf-8") + TWO_MUST_AGREE)
-    result, said = played(str(story), tmp_path, code=6)
+    scenario = tmp_path / "both.toml"
+    scenario.write_text(find_scenario("one_charge").read_text("utf-8") + TWO_MUST_AGREE)
+    result, said = played(str(scenario), tmp_path, code=6)
     broken = {row["name"]: row["detail"] for row in result["invariants"] if not row["ok"]}
     assert set(broken) == {"finality_went_on"}
     assert "but none became final" in broken["finality_went_on"]

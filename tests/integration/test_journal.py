@@ -125,10 +125,10 @@ async def test_counts_boots_over_restarts(path: Path) -> None:
         await journal.close()
 
 
-@pytest.mark.parametrize(("is_story", "expected"), [(False, 2), (True, 1)])
-async def test_is_durable(path: Path, *, is_story: bool, expected: int) -> None:
-    """The file has a write-ahead log, and waits for the disk at each commit, but not in stories."""
-    journal = await SqlJournal.open(path, is_story=is_story)
+@pytest.mark.parametrize(("is_scenario", "expected"), [(False, 2), (True, 1)])
+async def test_is_durable(path: Path, *, is_scenario: bool, expected: int) -> None:
+    """The file has a write-ahead log, and waits for the disk at each commit, but not in scenarios."""
+    journal = await SqlJournal.open(path, is_story=is_scenario)
     mode, synchronous = await journal._run(
         lambda: [
             journal._current_connection().exec_driver_sql(f"PRAGMA {name}").scalar()

@@ -30,7 +30,7 @@ HOUR_PRICE = TOKEN
 """What a started hour costs. [base units]"""
 
 SPEED = 60.0
-"""Story seconds in a real second: a visitor parks for some minutes."""
+"""Simulated seconds in a real second: a visitor parks for some minutes."""
 
 
 @dataclass

@@ -78,7 +78,7 @@ def test_the_parts_of_a_transfer(
     assert sorted(found.values(), reverse=True) == list(found.values())
 
 
-STORY = """
+SCENARIO = """
 import json, sys
 words = sys.argv
 found = {"toll_p50": 20.0, "toll_p99": 30.0, "settle_p50": 2.0, "settle_p99": SETTLE}
@@ -88,16 +88,16 @@ sys.exit(CODE)
 """
 
 
-def story(*, settle: str = "3.0", code: str = "0") -> str:
+def scenario(*, settle: str = "3.0", code: str = "0") -> str:
     """Return a program that stands in for the command."""
-    return STORY.replace("SETTLE", settle).replace("CODE", code)
+    return SCENARIO.replace("SETTLE", settle).replace("CODE", code)
 
 
-def test_a_story_measures_tolls(
+def test_a_scenario_measures_tolls(
     options: Options, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The figures are those of the story's own result, beside its settlements."""
-    monkeypatch.setattr(toll, "_COMMAND", story())
+    """The figures are those of the scenario's own result, beside its settlements."""
+    monkeypatch.setattr(toll, "_COMMAND", scenario())
     results = toll.run(options)
     assert [result.ratio for result in results] == [10.0, 10.0]
     assert named(results, tmp_path) == {"toll.p50_ms": 20.0, "toll.p99_ms": 30.0}
@@ -106,14 +106,14 @@ def test_a_story_measures_tolls(
 @pytest.mark.parametrize(
     ("command", "sentence"),
     [
-        (story(code="6"), "The scenario commute ended with 6"),
-        (story(settle="None"), "The scenario commute measured no settle_p99."),
+        (scenario(code="6"), "The scenario commute ended with 6"),
+        (scenario(settle="None"), "The scenario commute measured no settle_p99."),
     ],
 )
-def test_a_story_that_failed_is_no_figure(
+def test_a_scenario_that_failed_is_no_figure(
     options: Options, monkeypatch: pytest.MonkeyPatch, command: str, sentence: str
 ) -> None:
     """A broken invariant, or a missing time, ends the measurement."""
     monkeypatch.setattr(toll, "_COMMAND", command)
-    with pytest.raises(toll.StoryFailedError, match=sentence):
+    with pytest.raises(toll.ScenarioFailedError, match=sentence):
         toll.run(options)

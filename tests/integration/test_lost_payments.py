@@ -52,7 +52,7 @@ async def town(monkeypatch: pytest.MonkeyPatch) -> Town:
 
 
 async def proved(town: Town, name: str) -> Kind:
-    """Wait, within a story, until an agent has its only receipt; return what it is about."""
+    """Wait, within a scenario, until an agent has its only receipt; return what it is about."""
     while (await note(town, name)).state is not ReceiptState.KEPT:
         await town.clock.sleep(0.5)
     ((_, content),) = town.receipts[name].kept.items()
@@ -270,7 +270,7 @@ async def test_a_refund_that_was_lost_with_another_record_is_given_once(town: To
         await paid(anna)
     town.ledger.final_size = len(town.ledger.records)
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with town.runtime(gate(), "toll") as runtime:
             refunds = Refunds(runtime)
             await runtime.wallet.void(0)
@@ -285,7 +285,7 @@ async def test_a_refund_that_was_lost_with_another_record_is_given_once(town: To
                 await town.clock.sleep(1)
             await refunds.close()
 
-    await town.play(story())
+    await town.play(scenario())
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
 
 

@@ -249,7 +249,7 @@ async def test_many_cars_at_one_site(town: Town) -> None:
             assert await deal.begin(22_000)
             assert (await deal.result()).state is State.SETTLED
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with (
             open_shop(town, charger("mill")),
             open_shop(town, car_park("square")),
@@ -266,5 +266,5 @@ async def test_many_cars_at_one_site(town: Town) -> None:
             await deal.stop("the car leaves")
             assert (await deal.result()).state is State.SETTLED
 
-    await town.play(story())
+    await town.play(scenario())
     await town.check_books("a", "b", "c", "mill", "square")

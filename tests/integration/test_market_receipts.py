@@ -23,7 +23,7 @@ FINAL: LedgerSettings = msgspec.structs.replace(LEDGER, final_from=1)
 
 
 async def noted(town: Town, name: str, state: ReceiptState) -> ReceiptNote:
-    """Wait, within a story, until an agent's only receipt has come to a state."""
+    """Wait, within a scenario, until an agent's only receipt has come to a state."""
     while (found := await note(town, name)).state is not state:
         await town.clock.sleep(0.1)
     return found
@@ -155,16 +155,16 @@ async def test_a_session_whose_words_are_lost_has_no_receipt(town: Town) -> None
 async def test_old_dialogues_go_and_paid_ones_stay(town: Town) -> None:
     """A car keeps what it has paid for, and a seller what it has sold, with all receipts."""
 
-    async def story(kept_max: int) -> None:
+    async def scenario(kept_max: int) -> None:
         kept = {"dialogues_kept": kept_max}
         async with open_shop(town, charger(**kept)), shopper(town, **kept) as anna:
             for _ in range(2):
                 await charged(anna)
                 await town.clock.sleep(3)
 
-    await town.play(story(1))
+    await town.play(scenario(1))
     assert len(await town.entries("anna")) == 2
-    await town.play(story(1))
+    await town.play(scenario(1))
     assert len(await town.entries("anna")) == 4
     assert len(await town.entries("mill")) == 4
     assert len(town.receipts["anna"].kept) == 4

@@ -15,7 +15,7 @@ from tests.support.patience import until
 from tests.support.processes.mosquitto_server import MosquittoServer
 
 LIFE_S = 60.0
-"""How long the limits of these tests live. [story s]"""
+"""How long the limits of these tests live. [simulated s]"""
 
 FIRMWARES = ["5.0.0", "5.1.4", "5.1.5"]
 """Of OpenEVSE's gateway: the oldest that takes limits, the last before they could switch it on, and

@@ -35,7 +35,7 @@ KINDS = ("openevse", "goe", "everest")
 """All drivers."""
 
 LIFE_S = 60.0
-"""How long the limits of these tests live. [story s]"""
+"""How long the limits of these tests live. [simulated s]"""
 
 
 @pytest.fixture(autouse=True)

@@ -27,7 +27,7 @@ from tests.integration.charging_street import (
     Bank,
     Street,
     charging_street,
-    story_speed,
+    simulation_speed,
 )
 from tests.support.drivers.mqtt_rig import FakeCharger, LiveFake
 from tests.support.processes.mosquitto_server import MosquittoServer
@@ -98,7 +98,7 @@ async def scene(
 ) -> AsyncIterator[Scene]:
     """Return a site whose charger has a car plugged in."""
     kind: str = request.param
-    speed = story_speed()
+    speed = simulation_speed()
     monkeypatch.setattr(f"charger_agent.drivers.{kind}.ANSWER_S", SPEED / speed)
     with MosquittoServer(server_program("mosquitto")) as broker:
         live = LiveFake.of(

@@ -52,7 +52,7 @@ async def test_a_car_that_says_nothing_more_has_bought_it_too(town: Town) -> Non
     ledger what it has paid.
     """
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with open_shop(town, RESERVED), shopper(town) as anna:
             await anna.agree(Service.CHARGE, CHARGE)
             await town.clock.sleep(1)
@@ -67,7 +67,7 @@ async def test_a_car_that_says_nothing_more_has_bought_it_too(town: Town) -> Non
                 assert (await deal.result()).state is State.SETTLED
 
     with pytest.raises(BreakdownError):
-        await town.play(story())
+        await town.play(scenario())
     await town.play(aftermath())
     await town.check_books("anna", "mill")
     (entry,) = await town.entries("mill")

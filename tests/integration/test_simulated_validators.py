@@ -16,12 +16,12 @@ from ledger_core import Bytes, EngineError
 from ledger_core.engines.compiled_code import find_folder, name_to_numba
 from ledger_core.engines.lanes import open_lanes
 from ledger_core.signatures import VERIFYING, Verify, verify_by_sodium
-from scenarios import find_story, load_story
+from scenarios import find_scenario, load_scenario
+from scenarios.schema.document import Must, Scenario, TroubleTable
 from scenarios.simulation import Plant, simulate
 from scenarios.simulation.client import NODE
 from scenarios.simulation.trouble import Trouble
 from scenarios.simulation.world import World
-from scenarios.story.document import Must, Story, TroubleTable
 from tangleway.runtime import ReceiptNote, ReceiptState
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 from tangleway.runtime.sessions.payment_collector import PaymentCollector
@@ -46,9 +46,9 @@ HOLDS_END_S = 200.0
 
 
 @pytest.fixture(scope="module")
-def town() -> Story:
+def town() -> Scenario:
     """Give the demo's town, with the operators of the mixed city."""
-    city = load_story(find_story("mixed_faults"))
+    city = load_scenario(find_scenario("mixed_faults"))
     return msgspec.structs.replace(
         town_without_till(),
         validator=city.validator,
@@ -60,8 +60,8 @@ def town() -> Story:
 
 
 def test_four_operators_hold_in_simulation() -> None:
-    """One is killed and one lies; the simulated story comes to what the live one must come to."""
-    outcome = simulate(load_story(find_story("four_operators")), 21)
+    """One is killed and one lies; the simulated scenario comes to what the live one must come to."""
+    outcome = simulate(load_scenario(find_scenario("four_operators")), 21)
     assert not failures(outcome), "\n".join(outcome.told)
     details = {each.name: each.detail for each in outcome.findings}
     assert "charge-point-operator restarted and caught up" in details["validators_caught_up"]
@@ -86,28 +86,28 @@ def test_engines_agree_in_simulation(monkeypatch: pytest.MonkeyPatch) -> None:
 
     monkeypatch.setattr("scenarios.simulation.play.remembered_signatures", nullcontext)
     monkeypatch.setattr(VERIFYING, "batch", verify)
-    outcome = simulate(load_story(find_story("four_operators")), 21)
+    outcome = simulate(load_scenario(find_scenario("four_operators")), 21)
     assert not failures(outcome), "\n".join(outcome.told)
     assert min(verified[lanes.verify], verified[verify_by_sodium]) > 50
 
 
 def test_a_lie_at_the_very_end_is_tried() -> None:
-    """The story waits for a liar that begins when all cars are done."""
-    story = load_story(find_story("one_charge"))
-    city = load_story(find_story("four_operators"))
+    """The scenario waits for a liar that begins when all cars are done."""
+    scenario = load_scenario(find_scenario("one_charge"))
+    city = load_scenario(find_scenario("four_operators"))
     late = [
         msgspec.structs.replace(each, lies_from_s=3_000.0) if each.lies else each
         for each in city.validator
     ]
-    operated = msgspec.structs.replace(story, validator=tuple(late), policy=city.policy)
-    outcome = simulate(operated, story.seed)
+    operated = msgspec.structs.replace(scenario, validator=tuple(late), policy=city.policy)
+    outcome = simulate(operated, scenario.seed)
     assert not failures(outcome), "\n".join(outcome.told)
     details = {each.name: each.detail for each in outcome.findings}
     assert "false signatures by toll-operator refused" in details["lies_are_refused"]
 
 
 @pytest.mark.parametrize("seed", [1, 2, 3])
-def test_crashing_validators_sign_one_history(town: Story, seed: int) -> None:
+def test_crashing_validators_sign_one_history(town: Scenario, seed: int) -> None:
     """Whenever they crash: one tree for each size, nothing forgotten, and all is final at last."""
     outcome = simulate(town, seed)
     assert not failures(outcome), "\n".join(outcome.told)
@@ -115,7 +115,7 @@ def test_crashing_validators_sign_one_history(town: Story, seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", [7, 8, 11])
-def test_wrong_days_and_old_copies_cost_nothing(town: Story, seed: int) -> None:
+def test_wrong_days_and_old_copies_cost_nothing(town: Scenario, seed: int) -> None:
     """Clocks are off by days, disks are those of an earlier time, the node's with most others'."""
     outcome = simulate(msgspec.structs.replace(town, trouble=YESTERDAY), seed)
     assert not failures(outcome), "\n".join(outcome.told)
@@ -123,7 +123,7 @@ def test_wrong_days_and_old_copies_cost_nothing(town: Story, seed: int) -> None:
 
 @pytest.mark.parametrize(("parents", "at_s"), [("final", 9.0), ("final", 17.0), ("any", 17.0)])
 def test_seconds_that_nobody_has_signed_cost_no_seller(
-    town: Story, monkeypatch: pytest.MonkeyPatch, parents: str, at_s: float
+    town: Scenario, monkeypatch: pytest.MonkeyPatch, parents: str, at_s: float
 ) -> None:
     """All validators are cut off, and 20 s are lost with a disk: cars pay when they start again.
 
@@ -160,16 +160,16 @@ def test_seconds_that_nobody_has_signed_cost_no_seller(
 
 
 @pytest.mark.slow
-def test_a_node_that_believes_any_copy_is_found(town: Story) -> None:
+def test_a_node_that_believes_any_copy_is_found(town: Scenario) -> None:
     """A history is lost that its validators have signed, with payments that were final."""
-    story = msgspec.structs.replace(town, trouble=YESTERDAY)
-    outcome = simulate(story, 7, plant=Plant(believes_copies=True))
+    scenario = msgspec.structs.replace(town, trouble=YESTERDAY)
+    outcome = simulate(scenario, 7, plant=Plant(believes_copies=True))
     found = {each.name for each in outcome.findings if not each.ok}
     assert {"final_is_true", "signed_is_true", "no_verdict_missing"} <= found
 
 
 @pytest.mark.slow
-def test_a_signature_that_leaves_before_it_is_synced_is_found(town: Story) -> None:
+def test_a_signature_that_leaves_before_it_is_synced_is_found(town: Scenario) -> None:
     """A validator whose disk says "synced" too early forgets what it signed; some seed shows it."""
     plant = Plant(signs_before_sync=True)
     found = [failures(simulate(town, seed, plant=plant)) for seed in (1, 2)]
@@ -178,8 +178,8 @@ def test_a_signature_that_leaves_before_it_is_synced_is_found(town: Story) -> No
 
 def test_a_false_node_costs_time_and_no_money() -> None:
     """Silent, late, in disorder or with another history for one validator: nobody is cheated."""
-    story = load_story(find_story("false_node"))
-    outcome = simulate(story, story.seed)
+    scenario = load_scenario(find_scenario("false_node"))
+    outcome = simulate(scenario, scenario.seed)
     assert not failures(outcome), "\n".join(outcome.told)
     details = {each.name: each.detail for each in outcome.findings}
     assert "false signatures by node refused" in details["lies_are_refused"]
@@ -188,9 +188,11 @@ def test_a_false_node_costs_time_and_no_money() -> None:
 @pytest.mark.slow
 def test_a_validator_that_signs_unseen_is_found() -> None:
     """Who signs whatever the log has signed stands by the fork that it was shown."""
-    story = load_story(find_story("false_node"))
-    forks = tuple(fault for fault in story.fault if fault.node == "forks")
-    short = msgspec.structs.replace(story, fault=forks, vehicle=story.vehicle[:1], must=Must())
-    outcome = simulate(short, story.seed, plant=Plant(signs_unseen=True))
+    scenario = load_scenario(find_scenario("false_node"))
+    forks = tuple(fault for fault in scenario.fault if fault.node == "forks")
+    short = msgspec.structs.replace(
+        scenario, fault=forks, vehicle=scenario.vehicle[:1], must=Must()
+    )
+    outcome = simulate(short, scenario.seed, plant=Plant(signs_unseen=True))
     found = {each.name for each in outcome.findings if not each.ok}
     assert {"one_tree_signed", "signed_is_true", "lies_are_refused"} <= found

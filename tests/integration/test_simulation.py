@@ -11,11 +11,11 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from scenarios import data_worth, find_story, load_story
+from scenarios import data_worth, find_scenario, load_scenario
 from scenarios.reporting.page import page_of
+from scenarios.schema.document import Must, Scenario, TroubleTable
 from scenarios.simulation import Plant, Worker, outcomes, simulate
 from scenarios.simulation.world import World
-from scenarios.story.document import Must, Story, TroubleTable
 from tests.integration.simulated_failures import failures
 from tests.integration.town_without_till import town_without_till
 from tests.support.patience import PATIENCE_S, until
@@ -54,15 +54,15 @@ PLANTS = {
 
 
 @pytest.fixture(scope="module")
-def town() -> Story:
+def town() -> Scenario:
     """Give the demo's town, in trouble."""
-    story = town_without_till()
-    return msgspec.structs.replace(story, trouble=TROUBLE, time_limit_s=900.0, must=Must())
+    scenario = town_without_till()
+    return msgspec.structs.replace(scenario, trouble=TROUBLE, time_limit_s=900.0, must=Must())
 
 
 def test_the_demo_holds_in_simulation() -> None:
     """Without trouble the simulated demo comes to what the live one must come to."""
-    outcome = simulate(load_story(find_story("commute")), 7)
+    outcome = simulate(load_scenario(find_scenario("commute")), 7)
     assert not failures(outcome)
     assert outcome.told == ()
     assert outcome.events > 100
@@ -71,9 +71,9 @@ def test_the_demo_holds_in_simulation() -> None:
 
 def test_a_node_that_is_away_for_long_costs_no_seller() -> None:
     """Both charges end meanwhile, and are paid in full when it is back."""
-    story = load_story(find_story("node_restored"))
-    fault = msgspec.structs.replace(story.fault[0], at_s=420, away_s=60_000)
-    outcome = simulate(msgspec.structs.replace(story, fault=(fault,), time_limit_s=1_500.0), 1)
+    scenario = load_scenario(find_scenario("node_restored"))
+    fault = msgspec.structs.replace(scenario.fault[0], at_s=420, away_s=60_000)
+    outcome = simulate(msgspec.structs.replace(scenario, fault=(fault,), time_limit_s=1_500.0), 1)
     assert not failures(outcome)
     details = {each.name: each.detail for each in outcome.findings}
     assert "at most 0 remained unpaid" in details["delivery_within_one_slice"]
@@ -81,7 +81,7 @@ def test_a_node_that_is_away_for_long_costs_no_seller() -> None:
 
 def test_a_town_sells_what_it_knows() -> None:
     """Cars park by data that they have paid for, a cheat is seen through, and all books agree."""
-    outcome = simulate(load_story(find_story("air_and_bays")), 5, is_pictured=True)
+    outcome = simulate(load_scenario(find_scenario("air_and_bays")), 5, is_pictured=True)
     assert not failures(outcome)
     assert outcome.picture is not None
     rows = [each.row for each in outcome.picture.sessions]
@@ -97,10 +97,10 @@ def test_a_town_sells_what_it_knows() -> None:
 @pytest.mark.parametrize("seed", slow_after(1, [1, 4, 5]))
 def test_channels_hold_in_trouble(seed: int) -> None:
     """Keys go to who pays and open what is said, whoever crashes or is cut off meanwhile."""
-    story = load_story(find_story("air_and_bays"))
+    scenario = load_scenario(find_scenario("air_and_bays"))
     trouble = msgspec.structs.replace(TROUBLE, over_s=2_400, blackouts=0, clock_jumps=0)
     outcome = simulate(
-        msgspec.structs.replace(story, trouble=trouble, time_limit_s=900.0, must=Must()), seed
+        msgspec.structs.replace(scenario, trouble=trouble, time_limit_s=900.0, must=Must()), seed
     )
     assert not failures(outcome)
     checks = {each.name for each in outcome.findings}
@@ -109,7 +109,7 @@ def test_channels_hold_in_trouble(seed: int) -> None:
 
 def test_a_feeder_is_never_overbooked() -> None:
     """Sites draw what is there, whoever crashes, and the page says so."""
-    outcome = simulate(load_story(find_story("short_feeder")), 1, is_pictured=True)
+    outcome = simulate(load_scenario(find_scenario("short_feeder")), 1, is_pictured=True)
     assert not failures(outcome)
     assert outcome.picture is not None
     assert "never above the limit" in page_of(outcome.picture)
@@ -118,13 +118,13 @@ def test_a_feeder_is_never_overbooked() -> None:
 def test_a_world_that_has_ended_leaves_memory() -> None:
     """Nothing keeps a world alive, or a hunt would fill the machine."""
     earlier = [each for each in gc.get_objects() if type(each) is World]  # of other tests
-    assert not failures(simulate(load_story(find_story("one_charge")), 1))
+    assert not failures(simulate(load_scenario(find_scenario("one_charge")), 1))
     gc.collect()
     assert not [each for each in gc.get_objects() if type(each) is World and each not in earlier]
 
 
 @pytest.mark.parametrize("seed", slow_after(3, SEEDS))
-def test_a_town_in_trouble_keeps_its_books(town: Story, seed: int) -> None:
+def test_a_town_in_trouble_keeps_its_books(town: Scenario, seed: int) -> None:
     """Crashes, cuts, storms and wrong clocks cost nobody a token."""
     outcome = simulate(town, seed)
     assert not failures(outcome), "\n".join(outcome.told)
@@ -132,7 +132,7 @@ def test_a_town_in_trouble_keeps_its_books(town: Story, seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", one_in(4, [3, 7, 10, 11]))
-def test_clocks_wrong_by_an_hour_cost_nothing_and_end(town: Story, seed: int) -> None:
+def test_clocks_wrong_by_an_hour_cost_nothing_and_end(town: Scenario, seed: int) -> None:
     """While somebody's clock is always wrong by up to an hour, no token is lost and all ends."""
     wrong = TroubleTable(over_s=1_500, wrong_hours=25, storms=2)
     assert not failures(simulate(msgspec.structs.replace(town, trouble=wrong), seed))
@@ -142,15 +142,15 @@ def test_clocks_wrong_by_an_hour_cost_nothing_and_end(town: Story, seed: int) ->
 @pytest.mark.parametrize("seed", CITY_SEEDS)
 def test_the_mixed_city_keeps_its_books(seed: int) -> None:
     """Fifty cars in an hour in which everything goes wrong: all that must hold does."""
-    outcome = simulate(load_story(find_story("mixed_faults")), seed)
+    outcome = simulate(load_scenario(find_scenario("mixed_faults")), seed)
     assert not failures(outcome), "\n".join(outcome.told)
     assert outcome.virtual_s > 60
 
 
-def test_a_seed_gives_one_run_whoever_plays_it(town: Story, tmp_path: Path) -> None:
+def test_a_seed_gives_one_run_whoever_plays_it(town: Scenario, tmp_path: Path) -> None:
     """Alone, again, in a worker and beside others: the same digest, another for another seed."""
     file = tmp_path / "town.toml"
-    text = find_story("commute").read_text("utf-8").split("[must]")[0]
+    text = find_scenario("commute").read_text("utf-8").split("[must]")[0]
     file.write_text(text + "\n[trouble]\nover_s = 1200\nagent_crashes = 3\nstorms = 2\n", "utf-8")
     worker = Worker(file)
     try:
@@ -165,7 +165,7 @@ def test_a_seed_gives_one_run_whoever_plays_it(town: Story, tmp_path: Path) -> N
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", PLANTS)
-def test_a_planted_fault_is_found(town: Story, name: str) -> None:
+def test_a_planted_fault_is_found(town: Scenario, name: str) -> None:
     """Each mistake of a program breaks an invariant in some seed that holds without it."""
     plant = Plant(**{name: True})
     for seed in PLANTS[name]:
@@ -194,7 +194,7 @@ def test_the_command_writes_its_document(tmp_path: Path) -> None:
 def test_a_failed_seed_ends_with_six_and_says_how_to_repeat_it(tmp_path: Path) -> None:
     """What does not hold is named, in the report and in the document, with the command."""
     file = tmp_path / "greedy.toml"
-    text = find_story("commute").read_text("utf-8").split("[must]")[0]
+    text = find_scenario("commute").read_text("utf-8").split("[must]")[0]
     file.write_text(text + "\n[must]\ncharge = 999\n", "utf-8")
     target = tmp_path / "result.json"
     done = run_here("simulate", file, "--seed", "5", "--json", target)
@@ -278,7 +278,7 @@ def test_wrong_seeds_are_named(seeds: str) -> None:
     assert done.stdout == ""
 
 
-def test_a_trace_tells_a_dialogue_from_both_sides(town: Story) -> None:
+def test_a_trace_tells_a_dialogue_from_both_sides(town: Scenario) -> None:
     """Each message stands there as sent and as heard, in the order of time, and both ends."""
     told = simulate(msgspec.structs.replace(town, trouble=TroubleTable()), 1, trace="").told
     starts = [place for place, line in enumerate(told) if line.startswith("negotiation ")]
@@ -301,8 +301,8 @@ def test_a_dash_prints_the_document_alone(tmp_path: Path, monkeypatch: pytest.Mo
     assert not list(tmp_path.iterdir())
 
 
-def test_a_story_with_sensors_repeats_its_digest() -> None:
-    story = load_story(find_story("air_and_bays"))
-    first, second = simulate(story, 1), simulate(story, 1)
+def test_a_scenario_with_sensors_repeats_its_digest() -> None:
+    scenario = load_scenario(find_scenario("air_and_bays"))
+    first, second = simulate(scenario, 1), simulate(scenario, 1)
     assert first.ok
     assert first.digest == second.digest

@@ -19,7 +19,7 @@ from tangleway.extras.channels import (
     SliceKey,
     Subscriber,
 )
-from tangleway.extras.channels.story.gives_wrong_keys import KeepsKeys
+from tangleway.extras.channels.scenario.gives_wrong_keys import KeepsKeys
 from tangleway.negotiation import DialogueState, State
 from tangleway.runtime import (
     BrokerSettings,

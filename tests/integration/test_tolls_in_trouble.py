@@ -32,7 +32,7 @@ class BrokenGate(SimulatedGate):
     """A barrier whose motor fails when it is to open."""
 
     async def pulse_open(self, seconds: float) -> None:
-        """Fail. [story s]
+        """Fail. [simulated s]
 
         Raises:
             UnavailableError: Always.

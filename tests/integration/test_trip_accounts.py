@@ -1,24 +1,24 @@
-"""A car of a story pays each trip from a fresh account, in processes of their own."""
+"""A car of a scenario pays each trip from a fresh account, in processes of their own."""
 
 import json
 from pathlib import Path
 
 import pytest
 
-from scenarios.story.loading import STORIES
+from scenarios.schema.loading import SCENARIO_LIST
 from tests.support.processes.running_command import run_command
 
 
 @pytest.mark.slow
-def test_a_story_on_fresh_accounts(tmp_path: Path) -> None:
+def test_a_scenario_on_fresh_accounts(tmp_path: Path) -> None:
     """The charger sees a stranger, all money is back at the end, and everybody's books agree."""
-    told = (STORIES / "one_charge.toml").read_text("utf-8")
-    story, target = tmp_path / "fresh.toml", tmp_path / "result.json"
-    story.write_text(
+    told = (SCENARIO_LIST / "one_charge.toml").read_text("utf-8")
+    scenario, target = tmp_path / "fresh.toml", tmp_path / "result.json"
+    scenario.write_text(
         told.replace("charge_percent = 22", "charge_percent = 22\nfresh_account = true")
     )
     arguments = ("--headless", "--json", str(target), "--data", str(tmp_path / "run"))
-    done = run_command("run", str(story), *arguments)
+    done = run_command("run", str(scenario), *arguments)
     assert done.returncode == 0, done.stdout + done.stderr
     result = json.loads(target.read_text())
     assert all(finding["ok"] for finding in result["invariants"])

@@ -2,14 +2,15 @@
 
 import msgspec
 
-from scenarios import find_story, load_story
-from scenarios.story import Story
+from scenarios import Scenario, find_scenario, load_scenario
 
 __all__ = ["town_without_till"]
 
 
-def town_without_till() -> Story:
-    """Return the story `commute` without its till."""
-    story = load_story(find_story("commute"))
-    cars = [msgspec.structs.replace(each, till=None, fresh_account=False) for each in story.vehicle]
-    return msgspec.structs.replace(story, till=(), vehicle=tuple(cars))
+def town_without_till() -> Scenario:
+    """Return the scenario `commute` without its till."""
+    scenario = load_scenario(find_scenario("commute"))
+    cars = [
+        msgspec.structs.replace(each, till=None, fresh_account=False) for each in scenario.vehicle
+    ]
+    return msgspec.structs.replace(scenario, till=(), vehicle=tuple(cars))

@@ -25,7 +25,7 @@ from tests.support.processes.servers import PATIENCE_S, LiveNode, live_node
 from vehicle_agent import VehicleSettings
 
 TILL = 'value = "0.25"\npack = 20\n'
-"""As in the story `quiet_streets`."""
+"""As in the scenario `quiet_streets`."""
 
 WANTED, SPENT = 3_600_000, 1_000_000
 """What a trip's account must have, and what a trip costs. [base units]"""

@@ -31,7 +31,7 @@ CHARGES_WH = (7_000, 14_000, 21_000, 60_000)
 """The real charges, which are copied in turn."""
 
 SPEED = 600
-"""Story seconds in a real second."""
+"""Simulated seconds in a real second."""
 
 BOOK = "receipts/issued.db"
 """The book of numbered receipts, in the data folder."""

@@ -161,7 +161,7 @@ async def test_purchases_with_empty_cards(flood, town, monkeypatch) -> None:
 async def kiosk_at_cables(town, monkeypatch):
     """Yield a site whose two outlets report their cables, and its kiosk."""
     monkeypatch.setattr(SimulatedCharger, "capabilities", frozenset())
-    # A thousand visits take days of the story: save the routine work.
+    # A thousand visits take days of the scenario: save the routine work.
     monkeypatch.setattr(meter_polling, "POLL_MAX_S", 2.0)
     monkeypatch.setattr(Telemetry, "publish", lambda *_, **__: None)
 

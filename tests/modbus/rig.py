@@ -8,11 +8,11 @@ from tangleway.lab.driver_suite import FakeRig, WireClock
 from tests.support.modbus.device import SocketBox
 
 READ_S = 1.0
-"""So long after a change the driver reads again. [story s]"""
+"""So long after a change the driver reads again. [simulated s]"""
 
 
 class HastyClock(WireClock):
-    """A clock by which the driver's pauses on the wire take no time; long ones are story time."""
+    """A clock by which the driver's pauses on the wire take no time; long ones are simulated time."""
 
     @asynccontextmanager
     async def timeout(self, real_s):

@@ -76,13 +76,13 @@ def test_a_driver_may_buy_before_plugging_in(family, box):
 def test_a_free_compact_sells_again(event):
     """A car that has bought nothing gets nothing meanwhile."""
 
-    async def story(bench):
+    async def scenario(bench):
         await plug_in(bench)
         await event(bench)
         await bench.clock.sleep(BUYS_S - SILENT_S - 10)
         assert bench.delivered_wh == 0
 
-    bench = sell("mennekes_compact", AmtronCompact, story, cars=(BUYS_S,), slice_wh=150)
+    bench = sell("mennekes_compact", AmtronCompact, scenario, cars=(BUYS_S,), slice_wh=150)
     bench.check()
     assert len(bench.sold.ends) == 1
 
@@ -91,12 +91,14 @@ def test_a_free_compact_sells_again(event):
 def test_a_charging_compact_sells_again(event):
     """The car gets the rest of its order."""
 
-    async def story(bench):
+    async def scenario(bench):
         await plug_in(bench)
         await bench.flowed(100)
         await event(bench)
 
-    bench = sell("mennekes_compact", AmtronCompact, story, wanted_wh=600, slice_wh=150, limit_s=600)
+    bench = sell(
+        "mennekes_compact", AmtronCompact, scenario, wanted_wh=600, slice_wh=150, limit_s=600
+    )
     bench.check()
 
 
@@ -200,11 +202,11 @@ def test_a_compact_may_need_its_release_to_recover(event):
             self.is_lost |= was_lost and not self.release
             self.changed()
 
-    async def story(bench):
+    async def scenario(bench):
         await plug_in(bench)
         await event(bench)
         await bench.clock.sleep(BUYS_S - SILENT_S - 10)
         assert bench.delivered_wh == 0
         assert bench.charger.box.release == 0
 
-    sell("mennekes_compact", NeedsRelease, story, cars=(BUYS_S,), slice_wh=150).check()
+    sell("mennekes_compact", NeedsRelease, scenario, cars=(BUYS_S,), slice_wh=150).check()

@@ -58,13 +58,13 @@ async def restart_car(bench):
 def test_one_sale_brings_all_energy(kind, fail):
     """Nothing is bought a second time, and all that has flowed is paid."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.clock.sleep(4)
         await bench.plug()
         await bench.flowed(200)
         await fail(bench)
 
-    bench = play(kind, story, wanted_wh=WANTED_WH, slice_wh=RISK_WH, limit_s=4_000.0)
+    bench = play(kind, scenario, wanted_wh=WANTED_WH, slice_wh=RISK_WH, limit_s=4_000.0)
     bench.check()
     assert [state for state, *_ in bench.sold.ends] == ["settled"], bench.told()
 
@@ -73,7 +73,7 @@ def test_one_sale_brings_all_energy(kind, fail):
 def test_no_buyer_pays_for_a_car_that_came_unseen(kind):
     """A router is off, so neither the buyer nor the charger is heard while cars change places."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.clock.sleep(4)
         await bench.plug()
         await bench.flowed(200)
@@ -87,7 +87,7 @@ def test_no_buyer_pays_for_a_car_that_came_unseen(kind):
         await bench.do("join")
         bench.world.network.join("site", "car-0")
 
-    bench = play(kind, story, wanted_wh=WANTED_WH, slice_wh=RISK_WH, limit_s=4_000.0)
+    bench = play(kind, scenario, wanted_wh=WANTED_WH, slice_wh=RISK_WH, limit_s=4_000.0)
     _, first_wh, reason = bench.sold.ends[0]
     assert first_wh <= bench.left_wh, bench.told()
     assert reason == "another car may have come while the charger was offline"
@@ -97,7 +97,7 @@ def test_no_buyer_pays_for_a_car_that_came_unseen(kind):
 def test_a_trip_buys_again_only_if_no_other_car_can_have_come(out_s):
     """The cable is pulled, and one is plugged in after some seconds."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.clock.sleep(4)
         await bench.plug()
         await bench.flowed(200)
@@ -105,5 +105,5 @@ def test_a_trip_buys_again_only_if_no_other_car_can_have_come(out_s):
         await bench.clock.sleep(out_s)
         await bench.plug()
 
-    bench = play("goe", story, wanted_wh=400, slice_wh=RISK_WH)
+    bench = play("goe", scenario, wanted_wh=400, slice_wh=RISK_WH)
     assert (bench.delivered_wh > 300) is (out_s < CAR_CHANGE_S), bench.told()

@@ -5,7 +5,7 @@ from unittest import mock
 import msgspec
 
 from tests.support.chargers import mqtt_site as site
-from tests.support.chargers.virtual_site import ROUNDING_WH, site_story
+from tests.support.chargers.virtual_site import ROUNDING_WH, site_scenario
 
 STOPS_S = 10.0
 """How long the contactor takes to open. [s]"""
@@ -31,7 +31,7 @@ def stop_late(bench):
 def test_a_stranger_pays_nothing_for_the_car_before():
     """The second car is slow, so that there would be time to bill more than it gets."""
 
-    async def story(bench):
+    async def scenario(bench):
         stop_late(bench)
         await site.plug_in(bench)
         await bench.flowed(100 + LATE_WH - 1)
@@ -44,27 +44,27 @@ def test_a_stranger_pays_nothing_for_the_car_before():
         await bench.until(lambda: not bench.driver.wanted_w)
         bench.second_wh = bench.delivered_wh - before_wh
 
-    bench = site.play("goe", story, wanted_wh=100, slice_wh=500, cars=(0, 170))
+    bench = site.play("goe", scenario, wanted_wh=100, slice_wh=500, cars=(0, 170))
     assert [wh for _, wh, _ in bench.sold.ends] == [100, 100], bench.told()
     assert bench.second_wh >= 100 - ROUNDING_WH, bench.told()
 
 
-def story_of_orders(*arguments, **options):
-    """Return a story whose car orders twelve times, with a pause in which the power stops."""
-    story = msgspec.to_builtins(site_story(*arguments, **options))
-    (car,) = story["vehicle"]
+def scenario_of_orders(*arguments, **options):
+    """Return a scenario whose car orders twelve times, with a pause in which the power stops."""
+    scenario = msgspec.to_builtins(site_scenario(*arguments, **options))
+    (car,) = scenario["vehicle"]
     drive, charge = car["itinerary"]
     waits = [drive | {"depart_s": 30 * number} for number in range(1, 13)]
     car["itinerary"] = [step for wait in waits for step in (wait, charge)]
-    return msgspec.convert(story, type(site_story(*arguments, **options)))
+    return msgspec.convert(scenario, type(site_scenario(*arguments, **options)))
 
 
 def test_tiny_orders_bring_no_free_energy():
-    async def story(bench):
+    async def scenario(bench):
         stop_late(bench)
         await site.plug_in(bench)
 
-    with mock.patch.object(site, "site_story", story_of_orders):
-        bench = site.play("goe", story, wanted_wh=2, limit_s=600.0)
+    with mock.patch.object(site, "site_scenario", scenario_of_orders):
+        bench = site.play("goe", scenario, wanted_wh=2, limit_s=600.0)
     assert len(bench.sold.ends) == 12, bench.told()
     assert bench.delivered_wh - bench.sold.wh <= 1.5 * LATE_WH, bench.told()

@@ -10,7 +10,7 @@ WANTED_WH, RISK_WH = 800, 100
 
 @pytest.mark.parametrize("kind", ["goe", "openevse"])
 def test_a_silent_charger_only_pauses_its_charge(kind):
-    async def story(bench):
+    async def scenario(bench):
         await bench.clock.sleep(4)
         await bench.plug()
         await bench.flowed(200)
@@ -18,13 +18,13 @@ def test_a_silent_charger_only_pauses_its_charge(kind):
         await bench.clock.sleep(200)
         await bench.do("join")
 
-    bench = play(kind, story, wanted_wh=WANTED_WH, slice_wh=RISK_WH, limit_s=2_000.0)
+    bench = play(kind, scenario, wanted_wh=WANTED_WH, slice_wh=RISK_WH, limit_s=2_000.0)
     bench.check()
     assert [state for state, *_ in bench.sold.ends] == ["settled"], bench.told()
 
 
 def test_no_buyer_pays_for_a_car_that_came_while_the_charger_was_silent():
-    async def story(bench):
+    async def scenario(bench):
         await bench.clock.sleep(4)
         await bench.plug()
         await bench.flowed(200)
@@ -35,7 +35,7 @@ def test_no_buyer_pays_for_a_car_that_came_while_the_charger_was_silent():
         await bench.plug()
         await bench.do("join")
 
-    bench = play("goe", story, wanted_wh=WANTED_WH, slice_wh=RISK_WH, limit_s=2_000.0)
+    bench = play("goe", scenario, wanted_wh=WANTED_WH, slice_wh=RISK_WH, limit_s=2_000.0)
     _, first_wh, _ = bench.sold.ends[0]
     assert 0 < first_wh <= bench.left_wh, bench.told()
 
@@ -43,11 +43,11 @@ def test_no_buyer_pays_for_a_car_that_came_while_the_charger_was_silent():
 def test_a_car_that_stops_drawing_pays_what_it_got():
     """The site does not blame itself for the missing power, so the first slice is not free."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.clock.sleep(4)
         await bench.plug(270)
 
-    bench = play("goe", story, wanted_wh=WANTED_WH, slice_wh=300, limit_s=700.0)
+    bench = play("goe", scenario, wanted_wh=WANTED_WH, slice_wh=300, limit_s=700.0)
     _, first_wh, reason = bench.sold.ends[0]
     assert first_wh == pytest.approx(270, abs=1), bench.told()
     assert bench.sold.paid >= first_wh * PRICE * 9 // 10_000  # The car has bargained.
@@ -57,7 +57,7 @@ def test_a_car_that_stops_drawing_pays_what_it_got():
 def test_evcc_without_its_broker_is_not_blamed_for_its_meter():
     """Its wallbox goes on, and the energy is billed when evcc is back."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.clock.sleep(4)
         await bench.plug()
         await bench.flowed(200)
@@ -65,6 +65,6 @@ def test_evcc_without_its_broker_is_not_blamed_for_its_meter():
         await bench.clock.sleep(200)
         await bench.do("join")
 
-    bench = play("evcc", story, wanted_wh=1_500, slice_wh=RISK_WH, limit_s=2_000.0)
+    bench = play("evcc", scenario, wanted_wh=1_500, slice_wh=RISK_WH, limit_s=2_000.0)
     bench.check(risk_wh=200)
     assert [state for state, *_ in bench.sold.ends] == ["settled"], bench.told()

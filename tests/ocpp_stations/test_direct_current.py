@@ -45,12 +45,12 @@ def test_the_car_gets_the_power_of_the_site_and_no_more(units, volts, watts):
         }
         battery_v, takes_watts = volts, watts
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.plug.is_on)
         for _ in range(60):
             flows_w.append(bench.plug.power_w(bench.station.now_s, 0))
             await bench.clock.sleep(0.5)
 
     flows_w = []
-    play(Fast, story, wanted_wh=2_000, slice_wh=1_000, power_w=RATED_W, site_w=SITE_W).check()
+    play(Fast, scenario, wanted_wh=2_000, slice_wh=1_000, power_w=RATED_W, site_w=SITE_W).check()
     assert 0.98 * SITE_W <= flows_w[-1] <= max(flows_w) <= SITE_W

@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from tests.support.chargers.virtual_site import PRICE, site_story
+from tests.support.chargers.virtual_site import PRICE, site_scenario
 from tests.support.ocpp import ocpp_site as site
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
@@ -19,9 +19,9 @@ def two_payers(monkeypatch):
     """Let two accounts buy at the same outlet, one after the other."""
 
     def with_second_payer(outlets, cars, **more):
-        return site_story(outlets, [*cars, ("second", WANTED_WH, SECOND_PAYER_S)], **more)
+        return site_scenario(outlets, [*cars, ("second", WANTED_WH, SECOND_PAYER_S)], **more)
 
-    monkeypatch.setattr(site, "site_story", with_second_payer)
+    monkeypatch.setattr(site, "site_scenario", with_second_payer)
 
 
 def starts_of(bench):
@@ -34,7 +34,7 @@ def starts_of(bench):
 def test_two_sales_share_one_transaction(kind, restart):
     """Nothing flows between them, and the transaction outlasts a restart of the agent."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.clock.sleep(SECOND_PAYER_S - 60)
         bench.station.run()
         first_wh = bench.plug.delivered_wh
@@ -47,21 +47,21 @@ def test_two_sales_share_one_transaction(kind, restart):
             await bench.until(lambda: bench.plug.delivered_wh > first_wh + WANTED_WH / 3)
             await bench.restart(after_s=5)
 
-    bench = play(kind, story, starts_once=True)
+    bench = play(kind, scenario, starts_once=True)
     bench.check(wanted_wh=2 * WANTED_WH)
     assert (len(bench.sold["odd"].ends), starts_of(bench)) == (2, 1)
 
 
 @pytest.mark.parametrize("kind", [ChargePoint, ChargingStation])
 def test_the_next_car_gets_its_own_transaction(kind):
-    async def story(bench):
+    async def scenario(bench):
         await bench.clock.sleep(SECOND_PAYER_S - 60)
         reason = ("EVDisconnected",) if kind is ChargePoint else ("EVDisconnected", "EVDeparted")
         await bench.station.stop(bench.plug, *reason)
         await bench.clock.sleep(15)
         assert not bench.trade.drivers["odd"]._connector.token
 
-    bench = play(kind, story, starts_once=True)
+    bench = play(kind, scenario, starts_once=True)
     bench.check(wanted_wh=2 * WANTED_WH)
     assert starts_of(bench) == 2
 
@@ -72,7 +72,7 @@ def test_a_blocking_fee_does_not_end_the_transaction(kind, monkeypatch):
     monkeypatch.setattr("charger_agent.sale.delivery.PAUSED_MAX_S", 0)
     elements = [{"kind": "energy", "price": PRICE}, {"kind": "parking_time", "price": 1}]
     pricing = {"tariff": {"elements": elements}, "load_percent": 0}
-    monkeypatch.setattr(site, "site_story", partial(site.site_story, pricing=pricing))
+    monkeypatch.setattr(site, "site_scenario", partial(site.site_scenario, pricing=pricing))
 
     bench = play(kind, starts_once=True)
     assert bench.plug.delivered_wh >= 2 * WANTED_WH, bench.told()

@@ -64,7 +64,7 @@ class FallsDeaf(ChargePoint):
 
 
 def watched(story=None, *, site_w=SITE_W):
-    """Return a story that notes how long too much flows together, beside another one."""
+    """Return a scenario that notes how long too much flows together, beside another one."""
 
     async def watch(bench):
         bench.over_s, bench.had_power = 0.0, set()

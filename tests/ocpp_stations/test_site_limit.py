@@ -9,7 +9,7 @@ import pytest
 from charger_agent.sale.trade import ChargingTrade
 from scenarios.simulation.world import World
 from tangleway.runtime.sessions import meter_polling
-from tests.support.chargers.virtual_site import site_story, virtual_loop
+from tests.support.chargers.virtual_site import site_scenario, virtual_loop
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
 from tests.support.ocpp.memory_link import Street
@@ -17,7 +17,7 @@ from tests.support.ocpp.ocpp_site import DRIVERS, URL, Bench
 from tests.support.ocpp.plug import TX
 
 KINDS = {"odd": ChargePoint, "b": ChargingStation, "c": ChargePoint, "d": ChargingStation}
-SITE_W, STORY_S = 30_000, 600
+SITE_W, SCENARIO_S = 30_000, 600
 
 
 def reboot(station, for_s):
@@ -39,7 +39,7 @@ async def crash(bench, for_s):
 
 
 async def fail_at_random(bench, chance):
-    while bench.world.loop.time() < STORY_S:
+    while bench.world.loop.time() < SCENARIO_S:
         await bench.clock.sleep(chance.uniform(5, 50))
         station = chance.choice([*bench.stations.values()])
         for_s = chance.choice([5, 30, 120, 300])
@@ -79,7 +79,7 @@ def test_the_outlets_together_stay_within_the_limit(seed, monkeypatch):
         for number in range(len(KINDS))
     ]
 
-    async def story(bench):
+    async def scenario(bench):
         failing = asyncio.create_task(fail_at_random(bench, chance))
         while not failing.done():
             stations = bench.stations.values()
@@ -88,12 +88,12 @@ def test_the_outlets_together_stay_within_the_limit(seed, monkeypatch):
         failing.result()
 
     with virtual_loop() as loop:
-        tables = site_story(outlets, cars, slice_wh=0, limit_s=2 * STORY_S, site_w=SITE_W)
+        tables = site_scenario(outlets, cars, slice_wh=0, limit_s=2 * SCENARIO_S, site_w=SITE_W)
         world, street = World(tables, loop=loop), Street()
         stations = {name: kind(street, name, world.new_clock()) for name, kind in KINDS.items()}
         bench = Bench(world, stations, street)
         bench.limit_s = 0
-        loop.run_until_complete(bench.play(story))
+        loop.run_until_complete(bench.play(scenario))
 
     assert 22_000 < max(totals_w) <= SITE_W, bench.log
     for name, plug in bench.plugs.items():

@@ -13,11 +13,11 @@ from ledger_core import remembered_signatures
 from parking_agent import DriverSilentError
 from parking_agent.drivers.simulated import SimulatedGate
 from scenarios.books.invariants import check_all
+from scenarios.schema.document import Scenario
 from scenarios.simulation.loop import VirtualLoop
 from scenarios.simulation.play import evidence_of, no_agent_failed, rare_collections
 from scenarios.simulation.telemetry import unlogged
 from scenarios.simulation.world import World
-from scenarios.story.document import Story
 from tangleway.negotiation import Role
 
 HOUR = 6_000_000
@@ -175,7 +175,7 @@ def play(*cars, story=None, tariff=None, bays=3, **site):
         "entry": gate,
         "exit": gate | {"opens_on_fault": True},
     } | site
-    story_of = msgspec.convert(
+    scenario_of = msgspec.convert(
         {
             "title": "Parking",
             "speed": 1.0,
@@ -188,13 +188,13 @@ def play(*cars, story=None, tariff=None, bays=3, **site):
             "car_park": [table],
             "vehicle": list(cars),
         },
-        Story,
+        Scenario,
     )
     loop = VirtualLoop()
     asyncio.set_event_loop(loop)
     try:
         with rare_collections(), unlogged(), remembered_signatures():
-            bench = Bench(World(story_of, loop=loop))
+            bench = Bench(World(scenario_of, loop=loop))
             loop.run_until_complete(bench.play(story))
             return bench
     except RuntimeError:

@@ -182,7 +182,7 @@ def test_a_crash_at_the_end_of_a_dialogue_loses_no_payment(monkeypatch) -> None:
     """The journal has the dialogue's end, but the stay does not have its payment yet."""
     owed = []
 
-    async def story(park: bench.Bench) -> None:
+    async def scenario(park: bench.Bench) -> None:
         async def never_free(*_: object) -> None:
             await park.sleep(bench.LIMIT_S)
 
@@ -196,7 +196,7 @@ def test_a_crash_at_the_end_of_a_dialogue_loses_no_payment(monkeypatch) -> None:
         await park.sleep(5)
         owed.append(park.trade.status["owed"])
 
-    park = bench.play(bench.car("anna", 60), story=story)
+    park = bench.play(bench.car("anna", 60), story=scenario)
     assert owed == [0]
     park.check()
     assert (len(park.exits), len(park.bills)) == (1, 1)

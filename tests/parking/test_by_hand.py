@@ -64,7 +64,7 @@ async def dead(bench, name, after_s=15):
 def test_one_whose_agent_is_dead_is_let_out():
     """The way out opens once, the bay is free, and it has paid what it had vouched for."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
         await dead(bench, "anna")
         (bay,) = (each.bay for each in bench.trade.without_agreement)
@@ -76,7 +76,7 @@ def test_one_whose_agent_is_dead_is_let_out():
         assert inside(bench) == (1, [each for each in ("bay-1", "bay-2") if each != bay])
         assert bench.trade.status["owed"] == 0
 
-    bench = play(car("anna", 300), car("ben", 120), story=story)
+    bench = play(car("anna", 300), car("ben", 120), story=scenario)
     assert len(bench.exits) == 2
     assert len(bench.bills) == 2
     assert min(bench.bills) < HOUR * 30 // 3_600
@@ -85,7 +85,7 @@ def test_one_whose_agent_is_dead_is_let_out():
 def test_who_has_left_is_asked_where_it_can_not_be_known():
     """The barrier opens at once; the bay is taken until somebody says whose it was."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
         text = await order(bench, Verb.OPEN, "exit")
         assert "its bay is still taken: name the car that has left with tangleway gate left" in text
@@ -96,7 +96,7 @@ def test_who_has_left_is_asked_where_it_can_not_be_known():
         assert "bay-1 is free" in await order(bench, Verb.LEFT, who="bay-1")
         assert (inside(bench), bench.trade.status["faults"]) == ((1, ["bay-2"]), {})
 
-    bench = play(car("anna", 60), car("ben", 60), story=story)
+    bench = play(car("anna", 60), car("ben", 60), story=scenario)
     bench.check()
     assert len(bench.bills) == 2
 
@@ -104,7 +104,7 @@ def test_who_has_left_is_asked_where_it_can_not_be_known():
 def test_one_without_an_agent_comes_in_and_goes_out():
     """It takes a bay and owes for its time, also after a restart; nobody else gets that bay."""
 
-    async def story(bench):
+    async def scenario(bench):
         assert "the car has bay-1" in await order(bench, Verb.OPEN, "entry")
         assert (len(bench.entries), inside(bench)) == (1, (1, ["bay-1"]))
         await bench.until(lambda: len(bench.entries) == 2)
@@ -117,7 +117,7 @@ def test_one_without_an_agent_comes_in_and_goes_out():
         assert "bay-1 is free" in await order(bench, Verb.OPEN, "exit", who="bay-1")
         assert inside(bench) == (1, ["bay-2"])
 
-    bench = play(car("anna", 60, after_s=20), story=story)
+    bench = play(car("anna", 60, after_s=20), story=scenario)
     bench.check()
     assert (len(bench.exits), len(bench.bills)) == (2, 1)
 
@@ -125,7 +125,7 @@ def test_one_without_an_agent_comes_in_and_goes_out():
 def test_a_closed_site_lets_nobody_in_and_everybody_out():
     """The car inside pays and leaves; one that comes later finds no offer and keeps its money."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await order(bench, Verb.CLOSE)
         await bench.until(lambda: bench.exits)
@@ -134,7 +134,7 @@ def test_a_closed_site_lets_nobody_in_and_everybody_out():
         assert len(bench.entries) == 1
         await order(bench, Verb.RESUME)
 
-    bench = play(car("anna", 40), car("ben", 20, after_s=60), story=story)
+    bench = play(car("anna", 40), car("ben", 20, after_s=60), story=scenario)
     assert len(bench.bills) >= 1
     assert bench.trade.turned_away == ""
 
@@ -142,7 +142,7 @@ def test_a_closed_site_lets_nobody_in_and_everybody_out():
 def test_a_fire_opens_everything_while_a_dialogue_hangs():
     """Nobody asks the node, nor waits for a stay to end; afterwards the books are put right."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
         await bench.sleep(10)
         await bench.world.ledger.crash()
@@ -162,14 +162,14 @@ def test_a_fire_opens_everything_while_a_dialogue_hangs():
         await hand.carry_out(OperatorCommand(verb=Verb.LEFT, who="all", reason="fire"), user=0)
         assert inside(bench) == (0, [])
 
-    bench = play(car("anna", 30), car("ben", 300), story=story)
+    bench = play(car("anna", 30), car("ben", 300), story=scenario)
     assert len(bench.bills) == 2
 
 
 def test_an_exit_without_power_is_the_alert():
     """A car that has paid stands before it: the car park says so until it has left."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         Relay.away.add("exit")
         await bench.until(lambda: bench.trade.status["faults"])
@@ -180,14 +180,14 @@ def test_an_exit_without_power_is_the_alert():
         await bench.until(lambda: bench.exits)
         assert bench.trade.status["faults"] == {}
 
-    bench = play(car("anna", 30), story=story)
+    bench = play(car("anna", 30), story=scenario)
     bench.check()
 
 
 def test_a_stay_is_paid_back_once():
     """The operator's order moves the money; the books have the credit beside the payment."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.exits)
         runtime = bench.runtime
         hand = hand_of(bench)
@@ -203,11 +203,11 @@ def test_a_stay_is_paid_back_once():
         entry = await runtime.journal.session(sold["session"])
         assert DialogueState.decode(entry.snapshot).credited == entry.paid
 
-    play(car("anna", 30), story=story)
+    play(car("anna", 30), story=scenario)
 
 
 def test_a_receipt_with_two_sessions_is_paid_back_once():
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: len(bench.exits) == 2)
         runtime, hand = bench.runtime, hand_of(bench)
         hand.refunds = Refunds(runtime)
@@ -223,16 +223,16 @@ def test_a_receipt_with_two_sessions_is_paid_back_once():
         assert codes == [0, RefusedError.exit_code]
         assert sum(DialogueState.decode(each.snapshot).credited for each in entries) == amount
 
-    play(car("anna", 30), car("ben", 40), story=story)
+    play(car("anna", 30), car("ben", 40), story=scenario)
 
 
 @pytest.mark.parametrize("who", ["bay-9", "zz"])
 def test_nothing_moves_for_a_car_that_is_not_there(who):
     """A slip of the finger opens no barrier."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         assert "0 cars inside match" in await order(bench, Verb.OPEN, "exit", who=who)
         assert (bench.exits, inside(bench)) == ([], (1, ["bay-1"]))
 
-    play(car("anna", 30), story=story).check()
+    play(car("anna", 30), story=scenario).check()

@@ -19,7 +19,7 @@ def test_whoever_is_inside_does_not_come_in_once_more(monkeypatch):
     """Its agent is switched off, and another account asks to come in: no barrier moves for that."""
     monkeypatch.setattr(parking, "Loop", Loop, raising=False)
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(15)
         await bench.world.process("eve").crash()
@@ -28,4 +28,4 @@ def test_whoever_is_inside_does_not_come_in_once_more(monkeypatch):
         assert [each.bay for each in bench.trade.cars] == bench.taken == ["bay-1"]
 
     cars = (car("eve", 30), car("eve-again", 10, after_s=100))
-    play(*cars, story=story, entry={"driver": "tests.parking.bench:Loop"})
+    play(*cars, story=scenario, entry={"driver": "tests.parking.bench:Loop"})

@@ -34,7 +34,7 @@ def test_in_and_out():
 def test_the_node_is_away_when_a_car_wants_out(away_s):
     """It has signed for all: the way out opens at once, the money follows with the node."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(20)
         await bench.world.ledger.crash()
@@ -43,7 +43,7 @@ def test_the_node_is_away_when_a_car_wants_out(away_s):
         assert bench.taken == []
         await bench.world.ledger.start()
 
-    bench = play(car("anna", 30), story=story)
+    bench = play(car("anna", 30), story=scenario)
     bench.check()
     assert bench.exits[0] - bench.entries[0] == pytest.approx(30, abs=SOON_S)
     assert len(bench.exits) == 1
@@ -58,7 +58,7 @@ def test_the_node_is_away_when_a_car_wants_out(away_s):
 def test_a_car_that_restarts_while_the_node_is_offline_gets_out(parked_s, off_s, out_by_s):
     """It signs with the parents of its last record, or else promises to pay."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(parked_s)
         await bench.world.ledger.crash()
@@ -67,7 +67,7 @@ def test_a_car_that_restarts_while_the_node_is_offline_gets_out(parked_s, off_s,
         await bench.until(lambda: bench.exits, within_s=90)
         await bench.world.ledger.start()
 
-    bench = play(car("anna", 60), story=story)
+    bench = play(car("anna", 60), story=scenario)
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])
     assert bench.exits[0] - bench.entries[0] < out_by_s
@@ -84,7 +84,7 @@ def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_o
         else:
             await receive(sale, envelope, frame, peer=peer)
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: delayed)
         if not is_node_online:
             await bench.world.ledger.crash()
@@ -97,7 +97,7 @@ def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_o
 
     monkeypatch.setattr(SellerSession, "receive_from_peer", delay_last_voucher)
     monkeypatch.setattr("vehicle_agent.stays.CLOSE_S", 90)  # It waits at the closed exit.
-    bench = play(car("anna", 35), story=story)
+    bench = play(car("anna", 35), story=scenario)
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])
     assert sum(bench.bills) >= HOUR * (34 if is_node_online else 15) / 3_600
@@ -107,7 +107,7 @@ def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch):
     """It names parents that only the car has seen: it counts all the same, and is paid later."""
     monkeypatch.setattr("tangleway.runtime.ledger.wallet.VOUCHER_PARENTS_S", 0.0)
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(22)
         bench.world.network.part("square", "node")
@@ -115,7 +115,7 @@ def test_the_car_park_can_not_ask_about_the_last_voucher(monkeypatch):
         assert len(bench.exits) == 1
         bench.world.network.join("square", "node")
 
-    bench = play(car("anna", 30), car("ben", 30, after_s=24), story=story)
+    bench = play(car("anna", 30), car("ben", 30, after_s=24), story=scenario)
     bench.check()
     assert bench.exits[0] - bench.entries[0] == pytest.approx(30, abs=15)
     assert bench.bills[0] == about(30)
@@ -132,7 +132,7 @@ def test_a_last_voucher_that_is_worth_nothing_costs_a_slice(monkeypatch):
 
     monkeypatch.setattr(Wallet, "_voucher_parents", invent)
 
-    async def story(bench):
+    async def scenario(bench):
         nonlocal is_false
         await bench.until(lambda: bench.entries)
         await bench.sleep(22)
@@ -141,7 +141,7 @@ def test_a_last_voucher_that_is_worth_nothing_costs_a_slice(monkeypatch):
         await bench.sleep(60)
         bench.world.network.join("square", "node")
 
-    bench = play(car("anna", 30), story=story)
+    bench = play(car("anna", 30), story=scenario)
     assert len(bench.exits) == 1
     (paid,) = bench.bills
     assert 0 < about(30).expected - paid <= about(20).expected
@@ -151,13 +151,13 @@ def test_a_last_voucher_that_is_worth_nothing_costs_a_slice(monkeypatch):
 def test_a_car_whose_agent_is_dead_keeps_its_bay(tariff):
     """Nothing opens for nobody; the agent that comes back goes on with the stay and pays once."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=90)
         assert (bench.exits, bench.taken) == ([], ["bay-1"])
         assert bench.trade.status["without_agreement"] == 1
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 200, budget=20_000_000), story=story, tariff=tariff)
+    bench = play(car("anna", 200, budget=20_000_000), story=scenario, tariff=tariff)
     bench.check()
     assert (len(bench.entries), len(bench.exits), bench.taken) == (1, 1, [])
     assert bench.exits[0] - bench.entries[0] == pytest.approx(200, abs=SOON_S)
@@ -165,13 +165,13 @@ def test_a_car_whose_agent_is_dead_keeps_its_bay(tariff):
 
 
 def test_a_restart_of_the_cars_agent_costs_no_second_entry_fee():
-    async def story(bench):
+    async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=20)
         bench.world.process("anna").start()
 
     by_the_second = {"kind": "time", "price": HOUR, "whole_stay": True}
     tariff = [by_the_second, {"kind": "flat", "price": HOUR // 10}]
-    bench = play(car("anna", 100), story=story, tariff=tariff)
+    bench = play(car("anna", 100), story=scenario, tariff=tariff)
     bench.check()
     assert sum(bench.bills) - HOUR // 10 == about(100)
 
@@ -179,12 +179,12 @@ def test_a_restart_of_the_cars_agent_costs_no_second_entry_fee():
 def test_an_agent_that_comes_back_late_pays_its_debt():
     """The booked time is over; the rest is overstay, and then the way out opens."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=180)
         assert bench.exits == []
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 100), story=story)
+    bench = play(car("anna", 100), story=scenario)
     bench.check()
     stood_s = bench.exits[0] - bench.entries[0]
     assert stood_s < 15 + 180 + 30
@@ -206,7 +206,7 @@ def test_whoever_overstays_beyond_its_hold_gets_out():
 def test_the_car_park_restarts_with_cars_inside(tariff, away_s):
     """Both stays go on: no barrier moves, no hour is billed twice, no time is free."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
         await bench.sleep(20)
         await bench.site.crash()
@@ -216,7 +216,7 @@ def test_the_car_park_restarts_with_cars_inside(tariff, away_s):
         assert (len(bench.entries), len(bench.exits)) == (2, 0)
         assert bench.taken == ["bay-1", "bay-2"]
 
-    bench = play(car("anna", 120), car("ben", 125), story=story, tariff=tariff)
+    bench = play(car("anna", 120), car("ben", 125), story=scenario, tariff=tariff)
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (2, 2)
     whole = [HOUR, HOUR] if tariff else [about(120), about(125)]
@@ -226,7 +226,7 @@ def test_the_car_park_restarts_with_cars_inside(tariff, away_s):
 def test_the_car_park_restarts_while_the_node_is_away():
     """It knows which vouchers count without asking: the way out opens, the money follows."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(20)
         await bench.world.ledger.crash()
@@ -237,7 +237,7 @@ def test_the_car_park_restarts_while_the_node_is_away():
         await bench.sleep(30)
         await bench.world.ledger.start()
 
-    bench = play(car("anna", 30), story=story)
+    bench = play(car("anna", 30), story=scenario)
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])
     assert sum(bench.bills) == about(bench.exits[0] - bench.entries[0])
@@ -246,12 +246,12 @@ def test_the_car_park_restarts_while_the_node_is_away():
 def test_the_car_park_is_away_when_a_car_wants_out():
     """It is let out as soon as the agent is back, and pays for what it has booked."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.lose_agent("square", after_s=15, for_s=75)
         bench.site.start()
         await bench.until(lambda: bench.exits, within_s=10)
 
-    bench = play(car("anna", 20), story=story)
+    bench = play(car("anna", 20), story=scenario)
     bench.check()
     assert bench.bills == [about(20)]
 
@@ -260,7 +260,7 @@ def test_the_car_park_is_away_when_a_car_wants_out():
 def test_a_relay_that_comes_back_owes_a_pulse(restarts):
     """The car has paid before a barrier without power: it opens when that is back, also later."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         Relay.away = {"exit"}
         await bench.sleep(40)
@@ -273,7 +273,7 @@ def test_a_relay_that_comes_back_owes_a_pulse(restarts):
         Relay.away = set()
         await bench.until(lambda: bench.exits, within_s=SOON_S)
 
-    bench = play(car("anna", 20), story=story)
+    bench = play(car("anna", 20), story=scenario)
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])
 
@@ -281,7 +281,7 @@ def test_a_relay_that_comes_back_owes_a_pulse(restarts):
 def test_a_way_in_without_power_locks_nobody_in():
     """The car park starts again while its entry is away: who is inside pays and leaves."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(10)
         Relay.away = {"entry"}
@@ -289,7 +289,7 @@ def test_a_way_in_without_power_locks_nobody_in():
         bench.site.start()
         await bench.until(lambda: bench.exits, within_s=30)
 
-    bench = play(car("anna", 30), story=story)
+    bench = play(car("anna", 30), story=scenario)
     bench.check()
     assert bench.bills == [about(30)]
 
@@ -297,7 +297,7 @@ def test_a_way_in_without_power_locks_nobody_in():
 def test_the_broker_is_away_when_a_car_wants_out():
     """Car and car park know each other."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(10)
         for process in bench.world.processes:
@@ -306,7 +306,7 @@ def test_the_broker_is_away_when_a_car_wants_out():
         for process in bench.world.processes:
             process.find_broker()
 
-    play(car("anna", 30), story=story).check()
+    play(car("anna", 30), story=scenario).check()
 
 
 def test_whoever_came_in_without_a_stay_pays_for_its_time():
@@ -336,12 +336,12 @@ def test_a_car_that_has_just_paid_is_no_stranger():
 def test_two_cars_never_have_one_bay():
     """The bay of a car that is dead is sold to nobody, whatever else is taken."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.lose_agent("anna", after_s=5, for_s=60)
         assert len(bench.entries) == 1
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 20), car("ben", 20, after_s=30), story=story, bays=1)
+    bench = play(car("anna", 20), car("ben", 20, after_s=30), story=scenario, bays=1)
     bench.check()
     assert bench.entries[1] > bench.exits[0]
 
@@ -350,11 +350,11 @@ def test_two_cars_never_have_one_bay():
 def test_a_trip_account_of_its_own_does_not_lock_in(passback):
     """A car that pays from a fresh account each time is known by its stay, whatever the rule."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.lose_agent("anna", after_s=10, for_s=50)
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 40, fresh_account=True), story=story, passback=passback)
+    bench = play(car("anna", 40, fresh_account=True), story=scenario, passback=passback)
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (1, 1)
     assert set(bench.trade.inside.report.values()) == {0}
@@ -363,7 +363,7 @@ def test_a_trip_account_of_its_own_does_not_lock_in(passback):
 def test_a_free_stay_ends_without_a_node():
     """The agent was dead, the node is away: nothing is due, so nothing has to be put on hold."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=60)
         await bench.world.ledger.crash()
         bench.world.process("anna").start()
@@ -371,7 +371,7 @@ def test_a_free_stay_ends_without_a_node():
         await bench.world.ledger.start()
 
     free = [{"kind": "time", "price": 0}]
-    bench = play(car("anna", 20), story=story, tariff=free)
+    bench = play(car("anna", 20), story=scenario, tariff=free)
     bench.check()
     assert (len(bench.exits), bench.bills) == (1, [])
 
@@ -385,7 +385,7 @@ def test_who_signs_for_a_debt_leaves_without_a_node(restarts):
         overstay_s = bench.exits[0] - bench.entries[0] - 20
         return pytest.approx(HOUR * (10 + 2 * overstay_s) / 3_600, rel=0.05)
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=60)
         await bench.world.ledger.crash()
         bench.world.process("anna").start()
@@ -402,7 +402,7 @@ def test_who_signs_for_a_debt_leaves_without_a_node(restarts):
         assert bench.trade.status["promised"] == owed
         await bench.world.ledger.start()
 
-    bench = play(car("anna", 20), story=story)
+    bench = play(car("anna", 20), story=scenario)
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (1, 1)
     assert bench.trade.status["promised"] == 0
@@ -412,7 +412,7 @@ def test_who_signs_for_a_debt_leaves_without_a_node(restarts):
 def test_the_bay_of_a_car_that_pays_later_is_free():
     """Another one parks there before the first has kept its promise; nobody has a bay twice."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.lose_agent("anna", after_s=15, for_s=60)
         await bench.world.ledger.crash()
         bench.world.process("anna").start()
@@ -424,7 +424,7 @@ def test_the_bay_of_a_car_that_pays_later_is_free():
         assert bench.trade.status["promised"] > 0
         bench.world.process("anna").start()
 
-    bench = play(car("anna", 20), car("ben", 30, after_s=140), story=story, bays=1)
+    bench = play(car("anna", 20), car("ben", 30, after_s=140), story=scenario, bays=1)
     bench.check()
     assert (len(bench.entries), len(bench.exits)) == (2, 2)
 
@@ -432,12 +432,12 @@ def test_the_bay_of_a_car_that_pays_later_is_free():
 def test_the_operator_lets_a_car_out():
     """Its agreement ends by itself, and it has paid for what it was."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(30)
         await ParkingByHand(bench.trade).pass_by_hand("exit", "bay-1")
         assert (len(bench.exits), bench.taken) == (1, [])
 
-    bench = play(car("anna", 90), story=story)
+    bench = play(car("anna", 90), story=scenario)
     assert bench.cars_done
     assert (len(bench.exits), sum(bench.bills)) == (1, about(30))

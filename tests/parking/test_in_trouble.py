@@ -7,17 +7,17 @@ from pathlib import Path
 
 import pytest
 
+from scenarios.schema.loading import load_scenario
 from scenarios.simulation import Plant
 from scenarios.simulation.play import simulate
-from scenarios.story.loading import load_story
 
-STORY = Path(__file__).with_name("trouble.toml")
+SCENARIO = Path(__file__).with_name("trouble.toml")
 
 
 @pytest.mark.parametrize("seed", [2, 5, 11])
 def test_parking_in_trouble(seed):
     """All invariants hold, and every car has got out; more seeds by `tangleway simulate`."""
-    outcome = simulate(load_story(STORY), seed)
+    outcome = simulate(load_scenario(SCENARIO), seed)
     assert [each for each in outcome.findings if not each.ok] == []
     assert outcome.unfinished == ()
 
@@ -33,5 +33,5 @@ def test_parking_in_trouble(seed):
 )
 def test_a_broken_promise_is_found(mistake, invariant):
     """A car park that makes the mistake breaks what it is about."""
-    outcome = simulate(load_story(STORY), 2, plant=Plant(**{mistake: True}))
+    outcome = simulate(load_scenario(SCENARIO), 2, plant=Plant(**{mistake: True}))
     assert invariant in {each.name for each in outcome.findings if not each.ok}

@@ -186,7 +186,7 @@ async def test_paying_a_promise_never_opens_the_exit(start: Start, *, is_node_on
 
 @pytest.mark.parametrize("node_is_first", [True, False])
 def test_a_car_pays_its_promise_although_the_exit_was_slow(*, node_is_first: bool) -> None:
-    async def story(park: bench.Bench) -> None:
+    async def scenario(park: bench.Bench) -> None:
         await park.lose_agent("anna", after_s=10, for_s=150)
         await park.world.ledger.crash()
         bench.Relay.away.add("exit")
@@ -200,7 +200,7 @@ def test_a_car_pays_its_promise_although_the_exit_was_slow(*, node_is_first: boo
         if not node_is_first:
             await park.world.ledger.start()
 
-    park = bench.play(bench.car("anna", 60), story=story)
+    park = bench.play(bench.car("anna", 60), story=scenario)
     assert park.trade.status["promised"] == 0
     park.check()
 
@@ -216,7 +216,7 @@ def test_a_car_in_doubt_pays_only_its_promise_and_gets_no_pass() -> None:
     """The barrier has stayed open above the slow car, which a relay cannot tell."""
     seen = []
 
-    async def story(park: bench.Bench) -> None:
+    async def scenario(park: bench.Bench) -> None:
         await promise_of_anna(park)
         promised, gate = park.trade.status["promised"], park.trade._exit
         gate.vehicle_comes()
@@ -229,14 +229,14 @@ def test_a_car_in_doubt_pays_only_its_promise_and_gets_no_pass() -> None:
         seen.append((promised in await park.paid(), parked.promised, parked.exit_by_us))
 
     site = {"exit": {"driver": RELAY_GATE}, "leave_within_s": PASS_S}
-    assert bench.play(bench.car("anna", 60), story=story, **site).cars_done
+    assert bench.play(bench.car("anna", 60), story=scenario, **site).cars_done
     assert seen == [(True, 0, 0)]
 
 
 def test_a_car_that_was_too_slow_for_its_promise_gets_another_pass() -> None:
     """It has waited in a queue, and its started hour still costs no more than it has promised."""
 
-    async def story(park: bench.Bench) -> None:
+    async def scenario(park: bench.Bench) -> None:
         await promise_of_anna(park)
         await park.sleep(PASS_S + 20)
         async with park.clock.timeout(60):
@@ -248,7 +248,7 @@ def test_a_car_that_was_too_slow_for_its_promise_gets_another_pass() -> None:
         {"kind": "time", "price": bench.HOUR},
         {"kind": "parking_time", "price": bench.HOUR, "step": 3_600},
     ]
-    park = bench.play(bench.car("anna", 60), story=story, tariff=tariff, **site)
+    park = bench.play(bench.car("anna", 60), story=scenario, tariff=tariff, **site)
     assert (park.cars_done, park.trade.cars, park.trade.status["promised"]) == (True, (), 0)
 
 
@@ -261,12 +261,12 @@ def test_a_car_pays_its_promise_at_a_car_park_that_ignores_the_place(
     def quote_without_place(trade: ParkingTrade, memory: DialogueState, call: Cfp, counter: None):
         return quote(trade, memory, replace(call, needs=replace(call.needs, place=UNSET)), counter)
 
-    async def story(park: bench.Bench) -> None:
+    async def scenario(park: bench.Bench) -> None:
         await promise_of_anna(park)
         await park.sleep(20)
         await park.world.ledger.start()
 
     monkeypatch.setattr(ParkingTrade, "quote", quote_without_place)
-    park = bench.play(bench.car("anna", 60), story=story)
+    park = bench.play(bench.car("anna", 60), story=scenario)
     assert (park.trade.status["promised"], len(park.exits)) == (0, 1)
     park.check()

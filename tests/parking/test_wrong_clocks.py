@@ -14,14 +14,14 @@ SOON_S = 15.0
 def test_a_clock_that_is_set_wrong_keeps_nobody_inside(name, ahead_s, wrong_from_s):
     """The car gets out while the clock is wrong, and pays for its time alone."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(wrong_from_s)
         bench.world.process(name).clock.offset_us = ahead_s * 1_000_000
         await bench.sleep(120)
         bench.world.process(name).clock.offset_us = 0
 
-    bench = play(car("anna", 30), story=story)
+    bench = play(car("anna", 30), story=scenario)
     bench.check()
     assert bench.exits[0] - bench.entries[0] == pytest.approx(30, abs=SOON_S)
     assert sum(bench.bills) == pytest.approx(HOUR * 30 / 3_600, abs=HOUR * SOON_S / 3_600)
@@ -31,7 +31,7 @@ def test_a_clock_that_is_set_wrong_keeps_nobody_inside(name, ahead_s, wrong_from
 def test_a_car_park_that_starts_with_a_wrong_clock_keeps_nobody_inside(ahead_s):
     """After a power cut a small computer may not know the time: cars get out all the same."""
 
-    async def story(bench):
+    async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(10)
         await bench.site.crash()
@@ -41,7 +41,7 @@ def test_a_car_park_that_starts_with_a_wrong_clock_keeps_nobody_inside(ahead_s):
         await bench.sleep(120)
         bench.site.clock.offset_us = 0
 
-    bench = play(car("anna", 30), story=story)
+    bench = play(car("anna", 30), story=scenario)
     bench.check()
     assert bench.exits[0] - bench.entries[0] == pytest.approx(30, abs=SOON_S)
     assert sum(bench.bills) == pytest.approx(HOUR * 30 / 3_600, abs=HOUR * SOON_S / 3_600)

@@ -31,7 +31,7 @@ Alive = Callable[[], bool]
 US_PER_S = 1_000_000
 
 SPEED = 60
-"""Story seconds in a real one."""
+"""Simulated seconds in a real one."""
 
 RATED_W = 12_000
 FUNDS = 50_000_000
@@ -95,7 +95,7 @@ class Clock:
             happening()
 
     def story_s(self) -> float:
-        """Return the present of physics. [story s]"""
+        """Return the present of physics. [simulated s]"""
         return (self.now_us - NOW_US) / US_PER_S * SPEED
 
 

@@ -201,7 +201,7 @@ async def test_whoever_delivered_is_paid_after_an_outage(tmp_path: Path, seed: i
 async def test_an_old_signature_that_counts_is_found(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The other faults that may be planted here are found by the story `dark_ledger`."""
+    """The other faults that may be planted here are found by the scenario `dark_ledger`."""
     monkeypatch.setattr("tangleway.node.cosigning.notary.cosigned_at_s", lambda _: 1 << 40)
     with pytest.raises(AssertionError, match="no sign of life"):
         await Town(tmp_path / "data", 0).play()

@@ -72,12 +72,12 @@ class World:
     async def play(self, act: Callable[[TillAgent], Awaitable[None]]) -> None:
         """Let something happen while the till is open."""
 
-        async def story() -> None:
+        async def scenario() -> None:
             async with open_till(self.town) as till:
                 await self.town.clock.sleep(1)  # It has opened its journal.
                 await act(till)
 
-        await self.town.play(story())
+        await self.town.play(scenario())
 
     async def drive(self) -> None:
         """Buy tokens, and pay a trip's account with some; whatever fails is finished later."""

@@ -145,7 +145,7 @@ async def lost_ticket(square):
     await square.trade._save(ticket)
 
 
-STORIES = {
+CASES = {
     "at the entry": at_the_entry,
     "inside": inside,
     "inside, with cameras": inside,
@@ -165,7 +165,7 @@ async def play(town, name, lines):
     """Append a case's town to the lines, with its drivers' cards. No agent shuts down."""
     async with open_square(town, has_cameras="cameras" in name) as square:
         try:
-            await STORIES[name](square)
+            await CASES[name](square)
             await square.sleep(1)
             kill(town)
         except KilledError as killed:
@@ -174,12 +174,12 @@ async def play(town, name, lines):
 
 
 async def main(output):
-    lines, stories = {}, []
-    for name in STORIES:
+    lines, scenario_list = {}, []
+    for name in CASES:
         town = Town(speed=1.0)
         await town.grant("square")
-        stories.append(asyncio.create_task(play(town, name, lines)))
-        await town.until(lambda: len(lines) == len(stories), step_s=0.1)
+        scenario_list.append(asyncio.create_task(play(town, name, lines)))
+        await town.until(lambda: len(lines) == len(scenario_list), step_s=0.1)
     output.write_text("\n".join(lines.values()) + "\n", "utf-8")
     os._exit(0)
 

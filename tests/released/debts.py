@@ -223,7 +223,7 @@ async def unbilled_energy(town):
             kill(town)
 
 
-STORIES = {
+CASES = {
     "refund unsigned": partial(ordered_refund, is_accepted=None),
     "refund signed": partial(ordered_refund, is_accepted=False),
     "refund accepted": partial(ordered_refund, is_accepted=True),
@@ -244,12 +244,12 @@ STORIES = {
 async def main(output):
     """Record all cases."""
     lines = []
-    for name, story in STORIES.items():
+    for name, case in CASES.items():
         town = Town()
         for each in ("anna", "gate", "mill", "square"):
             await town.grant(each)
         try:
-            await town.play(story(town))
+            await town.play(case(town))
         except KilledError as killed:
             lines.append(json.dumps([name, *killed.args]))
     output.write_text("\n".join(lines) + "\n", "utf-8")

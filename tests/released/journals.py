@@ -55,7 +55,7 @@ async def half_done(name, folder):
     for each in ("anna", "mill"):
         await town.grant(each)
 
-    async def story():
+    async def case():
         async with open_shop(town, shop), shopper(town) as anna:
             deal = await anna.agree(service, needs)
             assert await deal.begin(demand_w)
@@ -67,7 +67,7 @@ async def half_done(name, folder):
                 lines.append(json.dumps([f"{name} {side}", text]))
             await deal.stop("enough")
 
-    await town.play(story())
+    await town.play(case())
     return lines
 
 

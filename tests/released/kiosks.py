@@ -124,7 +124,7 @@ async def parked(town, facts, *, is_restarted):
             kill(town)
 
 
-STORIES = {
+CASES = {
     "quiet day": quiet_day,
     "charging": charging,
     "reserving": partial(interrupted, stage=SaleStage.RESERVING),
@@ -137,14 +137,14 @@ STORIES = {
 async def main(output):
     """Record all cases, each with the visitor's codes and links."""
     lines = []
-    for name, story in STORIES.items():
+    for name, case in CASES.items():
         town = Town(speed=1.0)
         facts = {"plugged_us": town.clock.now_us()}
         for each in ("mill", "square"):
             await town.grant(each)
         try:
             with cable_since(town, facts["plugged_us"]):
-                await town.play(story(town, facts))
+                await town.play(case(town, facts))
         except KilledError as killed:
             lines.append(json.dumps([name, killed.args[0] | facts]))
     output.write_text("\n".join(lines) + "\n", "utf-8")

@@ -19,7 +19,7 @@ OUTAGES = pytest.mark.parametrize("outage_s", [5, 100_000], ids=["valid", "expir
 """How long the upgrade takes: signed records expire during the longer one."""
 
 
-def stories(beginning: str) -> pytest.MarkDecorator:
+def scenario_list(beginning: str) -> pytest.MarkDecorator:
     return pytest.mark.parametrize("name", [name for name in LEFT if name.startswith(beginning)])
 
 
@@ -33,7 +33,7 @@ async def has_notes(town: Town, agent: str, released_prefix: str) -> bool:
 
 
 @OUTAGES
-@stories("refund")
+@scenario_list("refund")
 async def test_an_ordered_refund_is_paid_once(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     assert await has_notes(town, "gate", "refund/")
@@ -44,7 +44,7 @@ async def test_an_ordered_refund_is_paid_once(name: str, outage_s: float) -> Non
 
 
 @OUTAGES
-@stories("toll")
+@scenario_list("toll")
 async def test_a_gate_that_stayed_closed_refunds_its_toll(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     async with town.playing(), open_shop(town, gate()) as shop:
@@ -56,7 +56,7 @@ async def test_a_gate_that_stayed_closed_refunds_its_toll(name: str, outage_s: f
 
 
 @OUTAGES
-@stories("token sale")
+@scenario_list("token sale")
 async def test_a_purchase_of_tokens_is_completed(name: str, outage_s: float) -> None:
     """The car asks again before its next purchase."""
     town = await town_after(name, outage_s)
@@ -71,7 +71,7 @@ async def test_a_purchase_of_tokens_is_completed(name: str, outage_s: float) -> 
 
 
 @OUTAGES
-@stories("payout")
+@scenario_list("payout")
 async def test_a_tills_payout_is_paid_once(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     assert await has_notes(town, "till", "till/asked/")
@@ -83,7 +83,7 @@ async def test_a_tills_payout_is_paid_once(name: str, outage_s: float) -> None:
 
 
 @OUTAGES
-@stories("promise")
+@scenario_list("promise")
 async def test_a_car_pays_its_deferred_parking_fee(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     earned = town.balance("square")
@@ -96,7 +96,7 @@ async def test_a_car_pays_its_deferred_parking_fee(name: str, outage_s: float) -
 
 
 @OUTAGES
-@stories("kiosk's promise")
+@scenario_list("kiosk's promise")
 async def test_a_kiosk_pays_its_deferred_parking_fee(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     earned = town.balance("square")
@@ -110,7 +110,7 @@ async def test_a_kiosk_pays_its_deferred_parking_fee(name: str, outage_s: float)
     assert not await town.journals["kiosk"].notes(DEBT_NOTE)
 
 
-@stories("visitor's refund")
+@scenario_list("visitor's refund")
 async def test_a_refund_reaches_its_visitor(name: str) -> None:
     town = await town_after(name)
     assert await has_notes(town, "kiosk", "kiosk refund due/")
@@ -124,7 +124,7 @@ async def test_a_refund_reaches_its_visitor(name: str) -> None:
         await until(town, lambda: town.balance("kiosk") == GRANT)
 
 
-@stories("unbilled energy")
+@scenario_list("unbilled energy")
 async def test_unbilled_energy_is_paid_with_the_next_charge(name: str) -> None:
     """The kiosk pays it with the next charge, and its visitor does not."""
     town = await town_after(name)

@@ -88,7 +88,7 @@ def test_an_endless_pause_names_the_function():
 
 
 def test_control_with_booking_is_refused():
-    story = tw.read_story("short_feeder")
-    next(each for each in story["charger"] if "booking" in each)["control"] = lambda _: {}
+    scenario = tw.read_story("short_feeder")
+    next(each for each in scenario["charger"] if "booking" in each)["control"] = lambda _: {}
     with pytest.raises(InputError, match="control and booking both decide"):
-        tw.simulate(story)
+        tw.simulate(scenario)

@@ -22,8 +22,8 @@ BUY = {"step": "buy", "item": "wash", "budget": "3"}
 def town(*vehicles, **tables):
     cars = [{"place": "yard", "funds": "20"} | each for each in vehicles]
     places = [{"name": "yard", "position_m": [0, 0]}, {"name": "mill", "position_m": [100, 0]}]
-    story = {"begins_at": "08:00", "place": places, "road": [{"ends": ["yard", "mill"]}]}
-    return story | {"vehicle": cars} | tables
+    scenario = {"begins_at": "08:00", "place": places, "road": [{"ends": ["yard", "mill"]}]}
+    return scenario | {"vehicle": cars} | tables
 
 
 def shop(name="foam", **keys):

@@ -18,7 +18,7 @@ import tangleway as tw
 from ledger_core import RefusedError
 from tangleway.buying.errors import SellerAwayError
 from tangleway.pricing.own_seller import METHODS
-from tangleway.scripting.story_tables import OWN_CODE_KEYS
+from tangleway.scripting.scenario_tables import OWN_CODE_KEYS
 from tests.support.patience import until
 from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
@@ -141,7 +141,7 @@ def test_these_are_all_functions_that_owners_can_supply():
         if any(loader in file.read_text("utf-8") for loader in loaders)
         and "OwnCaller" not in file.read_text("utf-8")
     } == {
-        "scenarios/story/loading.py",  # It only checks that they exist.
+        "scenarios/schema/loading.py",  # It only checks that they exist.
         "tangleway/basics/own_code.py",
         "tangleway/session_replay/study.py",  # A replay is a simulation.
         "tangleway/pricing/bidding.py",

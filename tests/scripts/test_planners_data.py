@@ -12,7 +12,7 @@ import pytest
 import tangleway as tw
 from charger_agent.drivers.simulated import SimulatedChargerOptions
 from ledger_core import InputError
-from scenarios import Story
+from scenarios import Scenario
 from tangleway.capacity.simulated_meter import SimulatedMeterOptions
 from tangleway.capacity.simulated_operator import SimulatedOperatorOptions
 from tangleway.settings.bare_numbers import PLAUSIBLE_FROM, unit_warnings
@@ -53,7 +53,7 @@ def numeric_keys(annotation, path=""):
 
 
 def test_each_numeric_key_warns_about_another_unit_or_is_exempt():
-    shapes = Story | SimulatedChargerOptions | SimulatedMeterOptions | SimulatedOperatorOptions
+    shapes = Scenario | SimulatedChargerOptions | SimulatedMeterOptions | SimulatedOperatorOptions
     exempt = tuple(f".{key}" for key, least in PLAUSIBLE_FROM.items() if not least)
     keys = set(numeric_keys(shapes))
 
@@ -188,9 +188,9 @@ def test_a_moment_has_many_forms(starts):
     ],
 )
 def test_the_first_car_completes_the_beginning(begins_at, meant, starts_s):
-    story = read(depot(van(starts_s="2026-06-03 06:30:15"), begins_at=begins_at)).story
+    scenario = read(depot(van(starts_s="2026-06-03 06:30:15"), begins_at=begins_at)).story
 
-    assert (story.begins_at, story.vehicle[0].starts_s) == (meant, starts_s)
+    assert (scenario.begins_at, scenario.vehicle[0].starts_s) == (meant, starts_s)
 
 
 def test_the_minute_of_the_beginning_is_not_tomorrow():

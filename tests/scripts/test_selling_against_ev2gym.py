@@ -52,7 +52,7 @@ def test_each_car_agrees_with_ev2gym(day):
             for name, car in present.items()
         }
 
-    story = depot(
+    scenario = depot(
         *(vehicle(name, car) for name, car in cars.items()),
         begins_at="00:00",
         outlets=[{"name": name, "power_w_max": 11_000, "accounts": [name]} for name in cars],
@@ -62,7 +62,7 @@ def test_each_car_agrees_with_ev2gym(day):
         funds="500",
     )
 
-    steps = [step for step in tw.simulate(story).steps if step["kind"] == "charge"]
+    steps = [step for step in tw.simulate(scenario).steps if step["kind"] == "charge"]
 
     assert len(steps) == len(cars)
     for step in steps:

@@ -120,8 +120,8 @@ def test_a_full_car_sells_and_is_filled_again():
 )
 @pytest.mark.filterwarnings("ignore:.*lacked energy")
 def test_sold_power_keeps_all_limits(car, site, kw):
-    story = town(charge(leaves_s="18:20"), car=car, control=lambda it: peak(it, -50_000), **site)
-    assert tw.simulate(story).power[0]["kw"] == pytest.approx(-kw, rel=0.01)
+    scenario = town(charge(leaves_s="18:20"), car=car, control=lambda it: peak(it, -50_000), **site)
+    assert tw.simulate(scenario).power[0]["kw"] == pytest.approx(-kw, rel=0.01)
 
 
 def test_a_site_pays_each_kwh_before_it_takes_the_next(monkeypatch):
@@ -159,7 +159,7 @@ def test_the_journal_forgets_energy_of_ended_sales(monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("story", "warning", "sold_kwh"),
+    ("scenario", "warning", "sold_kwh"),
     [
         (town(funds=None), "depot: .*give it more funds", 1),
         (town(charge({"price": "0.20"})), "van: .*raise sells.price", 10),
@@ -171,9 +171,9 @@ def test_the_journal_forgets_energy_of_ended_sales(monkeypatch):
     ],
     ids=["funds", "price", "kW", "kWh", "reserve", "leaves early", "no control"],
 )
-def test_a_mistake_gets_a_warning(story, warning, sold_kwh):
+def test_a_mistake_gets_a_warning(scenario, warning, sold_kwh):
     with pytest.warns(UserWarning, match=warning):
-        [step] = tw.simulate(story).steps
+        [step] = tw.simulate(scenario).steps
 
     assert step["sold_kwh"] == pytest.approx(sold_kwh, abs=0.002)
     assert step["reason"] == ""
@@ -193,9 +193,9 @@ def test_negative_watts_need_a_car_that_sells():
     def always(site):
         return {car.outlet: -7_000 for car in site.cars}
 
-    story = town({key: it for key, it in charge().items() if key != "sells"}, control=always)
+    scenario = town({key: it for key, it in charge().items() if key != "sells"}, control=always)
     with pytest.raises(ValueError, match="this car sells no energy"):
-        tw.simulate(story)
+        tw.simulate(scenario)
     with pytest.raises(ValueError, match="this car sells no energy"):
         tw.replay([{"arrival": 8, "departure": 9, "kwh": 5}], limit_kw=11, control=always)
 
@@ -215,10 +215,10 @@ FAULTS = [
 )
 def test_a_fault_changes_no_balance_and_costs_at_most_one_kwh(victim, at_s):
     balances = []
-    story = town(car={"itinerary": watched(balances)})
-    story["fault"] = [{"kill": victim, "at_s": at_s, "away_s": 300}]
+    scenario = town(car={"itinerary": watched(balances)})
+    scenario["fault"] = [{"kill": victim, "at_s": at_s, "away_s": 300}]
 
-    run = tw.simulate(story)
+    run = tw.simulate(scenario)
 
     [step] = run.steps
     assert (step["sold_kwh"], step["earned"]) == (10, 5.2)
@@ -240,10 +240,10 @@ def test_a_fault_changes_no_balance_and_costs_at_most_one_kwh(victim, at_s):
 )
 def test_the_energy_check_notices_a_planted_error(monkeypatch, owner, method, bug):
     monkeypatch.setattr(owner, method, bug(getattr(owner, method)))
-    story = town(car={"itinerary": [{"step": "drive", "to": "yard"}, charge()]})
+    scenario = town(car={"itinerary": [{"step": "drive", "to": "yard"}, charge()]})
 
     with pytest.raises(tw.TanglewayError, match=r"energy_conserved: van has \d+ Wh after step"):
-        tw.simulate(story)
+        tw.simulate(scenario)
 
 
 def test_the_books_notice_a_slice_that_is_not_paid(monkeypatch):

@@ -1,4 +1,4 @@
-"""A script gets the truth about its story, as rows."""
+"""A script gets the truth about its scenario, as rows."""
 
 import asyncio
 import copy
@@ -11,7 +11,7 @@ import pytest
 
 import tangleway as tw
 from ledger_core import CheckFailedError, InputError
-from scenarios import story_from
+from scenarios import scenario_from
 from tangleway.cli.example import examples_folder
 from tests.support.processes.running_command import run_here
 
@@ -51,10 +51,10 @@ def test_a_driver_waits_as_long_at_every_speed(speed):
 
 
 def test_a_car_waits_for_its_turn_in_real_time_too():
-    story = town(CHARGE | {"energy_wh": "1.5 kWh"}, count=3) | {"speed": 1}
+    scenario = town(CHARGE | {"energy_wh": "1.5 kWh"}, count=3) | {"speed": 1}
     outlets = [{"name": name, "power_w_max": 5_000, "power_w_min": 4_200} for name in "abc"]
-    story["charger"][0] |= {"outlets": outlets, "site_power_w": "5 kW", "slice_wh": 500}
-    assert [sale["kwh"] for sale in tw.simulate(story).sales] == [1.5] * 3
+    scenario["charger"][0] |= {"outlets": outlets, "site_power_w": "5 kW", "slice_wh": 500}
+    assert [sale["kwh"] for sale in tw.simulate(scenario).sales] == [1.5] * 3
 
 
 def test_a_poor_car_says_at_once_why_it_bought_nothing(tmp_path):
@@ -124,10 +124,10 @@ def test_a_delay_holds_for_a_first_charge_and_energies_vary():
 
 def test_times_of_day_follow_each_other():
     drives = [{"step": "drive", "to": "mill", "depart_s": at} for at in ("7:30", "22:00", "06:00")]
-    story = story_from(town(*drives), Path("story"))
-    assert story.begins_at == "07:30"
-    assert [step.depart_s / 3600 for step in story.vehicle[0].itinerary] == [0, 14.5, 22.5]
-    assert story.time_limit_s * story.speed > 24 * 3600
+    scenario = scenario_from(town(*drives), Path("story"))
+    assert scenario.begins_at == "07:30"
+    assert [step.depart_s / 3600 for step in scenario.vehicle[0].itinerary] == [0, 14.5, 22.5]
+    assert scenario.time_limit_s * scenario.speed > 24 * 3600
 
 
 def test_a_price_function_knows_hour_occupancy_and_needs():
@@ -137,17 +137,19 @@ def test_a_price_function_knows_hour_occupancy_and_needs():
         seen.append((request.hour, request.occupancy, request.needs.energy_wh))
         return tw.priced(energy=0.30 + 0.20 * request.occupancy)
 
-    story = town(hook=price, outlets=2) | {"begins_at": "17:10"}
-    story["charger"][0]["site_power_w"] = "44 kW"
-    story["vehicle"].append(story["vehicle"][0] | {"name": "late", "vary": {"delay_s": [200, 200]}})
-    before = copy.deepcopy(story)
-    assert [sale["price"] for sale in tw.simulate(story).sales] == [0.3, 0.4]
+    scenario = town(hook=price, outlets=2) | {"begins_at": "17:10"}
+    scenario["charger"][0]["site_power_w"] = "44 kW"
+    scenario["vehicle"].append(
+        scenario["vehicle"][0] | {"name": "late", "vary": {"delay_s": [200, 200]}}
+    )
+    before = copy.deepcopy(scenario)
+    assert [sale["price"] for sale in tw.simulate(scenario).sales] == [0.3, 0.4]
     assert seen == [(17, 0, 2_000), (17, 0.5, 2_000)]
-    assert story == before
+    assert scenario == before
 
 
 @pytest.mark.parametrize(
-    ("story", "error"),
+    ("scenario", "error"),
     [
         (town(hook=lambda request: request.load), AttributeError),
         (town(hook=lambda request: [0.4]), TypeError),
@@ -155,12 +157,12 @@ def test_a_price_function_knows_hour_occupancy_and_needs():
         (town(policy=lambda offer, wish: None), TypeError),
     ],
 )
-def test_an_own_function_ends_the_simulation_with_its_error(story, error):
+def test_an_own_function_ends_the_simulation_with_its_error(scenario, error):
     with pytest.raises(error):
-        tw.simulate(story)
+        tw.simulate(scenario)
 
 
-def test_own_modules_are_found_beside_the_story(tmp_path, monkeypatch):
+def test_own_modules_are_found_beside_the_scenario(tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "path", [*sys.path])
     monkeypatch.setenv("PYTHONPATH", "")
     (tmp_path / "bids_beside.py").write_text("def mine(offer, wish):\n    return offer.cost\n")
@@ -205,11 +207,11 @@ def test_examples_are_short():
 
 def test_a_car_that_restarts_without_the_node_meets_the_deadline_of_its_last_stay():
     stay = {"step": "park", "duration_s": 600, "budget": "9"}
-    story = town(stay, {"step": "drive", "to": "mill", "depart_s": "2 h"})
+    scenario = town(stay, {"step": "drive", "to": "mill", "depart_s": "2 h"})
     prices = {"tariff": {"elements": [{"kind": "time", "price": "2", "whole_stay": True}]}}
-    story["car_park"] = [{"name": "square", "place": "mill", "bays": 1, "pricing": prices}]
-    story["fault"] = [
+    scenario["car_park"] = [{"name": "square", "place": "mill", "bays": 1, "pricing": prices}]
+    scenario["fault"] = [
         {"kill": "node", "at_s": 590, "away_s": 9_000},
         {"kill": "car", "at_s": 2_150, "away_s": 60},
     ]
-    assert [sale["state"] for sale in tw.simulate(story).sales] == ["settled"]
+    assert [sale["state"] for sale in tw.simulate(scenario).sales] == ["settled"]

@@ -1,4 +1,4 @@
-"""Stories in which a kWh costs 0.40 by day and 0.20 from 22:00, and each car wants 22 kWh."""
+"""Scenarios in which a kWh costs 0.40 by day and 0.20 from 22:00, and each car wants 22 kWh."""
 
 from random import Random
 
@@ -33,7 +33,7 @@ def play(*sites, begins="18:00", cars=1, phases=0, faults=(), **charge):
         "battery": {"capacity_wh": "80 kWh", "curve": CURVE},
         "itinerary": [{"step": "charge", "energy_wh": "22 kWh", "budget": "30", **charge}],
     }
-    story = {
+    scenario = {
         "begins_at": begins,
         "speed": 60,
         "place": [{"name": "home", "position_m": [0, 0]}, {"name": "work", "position_m": [0, 500]}],
@@ -42,7 +42,7 @@ def play(*sites, begins="18:00", cars=1, phases=0, faults=(), **charge):
         "charger": list(sites),
         "fault": list(faults),
     }
-    return tw.simulate(story, seed=1)
+    return tw.simulate(scenario, seed=1)
 
 
 @pytest.mark.parametrize(("pricing", "paid"), [(HOURS, 8.80), (NIGHT, 6.60)])

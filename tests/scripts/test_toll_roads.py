@@ -52,9 +52,9 @@ def test_the_policy_chooses_the_way_before_the_car_leaves(toll, policy, paid, mi
     ],
 )
 def test_a_toll_has_the_price_of_the_passage(departs, pricing, paid):
-    story = crossing("1", DRIVE | {"depart_s": departs}, has_ring=False, **pricing)
+    scenario = crossing("1", DRIVE | {"depart_s": departs}, has_ring=False, **pricing)
 
-    [drive] = tw.simulate(story).steps
+    [drive] = tw.simulate(scenario).steps
 
     assert (drive["place"], drive["paid"]) == ("east", paid)
 
@@ -71,8 +71,8 @@ def test_a_toll_has_the_price_of_the_passage(departs, pricing, paid):
 )
 def test_tolls_count_against_a_charger_that_saves_one_token(toll, onward, seller):
     charge = {"step": "charge", "energy_wh": "10 kWh", "budget": "6"}
-    story = crossing(toll, charge, *(DRIVE | {"to": to} for to in onward), has_ring=False)
-    story["charger"] = [
+    scenario = crossing(toll, charge, *(DRIVE | {"to": to} for to in onward), has_ring=False)
+    scenario["charger"] = [
         {"name": place, "place": place, "outlets": 1, "site_power_w": "22 kW"}
         | {
             "pricing": {
@@ -83,7 +83,7 @@ def test_tolls_count_against_a_charger_that_saves_one_token(toll, onward, seller
         for place, price in (("west", "0.50"), ("east", "0.40"))
     ]
 
-    step = tw.simulate(story).steps[0]
+    step = tw.simulate(scenario).steps[0]
 
     assert (step["seller"], step["kwh"]) == (seller, 10)
 

@@ -1,6 +1,6 @@
 """A small scenario for tests of planners' data: vans at one depot."""
 
-from tangleway.scripting.story_tables import checked_story
+from tangleway.scripting.scenario_tables import checked_scenario
 
 
 def van(name="van", *, step=(), **keys):
@@ -36,4 +36,4 @@ def depot(*vans, begins_at="08:00", **keys):
 
 def read(table):
     """Return the scenario and its warnings without running it."""
-    return checked_story(table, seed=None, name_of=str)
+    return checked_scenario(table, seed=None, name_of=str)

@@ -1,24 +1,24 @@
-"""A story clock that stands still until a test moves it."""
+"""A simulated clock that stands still until a test moves it."""
 
 import asyncio
 from contextlib import AbstractAsyncContextManager
 
 
 class BenchClock:
-    """Both times on a bench, where a real second is a story second.
+    """Both times on a bench, where a real second is a simulated second.
 
     Args:
         story_s: What it shows at first. [s]
     """
 
     speed = 1.0
-    """Story seconds in a real second."""
+    """Simulated seconds in a real second."""
 
     def __init__(self, story_s: float = 0.0) -> None:
         self._story_s = story_s
 
     def story_s(self) -> float:
-        """Return the story time. [s]"""
+        """Return the simulated time. [s]"""
         return self._story_s
 
     def now_us(self) -> int:
@@ -34,7 +34,7 @@ class BenchClock:
         await asyncio.sleep(0)
 
     async def sleep_story(self, story_s: float) -> None:
-        """Do not wait: only a test moves this clock. [story s]"""
+        """Do not wait: only a test moves this clock. [simulated s]"""
         await asyncio.sleep(0)
 
     def timeout(self, real_s: float) -> AbstractAsyncContextManager[object]:

@@ -18,7 +18,7 @@ from tests.support.town.shopper import Shopper
 from tests.support.town.town import LEDGER, Town, key_of
 
 SPEED = 60
-"""Story seconds in a second."""
+"""Simulated seconds in a second."""
 
 PRICE = 1_000
 """A kW for an hour. [base units]"""

@@ -28,7 +28,7 @@ QUESTIONS_MAX = 80
 async def live_a_day(town: Town) -> Sequence[int]:
     """Let a car charge, park and pass a toll gate; return what everybody has earned."""
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with AsyncExitStack() as stack:
             shops = [await stack.enter_async_context(open_shop(town, each)) for each in SHOPS]
             mine = car("anna", itinerary=(CHARGE, PARK, Drive(to="far")))
@@ -37,7 +37,7 @@ async def live_a_day(town: Town) -> Sequence[int]:
             for shop in shops:
                 await town.until_idle(shop.desk)
 
-    await town.play(story(), limit_s=20_000)
+    await town.play(scenario(), limit_s=20_000)
     return [town.balance(name) - GRANT for name in NAMES]
 
 

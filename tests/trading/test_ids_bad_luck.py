@@ -1,8 +1,8 @@
-"""Random stories: drivers pay with RFID cards and AutoCharge at a station with up to three outlets.
+"""Random scenarios: drivers pay with RFID cards and AutoCharge at a station with up to three outlets.
 
 Drivers do what the manual says, and walk away as soon as it lets them. Meanwhile thieves plug in
 without paying, strangers pay from far away and stop again, outlets fail, and kiosk, site and node
-are off. The station knows which car has got each watt-hour, and the story checks that
+are off. The station knows which car has got each watt-hour, and the scenario checks that
 
 - a driver gets energy, except while something fails, or after a stranger has paid for that car,
 - daily limits hold, and each card pays what the site got.
@@ -61,7 +61,7 @@ class KioskProgram:
     desk: Desk
 
 
-class Story:
+class Scenario:
     """The station, programs and failures of one seed."""
 
     def __init__(self, town: Town, seed: int) -> None:
@@ -93,7 +93,7 @@ class Story:
         return self.clock.story_s()
 
     def note(self, event: str) -> None:
-        """Add a line to what pytest shows of a story that has failed."""
+        """Add a line to what pytest shows of a scenario that has failed."""
         print(f"{self.now_s:6.1f} s  {event}")  # noqa: T201
 
     def _note_log_line(self, _logger: object, _level: str, line: dict[str, object]) -> None:
@@ -269,56 +269,56 @@ class Story:
 class Driver:
     """An honest driver whose card or car is linked."""
 
-    def __init__(self, story: Story, name: str, card: str) -> None:
-        self._story, self._station, self.name, self.card = story, story.station, name, card
-        self.is_car = story.chance.random() < 1 / 2
+    def __init__(self, scenario: Scenario, name: str, card: str) -> None:
+        self._scenario, self._station, self.name, self.card = scenario, scenario.station, name, card
+        self.is_car = scenario.chance.random() < 1 / 2
         self.token = ("VID:" if self.is_car else "") + name.upper()
-        self.limit = SMALL_LIMIT if story.chance.random() < 1 / 8 else LIMIT
+        self.limit = SMALL_LIMIT if scenario.chance.random() < 1 / 8 else LIMIT
         self._bay = 0
         self._was_clear = False
         """Whether the station could tell that the latest try was for this car."""
 
     def _note(self, deed: str) -> None:
-        self._story.note(f"{self.name} {deed} at {self._bay}")
+        self._scenario.note(f"{self.name} {deed} at {self._bay}")
 
     async def visit(self) -> None:
-        story = self._story
-        await story.pause(10, story.arrivals_s)
-        async with story.bay() as self._bay:
-            if not self.is_car and self._station.asks and story.chance.random() < 1 / 4:
+        scenario = self._scenario
+        await scenario.pause(10, scenario.arrivals_s)
+        async with scenario.bay() as self._bay:
+            if not self.is_car and self._station.asks and scenario.chance.random() < 1 / 4:
                 self._show_id()  # too early
-                await story.pause(2, 20)
+                await scenario.pause(2, 20)
             await self._charge()
-            await story.until_seen()
+            await scenario.until_seen()
             self._note("leaves")
             self._station.unplug(self._bay)
-            await story.clock.sleep(2)
+            await scenario.clock.sleep(2)
 
     async def _charge(self) -> None:
-        story, failed_tries = self._story, 0
+        scenario, failed_tries = self._scenario, 0
         wanted_wh = WANTED_WH if self.limit == LIMIT else SMALL_LIMIT
-        while story.energy_wh(self.name) < wanted_wh:
-            began_s = story.now_s
+        while scenario.energy_wh(self.name) < wanted_wh:
+            began_s = scenario.now_s
             if await self._try():
                 self._note("walks away")
                 await self._stay_away(wanted_wh, since_s=began_s)
-            elif story.failed_s < began_s and self._was_clear:
+            elif scenario.failed_s < began_s and self._was_clear:
                 failed_tries += 1
                 is_excused = failed_tries < 2 or self._may_have_other_payer
                 assert is_excused, f"{self.name} gets no charge"
-            if self.limit == SMALL_LIMIT and story.now_s > TROUBLE_S:
+            if self.limit == SMALL_LIMIT and scenario.now_s > TROUBLE_S:
                 return
 
     async def _try(self) -> bool:
         """Plug in and show the id; return whether the manual lets the driver walk away."""
-        story, station = self._story, self._station
+        scenario, station = self._scenario, self._station
         is_read = await self._plug_in()
-        if story.chance.random() < 1 / 5:  # The driver is impatient, or the plug was loose.
-            await story.pause(1, 40)
+        if scenario.chance.random() < 1 / 5:  # The driver is impatient, or the plug was loose.
+            await scenario.pause(1, 40)
             is_read = await self._plug_in()
         was_alone = len(station.cars) == 1
         if self.is_car and station.asks:  # A cable that comes meanwhile may have sent the id.
-            await story.clock.sleep(STATUS_DELAY_S)
+            await scenario.clock.sleep(STATUS_DELAY_S)
         self._was_clear = is_read and not (self._has_idle_neighbour or self._has_new_neighbour)
         is_alone = was_alone and len(station.cars) == 1
         if self.is_car and is_read and (is_alone or not station.asks):
@@ -326,22 +326,26 @@ class Driver:
 
         if not await self._sees_energy():
             return False
-        if is_read and len(station.plugs) == 1 and story.failed_s < story.plugged_s[self._bay]:
+        if (
+            is_read
+            and len(station.plugs) == 1
+            and scenario.failed_s < scenario.plugged_s[self._bay]
+        ):
             return True
         return await self._sees_own_sale()
 
     async def _plug_in(self) -> bool:
         """Plug in and show the id; return whether the station has read it."""
-        story, station = self._story, self._station
-        await story.until_seen()
+        scenario, station = self._scenario, self._station
+        await scenario.until_seen()
         if self._bay in station.cars:
             self._note("unplugs")
             station.unplug(self._bay)
-            await story.pause(2, 8)
-            await story.until_seen()
+            await scenario.pause(2, 8)
+            await scenario.until_seen()
         self._note("plugs in")
-        story.plug_in(self._bay, self.name)
-        await story.pause(1, 10)
+        scenario.plug_in(self._bay, self.name)
+        await scenario.pause(1, 10)
         return self._show_id()
 
     def _show_id(self) -> bool:
@@ -351,36 +355,36 @@ class Driver:
     @property
     def _may_have_other_payer(self) -> bool:
         """Whether a stranger's payment may have got this cable, so that the id started nothing."""
-        paid_s = self._story.stranger_paid_s.get(self._bay)
-        return paid_s is not None and self._story.plugged_s[self._bay] <= paid_s + CABLE_S
+        paid_s = self._scenario.stranger_paid_s.get(self._bay)
+        return paid_s is not None and self._scenario.plugged_s[self._bay] <= paid_s + CABLE_S
 
     @property
     def _has_new_neighbour(self) -> bool:
         """Whether another car has come about the same time, as far as the site knows."""
-        plugged_s = self._story.plugged_s
+        plugged_s = self._scenario.plugged_s
         others = set(self._station.cars) - {self._bay}
         since_s = plugged_s[self._bay] - 190
-        return any(max(plugged_s[each], self._story.lost_sight_s) > since_s for each in others)
+        return any(max(plugged_s[each], self._scenario.lost_sight_s) > since_s for each in others)
 
     @property
     def _has_idle_neighbour(self) -> bool:
         return not all(map(self._station.is_charging, set(self._station.cars) - {self._bay}))
 
     async def _sees_energy(self) -> bool:
-        await self._story.clock.sleep(3)
+        await self._scenario.clock.sleep(3)
         for _ in range(90):
-            await self._story.clock.sleep(1)
+            await self._scenario.clock.sleep(1)
             if self._station.is_charging(self._bay):
                 return True
         if self._has_idle_neighbour:  # The page can tell the cars apart.
-            async with self._story.page() as program:
+            async with self._scenario.page() as program:
                 self._note("pays on the page")
-                await self._story.pay_on_page(program.at.kiosk, self.card, self._bay)
+                await self._scenario.pay_on_page(program.at.kiosk, self.card, self._bay)
         return False
 
     async def _sees_own_sale(self) -> bool:
         """Look at the outlet's page: a stranger may be the one who pays."""
-        async with self._story.page() as program:
+        async with self._scenario.page() as program:
             sales = program.at.kiosk.sales.sales_at("mill", str(self._bay))
             self._was_clear = False
             return any(each.sale.payer == self.card and not each.is_ending for each in sales)
@@ -388,28 +392,28 @@ class Driver:
 
     async def _stay_away(self, wanted_wh: int, *, since_s: float) -> None:
         """Wait for the energy. Only a site that has lost sight of the car may end the charge."""
-        story, flowed_s = self._story, self._story.now_s
-        while story.energy_wh(self.name) < wanted_wh:
-            await story.clock.sleep(1)
+        scenario, flowed_s = self._scenario, self._scenario.now_s
+        while scenario.energy_wh(self.name) < wanted_wh:
+            await scenario.clock.sleep(1)
             if self._station.is_charging(self._bay):
-                flowed_s = story.now_s
-            elif self.is_car and self._station.asks and story.chance.random() < 1 / 100:
+                flowed_s = scenario.now_s
+            elif self.is_car and self._station.asks and scenario.chance.random() < 1 / 100:
                 self._note("is read again")
                 self._station.read(self.token, self._bay)
-            if story.now_s > max(flowed_s, story.failed_s) + WAIT_S:
-                is_excused = story.lost_sight_s >= since_s - 1 or self._may_have_other_payer
+            if scenario.now_s > max(flowed_s, scenario.failed_s) + WAIT_S:
+                is_excused = scenario.lost_sight_s >= since_s - 1 or self._may_have_other_payer
                 assert is_excused, f"{self.name} is left with an empty car"
                 return
 
 
-async def check_books(story: Story, drivers: list[Driver], cards: dict[str, int]) -> None:
-    kiosk = (at := (await story.kiosk.running()).at).kiosk
-    until_s = story.now_s + 1_200
-    while kiosk._live and story.now_s < until_s:
-        await story.clock.sleep(10)
+async def check_books(scenario: Scenario, drivers: list[Driver], cards: dict[str, int]) -> None:
+    kiosk = (at := (await scenario.kiosk.running()).at).kiosk
+    until_s = scenario.now_s + 1_200
+    while kiosk._live and scenario.now_s < until_s:
+        await scenario.clock.sleep(10)
 
     sales = await load_sales(kiosk._buyer.runtime)
-    memories = [DialogueState.decode(each.snapshot) for each in await story.town.entries("mill")]
+    memories = [DialogueState.decode(each.snapshot) for each in await scenario.town.entries("mill")]
     got = {each.dialogue.hex(): each.paid - each.credited for each in memories}
     for sale in sales:
         due = sum(max(0, got.get(each, 0) - sale.debt_in(each)) for each in sale.dialogues)
@@ -423,7 +427,7 @@ async def check_books(story: Story, drivers: list[Driver], cards: dict[str, int]
         assert sum(sale.paid for sale in by_id) <= driver.limit
 
 
-async def play(story: Story) -> None:
+async def play(story: Scenario) -> None:
     chance = story.chance
     drivers = [Driver(story, name, await story.new_card()) for name in ("anna", "ben", "carl")]
     strangers = {await story.new_card(money): money for money in (MONEY, chance.choice((1, 60)))}
@@ -468,22 +472,24 @@ def less_routine_work(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
 )
 async def test_ids_charge_within_their_limits(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     async def call(work: Callable[..., Any], *arguments: Any, **more: Any) -> Any:
-        """Do a thread's work at once: minutes of the story would pass meanwhile."""
+        """Do a thread's work at once: minutes of the scenario would pass meanwhile."""
         return work(*arguments, **more)
 
     monkeypatch.setattr(asyncio, "to_thread", call)
     monkeypatch.setattr(
         "charger_agent.drivers.ocpp.kiosk_link.ask_agent_async",
-        lambda _, question, **__: story.ask_kiosk(question),
+        lambda _, question, **__: scenario.ask_kiosk(question),
     )
     town = Town(speed=1.0)
     async with town.playing(6_000, step_s=1):
-        story = Story(town, seed)
+        scenario = Scenario(town, seed)
         try:
-            await run_until_first_done(play(story), story.watch(), story.station.run_forever())
+            await run_until_first_done(
+                play(scenario), scenario.watch(), scenario.station.run_forever()
+            )
         finally:
-            story.note_sales()
-            await end_tasks(story.kiosk.task, story.mill.task, *story.station._tasks)
+            scenario.note_sales()
+            await end_tasks(scenario.kiosk.task, scenario.mill.task, *scenario.station._tasks)
 
 
 async def test_a_purchase_at_an_empty_outlet_dates_no_cable() -> None:

@@ -31,7 +31,7 @@ async def accepted(stack, town, name):
 
 
 def play(story):
-    """Return a test that plays a story at a site of four outlets."""
+    """Return a test that plays a scenario at a site of four outlets."""
 
     async def test():
         town = await Town.of("anna", "bert", "mill")

@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
+from scenarios.schema.loading import load_scenario
 from scenarios.simulation import Plant
 from scenarios.simulation.play import simulate
-from scenarios.story.loading import load_story
 from tests.support.shares import slow_after
 
 TILL, SITE, DATA = (
@@ -14,17 +14,17 @@ TILL, SITE, DATA = (
 )
 
 
-@pytest.mark.parametrize("story", [TILL, SITE, DATA], ids=lambda story: story.stem)
+@pytest.mark.parametrize("scenario", [TILL, SITE, DATA], ids=lambda scenario: scenario.stem)
 @pytest.mark.parametrize("seed", slow_after(1, range(1, 4)))
-def test_thieves_gain_nothing(story: Path, seed: int) -> None:
+def test_thieves_gain_nothing(scenario: Path, seed: int) -> None:
     """All that must hold does, in each seed."""
-    outcome = simulate(load_story(story), seed)
+    outcome = simulate(load_scenario(scenario), seed)
     assert [each for each in outcome.findings if not each.ok] == []
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("story", "mistake", "broken"),
+    ("scenario", "mistake", "broken"),
     [
         (TILL, "forgets_tokens", "tokens_covered"),
         (TILL, "takes_twins", "tokens_covered"),
@@ -35,10 +35,10 @@ def test_thieves_gain_nothing(story: Path, seed: int) -> None:
         (DATA, "gives_all_keys", "messages_paid_for"),
     ],
 )
-def test_a_mistake_that_helps_thieves_is_found(story: Path, mistake: str, broken: str) -> None:
+def test_a_mistake_that_helps_thieves_is_found(scenario: Path, mistake: str, broken: str) -> None:
     """Some seed finds each mistake."""
     for seed in range(1, 10):
-        outcome = simulate(load_story(story), seed, plant=Plant(**{mistake: True}))
+        outcome = simulate(load_scenario(scenario), seed, plant=Plant(**{mistake: True}))
         if broken in {each.name for each in outcome.findings if not each.ok}:
             return
     pytest.fail(f"no seed has found {mistake}")

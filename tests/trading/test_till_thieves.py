@@ -202,7 +202,7 @@ async def test_no_mistake_of_the_program_ends_the_till(
 async def test_an_unsigned_payment_does_not_reach_the_node(town: Town) -> None:
     """Else a stranger could let the till's own connection count as one that sends forgeries."""
 
-    async def story() -> Answer | str:
+    async def scenario() -> Answer | str:
         async with open_till(town) as till, purse(town) as (tokens, _):
             await tokens.value()
             _, number = bare_token()
@@ -212,14 +212,14 @@ async def test_an_unsigned_payment_does_not_reach_the_node(town: Town) -> None:
             epoch = issue_at(town.clock.now_us())
             return await ask(till, Purchase(payment.tobytes(), (number,), epoch))
 
-    assert await town.play(story()) == "this payment is not signed by its account: sign it again"
+    assert await town.play(scenario()) == "this payment is not signed by its account: sign it again"
     assert town.ledger.submitted == []
 
 
 async def test_a_number_that_was_used_long_ago_keeps_nobody_waiting(town: Town) -> None:
     """Else each such question would stay in the till's journal for as long as it says."""
 
-    async def story() -> Answer | str:
+    async def scenario() -> Answer | str:
         async with open_till(town) as till, purse(town) as (tokens, _):
             await tokens.value()
             _, number = bare_token()
@@ -242,13 +242,13 @@ async def test_a_number_that_was_used_long_ago_keeps_nobody_waiting(town: Town) 
     await town.grant("ben")
     town.ledger.history = kept
     refusal = "the ledger refuses the payment: check the account's balance"
-    assert await town.play(story()) == refusal
+    assert await town.play(scenario()) == refusal
 
 
 async def test_a_connection_cannot_fill_the_queue(town: Town) -> None:
     """While one stranger asks a thousand things, a car gets its tokens."""
 
-    async def story() -> int:
+    async def scenario() -> int:
         async with open_till(town) as till, purse(town) as (tokens, anna):
             await tokens.value()
             (advert,) = await anna.discovery.find(TILL_ROLE, 10)
@@ -262,7 +262,7 @@ async def test_a_connection_cannot_fill_the_queue(town: Town) -> None:
             await tokens.buy(anna.wallet, 1)
             return waiting
 
-    assert await town.play(story()) == QUESTIONS_PER_CONNECTION
+    assert await town.play(scenario()) == QUESTIONS_PER_CONNECTION
 
 
 async def test_a_purchase_is_signed_once(town: Town) -> None:

@@ -94,7 +94,7 @@ async def test_what_earlier_versions_stored_is_good(town: Town) -> None:
 async def test_a_purchase_of_an_earlier_version_is_finished(town: Town) -> None:
     """Its tokens derive from their numbers alone, and its note has no field for anything else."""
 
-    async def story() -> int:
+    async def scenario() -> int:
         async with open_till(town), purse(town) as (tokens, anna):
             await tokens.value()
             till = await tokens._current_till()
@@ -114,5 +114,5 @@ async def test_a_purchase_of_an_earlier_version_is_finished(town: Town) -> None:
             await again.redeem(trip(1), 2)
             return await again.count()
 
-    assert await town.play(story()) == 0
+    assert await town.play(scenario()) == 0
     assert town.balance("trip 1") == 2 * VALUE

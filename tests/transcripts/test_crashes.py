@@ -120,8 +120,8 @@ def test_a_buyer_with_a_hold_asks_it_back(scene: Transcript) -> None:
     )
 
 
-def test_a_story_that_begins_again_makes_no_bill_implausible() -> None:
-    """Without a common epoch a program's story begins with it: then real time tells how long."""
+def test_a_scenario_that_begins_again_makes_no_bill_implausible() -> None:
+    """Without a common epoch a program's scenario begins with it: then real time tells how long."""
     scene = (delivering_buyer() >> Waits(5)).played()
     play = scene.play
     again = BuyerDialogue(BUYER, DialogueState.decode(play.dialogue.memory.encode()))

@@ -51,7 +51,7 @@ IDLE_FALLEN = reading(600, 160, idle_s=-1)
 
 
 def paid_for_one_chunk() -> Transcript:
-    """Return a buyer that has vouched for 500 Wh, and would believe 9,000 story seconds."""
+    """Return a buyer that has vouched for 500 Wh, and would believe 9,000 simulated seconds."""
     scene = (delivering_buyer() >> Waits(5)).played()
     return (scene >> Hears(meter(A, A, B, index=1)) >> Does("voucher_signed", PAID)).played()
 
@@ -136,7 +136,7 @@ def test_losses_do_not_add_up_beyond_what_the_car_asked_for() -> None:
 
 
 def test_time_that_outruns_the_buyers_clock() -> None:
-    """After five real seconds at speed 60 no more than 300 and 300 story seconds are believed."""
+    """After five real seconds at speed 60 no more than 300 and 300 simulated seconds are believed."""
     edge, beyond = reading(0, 600), reading(0, 601)
     scene = (delivering_buyer() >> Waits(5)).played()
     assert scene >> Hears(meter(A, A, edge, index=1)) << SignVoucher

@@ -63,18 +63,18 @@ IN_EACH_VERSION = ("test_cards", "test_plug_in_scan_pay_and_stop_on_the_phone")
 """The file and the visit that also use OCPP 2.1, which is costly: each of its frames is checked."""
 
 
-def checked_drivers(story, drivers):
+def checked_drivers(scenario, drivers):
     """Return the drivers with which `make check` plays a visit; the others are `slow`.
 
     Visits that are not about OCPP are spread over 1.6 and 2.0.1, by their names.
     """
-    file = story.__module__.rpartition(".")[2]
+    file = scenario.__module__.rpartition(".")[2]
     older = [each for each in drivers if each != "ocpp21"]
-    if not older or file in IN_EACH_VERSION or story.__name__ in IN_EACH_VERSION:
+    if not older or file in IN_EACH_VERSION or scenario.__name__ in IN_EACH_VERSION:
         return drivers
     if file.removeprefix("test_") in ABOUT_OCPP:
         return older
-    return [older[crc32(story.__name__.encode()) % len(older)]]
+    return [older[crc32(scenario.__name__.encode()) % len(older)]]
 
 
 def visit(*, usual, drivers=tuple(PROTOCOLS)):
@@ -85,27 +85,27 @@ def visit(*, usual, drivers=tuple(PROTOCOLS)):
         drivers: The site's drivers. A visit that needs no station, or only one, names one.
     """
 
-    def as_test(story):
-        checked = checked_drivers(story, drivers)
+    def as_test(scenario):
+        checked = checked_drivers(scenario, drivers)
         versions = [each if each in checked else marked(each, pytest.mark.slow) for each in drivers]
 
         @pytest.mark.parametrize("ocpp", versions)
         def test(ocpp, **cases):
             with asyncio.Runner(loop_factory=SkippingLoop) as runner:
-                site = runner.run(_play(partial(story, **cases), ocpp))
+                site = runner.run(_play(partial(scenario, **cases), ocpp))
             assert all(each.actions <= usual + 1 for each in site.people)
 
         # pytest reads the parameters of `parametrize` and the fixtures from the signature.
-        first, *others = inspect.signature(story).parameters.values()
+        first, *others = inspect.signature(scenario).parameters.values()
         test.__signature__ = inspect.Signature([first.replace(name="ocpp"), *others])
-        test.__name__, test.__doc__ = story.__name__, story.__doc__
-        test.pytestmark += getattr(story, "pytestmark", [])
+        test.__name__, test.__doc__ = scenario.__name__, scenario.__doc__
+        test.pytestmark += getattr(scenario, "pytestmark", [])
         return test
 
     return as_test
 
 
-async def _play(story, driver):
+async def _play(scenario, driver):
     async with AsyncExitStack() as stack:
         for name, value in {
             "tests.support.town.memory_ledger.SUPPLY": 10_000 * TOKEN,
@@ -120,7 +120,7 @@ async def _play(story, driver):
         stack.enter_context(rarer(TELEMETRY_S=3600.0))
         site = Site(stack, Path(stack.enter_context(tempfile.TemporaryDirectory())), driver)
         try:
-            await story(site)
+            await scenario(site)
             if driver == "ocpp21":
                 assert site.station.link.complaints == []
         finally:
@@ -136,7 +136,7 @@ class Site:
         self.stack, self.folder, self.driver_name = stack, folder, driver
         self.people, self.tasks, self.stripe = [], [], None
         loop = asyncio.get_running_loop()
-        self.clock = SimulatedClock(loop, began_us=FRIDAY_18_US, story_began_s=0, speed=1)
+        self.clock = SimulatedClock(loop, began_us=FRIDAY_18_US, began_simulated_s=0, speed=1)
         with patch("tests.support.town.town.ManualClock", lambda **_: self.clock):
             self.town = Town()
 

@@ -38,7 +38,7 @@ class Allowance(NamedTuple):
     limit: float
     """The limit that applies first, in `unit`."""
     duration_s: float
-    """How long the limit applies; infinite if it has no end. [story s]"""
+    """How long the limit applies; infinite if it has no end. [simulated s]"""
     fallback: float
     """The limit that applies after `duration_s`, in `unit`."""
     unit: str
@@ -50,7 +50,7 @@ class Allowance(NamedTuple):
         """Return the periods of the schedule.
 
         Args:
-            since_s: How long ago the schedule has started. [story s]
+            since_s: How long ago the schedule has started. [simulated s]
         """
         periods: list[Period] = [{"startPeriod": 0, "limit": self.limit}]
         if self.step_down is not None:
@@ -143,8 +143,8 @@ def limit_profile(
         transaction: The transaction's id; empty before it starts.
         station_now_us: The current time by the station's own clock; None for a schedule without a
             date. [µs since 1970]
-        age_s: How long the transaction has been running, for a schedule without a date. [story s]
-        speed: The story seconds per real second.
+        age_s: How long the transaction has been running, for a schedule without a date. [simulated s]
+        speed: The simulated seconds per real second.
         purpose: `TX`, or `TX_DEFAULT` for a station that follows no other.
     """
     # Without a date, the schedule starts with the transaction.

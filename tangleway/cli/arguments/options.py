@@ -9,7 +9,7 @@ from typing import Annotated
 from typer import Argument, Option
 
 from tangleway.basics.process_options import CONFIG
-from tangleway.cli.completion import story_names
+from tangleway.cli.completion import scenario_names
 
 Config = Annotated[Path, Option(metavar="FILE", help=CONFIG)]
 Directory = Annotated[
@@ -19,12 +19,12 @@ Json = Annotated[bool, Option("--json", help="Print one JSON document.")]
 PolicyFile = Annotated[
     Path | None, Option(metavar="FILE", help="The policy with the signers that you trust (TOML).")
 ]
-StoryName = Annotated[
+ScenarioName = Annotated[
     str,
     Argument(
         metavar="SCENARIO",
         help="A scenario's name, or the path of its TOML file.",
-        autocompletion=story_names,
+        autocompletion=scenario_names,
     ),
 ]
 JsonFile = Annotated[

@@ -24,7 +24,7 @@ from tangleway.runtime import BrokerLink, BrokerSettings, SystemClock, embedded_
 from tangleway.supervision.port_holders import port_holder
 
 SPACE_MIN_BYTES = 100_000_000
-"""Minimum free disk space: a short story writes a few megabytes, and a node needs room for its
+"""Minimum free disk space: a short scenario writes a few megabytes, and a node needs room for its
 write-ahead log. [bytes]"""
 
 SPACE_LOW_BYTES = 1_000_000_000
@@ -44,7 +44,7 @@ USUAL_PORTS = {
     9016: "for stations with OCPP 1.6",
     9201: "for stations with OCPP 2.0.1",
 }
-"""Ports that the examples use, each with its purpose. Stories use any free ports instead."""
+"""Ports that the examples use, each with its purpose. Scenarios use any free ports instead."""
 
 OWN = "tangleway "
 """First characters of a program's name if it is one of Tangleway's. Such a program may use the

@@ -26,7 +26,7 @@ COLUMNS_MIN, LINES_MIN = 80, 24
 
 DESCRIPTORS_MIN = 1_024
 """A process should be allowed to open at least this many files and sockets. A node needs three for
-each connected agent, and the largest story on one machine has 200 agents."""
+each connected agent, and the largest scenario on one machine has 200 agents."""
 
 CLOCK_UNSET = 5
 """Result of Linux's `adjtimex` if the clock is not synchronized (`TIME_ERROR`)."""

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from scenarios import RunEvent, StoryBegan
+from scenarios import RunEvent, ScenarioBegan
 from tangleway.cli.terminal.lines import remark
 from tangleway.cli.terminal.run_lines import RunLines
 
@@ -66,7 +66,7 @@ class Window:
     def take(self, happening: RunEvent) -> None:
         """Print the lines for an event, and open the dashboard as soon as the run has a folder."""
         self._progress.take(happening)
-        if isinstance(happening, StoryBegan):
+        if isinstance(happening, ScenarioBegan):
             self._progress.say("the dashboard opens: q closes it, Ctrl+C stops the run")
             self._progress.is_silent = True
             self._shown = asyncio.create_task(self._show(happening.folder))

@@ -1,4 +1,4 @@
-"""Writes the result of a story to a file, or to standard output for `--json -`.
+"""Writes the result of a scenario to a file, or to standard output for `--json -`.
 
 Standard output then has only that document, and text for people goes to standard error.
 """

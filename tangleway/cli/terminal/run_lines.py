@@ -4,7 +4,7 @@ import time
 from collections.abc import Iterator
 
 from ledger_core.units import NS_PER_US
-from scenarios import AgentSaid, LieFound, ProcessReady, RunEvent, StoryBegan, observed
+from scenarios import AgentSaid, LieFound, ProcessReady, RunEvent, ScenarioBegan, observed
 from tangleway.dashboard import AgentNews, AlarmRaised, Observation, RunBegan
 from tangleway.dashboard.model import new_model, take
 
@@ -33,7 +33,7 @@ class RunLines:
 def _observations(happening: RunEvent, at_us: int) -> Iterator[Observation]:
     """Return an event as the dashboard receives it."""
     match happening:
-        case StoryBegan(title, agents, names):
+        case ScenarioBegan(title, agents, names):
             yield RunBegan(at_us=at_us, title=title, agents=agents, keys=dict(names))
         case AgentSaid(role, agent, "session" | "said" as kind, fields):
             yield AgentNews(at_us=at_us, role=role, agent=agent, kind=kind, fields=fields)

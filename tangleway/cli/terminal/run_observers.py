@@ -8,7 +8,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from ledger_core.units import NS_PER_US
-from scenarios import AgentSaid, RunEvent, StoryBegan
+from scenarios import AgentSaid, RunEvent, ScenarioBegan
 from scenarios.reporting import Chronicle
 from tangleway.cli.terminal.progress import EventLines, Window
 from tangleway.dashboard import RECORDING_FILE
@@ -54,7 +54,7 @@ class RunObservers:
         self._shown.take(happening)
         if self._viewer is not None and isinstance(happening, AgentSaid):
             _pass_telemetry(self._viewer, happening, now_us)
-        if isinstance(happening, StoryBegan):
+        if isinstance(happening, ScenarioBegan):
             self._own_file = happening.folder / RECORDING_FILE
             self._recorder = self._wanted_recorder or Recorder(self._own_file)
             self._recording = asyncio.create_task(self._record(happening.folder, self._recorder))

@@ -14,7 +14,7 @@ from tangleway.dashboard.plain_text import LINE_LENGTH_MAX, NAME_LENGTH_MAX, pla
 from tangleway.negotiation import SELLERS
 
 AGENTS_KEPT = 2_000
-"""Maximum number of agents shown, as in the largest story. If a broker has more, those seen first
+"""Maximum number of agents shown, as in the largest scenario. If a broker has more, those seen first
 are shown."""
 
 INTERVAL_S = 1.0

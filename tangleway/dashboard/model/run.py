@@ -1,4 +1,4 @@
-"""The run: its story, and the state of its processes."""
+"""The run: its scenario, and the state of its processes."""
 
 import math
 
@@ -7,11 +7,11 @@ import msgspec
 NODES = ("node", "second-node")
 """Names of a run's nodes."""
 
-LONGEST_STORY_S = 366 * 86_400
-"""A recording may claim any speed, but no event is older than this. [story s]"""
+LONGEST_SCENARIO_S = 366 * 86_400
+"""A recording may claim any speed, but no event is older than this. [simulated s]"""
 
 PROCESSES_KEPT = 2_100
-"""Maximum number of processes shown; the largest story has this many."""
+"""Maximum number of processes shown; the largest scenario has this many."""
 
 
 class ShownProcess(msgspec.Struct, kw_only=True):
@@ -19,7 +19,7 @@ class ShownProcess(msgspec.Struct, kw_only=True):
 
     name: str
     state: str = "starting"
-    """`ready`, `standby`, `serves`, `ended`, `died`, `restarts`, `struck` (killed by the story) or
+    """`ready`, `standby`, `serves`, `ended`, `died`, `restarts`, `struck` (killed by the scenario) or
     `lies` (a validator that signs a false ledger)."""
     text: str = ""
     """Details, or the time of the process's next start."""
@@ -36,12 +36,12 @@ class ShownProcess(msgspec.Struct, kw_only=True):
 
 
 class ShownRun(msgspec.Struct, kw_only=True):
-    """A running story."""
+    """A running scenario."""
 
     title: str = ""
     about: str = ""
     story: str = ""
-    """The story's name."""
+    """The scenario's name."""
     network: str = ""
     """The ledger's network."""
     speed: float = 1.0
@@ -57,7 +57,7 @@ class ShownRun(msgspec.Struct, kw_only=True):
     end: str = ""
     """A description of how the run ended."""
     story_s: float | None = None
-    """The story's time in the latest report of an agent; 0 is midnight. [story s]"""
+    """The scenario's time in the latest report of an agent; 0 is midnight. [simulated s]"""
     story_at_us: int = 0
     """When that report arrived. [µs]"""
     processes: dict[str, ShownProcess] = {}
@@ -70,13 +70,13 @@ class ShownRun(msgspec.Struct, kw_only=True):
 
     @property
     def clock(self) -> str:
-        """The story's time of day; empty if unknown."""
+        """The scenario's time of day; empty if unknown."""
         return self.clock_at(self.story_at_us)[: len("22:14")]
 
     def clock_at(self, at_us: int) -> str:
-        """Return the story's time of day at one of the viewer's times; empty if unknown."""
+        """Return the scenario's time of day at one of the viewer's times; empty if unknown."""
         if self.story_s is None:
             return ""
-        earlier_s = max(0, min(LONGEST_STORY_S, (self.story_at_us - at_us) / 1e6 * self.speed))
+        earlier_s = max(0, min(LONGEST_SCENARIO_S, (self.story_at_us - at_us) / 1e6 * self.speed))
         minutes, seconds = divmod(math.floor(self.story_s - earlier_s), 60)
         return f"{minutes // 60 % 24:02}:{minutes % 60:02}:{seconds:02}"

@@ -8,8 +8,8 @@ from textual.app import ComposeResult
 from textual.containers import Vertical
 
 from tangleway.dashboard.drawing.bar import banner, ending, filtering, status_bar, tab_at, tabs
+from tangleway.dashboard.drawing.scenario_lines import scenario_bar
 from tangleway.dashboard.drawing.spans import Line
-from tangleway.dashboard.drawing.story_lines import story_bar
 from tangleway.dashboard.screens.pane import Dashboard
 from tangleway.dashboard.widgets.painted import Painted
 
@@ -41,17 +41,17 @@ class Frame(Vertical):
         viewer, signs = self._dashboard.viewer, self._dashboard.signs
         columns = self._dashboard.size.width
         pane, site = self._dashboard.pane, self._dashboard.site_bar()
-        draw_bar = story_bar if pane.tells_story else partial(status_bar, site=site)
+        draw_bar = scenario_bar if pane.shows_scenario else partial(status_bar, site=site)
         own = pane.own_bar(playback_state=viewer.playback_state, columns=columns)
         bar = own or draw_bar(
             viewer.shown, signs, playback_state=viewer.playback_state, columns=columns
         )
         self.query_one("#bar", Painted).show([bar])
         self.query_one("#tabs", Painted).show([self._tabs_line()])
-        self.query_one("#tabs").display = not (own or pane.tells_story)  # Frames show the keys.
+        self.query_one("#tabs").display = not (own or pane.shows_scenario)  # Frames show the keys.
 
         trouble = None if own else banner(viewer.shown, signs)
-        message = trouble or (None if pane.tells_story else ending(viewer.shown, signs))
+        message = trouble or (None if pane.shows_scenario else ending(viewer.shown, signs))
         if trouble is None and pane.wanted:
             message = filtering(pane.wanted, pane.matches)
 

@@ -12,8 +12,8 @@ from tangleway.dashboard.drawing.happenings import happenings
 from tangleway.dashboard.drawing.health import health
 from tangleway.dashboard.drawing.labelled_tangle import tangle_legend, tangle_lines
 from tangleway.dashboard.drawing.sales_lines import sales_lines
+from tangleway.dashboard.drawing.scenario_lines import recovery_line, result_lines, start_lines
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone
-from tangleway.dashboard.drawing.story_lines import recovery_line, result_lines, start_lines
 from tangleway.dashboard.model import ShownSession
 from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.widgets.city_map import CityMap
@@ -29,7 +29,7 @@ TANGLE_NOTES = (
 
 
 class OverviewPane(Pane, can_focus=True):
-    """Four frames. Outside a story, the network's health and the owner's earnings come first."""
+    """Four frames. Outside a scenario, the network's health and the owner's earnings come first."""
 
     NAME = "overview"
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -63,8 +63,8 @@ class OverviewPane(Pane, can_focus=True):
         yield self._news
 
     @property
-    def tells_story(self) -> bool:
-        """Whether a story is shown."""
+    def shows_scenario(self) -> bool:
+        """Whether a scenario is shown."""
         return bool(self.model.run.began_us)
 
     @property
@@ -88,7 +88,7 @@ class OverviewPane(Pane, can_focus=True):
         model, purchase = self.model, self.purchase
         positions = {agent.position_m for agent in model.agents.values()} - {None}
         self.set_class(not model.now_us, "opening")
-        self.set_class(self.tells_story, "story")
+        self.set_class(self.shows_scenario, "story")
         self.set_class(not model.city.places and len(positions) <= 1, "no-town")
 
         self._show_owners_lines()
@@ -107,7 +107,9 @@ class OverviewPane(Pane, can_focus=True):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool:
         """Return whether this screen offers a key now."""
-        return {"faster": self.model.replayed, "second_screen": self.tells_story}.get(action, True)
+        return {"faster": self.model.replayed, "second_screen": self.shows_scenario}.get(
+            action, True
+        )
 
     def action_next_purchase(self) -> None:
         """Follow another purchase."""
@@ -127,11 +129,11 @@ class OverviewPane(Pane, can_focus=True):
     def _show_owners_lines(self) -> None:
         model, signs, columns = self.model, self.signs, self.size.width
         earnings = self.query_one("#earnings", Painted)
-        has_earnings = not self.tells_story and model.own_sellers()
+        has_earnings = not self.shows_scenario and model.own_sellers()
         lines = sales_lines(model, signs, columns=columns) if has_earnings else []
         earnings.styles.height = len(lines)
         earnings.show(lines)
-        if not self.tells_story:
+        if not self.shows_scenario:
             self.query_one("#health", Painted).show([health(model, signs, columns=columns)])
 
     def _show_town(self, purchase: ShownSession | None) -> None:
@@ -153,7 +155,7 @@ class OverviewPane(Pane, can_focus=True):
             lines = result_lines(model, signs, columns=columns, rows=rows)
         else:
             frame.label("No purchase yet")
-            lines = start_lines(model, signs, columns=columns) if self.tells_story else []
+            lines = start_lines(model, signs, columns=columns) if self.shows_scenario else []
         frame.inside.show(lines)
 
     def _show_tangle(self, purchase: ShownSession | None) -> None:

@@ -36,19 +36,19 @@ from tangleway.negotiation import Needs
 from tangleway.runtime import DevicePorts, JournalNotes, Runtime, clock_us, place_time
 
 WATCH_EVERY_S = 15.0
-"""Interval between two looks at the cars that should wake up. [story s]"""
+"""Interval between two looks at the cars that should wake up. [simulated s]"""
 
 SLOWER = 1.15
 """How much longer than at full power a charge is planned to take: batteries slow down."""
 
 START_EARLY_S = 900.0
-"""How much earlier than necessary a car starts, in case its site is briefly offline. [story s]"""
+"""How much earlier than necessary a car starts, in case its site is briefly offline. [simulated s]"""
 
 WAKE_S = 100.0
-"""How long a car may take no power after waiting. Its session ends a little later. [story s]"""
+"""How long a car may take no power after waiting. Its session ends a little later. [simulated s]"""
 
 READING_S = 3.0
-"""The time until the site has a new meter reading, which matters in fast stories. [real s]"""
+"""The time until the site has a new meter reading, which matters in fast scenarios. [real s]"""
 
 SLEEPER_NOTE = "sleeper/"
 """Prefix of the journal keys for sleepers. The buyer's account follows it."""
@@ -71,7 +71,7 @@ class SurplusAhead:
     powers_w: Sequence[int]
     """The surplus in each quarter hour of a day, starting with that of the moment. [W]"""
     passed_s: float
-    """The part of the first quarter hour that is over. [story s]"""
+    """The part of the first quarter hour that is over. [simulated s]"""
 
     def good_start_s(self, car: CarLoad) -> float:
         """Return the time until a car's next good start: 0 for now, infinite if none is in 24 h."""
@@ -195,7 +195,7 @@ class _Nap:
 
     delivered_wh: int
     unused_s: float = 0.0
-    """For how long the car has taken none of its power since its start. [story s]"""
+    """For how long the car has taken none of its power since its start. [simulated s]"""
 
 
 class SunWaiting:

@@ -18,10 +18,10 @@ CREDIT_NOTE = "credits"
 
 SAVE_INTERVAL_S = 60.0
 """Interval for saving what the feeder owes to sites for capacity that it could not deliver. A crash
-then loses less than one slice of a delivery. [story s]"""
+then loses less than one slice of a delivery. [simulated s]"""
 
 CHECK_INTERVAL_S = 5.0
-"""How often the agent checks whether the meter has stopped sending values. [story s]"""
+"""How often the agent checks whether the meter has stopped sending values. [simulated s]"""
 
 
 class FeederAgent:

@@ -28,22 +28,22 @@ SEARCH_TIMEOUT_S = 10.0
 
 CHECK_INTERVAL_S = 20.0
 """How often the site compares its needs with its bookings. A car that arrives between two
-comparisons first charges with the capacity that is already booked. [story s]"""
+comparisons first charges with the capacity that is already booked. [simulated s]"""
 
 SPARE_BOOKING_KEPT_S = 300.0
 """How long a booking is kept after its car no longer needs it, because another car may use it.
-[story s]"""
+[simulated s]"""
 
 STOP_TIMEOUT_S = 3.0
 """How long a feeder may take to end the bookings when a site stops. [real s]"""
 
 RETRY_DELAY_S = 300.0
 """How long to wait before asking a feeder again after it had no capacity or was too expensive.
-[story s]"""
+[simulated s]"""
 
 SHORTAGE_VALID_FOR_S = 1_800.0
 """If a feeder has too little capacity for a quarter hour, this quarter hour counts as sold out for
-this long. [story s]"""
+this long. [simulated s]"""
 
 STEP_W = 1_000
 """Least power that is worth a booking. [W]"""
@@ -66,7 +66,7 @@ def granted(memory: DialogueState) -> tuple[int, float]:
         memory: The buyer's state of the dialogue.
 
     Returns:
-        Power [W] and story time [s].
+        Power [W] and simulated time [s].
     """
     chunks = memory.bill.chunks
     if memory.started is None or memory.final or not chunks:
@@ -81,7 +81,7 @@ def granted(memory: DialogueState) -> tuple[int, float]:
 
 NeedsOf = Callable[[float], Sequence[int]]
 """Returns the power that a site needs beyond its minimum [W], for the current and each following
-quarter hour. The argument is the remaining time of the current quarter hour [story s]."""
+quarter hour. The argument is the remaining time of the current quarter hour [simulated s]."""
 
 
 class CapacityBuyer:
@@ -110,9 +110,9 @@ class CapacityBuyer:
         self._deals: dict[bytes, BuyerSession] = {}
         self._retry_at_s = -math.inf
         self._shortages: dict[int, tuple[int, float]] = {}
-        """By quarter hour: the available power, and until when that is assumed. [W, story s]"""
+        """By quarter hour: the available power, and until when that is assumed. [W, simulated s]"""
         self._spare_since_s: dict[bytes, float] = {}
-        """By dialogue: since when a booking is no longer needed. [story s]"""
+        """By dialogue: since when a booking is no longer needed. [simulated s]"""
         self._apply_grants()
 
     async def run(self) -> None:

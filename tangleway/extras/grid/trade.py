@@ -47,7 +47,7 @@ from tangleway.runtime import BaseSeller, Clock, DeliveryOverError, PlaceOffers
 
 KEPT_S = 60.0
 """How long agreed capacity is kept for a buyer before the buyer must have reserved the money for
-it. [story s]"""
+it. [simulated s]"""
 
 LEASE_SLICE_SHARE = 0.8
 """Duration of a lease (power that is granted for a limited time), as a share of a slice's duration.
@@ -72,9 +72,9 @@ class _Customer:
     is_on: bool = False
     """Whether capacity is provided now; false while a voucher is missing."""
     began_s: float = 0.0
-    """Start of the customer's time register. [story s]"""
+    """Start of the customer's time register. [simulated s]"""
     counted_s: float = 0.0
-    """Time up to which the capacity was counted. [story s]"""
+    """Time up to which the capacity was counted. [simulated s]"""
     counted_wh: float = 0.0
     """Capacity billed so far, in power times time; `credited_wh` is not included. [Wh]"""
     price: int = 0
@@ -84,7 +84,7 @@ class _Customer:
     credited_wh: float = 0.0
     """Capacity not billed because the site had a credit. [Wh]"""
     granted: tuple[int, float] = (0, 0.0)
-    """Power and end of the customer's latest lease. [W, story s]"""
+    """Power and end of the customer's latest lease. [W, simulated s]"""
     leases: list[tuple[int, float]] = field(default_factory=list)
     """All leases that the buyer may still consider valid."""
 
@@ -108,7 +108,7 @@ class CapacityTrade(BaseSeller):
     """The capacity trade of a feeder.
 
     Args:
-        clock: Real time and story time (simulated time).
+        clock: Real time and simulated time (simulated time).
         account: The feeder's account key.
         has_lived: Whether the feeder has run before. Leases from that time may still be valid, so
             it first waits until they have expired.
@@ -136,12 +136,12 @@ class CapacityTrade(BaseSeller):
         self.credits: dict[str, float] = {}
         """Money that the feeder owes to each site, by name, because it could not deliver booked
         capacity. The caller saves this. [base units]"""
-        # Limits under which leases may still be valid, each with its end. [W, story s]
+        # Limits under which leases may still be valid, each with its end. [W, simulated s]
         self._recent_limits: list[tuple[int, float]] = []
         self._sites = {bytes.fromhex(each.key): name for name, each in settings.sites.items()}
 
         self.lease_s = settings.slice_s * LEASE_SLICE_SHARE
-        """Duration of a lease. [story s]"""
+        """Duration of a lease. [simulated s]"""
         self._no_leases_until_s = clock.story_s() + self.lease_s if has_lived else -math.inf
 
         self._customers: dict[bytes, _Customer] = {}

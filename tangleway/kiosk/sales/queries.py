@@ -28,10 +28,10 @@ from tangleway.runtime import Clock
 
 UNUSED_MAX_US = KIOSK_UNPAID_OUTLET_S.most * US_PER_S
 """How long visitors can keep an outlet without charging. After that, it is only bought for a car
-that is already plugged in. This is less than a site waits for a cable. [story µs]"""
+that is already plugged in. This is less than a site waits for a cable. [simulated µs]"""
 
 PLUG_IN_FIRST_US = 10 * S_PER_MINUTE * US_PER_S
-"""How long such a purchase counts. [story µs]"""
+"""How long such a purchase counts. [simulated µs]"""
 
 PURCHASES_SHOWN = 10
 """The number of a visitor's purchases that pages list."""

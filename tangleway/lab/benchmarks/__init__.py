@@ -9,7 +9,7 @@
   that sends them, and a node with its validators as processes. `node`, `latency`, `growth`,
   `stored` (audit and restart) and `fairness` use them; `parts` breaks down the node's time.
 - `dashboard`: what the dashboard costs while it shows a city, which `crowd` simulates.
-- `toll`: stories with live processes; `peers`: the same work done by other systems.
+- `toll`: scenarios with live processes; `peers`: the same work done by other systems.
 - `bars`, `page`, `plots`: the page that compares figures with their targets.
 - `crash`: a crash test, not a benchmark.
 

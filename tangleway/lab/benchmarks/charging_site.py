@@ -26,7 +26,7 @@ from ledger_core import CheckFailedError
 from ledger_core.units import S_PER_HOUR
 from tangleway.basics.connections import allow_many_files
 from tangleway.kiosk import DeskAnswer, NewCard
-from tangleway.kiosk.story.phone import Phone
+from tangleway.kiosk.scenario.phone import Phone
 from tangleway.lab.benchmarks import bare_csms
 from tangleway.lab.benchmarks.metered_programs import MeteredPrograms, ProgramCost
 from tangleway.lab.benchmarks.options import Options

@@ -95,14 +95,14 @@ def _stays(options: Options) -> Result:
 
 
 def _office_day_s(cars: int, step: dict[str, str]) -> float:
-    """Return the processor time of a story in which all cars take one step. [s]"""
+    """Return the processor time of a scenario in which all cars take one step. [s]"""
 
     def seller(name: str, kind: str, price: str) -> dict[str, object]:
         pricing = {"published": True, "tariff": {"elements": [{"kind": kind, "price": price}]}}
         return {"name": name, "place": "office", "pricing": pricing}
 
     car = {"name": "car", "place": "office", "funds": "50", "itinerary": [step | {"budget": "20"}]}
-    story = {
+    scenario = {
         "place": [{"name": "office", "position_m": [0, 0]}],
         "car_park": [seller("garage", "time", "1") | {"bays": cars}],
         "charger": [seller("site", "energy", "0.40") | {"outlets": cars, "site_power_w": "220 kW"}],
@@ -112,7 +112,7 @@ def _office_day_s(cars: int, step: dict[str, str]) -> float:
     began_s = time.process_time()
     from tangleway.scripting.simulating import simulate
 
-    simulate(story)
+    simulate(scenario)
     return time.process_time() - began_s
 
 

@@ -1,6 +1,6 @@
-"""Measures how fast tolls are sold in live stories, from the detection of a car to the open gate.
+"""Measures how fast tolls are sold in live scenarios, from the detection of a car to the open gate.
 
-The command runs a story with a process for each agent. The story's report contains the latencies of
+The command runs a scenario with a process for each agent. The scenario's report contains the latencies of
 the gates. A run that breaks an invariant is not counted.
 """
 
@@ -16,14 +16,14 @@ from ledger_core import CheckFailedError
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 
-STORY = "rush_hour"
-"""The story that is run: fifty cars pass four gates, often enough for a 99th percentile."""
+SCENARIO = "rush_hour"
+"""The scenario that is run: fifty cars pass four gates, often enough for a 99th percentile."""
 
-STORY_QUICK = "commute"
-"""The story for a quick run, with three cars."""
+SCENARIO_QUICK = "commute"
+"""The scenario for a quick run, with three cars."""
 
-STORY_S = 600.0
-"""Time limit for a story. [s]"""
+SCENARIO_S = 600.0
+"""Time limit for a scenario. [s]"""
 
 PEER = "settlement sent to durable verdict, same runs"
 """Name of the value that results are compared with: the time from sending a settlement until the
@@ -32,26 +32,26 @@ ledger has stored it."""
 _COMMAND = "from tangleway.cli.command import main; main()"
 
 
-class StoryFailedError(CheckFailedError):
-    """A story failed, so its figures are invalid."""
+class ScenarioFailedError(CheckFailedError):
+    """A scenario failed, so its figures are invalid."""
 
 
 def run(options: Options) -> list[Result]:
-    """Measure tolls; a quick run plays a small story once.
+    """Measure tolls; a quick run plays a small scenario once.
 
     Returns:
         ``toll.p50_ms`` and ``toll.p99_ms``, with one figure from each run.
 
     Raises:
-        StoryError: A story broke an invariant, or no car passed a gate.
+        ScenarioError: A scenario broke an invariant, or no car passed a gate.
     """
     runs = 1 if options.is_quick else options.runs
-    story = STORY_QUICK if options.is_quick else STORY
+    scenario = SCENARIO_QUICK if options.is_quick else SCENARIO
 
     found = []
     for done in range(runs):
-        options.progress(done, runs, f"running the scenario {story}")
-        found.append(_measure_latencies_ms(story, seed=done + 1, place=options.folder))
+        options.progress(done, runs, f"running the scenario {scenario}")
+        found.append(_measure_latencies_ms(scenario, seed=done + 1, place=options.folder))
     options.progress(runs, runs, "done")
 
     return [
@@ -66,26 +66,28 @@ def run(options: Options) -> list[Result]:
     ]
 
 
-def _measure_latencies_ms(story: str, *, seed: int, place: Path | None) -> dict[str, float]:
-    """Run a story and return its latencies. [ms]"""
+def _measure_latencies_ms(scenario: str, *, seed: int, place: Path | None) -> dict[str, float]:
+    """Run a scenario and return its latencies. [ms]"""
     with tempfile.TemporaryDirectory(dir=place, prefix="tangleway-bench-") as name:
         result = Path(name) / "result.json"
-        options = ["run", story, "--headless", "--json", str(result), "--seed", str(seed)]
+        options = ["run", scenario, "--headless", "--json", str(result), "--seed", str(seed)]
         done = subprocess.run(  # noqa: S603 (our own program)
             [sys.executable, "-c", _COMMAND, *options, "--data", str(Path(name) / "data")],
             capture_output=True,
             text=True,
-            timeout=STORY_S,
+            timeout=SCENARIO_S,
             check=False,
         )
         if done.returncode:
-            raise StoryFailedError(
-                f"The scenario {story} ended with {done.returncode}: {done.stderr[-300:]}"
+            raise ScenarioFailedError(
+                f"The scenario {scenario} ended with {done.returncode}: {done.stderr[-300:]}"
             )
 
         document: dict[str, Any] = msgspec.json.decode(result.read_bytes())
     latency_ms: dict[str, float | None] = document["latency_ms"]
     known = {key: value for key, value in latency_ms.items() if value is not None}
     if missing := {"toll_p50", "toll_p99", "settle_p50", "settle_p99"} - set(known):
-        raise StoryFailedError(f"The scenario {story} measured no {', '.join(sorted(missing))}.")
+        raise ScenarioFailedError(
+            f"The scenario {scenario} measured no {', '.join(sorted(missing))}."
+        )
     return known

@@ -39,14 +39,14 @@ def random_sites(cars: int) -> list[list[WorkplaceStay]]:
 
 def with_tangleway(sites: list[list[WorkplaceStay]]) -> float:
     """Return the delivered energy. [kWh]"""
-    story: dict[str, Any] = {"begins_at": "00:00", "place": [], "charger": [], "vehicle": []}
+    scenario: dict[str, Any] = {"begins_at": "00:00", "place": [], "charger": [], "vehicle": []}
     pricing = {"published": True, "tariff": {"elements": [{"kind": "energy", "price": "0.40"}]}}
     for number, stays in enumerate(sites):
         name = f"site-{number}"
         outlets = [{"name": str(each), "power_w_max": OUTLET_W} for each in range(len(stays))]
         site = {"outlets": outlets, "site_power_w": SITE_W, "pricing": pricing}
-        story["place"].append({"name": name, "position_m": [1_000 * number, 0]})
-        story["charger"].append({"name": name, "place": name, **site})
+        scenario["place"].append({"name": name, "position_m": [1_000 * number, 0]})
+        scenario["charger"].append({"name": name, "place": name, **site})
 
         for index, stay in enumerate(stays):
             charge = {"step": "charge", "budget": "60", "within_m": 100}
@@ -55,10 +55,10 @@ def with_tangleway(sites: list[list[WorkplaceStay]]) -> float:
                 {**charge, "energy_wh": stay.energy_wh, "leaves_s": 60 * stay.leaves_min},
             ]
             car = {"place": name, "funds": "100", "charge_percent": 10, "itinerary": steps}
-            story["vehicle"].append({"name": f"car-{number}-{index}", **car})
+            scenario["vehicle"].append({"name": f"car-{number}-{index}", **car})
     from tangleway.scripting.simulating import simulate  # ACN-Sim's Python has no Tangleway.
 
-    return float(sum(sale["kwh"] for sale in simulate(story).sales))
+    return float(sum(sale["kwh"] for sale in simulate(scenario).sales))
 
 
 def with_acn(sites: list[list[WorkplaceStay]]) -> float:

@@ -22,16 +22,16 @@ it: the task may never end, for example because it serves a connection. [real s]
 
 
 class WireClock:
-    """The driver's clock: tests move story time, while time-outs use real time.
+    """The driver's clock: tests move simulated time, while time-outs use real time.
 
     Args:
-        story_s: Story time at the beginning. [s]
+        story_s: Simulated time at the beginning. [s]
         waits: Whether `sleep` waits in real time instead of until a test moves the time. Drivers
             that have to reconnect to a real broker need this.
     """
 
     speed = 1.0
-    """Number of story seconds per real second."""
+    """Number of simulated seconds per real second."""
 
     def __init__(self, story_s: float = 1_000.0, *, waits: bool = False) -> None:
         self._story_s = story_s
@@ -43,11 +43,11 @@ class WireClock:
         self._all_asleep = asyncio.Event()
 
     def story_s(self) -> float:
-        """Return the story time. [s]"""
+        """Return the simulated time. [s]"""
         return self._story_s
 
     def now_us(self) -> int:
-        """Return the real time that corresponds to the current story time. [µs since 1970]"""
+        """Return the real time that corresponds to the current simulated time. [µs since 1970]"""
         return BEGAN_US + round(self._story_s / self.speed * US_PER_S)
 
     async def sleep(self, real_s: float) -> None:
@@ -67,7 +67,7 @@ class WireClock:
             self._sleepers.pop(waker[1], None)
 
     async def sleep_story(self, story_s: float) -> None:
-        """Wait until a test has moved the time forward by `story_s`. [story s]"""
+        """Wait until a test has moved the time forward by `story_s`. [simulated s]"""
         await self.sleep(story_s / self.speed)
 
     def timeout(self, real_s: float) -> AbstractAsyncContextManager[object]:
@@ -75,11 +75,11 @@ class WireClock:
         return time_limit(real_s)
 
     def next_due_s(self) -> float | None:
-        """Return when the next sleeping task is due, or None. [story s]"""
+        """Return when the next sleeping task is due, or None. [simulated s]"""
         return min((at_s for at_s, event in self._wakers if not event.is_set()), default=None)
 
     def move_to(self, story_s: float) -> None:
-        """Set the time, and wake all tasks that are due. [story s]"""
+        """Set the time, and wake all tasks that are due. [simulated s]"""
         self._story_s = story_s
         for at_s, event in self._wakers:
             if at_s <= story_s and not event.is_set():
@@ -95,7 +95,7 @@ class WireClock:
         stops until such a task has finished or sleeps again.
 
         Args:
-            story_s: How much time passes. [story s]
+            story_s: How much time passes. [simulated s]
         """
         until_s = self._story_s + story_s
         while (due_s := self.next_due_s()) is not None and due_s <= until_s:
@@ -121,7 +121,7 @@ class WireClock:
 
 
 class DeviceClock(SystemClock):
-    """The clock of a fake device: the driver's story time, but real waits.
+    """The clock of a fake device: the driver's simulated time, but real waits.
 
     Args:
         story: The driver's clock.
@@ -129,12 +129,12 @@ class DeviceClock(SystemClock):
 
     def __init__(self, story: WireClock) -> None:
         super().__init__()
-        self._story = story
+        self._scenario = story
 
     def story_s(self) -> float:
-        """Return the story time. [s]"""
-        return self._story.story_s()
+        """Return the simulated time. [s]"""
+        return self._scenario.story_s()
 
     def now_us(self) -> int:
-        """Return the real time that belongs to the current story time. [µs since 1970]"""
-        return self._story.now_us()
+        """Return the real time that belongs to the current simulated time. [µs since 1970]"""
+        return self._scenario.now_us()

@@ -41,7 +41,7 @@ TOKEN = session_token(bytes(16))
 """Token of the session in these tests."""
 
 VALID_FOR_S_MAX = 86_400.0
-"""Every driver must accept limits that are valid for this long. [story s]"""
+"""Every driver must accept limits that are valid for this long. [simulated s]"""
 
 FOUND_BY: Mapping[Capability, Callable[[ChargerDriver], object | None]] = {
     Capability.SESSION: session_of,
@@ -69,10 +69,10 @@ ABILITIES: Mapping[str, str] = {
 """Optional abilities of a rig, and the situation that each of them tests."""
 
 BACK_S = 300.0
-"""Time in which a driver must recover once its device is back. [story s]"""
+"""Time in which a driver must recover once its device is back. [simulated s]"""
 
 LOOK_S = 5.0
-"""Interval between checks whether the driver has recovered. [story s]"""
+"""Interval between checks whether the driver has recovered. [simulated s]"""
 
 
 class ChargerRig(ABC):
@@ -90,7 +90,7 @@ class ChargerRig(ABC):
 
     @abstractmethod
     async def wait(self, story_s: float) -> None:
-        """Let story time pass. [s]"""
+        """Let simulated time pass. [s]"""
 
     @abstractmethod
     async def plug_in(self, demand_w: int) -> None:
@@ -156,7 +156,7 @@ class ChargerRig(ABC):
         return await self.driver.status()
 
     async def flowed_wh_in(self, story_s: float) -> float:
-        """Return the energy that really flows during a given story time. [Wh]
+        """Return the energy that really flows during a given simulated time. [Wh]
 
         Also check that the driver counts the same. Without a meter beside the device, the driver's
         count is returned.
@@ -181,7 +181,7 @@ class ChargerRig(ABC):
         await self.driver.enable(True)
 
     async def energy_wh_in(self, story_s: float) -> int:
-        """Return the energy that the meter counts during a given story time. [Wh]"""
+        """Return the energy that the meter counts during a given simulated time. [Wh]"""
         before = await self.driver.meter()
         await self.wait(story_s)
         return (await self.driver.meter()).energy_wh - before.energy_wh
@@ -269,7 +269,7 @@ class ChargerDriverSuite:
 
     @pytest.fixture
     def double_speed(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        """Let two story seconds pass in each real second of a rig's `WireClock`."""
+        """Let two simulated seconds pass in each real second of a rig's `WireClock`."""
         monkeypatch.setattr(WireClock, "speed", 2.0)
 
     @pytest.mark.usefixtures("double_speed")

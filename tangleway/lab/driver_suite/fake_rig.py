@@ -101,7 +101,7 @@ class FakeRig(ChargerRig):
             await _await_if_awaitable(self.fake.stop())
 
     async def wait(self, story_s: float) -> None:
-        """Let story time pass while the driver runs. [s]"""
+        """Let simulated time pass while the driver runs. [s]"""
         await self.clock.pass_time(story_s)
 
     async def plug_in(self, demand_w: int) -> None:

@@ -19,7 +19,7 @@ from parking_agent import (
 )
 
 PULSE_S_MAX = 60.0
-"""Longest opening time that every gate driver must accept. [story s]"""
+"""Longest opening time that every gate driver must accept. [simulated s]"""
 
 
 class GateRig(ABC):
@@ -28,13 +28,13 @@ class GateRig(ABC):
     driver: GateDriver
     """The driver, already open."""
     move_s: float
-    """Longest time that the barrier takes to open or close. [story s]"""
+    """Longest time that the barrier takes to open or close. [simulated s]"""
     opens_on_fault: bool
     """Whether the barrier opens on a fault."""
 
     @abstractmethod
     async def wait(self, story_s: float) -> None:
-        """Let story time pass. [s]"""
+        """Let simulated time pass. [s]"""
 
     @abstractmethod
     async def vehicle_comes(self) -> None:

@@ -5,7 +5,7 @@ messages in the same units and with the same quirks, and obeys commands. So driv
 without hardware, and their authors see both sides of the conversation. Fakes know nothing of
 agents, money or the ledger; they only know what the driver sends.
 
-- *physics*: `OutletPhysics` simulates an outlet with a car, in story time.
+- *physics*: `OutletPhysics` simulates an outlet with a car, in simulated time.
 - *devices*: a `FakeDevice` is created from a `FakeSetup`; people operate it with its `Control`s.
   `FAKES` has all by name, `find_fake` finds one.
 - *protocols*: each device has its own module; `broker_connection` behaves as firmware does at a

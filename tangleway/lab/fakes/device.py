@@ -29,7 +29,7 @@ class FakeSetup:
     url: str
     """The address to connect to."""
     clock: Clock
-    """Real time for the device's protocol, story time for its physics."""
+    """Real time for the device's protocol, simulated time for its physics."""
     chance: random.Random
     """The device's random generator."""
     tell: Tell

@@ -48,7 +48,7 @@ MODULES = (
 
 TOKEN_S = 30.0
 """Time after which a token expires if no car comes. In EVerest, each site sets it as
-`connection_timeout` of the module Auth. [story s]"""
+`connection_timeout` of the module Auth. [simulated s]"""
 
 IDLE = ("Unplugged", "Disabled", "Unknown")
 """States without a session. While one of them lasts, `session_info` is published only once."""

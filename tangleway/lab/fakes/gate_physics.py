@@ -12,7 +12,7 @@ MOVE_S = 1.5
 """How long a barrier takes to open or close. [s]"""
 
 NEVER_S = math.inf
-"""A time that never comes. [story s]"""
+"""A time that never comes. [simulated s]"""
 
 
 class GatePhysics:
@@ -22,7 +22,7 @@ class GatePhysics:
     prevents it from closing on a vehicle. Without power, the relay switches off.
 
     Args:
-        clock: Gives the story time (simulated time).
+        clock: Gives the simulated time (simulated time).
         opens_when: State of the contact that opens the barrier: true if the barrier is open while
             the contact is closed; false if the barrier is open while the contact is open.
     """
@@ -57,7 +57,7 @@ class GatePhysics:
 
     @property
     def remaining_s(self) -> float:
-        """Remaining time of the relay's timer, 0 if it does not run. [story s]"""
+        """Remaining time of the relay's timer, 0 if it does not run. [simulated s]"""
         self._pass_time()
         return 0.0 if self._flips_at_s == NEVER_S else self._flips_at_s - self._at_s
 
@@ -84,14 +84,14 @@ class GatePhysics:
 
         Args:
             on: Whether the contact closes.
-            flips_in_s: Time after which the device switches the contact back by itself. [story s]
+            flips_in_s: Time after which the device switches the contact back by itself. [simulated s]
         """
         self._pass_time()
         self._set_contact(on)
         self._flips_at_s = self._at_s + flips_in_s
 
     def flip_in(self, seconds: float) -> None:
-        """Let the relay switch after this time, or never with `NEVER_S`. [story s]"""
+        """Let the relay switch after this time, or never with `NEVER_S`. [simulated s]"""
         self._pass_time()
         self._flips_at_s = self._at_s + seconds
 

@@ -47,7 +47,7 @@ NO_ACCESS, FORCED_ON, FORCED_OFF, ENERGY_LIMIT, DEFAULT = 2, 3, 4, 6, 15
 """Values of `modelStatus`."""
 
 TRANSACTION_S = 60.0
-"""Time after which a transaction ends if no car comes. [story s]"""
+"""Time after which a transaction ends if no car comes. [simulated s]"""
 
 SMALL_W = 11_040
 """Power of the model of 11 kW, which offers 16 A at most. [W]"""

@@ -16,10 +16,10 @@ STEPS_A = (0, 6, 8, 10, 13, 16, 20, 25, 32)
 """The currents of a station that has `CURRENT_STEPS`. [A]"""
 
 START_DELAY_S = 480.0
-"""How long a station with `START_DELAY` gives no power; Britain allows up to 600. [story s]"""
+"""How long a station with `START_DELAY` gives no power; Britain allows up to 600. [simulated s]"""
 
 ZERO_LASTS_S = 2.0
-"""How long a station that `STOPS_AT_ZERO` keeps a transaction without power. [story s]"""
+"""How long a station that `STOPS_AT_ZERO` keeps a transaction without power. [simulated s]"""
 
 MEASURANDS = "MeterValuesSampledData"
 FEW_MEASURANDS = frozenset(
@@ -141,14 +141,14 @@ class PowerHabits:
 
     @property
     def delay_s(self) -> float:
-        """How long each transaction gets no power. [story s]"""
+        """How long each transaction gets no power. [simulated s]"""
         return START_DELAY_S if Habit.START_DELAY in self._habits else 0.0
 
     def offered_w(self, limit_w: float, *, age_s: float | None, profiles: object) -> float:
         """Return the power that a connector offers. [W]
 
         Args:
-            age_s: How long its transaction has run; None without one. [story s]
+            age_s: How long its transaction has run; None without one. [simulated s]
             profiles: Its present profiles, to notice a new one.
         """
         if Habit.FULL_AFTER_PAUSE in self._habits:

@@ -26,9 +26,9 @@ class StationOptions(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
     energy_wh: Annotated[int, msgspec.Meta(ge=0)] = 0
     """Start value of each energy register. [Wh]"""
     sample_s: Duration = 60
-    """Interval of meter values while charging; 0 for never. [story s]"""
+    """Interval of meter values while charging; 0 for never. [simulated s]"""
     connection_timeout_s: Duration = 120
-    """How long the station waits for a car after an authorisation. [story s]"""
+    """How long the station waits for a car after an authorisation. [simulated s]"""
     clock_offset_s: float = 0
     """Error of the station's clock. [s]"""
     clock_settable: bool = True

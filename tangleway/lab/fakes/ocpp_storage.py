@@ -12,7 +12,7 @@ from tangleway.lab.fakes.ocpp_profiles import Profile
 from tangleway.lab.fakes.ocpp_station import ConnectorGrant, FakeStation, FakeTransaction
 
 FIRST_SAMPLE_S = 10.0
-"""Time from a restart to the first meter value of a transaction that goes on. [story s]"""
+"""Time from a restart to the first meter value of a transaction that goes on. [simulated s]"""
 
 
 class _Connector(msgspec.Struct, frozen=True, kw_only=True):

@@ -30,7 +30,7 @@ class StoryTime(Protocol):
     """The part of a clock that the physics needs."""
 
     def story_s(self) -> float:
-        """Return the story time. [s]"""
+        """Return the simulated time. [s]"""
         ...
 
 
@@ -41,7 +41,7 @@ class Timer:
     change: Change
     """Makes the change."""
     at_us: int | None = None
-    """Time of the change, if it depends on time. [story µs]"""
+    """Time of the change, if it depends on time. [simulated µs]"""
     energy_w_us: int | None = None
     """Value of the energy register at which the change happens, if it depends on energy. [W·µs]"""
     _is_cancelled: bool = field(default=False)
@@ -60,7 +60,7 @@ class OutletPhysics:
     """An outlet: its power is the lowest of car, limit and rating, while the contactor is closed.
 
     Args:
-        clock: Gives the story time (simulated time).
+        clock: Gives the simulated time (simulated time).
         rated_w: Rating of cable and contactor. [W]
         energy_wh: Start value of the energy register. [Wh]
         phases: The phases among which a limit is divided; a car takes nothing while they offer less
@@ -93,7 +93,7 @@ class OutletPhysics:
         self._voltage_v = voltage_v
         self._phases = self._car_phases = phases
         self.car_starts_s = math.inf
-        """When the car's timer lets it start; infinite if it waits for none. [story s]"""
+        """When the car's timer lets it start; infinite if it waits for none. [simulated s]"""
         self._is_passing = False
 
     def plug_in(
@@ -112,7 +112,7 @@ class OutletPhysics:
             needs_wh: The energy after which the car is full and draws nothing. None means never.
                 [Wh]
             taper_wh: The last part of `needs_wh`, during which the car's power falls. [Wh]
-            timer_s: How long the car waits before it draws anything. [story s]
+            timer_s: How long the car waits before it draws anything. [simulated s]
             phases: The phases that the car can use.
         """
         assert demand_w >= 0
@@ -165,7 +165,7 @@ class OutletPhysics:
         self._plugged_at_w_us = min(self._plugged_at_w_us, self._energy_w_us)
 
     def after(self, story_s: float, change: Change) -> Timer:
-        """Schedule a change that happens exactly this long after now. [story s]"""
+        """Schedule a change that happens exactly this long after now. [simulated s]"""
         self.pass_time()
         timer = Timer(change, at_us=self._at_us + _microseconds(max(0.0, story_s)))
         self._timers.append(timer)
@@ -245,7 +245,7 @@ class OutletPhysics:
             self._is_passing = False
 
     def _apply_due_changes(self, now_us: int) -> None:
-        """Apply the changes of all timers that are due, in order of their times. [story µs]"""
+        """Apply the changes of all timers that are due, in order of their times. [simulated µs]"""
         while True:
             self._timers = [timer for timer in self._timers if not timer.is_cancelled]
             due = [(self._due_us(timer), rank) for rank, timer in enumerate(self._timers)]
@@ -258,7 +258,7 @@ class OutletPhysics:
         self._count_energy(now_us)
 
     def _due_us(self, timer: Timer) -> float:
-        """Return when a timer is due, if nothing else happens before. [story µs]"""
+        """Return when a timer is due, if nothing else happens before. [simulated µs]"""
         if timer.at_us is not None:
             return timer.at_us
         assert timer.energy_w_us is not None
@@ -269,7 +269,7 @@ class OutletPhysics:
         return self._at_us + ceil_div(missing_w_us, power_w) if power_w else math.inf
 
     def _count_energy(self, until_us: int) -> None:
-        """Count the energy at the current power until a given time. [story µs]"""
+        """Count the energy at the current power until a given time. [simulated µs]"""
         if until_us > self._at_us:
             self._energy_w_us += self._power_w() * (until_us - self._at_us)
             self._at_us = until_us

@@ -63,7 +63,7 @@ class Advert(msgspec.Struct, frozen=True, kw_only=True, dict=True):
     services: tuple[str, ...]
     """The services that the agent sells."""
     position_m: tuple[float, float]
-    """The position on the story's map. [m]"""
+    """The position on the scenario's map. [m]"""
     details: dict[str, Any]
     """Further information, depending on the role."""
     issued_at_us: int

@@ -1,8 +1,8 @@
 """The journal in a file: SQLite with SQLModel, a write-ahead log, and `synchronous=FULL`.
 
-Only in stories, saves do not wait for the disk: they survive the death of the process, but not a
-power failure, which would end the story anyway. A disk that is shared by two hundred cars would
-otherwise decide how fast a story can run.
+Only in scenarios, saves do not wait for the disk: they survive the death of the process, but not a
+power failure, which would end the scenario anyway. A disk that is shared by two hundred cars would
+otherwise decide how fast a scenario can run.
 
 One connection is used by one worker thread: `save` waits there for the disk while the agent
 continues, and saves are kept in order. Whatever is to be saved while the disk is busy becomes one
@@ -135,13 +135,13 @@ SHRINK_BY_ITSELF = "PRAGMA auto_vacuum = FULL"
 """Makes SQLite return free pages to the disk. It works for an empty file, or before `VACUUM`."""
 
 
-def open_engine(path: Path, *, read_only: bool = False, is_story: bool = False) -> Engine:
+def open_engine(path: Path, *, read_only: bool = False, is_scenario: bool = False) -> Engine:
     """Return a database engine for a journal's file; writes survive a crash.
 
     Args:
         path: The file.
         read_only: Whether the file is only read.
-        is_story: Whether writes need not survive a power failure.
+        is_scenario: Whether writes need not survive a power failure.
     """
     address = f"file:{quote(str(path.absolute()))}?mode={'ro' if read_only else 'rwc'}"
 
@@ -155,7 +155,7 @@ def open_engine(path: Path, *, read_only: bool = False, is_story: bool = False) 
                     connection.execute(f"PRAGMA page_size = {PAGE_SIZE}")
                     connection.execute(SHRINK_BY_ITSELF)
                 connection.execute("PRAGMA journal_mode = WAL")
-                connection.execute(f"PRAGMA synchronous = {'NORMAL' if is_story else 'FULL'}")
+                connection.execute(f"PRAGMA synchronous = {'NORMAL' if is_scenario else 'FULL'}")
                 connection.execute("PRAGMA fullfsync = ON")  # macOS needs it to reach the disk.
                 connection.execute(f"PRAGMA journal_size_limit = {WAL_SIZE_MAX}")
                 connection.execute(f"PRAGMA cache_size = -{CACHE_KIB}")
@@ -249,7 +249,7 @@ class SqlJournal:
             JournalVersionError: The journal was written by a newer program.
         """
         worker = ThreadPoolExecutor(1, thread_name_prefix="journal")
-        journal = cls(Path(path), open_engine(Path(path), is_story=is_story), worker)
+        journal = cls(Path(path), open_engine(Path(path), is_scenario=is_story), worker)
         try:
             await journal._run(journal._open)
         except BaseException:

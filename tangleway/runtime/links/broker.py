@@ -1,4 +1,4 @@
-"""An embedded MQTT broker for stories and tests: amqtt, inside the calling program.
+"""An embedded MQTT broker for scenarios and tests: amqtt, inside the calling program.
 
 It runs in one process, speaks MQTT 3.1.1, and saves nothing. Pilot sites use mosquitto or any other
 broker. It has its own thread with its own event loop, so that tasks which it leaves unfinished end
@@ -25,7 +25,7 @@ HOST = "127.0.0.1"
 """Address of the embedded broker. It serves trials, so only this machine can reach it."""
 
 CONNECTIONS_MAX = 1_000
-"""Maximum number of connections: enough for the agents, dashboards and tools of the largest story
+"""Maximum number of connections: enough for the agents, dashboards and tools of the largest scenario
 on one machine."""
 
 CONNECT_S = 10.0

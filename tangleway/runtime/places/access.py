@@ -357,7 +357,7 @@ class PlaceAccess:
             place.reserve(place.dialogue, until_s=min(place.until_s, until_s))
 
     def expire(self, places: Iterable[ServicePlace], at_s: float) -> None:
-        """Free places whose reservations have expired by `at_s`, the current time. [story s]"""
+        """Free places whose reservations have expired by `at_s`, the current time. [simulated s]"""
         for place in places:
             if place.expire(at_s) is not None:
                 self.note_missed(place.name)
@@ -517,7 +517,7 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     carried_wh: int = 0
     """During a sale: the energy from after the last bill, with which this one begins. [Wh]"""
     blocking_s: int = 0
-    """How long the car has blocked the place outside of its bills. [story s]"""
+    """How long the car has blocked the place outside of its bills. [simulated s]"""
     stalled_s: int = 0
     """How long buyers have kept the power from the car, where blocking has a fee. [real s]"""
     fee_left_permille: int = 1_000

@@ -12,7 +12,7 @@ def hold_doubts(settings: AgentSettings, *, extra_s: float, setting: str) -> Ite
     """Yield a sentence if a buyer with default settings would refuse the seller's holds.
 
     Args:
-        extra_s: How much longer than requested a service may keep its place. [story s]
+        extra_s: How much longer than requested a service may keep its place. [simulated s]
         setting: The setting that most of this time comes from.
     """
     spare_s = (HOLD_SPARE_S - extra_s) / settings.clock.speed - START_SLACK_S - CLOSE_S

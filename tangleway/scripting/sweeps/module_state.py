@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from tangleway.scripting.copying import copied_ids
 from tangleway.scripting.fingerprints import Fingerprint, fingerprint, own_modules
-from tangleway.scripting.story_tables import NAMED_FUNCTIONS
+from tangleway.scripting.scenario_tables import NAMED_FUNCTIONS
 
 Variable = tuple[str, str]
 """The names of a module and of one of its variables."""

@@ -70,7 +70,7 @@ def play(night, *, is_exact=False, beside=None):
     """Return the outcome of each stay. `beside(garage)` runs meanwhile, for a test's own events."""
     outcomes = {stay: Outcome() for stay in night.stays}
 
-    async def story(site):
+    async def scenario(site):
         garage = Garage(site, night, outcomes, is_exact=is_exact)
         await garage.open()
         await asyncio.gather(garage.play(), *([beside(garage)] if beside else []))
@@ -78,7 +78,7 @@ def play(night, *, is_exact=False, beside=None):
     try:
         with patch.dict(os.environ, TZ="UTC"), asyncio.Runner(loop_factory=SkippingLoop) as runner:
             time.tzset()  # An agent reads its "ready by" in the machine's zone.
-            runner.run(_play(story, night.driver))
+            runner.run(_play(scenario, night.driver))
     finally:
         time.tzset()
     return outcomes

@@ -32,7 +32,7 @@ def watch(night, observer, **settings):
     """
     results = []
 
-    async def story(site):
+    async def scenario(site):
         for name, value in RARER.items():
             site.stack.enter_context(patch(name, value))
         garage = StaffedGarage(site, night, settings)
@@ -41,7 +41,7 @@ def watch(night, observer, **settings):
         results.append(await observer(garage))
 
     with asyncio.Runner(loop_factory=SkippingLoop) as runner:
-        runner.run(_play(story, night.driver))
+        runner.run(_play(scenario, night.driver))
     return results[0]
 
 

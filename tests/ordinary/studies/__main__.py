@@ -1,6 +1,6 @@
 """How many generated studies are right: `python -m tests.ordinary.studies FIRST_SEED COUNT`.
 
-With a count of 1, it also prints the story and its tables.
+With a count of 1, it also prints the scenario and its tables.
 """
 
 # ruff: noqa: T201, T203

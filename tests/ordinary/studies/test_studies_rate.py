@@ -43,21 +43,21 @@ def test_a_generated_study_is_right(seed, tmp_path):
     ],
 )
 def test_a_rare_study_is_right(seed, tmp_path):
-    story = UniformStudy(seed).write(tmp_path).story
+    scenario = UniformStudy(seed).write(tmp_path).story
 
-    assert Judge(story, play(story)[0]).faults == {}
+    assert Judge(scenario, play(scenario)[0]).faults == {}
 
 
 @pytest.fixture(scope="module")
 def true_study(tmp_path_factory):
-    story = Study(1).write(tmp_path_factory.mktemp("study")).story
-    return story, play(story)[0]
+    scenario = Study(1).write(tmp_path_factory.mktemp("study")).story
+    return scenario, play(scenario)[0]
 
 
 @pytest.fixture(scope="module")
 def charge_of_two_purchases(tmp_path_factory):
-    story = UniformStudy(10200).write(tmp_path_factory.mktemp("study")).story
-    return story, play(story)[0]
+    scenario = UniformStudy(10200).write(tmp_path_factory.mktemp("study")).story
+    return scenario, play(scenario)[0]
 
 
 @pytest.mark.parametrize(
@@ -72,11 +72,11 @@ def charge_of_two_purchases(tmp_path_factory):
     ],
 )
 def test_the_judge_notices_a_planted_error(true_study, kind, key, error, cause):
-    story, run = true_study
+    scenario, run = true_study
     steps = [dict(row) for row in run.steps]
     next(row for row in steps if row["kind"] == kind and not row["reason"])[key] += error
 
-    faults = Judge(story, dataclasses.replace(run, steps=steps)).faults
+    faults = Judge(scenario, dataclasses.replace(run, steps=steps)).faults
 
     assert any(each.startswith(cause) for each in faults)
 
@@ -90,10 +90,10 @@ def test_cars_that_sell_and_then_get_little_or_nothing(tmp_path):
 @pytest.fixture(scope="module")
 def selling_study(tmp_path_factory):
     """A car with one phase sells what its outlet allows in the peak, and no more."""
-    story = Study(130041).write(tmp_path_factory.mktemp("study")).story
-    run = play(story)[0]
-    assert Judge(story, run).faults == {}
-    return story, run
+    scenario = Study(130041).write(tmp_path_factory.mktemp("study")).story
+    run = play(scenario)[0]
+    assert Judge(scenario, run).faults == {}
+    return scenario, run
 
 
 @pytest.mark.parametrize(
@@ -107,19 +107,19 @@ def selling_study(tmp_path_factory):
     ],
 )
 def test_the_judge_notices_a_planted_error_in_selling(selling_study, key, factor, cause):
-    story, run = selling_study
+    scenario, run = selling_study
     steps = [dict(row) for row in run.steps]
     next(row for row in steps if row["sold_kwh"])[key] *= factor
 
-    assert cause in Judge(story, dataclasses.replace(run, steps=steps)).faults
+    assert cause in Judge(scenario, dataclasses.replace(run, steps=steps)).faults
 
 
 def test_the_judge_rejects_a_charge_that_is_cut_below_its_daily_limit(tmp_path):
-    story = UniformStudy(11245).write(tmp_path).story
-    run, purse = play(story)[0], story["vehicle"][0]["purse"]
+    scenario = UniformStudy(11245).write(tmp_path).story
+    run, purse = play(scenario)[0], scenario["vehicle"][0]["purse"]
     purse["daily_spend_max"] = 1.15 * float(purse["daily_spend_max"])
 
-    assert "limit: cuts only when reached" in Judge(story, run).faults
+    assert "limit: cuts only when reached" in Judge(scenario, run).faults
 
 
 @pytest.fixture(scope="module")
@@ -127,30 +127,30 @@ def waking_building():
     """A van waits for low prices at noon, when the building takes most of the connection."""
     cheap = [{"from_hour": 12, "until_hour": 16, "percent": 50}]
     car = {"phases": 3, "policy": "balanced", "battery": {"capacity_wh": 58_000}}
-    story = depot(
+    scenario = depot(
         van(step={"energy_wh": 22_000, "leaves_s": "15:00"}, **car),
         site_power_w=22_000,
         meter=meter([0] * 12 + [18_000] * 12),
         pricing=pricing(follows_clock=True, hours=cheap),
     )
-    return story | {"car_park": []}, play(story)[0]
+    return scenario | {"car_park": []}, play(scenario)[0]
 
 
 def test_the_judge_needs_a_warning_about_waiting_with_its_true_cause(waking_building):
-    story, run = waking_building
-    judge, [warning] = Judge(story, run), run.warnings
+    scenario, run = waking_building
+    judge, [warning] = Judge(scenario, run), run.warnings
     silent = dataclasses.replace(run, warnings=())
 
     assert judge.confirms(warning)
     assert not judge.confirms(warning.replace("the building", "other cars"))
-    assert list(Judge(story, silent).faults) == ["warning: waited and is short"]
+    assert list(Judge(scenario, silent).faults) == ["warning: waited and is short"]
 
 
 def test_the_judge_notices_a_needlessly_fast_outlet(waking_building):
-    story, run = copy.deepcopy(waking_building[0]), waking_building[1]
-    story["charger"][0]["outlets"][1]["power_w_max"] = 7_000
+    scenario, run = copy.deepcopy(waking_building[0]), waking_building[1]
+    scenario["charger"][0]["outlets"][1]["power_w_max"] = 7_000
 
-    assert "outlet: fast ones stay free" in Judge(story, run).faults
+    assert "outlet: fast ones stay free" in Judge(scenario, run).faults
 
 
 @pytest.mark.parametrize(
@@ -159,24 +159,24 @@ def test_the_judge_notices_a_needlessly_fast_outlet(waking_building):
 )
 def test_each_purchase_has_its_own_day(charge_of_two_purchases, limit, earlier_h, causes):
     """The first purchase brings the day to 6.88. The second waits until yesterday's has expired."""
-    story, run = copy.deepcopy(charge_of_two_purchases[0]), charge_of_two_purchases[1]
-    story["vehicle"][1]["purse"]["daily_spend_max"] = limit
+    scenario, run = copy.deepcopy(charge_of_two_purchases[0]), charge_of_two_purchases[1]
+    scenario["vehicle"][1]["purse"]["daily_spend_max"] = limit
     sales = [dict(sale) for sale in run.sales]
     next(sale for sale in sales if sale["kwh"] < 1)["start_h"] -= earlier_h
 
-    assert list(Judge(story, dataclasses.replace(run, sales=sales)).faults) == causes
+    assert list(Judge(scenario, dataclasses.replace(run, sales=sales)).faults) == causes
 
 
 @pytest.mark.heavy
 def test_the_judge_counts_a_detour_and_still_notices_a_cheaper_rival(tmp_path):
     """A car pays 6.49. With the detour's energy, the rival costs 6.81, or 6.35 at 0.46 a kWh."""
-    story = StudyWithoutSelling(83266).write(tmp_path).story
-    run = play(story)[0]
-    assert Judge(story, run).faults == {}
+    scenario = StudyWithoutSelling(83266).write(tmp_path).story
+    run = play(scenario)[0]
+    assert Judge(scenario, run).faults == {}
 
-    story["charger"][1]["pricing"]["tariff"]["elements"][0]["price"] = "0.46"
+    scenario["charger"][1]["pricing"]["tariff"]["elements"][0]["price"] = "0.46"
 
-    assert Judge(story, run).faults["choice: cheapest charge"].startswith("car0 step 4")
+    assert Judge(scenario, run).faults["choice: cheapest charge"].startswith("car0 step 4")
 
 
 @pytest.mark.parametrize(("step", "idle_h"), [({}, 0), ({"by_s": "11:00"}, 1)])
@@ -214,11 +214,11 @@ def test_time_in_a_queue_does_not_shorten_the_stay_without_an_idle_fee(tmp_path)
 
 @pytest.mark.heavy
 def test_the_judge_allows_one_hour_early_and_only_where_power_can_be_short(tmp_path):
-    story = StudyWithoutSelling(86240).write(tmp_path).story
-    run = play(story)[0]
-    assert Judge(story, run).faults == {}
+    scenario = StudyWithoutSelling(86240).write(tmp_path).story
+    run = play(scenario)[0]
+    assert Judge(scenario, run).faults == {}
 
-    roomy, later = copy.deepcopy(story), copy.deepcopy(story)
+    roomy, later = copy.deepcopy(scenario), copy.deepcopy(scenario)
     roomy["charger"][0]["site_power_w"] += 10_000
     later["vehicle"][0]["itinerary"][1]["by_s"] = "05:01"
 

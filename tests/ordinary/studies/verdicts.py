@@ -40,20 +40,20 @@ def doubled(value, key=""):
     return {name: doubled(each, name) for name, each in value.items()} | more
 
 
-def relation(story, run, number):
-    """Return the faults of a twin of the story, whose results must be the same."""
-    cars, times = story["vehicle"], 1
+def relation(scenario, run, number):
+    """Return the faults of a twin of the scenario, whose results must be the same."""
+    cars, times = scenario["vehicle"], 1
     asks = [row["arrival_h"] for row in run.steps if row["kind"] != "drive"]
     has_tie = any(abs(a - b) < MOMENT / 2 for a, b in combinations(asks, 2))
-    has_choice = story["toll_gate"] or len(story["charger"]) > 1
+    has_choice = scenario["toll_gate"] or len(scenario["charger"]) > 1
     weighs_money = has_choice and any(car["policy"] == "balanced" for car in cars)
     if has_tie or number % 5 == 0:
-        kind, twin = "another speed", story | {"speed": 600}
+        kind, twin = "another speed", scenario | {"speed": 600}
     elif weighs_money or number % 2:
         renamed = [car | {"name": f"n{n}-{car['name']}"} for n, car in enumerate(cars[::-1])]
-        kind, twin = "renamed and reordered cars", story | {"vehicle": renamed}
+        kind, twin = "renamed and reordered cars", scenario | {"vehicle": renamed}
     else:
-        kind, twin, times = "doubled money", doubled(story), 2
+        kind, twin, times = "doubled money", doubled(scenario), 2
     again, said = play(twin)
     if again is None:
         return {f"relation: {kind}": said[0]}

@@ -12,7 +12,7 @@ from scenarios.simulation.world import World
 from tangleway.lab.fakes import find_fake, obey
 from tangleway.runtime import end_tasks
 from tests.support.chargers.memory_broker import MemoryBroker, cut_client
-from tests.support.chargers.virtual_site import Sold, VirtualSite, site_story, virtual_loop
+from tests.support.chargers.virtual_site import Sold, VirtualSite, site_scenario, virtual_loop
 from tests.support.drivers.setups import fake_setup
 
 URL = "mqtt://127.0.0.1:9"
@@ -173,7 +173,7 @@ def play(
         "options": {"broker": URL} | OPTIONS[kind] | options,
     }
     buyers = [(f"car-{number}", wanted_wh, leaves_s) for number, leaves_s in enumerate(cars)]
-    tables = site_story([outlet], buyers, slice_wh=slice_wh, limit_s=max(limit_s, LIMIT_S))
+    tables = site_scenario([outlet], buyers, slice_wh=slice_wh, limit_s=max(limit_s, LIMIT_S))
     with ExitStack() as stack, virtual_loop() as loop:
         broker = MemoryBroker()
         for module in MQTT_CLIENTS:

@@ -16,11 +16,11 @@ from charger_agent.agent import ChargerAgent
 from charger_agent.sale.trade import ChargingTrade
 from ledger_core import remembered_signatures
 from scenarios.books.invariants import check_all
+from scenarios.schema.document import Scenario
 from scenarios.simulation import ledger_process
 from scenarios.simulation.loop import VirtualLoop
 from scenarios.simulation.play import evidence_of, no_agent_failed, rare_collections
 from scenarios.simulation.telemetry import unlogged
-from scenarios.story.document import Story
 from tangleway.negotiation import Role
 from tangleway.runtime import DevicePorts
 
@@ -133,8 +133,8 @@ class VirtualSite:
         assert not broken, f"{broken} {about}"
 
 
-def site_story(outlets, cars, *, slice_wh, limit_s, site_w=None, pricing=None, budget=5_000_000):
-    """Return the story of a site, and of cars whose batteries take whatever a charger gives.
+def site_scenario(outlets, cars, *, slice_wh, limit_s, site_w=None, pricing=None, budget=5_000_000):
+    """Return the scenario of a site, and of cars whose batteries take whatever a charger gives.
 
     Args:
         outlets: Their tables.
@@ -180,7 +180,7 @@ def site_story(outlets, cars, *, slice_wh, limit_s, site_w=None, pricing=None, b
             for name, wanted_wh, leaves_s in cars
         ],
     }
-    return msgspec.convert(tables, Story)
+    return msgspec.convert(tables, Scenario)
 
 
 @contextmanager

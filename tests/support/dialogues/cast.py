@@ -30,7 +30,7 @@ NOW_US = 1_800_000_000_000_000
 """When every transcript begins. [µs since the Unix epoch]"""
 
 SPEED = 60
-"""Story seconds in a real one."""
+"""Simulated seconds in a real one."""
 
 NETWORK = 7
 BUYER = KeyPair.from_seed(b"B" * 32)
@@ -107,7 +107,7 @@ def _memory(role: Role, partner: KeyPair, service: Service) -> DialogueState:
 
 
 def reading(wh: int, s: int, **registers: int) -> Reading:
-    """Return what the meter shows after `s` story seconds; it began with 50 kWh."""
+    """Return what the meter shows after `s` simulated seconds; it began with 50 kWh."""
     values = {"idle_s": 0, "reserved_s": 0, **registers}
     return Reading(at_us=NOW_US + s * 1_000_000 // SPEED, energy_wh=50_000 + wh, time_s=s, **values)
 

@@ -156,7 +156,7 @@ class MqttRig(ChargerRig):
         self.driver: MqttCharger = driver
 
     async def wait(self, story_s: float) -> None:
-        """Let story time pass, and the driver do what it does on the way. [s]"""
+        """Let simulated time pass, and the driver do what it does on the way. [s]"""
         until_s = self.clock.story_s() + story_s
         while (due_s := self.clock.next_due_s()) is not None and due_s <= until_s:
             self.clock.move_to(due_s)

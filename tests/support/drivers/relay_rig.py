@@ -34,7 +34,7 @@ _numbers = itertools.count(1)
 
 
 class LeapingClock(SystemClock):
-    """The machine's clock, whose story a test may let leap ahead."""
+    """The machine's clock, whose scenario a test may let leap ahead."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -44,7 +44,7 @@ class LeapingClock(SystemClock):
         return super().story_s() + self._ahead_s
 
     def leap(self, story_s: float) -> None:
-        """Let story time pass at once. [s]"""
+        """Let simulated time pass at once. [s]"""
         self._ahead_s += story_s
 
 
@@ -158,7 +158,7 @@ class RelayRig(GateRig):
         return Position.MOVING
 
     async def wait(self, story_s: float) -> None:
-        """Let story time pass. [s]"""
+        """Let simulated time pass. [s]"""
         self.clock.leap(story_s)
         await settle()
 

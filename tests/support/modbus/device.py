@@ -47,7 +47,7 @@ class ModbusBox:
     """A wallbox with one outlet.
 
     Args:
-        clock: Story time.
+        clock: Simulated time.
         rated_w: Rated power. [W]
     """
 

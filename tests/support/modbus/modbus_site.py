@@ -9,7 +9,7 @@ from unittest import mock
 from scenarios.simulation.loop import VirtualLoop
 from scenarios.simulation.world import World
 from tests.support.chargers.mqtt_site import LIMIT_S, Bench
-from tests.support.chargers.virtual_site import site_story, virtual_loop
+from tests.support.chargers.virtual_site import site_scenario, virtual_loop
 from tests.support.modbus.device import Connection
 
 LATENCY_S = 0.005
@@ -117,7 +117,7 @@ def sell(
             "options": {"map": map_name, "address": address, **options},
         }
         outlets = [outlet, *neighbours]
-        tables = site_story(outlets, buyers, slice_wh=slice_wh, limit_s=limit_s, site_w=site_w)
+        tables = site_scenario(outlets, buyers, slice_wh=slice_wh, limit_s=limit_s, site_w=site_w)
         world = World(tables, loop=loop)
         device = box(world.new_clock())
         wires = Wires(box=device)

@@ -16,7 +16,7 @@ from tests.support.chargers.virtual_site import (
     ROUNDING_WH,
     Sold,
     VirtualSite,
-    site_story,
+    site_scenario,
     virtual_loop,
 )
 from tests.support.ocpp.memory_link import Door, Street
@@ -177,8 +177,10 @@ class Bench(VirtualSite):
         return most
 
 
-def story_of(kinds, *, wanted_wh, slice_wh, power_w, neighbour_wh, leaves_s, options, site_w=None):
-    """Return the story of a site with an outlet for each kind of station, and a car for each."""
+def scenario_of(
+    kinds, *, wanted_wh, slice_wh, power_w, neighbour_wh, leaves_s, options, site_w=None
+):
+    """Return the scenario of a site with an outlet for each kind of station, and a car for each."""
     ratings_w = {name: max(NEIGHBOUR_W, power_w + 80) for name in kinds} | {"odd": power_w}
     outlets = [
         {
@@ -197,7 +199,7 @@ def story_of(kinds, *, wanted_wh, slice_wh, power_w, neighbour_wh, leaves_s, opt
     ]
     wanted = dict.fromkeys(kinds, neighbour_wh) | {"odd": wanted_wh}
     cars = [(f"car-{name}", wanted[name], leaves_s if name == "odd" else 0) for name in kinds]
-    return site_story(outlets, cars, slice_wh=slice_wh, limit_s=LIMIT_S, site_w=site_w)
+    return site_scenario(outlets, cars, slice_wh=slice_wh, limit_s=LIMIT_S, site_w=site_w)
 
 
 def play(
@@ -233,7 +235,7 @@ def play(
     """
     kinds = {"odd": kind} | ({} if neighbour is None else {"plain": neighbour})
     kinds |= {"twin": kind} if is_twin else {}
-    tables = story_of(
+    tables = scenario_of(
         kinds,
         wanted_wh=wanted_wh,
         slice_wh=slice_wh,

@@ -16,7 +16,7 @@ NEEDS = Needs(time_s=3_600)
 LEAVE_WITHIN_S = car_park().leave_within_s
 
 DAY_S = 86_400 / SPEED
-"""A day of the story. [real s]"""
+"""A day of the scenario. [real s]"""
 
 
 def answer_of(trade: ParkingTrade, memory: DialogueState) -> Terms | str:
@@ -51,11 +51,11 @@ class Park:
         return terms
 
     async def story(self, story_s: float) -> None:
-        """Let story time pass, without anybody looking. [s]"""
+        """Let simulated time pass, without anybody looking. [s]"""
         await self.clock.advance(story_s / SPEED)
 
     async def run(self, story_s: float, terms: Terms) -> Reading:
-        """Let story time pass while a stay is looked at; return its registers. [s]"""
+        """Let simulated time pass while a stay is looked at; return its registers. [s]"""
         for _ in range(round(story_s / 20)):
             await self.story(20)
             reading = await self.trade.read(terms)

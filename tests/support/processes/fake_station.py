@@ -12,7 +12,7 @@ from tangleway.runtime import Clock, SystemClock
 from tests.support.drivers.setups import fake_setup
 
 SPEED = 600.0
-"""Story seconds in a real second: ten minutes of charging take a second."""
+"""Simulated seconds in a real second: ten minutes of charging take a second."""
 
 KINDS: dict[str, type[FakeOcpp16 | FakeOcpp201]] = {
     "ocpp1.6": FakeOcpp16,

@@ -1,4 +1,4 @@
-"""Lets the runners of sites, networks and stories fork their parts from a template."""
+"""Lets the runners of sites, networks and scenarios fork their parts from a template."""
 
 import asyncio
 import sys

@@ -2,7 +2,7 @@
 
 A program needs a second of a processor to start, nearly all of it to load modules, and most tests
 that start one ask what it does. So each test process has one template, made when it is first asked
-for: the fork server of stories. `start` and `run` take the place of `subprocess.Popen` and
+for: the fork server of scenarios. `start` and `run` take the place of `subprocess.Popen` and
 `subprocess.run`. Whoever tests the start itself, or reads a process's command line, uses those.
 """
 

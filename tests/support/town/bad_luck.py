@@ -22,7 +22,7 @@ from tests.support.town import shops
 from tests.support.town.town import LEDGER, Town
 
 FAULTS_S = 300.0
-"""How long failures begin in a story. [s]"""
+"""How long failures begin in a scenario. [s]"""
 
 NOTICE_S = 60.0
 """How long a visitor may wait while nothing fails. Programs need some of it to notice that a
@@ -71,7 +71,7 @@ class Program:
         return self.current
 
 
-class Story:
+class Scenario:
     """The programs and failures of one seed.
 
     Two of three car parks have sensors. Half of these have cameras, and half of those are poor.
@@ -110,7 +110,7 @@ class Story:
                 await shop.trade.close()  # A killed program opens no barrier.
 
     def note(self, event: str) -> None:
-        """Add a line to what pytest shows of a story that has failed."""
+        """Add a line to what pytest shows of a scenario that has failed."""
         print(f"{self.clock.story_s():6.1f} s  {event}")  # noqa: T201
 
     def _note_log_line(self, _logger: object, _level: str, line: dict[str, object]) -> None:

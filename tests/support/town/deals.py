@@ -27,7 +27,7 @@ async def paid(anna: Shopper) -> BuyerSession:
 
 
 async def kept(town: Town, name: str) -> VerifiedSession:
-    """Wait, within a story, until an agent has its only receipt, and return what it proves."""
+    """Wait, within a scenario, until an agent has its only receipt, and return what it proves."""
     while not town.receipts[name].kept:
         await town.clock.sleep(0.1)
     ((file, content),) = town.receipts[name].kept.items()

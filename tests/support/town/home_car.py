@@ -96,6 +96,6 @@ class HomeCar:
         return [each for each in await self._town.entries("anna") if each.agreed]
 
     async def until_charged(self, count: int = 1, *, wh: int = 1) -> None:
-        """Wait, within a story, until this many charges have delivered so much each. [Wh]"""
+        """Wait, within a scenario, until this many charges have delivered so much each. [Wh]"""
         while len([each for each in await self.charges() if each.quantity >= wh]) < count:
             await self._town.clock.sleep(1)

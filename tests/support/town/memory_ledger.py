@@ -87,7 +87,7 @@ class MemoryLedger:
         self.ledger = Ledger(first, window=WINDOW, closed_holds=WINDOW)
         self.records: dict[bytes, Transaction] = {}
         self.holds: dict[bytes, HoldStatus] = {}
-        # Without these two, each question would read all records of a long story.
+        # Without these two, each question would read all records of a long scenario.
         self._ids_by_party: dict[bytes, list[bytes]] = {}
         self._tree = StoredTree()
         self._keep(first, at_us=self.clock.now_us())

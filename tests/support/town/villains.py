@@ -8,8 +8,8 @@ from typing import Any
 from charger_agent.agent import ChargerAgent
 from parking_agent.agent import ParkingAgent
 from parking_agent.toll import TollAgent
-from scenarios.story.behaviours import BEHAVIOURS, HONEST
-from scenarios.story.programs import kind_of
+from scenarios.schema.behaviours import BEHAVIOURS, HONEST
+from scenarios.schema.programs import kind_of
 from tangleway.negotiation import DialogueState
 from tangleway.runtime import AgentSettings, Entry
 from tests.support.patience import beside
@@ -29,7 +29,7 @@ AGENTS: dict[str, Any] = {
 async def living(
     town: Town, settings: AgentSettings, role: str, behaviour: str = HONEST
 ) -> AsyncIterator[asyncio.Task[None]]:
-    """Let an agent live in a town for the length of a block, as its story has it."""
+    """Let an agent live in a town for the length of a block, as its scenario has it."""
     actor = (
         AGENTS[role] if behaviour == HONEST else kind_of(BEHAVIOURS[behaviour].module).agent_type
     )

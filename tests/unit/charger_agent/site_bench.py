@@ -47,11 +47,11 @@ class Site:
         return {name: self.trade.power.limit_w(name) for name in self.trade.site.outlets}
 
     async def story(self, story_s: float) -> None:
-        """Let story time pass, without anybody looking. [s]"""
+        """Let simulated time pass, without anybody looking. [s]"""
         await self.clock.advance(story_s / SPEED)
 
     async def run(self, story_s: float, *charging: Terms) -> list[Usage]:
-        """Let story time pass while meters are read; return what was used by each. [s]"""
+        """Let simulated time pass while meters are read; return what was used by each. [s]"""
         before = [await self.trade.read(terms) for terms in charging]
         for _ in range(round(story_s / 5)):
             await self.story(5)

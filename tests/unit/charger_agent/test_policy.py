@@ -57,8 +57,8 @@ def test_energy_follows_load_and_hour(load: float, hour: float, price: int) -> N
     assert tariff.price(ElementKind.PARKING_TIME) == 6_000_000
 
 
-def test_a_story_may_begin_at_any_hour() -> None:
-    """Second 0 is the first hour of the story."""
+def test_a_scenario_may_begin_at_any_hour() -> None:
+    """Second 0 is the first hour of the scenario."""
     pricing = msgspec.structs.replace(PRICING, first_hour=16)
     prices = [
         present_tariff(pricing, load=0, at_s=at_s).price(ElementKind.ENERGY) for at_s in (0, 3_600)

@@ -18,7 +18,7 @@ HOUR_S = 3_600
 
 
 async def restarted(before: Park, after: Park, *, online_s: float, offline_s: float) -> None:
-    """Run one agent for some time, and start the other one after an outage. [story s]"""
+    """Run one agent for some time, and start the other one after an outage. [simulated s]"""
     watching = asyncio.create_task(before.trade.watch())
     await before.story(0)
     await before.story(online_s)

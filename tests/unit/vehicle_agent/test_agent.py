@@ -30,7 +30,7 @@ async def run_car(
 ) -> tuple[VehicleAgent, list[Shop]]:
     """Let a car live its itinerary; return it, and the shops with all dialogues ended."""
 
-    async def story() -> tuple[VehicleAgent, list[Shop]]:
+    async def scenario() -> tuple[VehicleAgent, list[Shop]]:
         async with AsyncExitStack() as stack:
             shops = [await stack.enter_async_context(open_shop(town, each)) for each in settings]
             mine = car(itinerary=itinerary, **changes)
@@ -41,7 +41,7 @@ async def run_car(
                 await town.until_idle(shop.desk)
             return agent, shops
 
-    return await town.play(story(), limit_s=1_800)
+    return await town.play(scenario(), limit_s=1_800)
 
 
 async def test_a_whole_life(town: Town) -> None:

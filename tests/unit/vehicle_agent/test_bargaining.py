@@ -75,7 +75,7 @@ async def taken(
 ) -> str | None:
     """Return which of some sellers a car takes."""
 
-    async def story() -> str | None:
+    async def scenario() -> str | None:
         async with bargaining(town, policy) as anna:
             bargain = await anna.make_agreement(errand, NOBODY)
             if bargain is None:
@@ -85,7 +85,7 @@ async def taken(
 
     async def among(*left: Settings) -> str | None:
         if not left:
-            return await story()
+            return await scenario()
         async with open_shop(town, left[0]):
             return await among(*left[1:])
 
@@ -115,7 +115,7 @@ async def test_a_walk_counts(town: Town) -> None:
 async def test_a_dead_seller_delays_nobody(town: Town) -> None:
     """An offer that does not come is not waited for until the others have expired."""
 
-    async def story() -> str:
+    async def scenario() -> str:
         async with (
             open_shop(town, dear("mill", 400, MILL)) as mill,
             open_shop(town, dear("port", 500, MILL)),
@@ -129,13 +129,13 @@ async def test_a_dead_seller_delays_nobody(town: Town) -> None:
             await bargain.deal.withdraw("it was only a test")
             return bargain.advert.agent
 
-    assert await town.play(story()) == "port"
+    assert await town.play(scenario()) == "port"
 
 
 async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
     """As long as there is another one; where there is none, it gets its second chance."""
 
-    async def story() -> tuple[str, str]:
+    async def scenario() -> tuple[str, str]:
         async with (
             open_shop(town, charger("mill", position_m=MILL)),
             bargaining(town, CHEAPEST) as anna,
@@ -149,7 +149,7 @@ async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
                 await other.deal.withdraw("it was only a test")
                 return alone.advert.agent, other.advert.agent
 
-    assert await town.play(story()) == ("mill", "port")
+    assert await town.play(scenario()) == ("mill", "port")
 
 
 @pytest.mark.parametrize(

@@ -85,7 +85,7 @@ class StaysShut(ScriptedSeller):
             await self.cash(buyer)
 
     async def stopped(self, buyer: Dialogue) -> None:
-        """Say nothing for ten minutes, ten hours in the story, and bill them."""
+        """Say nothing for ten minutes, ten hours in the scenario, and bill them."""
         await self.runtime.clock.sleep(600)
         await self.charge_for(buyer, time_s=3_599, idle_s=36_000, final=True)
         await self.runtime.clock.sleep(5)
@@ -123,7 +123,7 @@ async def test_data_about_bays_keeps_to_its_limit(fee: int, monkeypatch: Any) ->
     monkeypatch.setattr(SellsDearData, "fee", fee)
     town = await town_of(speed=10.0)
 
-    async def story() -> list[int]:
+    async def scenario() -> list[int]:
         async with AsyncExitStack() as stack:
             mallory = await stack.enter_async_context(scripted_seller(town, SellsDearData))
             await lived(
@@ -134,7 +134,7 @@ async def test_data_about_bays_keeps_to_its_limit(fee: int, monkeypatch: Any) ->
             )
             return list(mallory.earned)
 
-    assert await town.play(story(), limit_s=700, step_s=0.2) == []
+    assert await town.play(scenario(), limit_s=700, step_s=0.2) == []
     assert town.balance("anna") == GRANT
 
 
@@ -217,7 +217,7 @@ async def test_a_toll_is_worthless_after_turning_round() -> None:
     """The car drives around a gate that stays shut, which gets nothing for it later."""
     town = await town_of()
 
-    async def story() -> list[int]:
+    async def scenario() -> list[int]:
         async with AsyncExitStack() as stack:
             mallory = await stack.enter_async_context(
                 scripted_seller(town, KeepsTheToll, agent="gate")
@@ -227,7 +227,7 @@ async def test_a_toll_is_worthless_after_turning_round() -> None:
                 await town.clock.sleep(0.2)
             return list(mallory.earned)
 
-    assert await town.play(story(), limit_s=900, step_s=0.2) == []
+    assert await town.play(scenario(), limit_s=900, step_s=0.2) == []
     assert town.balance("anna") == GRANT
 
 
@@ -263,7 +263,7 @@ async def test_a_silent_favourite_does_not_cost_the_other_offers(
     """The next best offer still binds when the car turns to it."""
     town = await town_of("mill")
 
-    async def story() -> float:
+    async def scenario() -> float:
         async with AsyncExitStack() as stack:
             honest = charger("mill", position_m=MILL)
             await stack.enter_async_context(living(town, honest, "charger"))
@@ -281,7 +281,7 @@ async def test_a_silent_favourite_does_not_cost_the_other_offers(
             await end_tasks(life)
             return agreed_s
 
-    took_s = await town.play(story(), limit_s=900, step_s=0.2)
+    took_s = await town.play(scenario(), limit_s=900, step_s=0.2)
     assert 2 < took_s < 6, "only the favourite is waited for, and not for long"
 
 
@@ -298,7 +298,7 @@ async def test_other_sellers_are_asked_in_the_next_round() -> None:
     full = [f"full-{number}" for number in range(SELLERS_ASKED_MAX)]
     town = await town_of("mill")
 
-    async def story() -> Any:
+    async def scenario() -> Any:
         async with AsyncExitStack() as stack:
             for number, name in enumerate(full):
                 one = scripted_seller(town, IsFull, name, port=39_100 + number)
@@ -307,7 +307,7 @@ async def test_other_sellers_are_asked_in_the_next_round() -> None:
             await stack.enter_async_context(free)
             return await lived(town, stack, itinerary=(Charge(budget=20_000, energy_wh=2_000),))
 
-    assert await town.play(story(), limit_s=900, step_s=0.2) is None
+    assert await town.play(scenario(), limit_s=900, step_s=0.2) is None
 
 
 class GivesNothing(ScriptedSeller):
@@ -331,14 +331,14 @@ async def test_a_charger_that_gives_nothing_is_left() -> None:
     """The car goes elsewhere after some minutes, whatever the meter tells."""
     town = await town_of("port", speed=1.0)
 
-    async def story() -> float:
+    async def scenario() -> float:
         async with AsyncExitStack() as stack:
             await stack.enter_async_context(scripted_seller(town, GivesNothing))
             began_us = town.clock.now_us()
             await lived(town, stack, itinerary=(Charge(budget=20_000, energy_wh=5_000),))
             return (town.clock.now_us() - began_us) / 1_000_000
 
-    assert await town.play(story(), limit_s=3_600, step_s=0.5) < 3 * (STANDSTILL_S + 200)
+    assert await town.play(scenario(), limit_s=3_600, step_s=0.5) < 3 * (STANDSTILL_S + 200)
     assert town.balance("anna") == GRANT
 
 

@@ -1,4 +1,4 @@
-"""A journey tells where the car is and what it used, at any story time."""
+"""A journey tells where the car is and what it used, at any simulated time."""
 
 import pytest
 

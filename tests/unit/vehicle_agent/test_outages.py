@@ -41,7 +41,7 @@ async def test_a_gate_that_restarts_is_waited_for() -> None:
     """Each of the two gates is paid once."""
     town = await town_of("west", "east")
 
-    async def story() -> TanglewayError | None:
+    async def scenario() -> TanglewayError | None:
         async with AsyncExitStack() as stack:
             await opened(town, stack, WEST)
             life = asyncio.create_task(lived(town, (Drive(to="far"),), road=TWO_GATES))
@@ -49,7 +49,7 @@ async def test_a_gate_that_restarts_is_waited_for() -> None:
             await opened(town, stack, EAST)
             return await life
 
-    assert await town.play(story(), limit_s=900, step_s=0.2) is None
+    assert await town.play(scenario(), limit_s=900, step_s=0.2) is None
     assert [town.balance(name) - GRANT for name in ("west", "east")] == [TOLL, TOLL]
 
 
@@ -57,12 +57,12 @@ async def test_a_gate_that_stays_offline_costs_one_toll_before_it() -> None:
     """The car names that gate, with exit code 3; later steps do not pay the first one again."""
     town = await town_of("west")
 
-    async def story() -> TanglewayError | None:
+    async def scenario() -> TanglewayError | None:
         async with AsyncExitStack() as stack:
             await opened(town, stack, WEST)
             return await lived(town, (Drive(to="far"), Drive(to="far")), road=TWO_GATES)
 
-    why = await town.play(story(), limit_s=1_800, step_s=0.5)
+    why = await town.play(scenario(), limit_s=1_800, step_s=0.5)
     assert why is not None
     assert (why.exit_code, "toll gate 'east' does not answer" in str(why)) == (3, True)
     assert town.balance("west") - GRANT == TOLL
@@ -77,7 +77,7 @@ async def test_no_step_is_left_out_for_an_outage_of_the_node() -> None:
         Park(budget=5_000, duration_s=3_600, within_m=5_000),
     )
 
-    async def story() -> TanglewayError | None:
+    async def scenario() -> TanglewayError | None:
         async with AsyncExitStack() as stack:
             shops = (charger(position_m=MILL), car_park(position_m=SQUARE), gate())
             await opened(town, stack, *shops)
@@ -89,7 +89,7 @@ async def test_no_step_is_left_out_for_an_outage_of_the_node() -> None:
             town.ledger.away = 0
             return await life
 
-    assert await town.play(story(), limit_s=1_800, step_s=0.25) is None
+    assert await town.play(scenario(), limit_s=1_800, step_s=0.25) is None
     bought = {entry.service for entry in await town.entries("anna") if entry.paid}
     assert bought == {"charge", "park", "toll"}
 
@@ -98,7 +98,7 @@ async def test_a_charged_car_does_not_wait_for_the_node() -> None:
     """It has signed for all, so it drives on while its payment is still to come."""
     town = await town_of("mill")
 
-    async def story() -> float:
+    async def scenario() -> float:
         async with AsyncExitStack() as stack:
             await opened(town, stack, charger(position_m=MILL))
             mine = car(itinerary=(Charge(budget=5_000, energy_wh=2_000), Drive(to="home")))
@@ -116,7 +116,7 @@ async def test_a_charged_car_does_not_wait_for_the_node() -> None:
             assert await life is None
             return waited_s
 
-    assert await town.play(story(), limit_s=1_800, step_s=0.05) < 60
+    assert await town.play(scenario(), limit_s=1_800, step_s=0.05) < 60
 
 
 class IsSlow(ScriptedSeller):
@@ -143,12 +143,12 @@ async def test_a_slow_charger_earns_no_more_than_it_offered() -> None:
     """The car leaves when the price runs ahead of the energy."""
     town = await town_of("mallory", speed=1.0)
 
-    async def story() -> list[int]:
+    async def scenario() -> list[int]:
         async with AsyncExitStack() as stack:
             mallory = await stack.enter_async_context(scripted_seller(town, IsSlow))
             await lived(town, (Charge(budget=20_000, energy_wh=5_000),))
             return list(mallory.earned)
 
-    earned = await town.play(story(), limit_s=20_000, step_s=1.0)
+    earned = await town.play(scenario(), limit_s=20_000, step_s=1.0)
     fair = 500 + 5_000 // 10
     assert 0 < sum(earned) <= fair

@@ -26,7 +26,7 @@ MILLER = charger("mill", position_m=MILL)
 async def charge(town: Town, name: str = "anna", *, again: bool = False) -> None:
     """Let a car with anna's key charge."""
 
-    async def story() -> None:
+    async def scenario() -> None:
         mine = car(name, itinerary=(CHARGE,), again=again)
         async with AsyncExitStack() as stack:
             shop = await stack.enter_async_context(open_shop(town, MILLER))
@@ -36,17 +36,17 @@ async def charge(town: Town, name: str = "anna", *, again: bool = False) -> None
             await VehicleAgent(mine, runtime).run()
             await town.until_idle(shop.desk)
 
-    await town.play(story(), limit_s=1_800)
+    await town.play(scenario(), limit_s=1_800)
 
 
 async def start_for_the_first_time(town: Town) -> None:
     """Let the car's journal know the account."""
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with town.runtime(car(), "vehicle") as runtime:
             await VehicleAgent(car(), runtime).run()
 
-    await town.play(story())
+    await town.play(scenario())
 
 
 async def test_an_old_journal_buys_nothing_again(town: Town) -> None:

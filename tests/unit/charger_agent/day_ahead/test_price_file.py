@@ -13,15 +13,15 @@ from charger_agent.day_ahead.price_file import PriceFile
 from tangleway.capacity import QuarterClock
 from tangleway.runtime import ClockSettings, ManualClock
 
-STORY = ClockSettings(speed=60)
+SCENARIO = ClockSettings(speed=60)
 AREAS = (("North", 50), ("South", 80))
 
 
 async def test_a_renewed_file_is_read(tmp_path: Path) -> None:
-    """What was known stays while the file is damaged; stories begin on 1 January 2024."""
+    """What was known stays while the file is damaged; scenarios begin on 1 January 2024."""
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     with structlog.testing.capture_logs() as told:
-        prices = PriceFile(path, QuarterClock(clock, STORY), structlog.get_logger())
+        prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
         assert prices.ahead() == prices.ahead() == ()
         path.write_text("Time,EUR/kWh\n01/01/2024 00:00,0.3\n01/01/2024 01:00,0.2\n")
         ahead = prices.ahead()
@@ -39,7 +39,7 @@ async def test_a_file_of_western_windows_is_read_and_each_damage_told(tmp_path: 
     good = "Time;Price €/kWh\n2024-01-01 00:00;0,3\n2024-01-01 01:00;0,2\n".encode("cp1252")
     path.write_bytes(good)
     with structlog.testing.capture_logs() as told:
-        prices = PriceFile(path, QuarterClock(clock, STORY), structlog.get_logger())
+        prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
         for changed_s, content in enumerate((good, b"nothing", good, b"nothing")):
             path.write_bytes(content)
             os.utime(path, (changed_s, changed_s))
@@ -54,7 +54,7 @@ async def test_a_workbook_is_read_beside_the_sales(tmp_path: Path) -> None:
         book.active.append(row)
     path, clock = tmp_path / "prices", ManualClock(speed=60)
     path.write_text("Time,EUR/kWh\n01/01/2024 00:00,0.3\n01/01/2024 01:00,0.2\n")
-    prices = PriceFile(path, QuarterClock(clock, STORY), structlog.get_logger())
+    prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
     assert prices.ahead()[0] == 0.3
     book.save(path)
     os.utime(path, (1, 1))
@@ -82,7 +82,7 @@ async def test_what_is_assumed_of_a_file_is_told_once(tmp_path: Path) -> None:
     areas = [f"2024-01-01 0{hour}:00;{area};{price}" for hour in (0, 1) for area, price in AREAS]
     path.write_text("\n".join(["Time;Area;EUR/MWh", *areas]))
     with structlog.testing.capture_logs() as told:
-        prices = PriceFile(path, QuarterClock(clock, STORY), structlog.get_logger())
+        prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
         for changed_s in (1, 2):
             os.utime(path, (changed_s, changed_s))
             assert prices.ahead()[0] == 0.05

@@ -109,7 +109,7 @@ async def test_a_mistake_in_a_method_is_named(read, words):
 )
 def test_the_doctor_respects_the_declared_step(step_wh, power_w, verdict, words):
     with virtual_loop() as loop:
-        clock = SimulatedClock(loop, began_us=0, story_began_s=0, speed=1)
+        clock = SimulatedClock(loop, began_us=0, began_simulated_s=0, speed=1)
         box = box_with(clock, meter_step_wh=step_wh)
         checkup = Checkup("1", box, kind="box", power_w_max=power_w, fallback_w=0, clock=clock)
         found = loop.run_until_complete(checkup.run())

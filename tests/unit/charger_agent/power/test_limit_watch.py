@@ -17,7 +17,7 @@ from tests.unit.charger_agent.site_bench import SPEED, Site
 SITE_W = 22_000
 
 READ_S = 5.0
-"""How often the meters are read here. [story s]"""
+"""How often the meters are read here. [simulated s]"""
 
 
 class Overruled(SimulatedCharger):

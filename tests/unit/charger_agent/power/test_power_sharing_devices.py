@@ -15,7 +15,7 @@ STEPLESS = {"phases": 0, "budget": DeviceBudget()}
 
 
 class TwoOutlets(PowerSharing):
-    """They share 32 A, with limits that last 90 s. A real second is two of the story."""
+    """They share 32 A, with limits that last 90 s. A real second is two of the scenario."""
 
     def __init__(self, a, b=None, *, valid_for_s=90, **options):
         self.a, self.b, self.clock = a, b or Wallbox(), ManualClock(speed=2)

@@ -354,7 +354,7 @@ def test_an_agent_warns_once_of_each_outlet() -> None:
     assert said == [{"event": LOSS, "log_level": "warning", "outlet": "left"}]
 
 
-def test_a_fast_story_has_no_real_devices() -> None:
+def test_a_fast_scenario_has_no_real_devices() -> None:
     """Their clocks limit nothing there."""
     driver = Careful.__new__(Careful)
     assert shortest_limit_s(driver, speed=1.0) == 30.0

@@ -1,4 +1,4 @@
-"""The liar of a story: true books, and another tree for everybody else once it is time."""
+"""The liar of a scenario: true books, and another tree for everybody else once it is time."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing

@@ -8,12 +8,12 @@ from msgspec.structs import replace
 
 from ledger_core import Kind
 from scenarios.books.evidence import CastAccount, LedgerRecord, RunEvidence, Side, Totals
-from scenarios.books.findings import result_of, rows, story_findings, without_interrupted_checks
+from scenarios.books.findings import result_of, rows, scenario_findings, without_interrupted_checks
 from scenarios.books.gathering import JournalTimes
 from scenarios.books.invariants import Finding
 from scenarios.books.result import ProcessRow
-from scenarios.story.document import Story
-from scenarios.story.loading import STORIES, load_story
+from scenarios.schema.document import Scenario
+from scenarios.schema.loading import SCENARIO_LIST, load_scenario
 from tangleway.negotiation import Role, Service, State
 
 ANNA, MILL, TREASURY = "0a", "0b", "00"
@@ -73,9 +73,9 @@ def evidence() -> RunEvidence:
 
 
 @pytest.fixture
-def one_charge() -> Story:
-    """Return a story that wants one charging session."""
-    return load_story(STORIES / "one_charge.toml")
+def one_charge() -> Scenario:
+    """Return a scenario that wants one charging session."""
+    return load_scenario(SCENARIO_LIST / "one_charge.toml")
 
 
 def test_rows(evidence: RunEvidence) -> None:
@@ -88,7 +88,7 @@ def test_rows(evidence: RunEvidence) -> None:
     assert dialogue.reason == "another offer was better"
 
 
-def test_result(evidence: RunEvidence, one_charge: Story) -> None:
+def test_result(evidence: RunEvidence, one_charge: Scenario) -> None:
     """When everything holds the result says so, with the figures of the run."""
     result = result_of(
         one_charge,
@@ -106,22 +106,22 @@ def test_result(evidence: RunEvidence, one_charge: Story) -> None:
     assert result.supply.minted == 1000
 
 
-def test_story_that_did_not_end(evidence: RunEvidence, one_charge: Story) -> None:
-    """A story that had to be stopped is broken, whatever else holds."""
-    [ended, must] = story_findings(one_charge, evidence, in_time=False)
+def test_scenario_that_did_not_end(evidence: RunEvidence, one_charge: Scenario) -> None:
+    """A scenario that had to be stopped is broken, whatever else holds."""
+    [ended, must] = scenario_findings(one_charge, evidence, in_time=False)
     assert (ended.name, ended.ok) == ("story_ended", False)
     assert "it was stopped after 60 s, before all vehicles had arrived" in ended.detail
     assert (must.name, must.ok, must.detail) == ("must_charge", True, "1 settled, 1 expected")
 
 
-def test_too_few_sessions(one_charge: Story) -> None:
-    """A story in which nothing happened is not a success."""
+def test_too_few_sessions(one_charge: Scenario) -> None:
+    """A scenario in which nothing happened is not a success."""
     empty = RunEvidence(sides=(), records=(), accounts=(), told=TOTALS, replayed=TOTALS)
-    [_, must] = story_findings(one_charge, empty, in_time=True)
+    [_, must] = scenario_findings(one_charge, empty, in_time=True)
     assert (must.ok, must.detail) == (False, "0 settled, 1 expected")
 
 
-def test_a_story_that_was_cut_off_says_so_first() -> None:
+def test_a_scenario_that_was_cut_off_says_so_first() -> None:
     """What the cut explains is named and left out; what else is broken stays."""
     findings = (
         Finding(name="supply_conserved", ok=False, detail="the sums differ"),
@@ -142,14 +142,14 @@ def test_a_story_that_was_cut_off_says_so_first() -> None:
     assert without_interrupted_checks(ended) == ended
 
 
-def test_a_slip_of_the_pen_is_named_where_a_story_fails(one_charge: Story) -> None:
+def test_a_slip_of_the_pen_is_named_where_a_scenario_fails(one_charge: Scenario) -> None:
     """A charger of 22 W, or a budget of 6 base units, is what a person looks for."""
     empty = RunEvidence(sides=(), records=(), accounts=(), told=TOTALS, replayed=TOTALS)
     weak = replace(one_charge.charger[0], site_power_w=22)
-    story = replace(one_charge, charger=(weak, *one_charge.charger[1:]))
+    scenario = replace(one_charge, charger=(weak, *one_charge.charger[1:]))
     hint = 'charger[0].site_power_w: 22 W is probably a mistake: write "22 kW", or 22_000'
-    [ended, must] = story_findings(story, empty, in_time=False)
+    [ended, must] = scenario_findings(scenario, empty, in_time=False)
     assert ended.detail.endswith(f"before all vehicles had arrived: raise time_limit_s; {hint}")
     assert must.detail == "0 settled, 1 expected"
-    [_, must] = story_findings(story, empty, in_time=True)
+    [_, must] = scenario_findings(scenario, empty, in_time=True)
     assert must.detail == f"0 settled, 1 expected; {hint}"

@@ -16,8 +16,8 @@ from scenarios.books.gathering import (
     wait_until_quiet,
 )
 from scenarios.run.cast import Addresses, Cast
-from scenarios.story.demo_keys import demo_key
-from scenarios.story.loading import STORIES, load_story
+from scenarios.schema.demo_keys import demo_key
+from scenarios.schema.loading import SCENARIO_LIST, load_scenario
 from tangleway.negotiation import DialogueState, Role, Service, State
 from tangleway.node import NodeInfo
 from tangleway.node.log import LocalLog, LogEntry
@@ -30,17 +30,17 @@ NOW_US = 1_800_000_000_000_000
 
 @pytest.fixture
 def cast(tmp_path: Path) -> Cast:
-    """Return the cast of the smallest story, with a folder for each agent."""
-    story = load_story(STORIES / "one_charge.toml")
+    """Return the cast of the smallest scenario, with a folder for each agent."""
+    scenario = load_scenario(SCENARIO_LIST / "one_charge.toml")
     addresses = Addresses.on_ports(20001, 20002, "mqtt://127.0.0.1:20003")
-    made = Cast(story, folder=tmp_path, addresses=addresses)
+    made = Cast(scenario, folder=tmp_path, addresses=addresses)
     for agent in made.agents:
         (tmp_path / agent.name).mkdir()
     return made
 
 
 def founding(cast: Cast) -> Records:
-    """Return the record that begins the story's ledger."""
+    """Return the record that begins the scenario's ledger."""
     return signed(
         genesis,
         demo_key(cast.story, "network"),

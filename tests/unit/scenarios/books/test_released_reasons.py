@@ -1,4 +1,4 @@
-"""Words that a released story requires of a reason are still found."""
+"""Words that a released scenario requires of a reason are still found."""
 
 import ast
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The checks of a story with operators: what holds is said, and each planted fault is found."""
+"""The checks of a scenario with operators: what holds is said, and each planted fault is found."""
 
 from dataclasses import replace
 from typing import Any
@@ -211,7 +211,7 @@ def test_a_death_that_nobody_wanted_needs_no_traffic(evidence: TrustEvidence) ->
 
 
 def test_nothing_paid_and_nobody_lies(evidence: TrustEvidence) -> None:
-    """A quiet story has nothing to try, and says so."""
+    """A quiet scenario has nothing to try, and says so."""
     quiet = replace(evidence, receipt=None, alarms=(), lies_from_us={})
     honest = spoilt(quiet, "toll", lies=False, signed_size=9)
     findings = {finding.name: finding for finding in check_trust(honest)}

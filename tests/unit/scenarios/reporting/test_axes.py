@@ -55,7 +55,7 @@ def test_a_time_axis_has_round_times_and_names_the_day(long_s, first_day, ticks)
 
 
 def test_time_begins_with_the_first_car() -> None:
-    """Not with the story, whose first minutes may be empty; what strikes before it counts."""
+    """Not with the scenario, whose first minutes may be empty; what strikes before it counts."""
     story_us = BEGAN_US - 60 * S
     assert time_span(story_us, [session()], ()) == (BEGAN_US + S, BEGAN_US + 10 * S)
     assert time_span(story_us, [session()], [BEGAN_US])[0] == BEGAN_US

@@ -8,7 +8,7 @@ from scenarios import (
     ProcessReady,
     ProcessStruck,
     RunEvent,
-    StoryStepBegan,
+    ScenarioStepBegan,
     TimeIsUp,
 )
 from scenarios.reporting import Chronicle, PlotPoint
@@ -18,7 +18,7 @@ def test_moments_in_order() -> None:
     """A kill lasts until the process is back; a death that nobody wanted is called so."""
     chronicle = Chronicle()
     happenings: list[RunEvent] = [
-        StoryStepBegan("under way"),
+        ScenarioStepBegan("under way"),
         ProcessStruck("node", 3.0),
         ProcessDied("node", "signal SIGKILL", ""),
         ProcessReady("node", 7, 1.0),

@@ -1,6 +1,6 @@
 """Vehicles move along the roads of the map, and stand where they stood."""
 
-from scenarios import find_story, load_story
+from scenarios import find_scenario, load_scenario
 from scenarios.reporting.city import Seen, city_of, way_along
 from tangleway.dashboard import Streets
 
@@ -34,9 +34,9 @@ def test_beside_all_roads_it_flies():
     assert way.points == (Seen(0, 20, 0), Seen(4, 20, 70))
 
 
-def test_the_map_of_a_story():
+def test_the_map_of_a_scenario():
     """Everybody who sells stands on it."""
-    city = city_of(load_story(find_story("commute")))
+    city = city_of(load_scenario(find_scenario("commute")))
     assert {shop.name: shop.kind for shop in city.shops} == {
         "mill-charger": "charger",
         "station-charger": "charger",

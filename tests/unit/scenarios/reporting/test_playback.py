@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from ledger_core import TOKEN
-from scenarios import find_story, load_story
+from scenarios import find_scenario, load_scenario
 from scenarios.books.loads import QuarterLoad
 from scenarios.reporting import page_of
 from scenarios.reporting.city import PlayedCity
@@ -24,7 +24,7 @@ PAGE_BYTES_MAX = 1_000_000
 @pytest.fixture(scope="module")
 def picture():
     """Return what the simulated demo has left for its report."""
-    return simulate(load_story(find_story("river_town")), 7, is_pictured=True).picture
+    return simulate(load_scenario(find_scenario("river_town")), 7, is_pictured=True).picture
 
 
 def test_it_stands_in_one_small_file(picture):
@@ -45,7 +45,7 @@ def test_names_stay_text(picture):
     assert "alert(1)</script>" not in page
 
 
-def test_a_story_without_a_map_has_no_stage(picture):
+def test_a_scenario_without_a_map_has_no_stage(picture):
     """Whoever knows no place has nothing to play, and a report all the same."""
     page = page_of(msgspec.structs.replace(picture, city=PlayedCity()))
     assert 'id="stage"' not in page

@@ -39,7 +39,7 @@ def page(role: Role, *messages: JournalMessage) -> JournalPage:
     return JournalPage(agent=role, entry=entry, memory=memory, messages=messages)
 
 
-def test_both_journals_make_one_story() -> None:
+def test_both_journals_make_one_scenario() -> None:
     """What only one side has stands where it has it, and is marked."""
     buyer = page(Role.BUYER, message("sent", 0), message("heard", 0), message("sent", 1))
     seller = page(Role.SELLER, message("heard", 0), message("sent", 0), message("sent", 1))

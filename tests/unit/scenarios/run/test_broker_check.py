@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from scenarios.errors import BrokerAwayError, StoryError
+from scenarios.errors import BrokerAwayError, ScenarioError
 from scenarios.run.broker_check import check_broker
 from tangleway.supervision.ports import choose_ports
 
@@ -27,5 +27,5 @@ async def test_nobody_answers() -> None:
 @pytest.mark.parametrize("url", ["http://127.0.0.1", "mqtt://", "1883", "mqtt://host:99999999"])
 async def test_no_address(url: str) -> None:
     """What is no MQTT address is refused without trying."""
-    with pytest.raises(StoryError, match="mqtt://host:port"):
+    with pytest.raises(ScenarioError, match="mqtt://host:port"):
         await check_broker(url)

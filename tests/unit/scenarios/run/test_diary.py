@@ -6,7 +6,7 @@ from tangleway.supervision.events import LieFound, ProcessDied, ProcessEnded, Pr
 
 
 def test_outages_are_wanted_or_not() -> None:
-    """A kill by the story is told from a death of its own, and an end in order is none."""
+    """A kill by the scenario is told from a death of its own, and an end in order is none."""
     diary = RunDiary()
     happenings: list[RunEvent] = [
         ProcessReady("city", 1, 0.1),

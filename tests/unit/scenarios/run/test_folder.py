@@ -1,4 +1,4 @@
-"""A run's folder is fresh, its owner's alone, and named after the story and the time."""
+"""A run's folder is fresh, its owner's alone, and named after the scenario and the time."""
 
 from datetime import UTC, datetime
 from pathlib import Path

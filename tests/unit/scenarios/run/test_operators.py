@@ -8,9 +8,9 @@ import pytest
 from ledger_core import PolicyError, validator_key
 from scenarios.run.cast import Addresses, Cast
 from scenarios.run.operators import policy_of
-from scenarios.story.demo_keys import demo_key
-from scenarios.story.document import Story
-from scenarios.story.loading import STORIES, load_story
+from scenarios.schema.demo_keys import demo_key
+from scenarios.schema.document import Scenario
+from scenarios.schema.loading import SCENARIO_LIST, load_scenario
 from tangleway.node import read_policy
 from tangleway.node.settings import ValidatorSettings
 from tangleway.settings import load, read_key
@@ -20,23 +20,23 @@ NOW_US = 1_800_000_000_000_000
 
 
 @pytest.fixture(scope="module")
-def story() -> Story:
-    """Return the story with operators."""
-    return load_story(STORIES / "four_operators.toml")
+def scenario() -> Scenario:
+    """Return the scenario with operators."""
+    return load_scenario(SCENARIO_LIST / "four_operators.toml")
 
 
-def cast_of(story: Story, folder: Path) -> Cast:
-    """Return a story's cast in a folder, its ledger and its operators written."""
+def cast_of(scenario: Scenario, folder: Path) -> Cast:
+    """Return a scenario's cast in a folder, its ledger and its operators written."""
     addresses = Addresses.on_ports(20001, 20002, "mqtt://127.0.0.1:20003")
-    cast = Cast(story, folder=folder, addresses=addresses)
+    cast = Cast(scenario, folder=folder, addresses=addresses)
     cast.write_node(NOW_US)
     cast.write_validators()
     return cast
 
 
-def test_each_operator_is_a_process(story: Story, tmp_path: Path) -> None:
+def test_each_operator_is_a_process(scenario: Scenario, tmp_path: Path) -> None:
     """Three run what every operator runs, one runs a liar."""
-    parts = cast_of(story, tmp_path).validators
+    parts = cast_of(scenario, tmp_path).validators
     assert [(part.role, part.name, part.module) for part in parts] == [
         ("validator", "city", "tangleway.node.validator"),
         ("validator", "charge-point-operator", "tangleway.node.validator"),
@@ -45,9 +45,9 @@ def test_each_operator_is_a_process(story: Story, tmp_path: Path) -> None:
     ]
 
 
-def test_operators_start_from_their_own_files(story: Story, tmp_path: Path) -> None:
+def test_operators_start_from_their_own_files(scenario: Scenario, tmp_path: Path) -> None:
     """Settings load, name the node, and lead to a key and a store that are nobody else's."""
-    cast = cast_of(story, tmp_path)
+    cast = cast_of(scenario, tmp_path)
     keys, stores = set(), set()
     for operator in cast.operators:
         settings = load(operator.part.configurations[0], ValidatorSettings)
@@ -64,9 +64,9 @@ def test_operators_start_from_their_own_files(story: Story, tmp_path: Path) -> N
     assert len(keys) == len(stores) == 4
 
 
-def test_the_policy_names_them(story: Story, tmp_path: Path) -> None:
+def test_the_policy_names_them(scenario: Scenario, tmp_path: Path) -> None:
     """Who has the run's policy file knows each operator's key, and that three have to agree."""
-    cast = cast_of(story, tmp_path)
+    cast = cast_of(scenario, tmp_path)
     policy = read_policy(tmp_path / "policy.toml")
     assert policy.quorum == 3
     assert list(policy.validators) == [
@@ -75,19 +75,19 @@ def test_the_policy_names_them(story: Story, tmp_path: Path) -> None:
     assert (policy.liars_tolerated, policy.crashes_tolerated) == (1, 1)
 
 
-def test_a_quorum_follows_from_the_number(story: Story) -> None:
-    """A story that names none gets the one that stands the most liars; too many is an error."""
-    node_key = demo_key(story, "node").public_key
-    unsaid = msgspec.structs.replace(story, policy=type(story.policy)())
+def test_a_quorum_follows_from_the_number(scenario: Scenario) -> None:
+    """A scenario that names none gets the one that stands the most liars; too many is an error."""
+    node_key = demo_key(scenario, "node").public_key
+    unsaid = msgspec.structs.replace(scenario, policy=type(scenario.policy)())
     assert policy_of(unsaid, node_key).quorum == 3
-    five = msgspec.structs.replace(story, policy=type(story.policy)(quorum=5))
+    five = msgspec.structs.replace(scenario, policy=type(scenario.policy)(quorum=5))
     with pytest.raises(PolicyError, match="A quorum of 5 is impossible with 4 validators:"):
         policy_of(five, node_key)
 
 
-def test_agents_trust_the_policy(story: Story, tmp_path: Path) -> None:
+def test_agents_trust_the_policy(scenario: Scenario, tmp_path: Path) -> None:
     """An agent checks receipts by the run's policy, and waits for it where much is paid."""
-    cast = cast_of(story, tmp_path)
+    cast = cast_of(scenario, tmp_path)
     cast.write_agents(epoch_us=NOW_US)
     anna = load(tmp_path / "anna" / "settings.toml", VehicleSettings)
     assert anna.ledger.policy_file is not None
@@ -95,9 +95,9 @@ def test_agents_trust_the_policy(story: Story, tmp_path: Path) -> None:
     assert anna.ledger.final_from == 1_000_000
 
 
-def test_a_lie_outlives_a_restart(story: Story, tmp_path: Path) -> None:
+def test_a_lie_outlives_a_restart(scenario: Scenario, tmp_path: Path) -> None:
     """Who has begun to lie has a file that says so, and nobody honest can be made to."""
-    cast = cast_of(story, tmp_path)
+    cast = cast_of(scenario, tmp_path)
     liar = cast.operators[2]
     liar.begin_to_lie()
     liar.begin_to_lie()

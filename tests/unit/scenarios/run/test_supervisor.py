@@ -214,7 +214,7 @@ async def test_stop_during_the_pause(tmp_path: Path, kept: Supervisor, told: Tol
 
 
 async def test_struck_process_stays_away(tmp_path: Path, kept: Supervisor, told: Told) -> None:
-    """A process that the story kills comes back when the story says, not as soon as can be."""
+    """A process that the scenario kills comes back when the scenario says, not as soon as can be."""
     await kept.start([part(tmp_path, "city", SERVES)])
     kept.strike("city", 0.03)
     kept.strike("nobody", 0.03)

@@ -11,7 +11,7 @@ def test_a_clock_drifts_and_jumps_and_physics_does_not() -> None:
     """Drift and jumps change the time of day alone."""
     loop = VirtualLoop()
     clock = SimulatedClock(
-        loop, began_us=1_000_000, story_began_s=50.0, speed=60.0, drift_ppm=100, offset_us=7
+        loop, began_us=1_000_000, began_simulated_s=50.0, speed=60.0, drift_ppm=100, offset_us=7
     )
     assert (clock.now_us(), clock.story_s(), clock.speed) == (1_000_007, 50.0, 60.0)
     loop.run_until_complete(clock.sleep(100))
@@ -27,7 +27,7 @@ def test_a_clock_drifts_and_jumps_and_physics_does_not() -> None:
 def test_time_that_has_passed_is_not_waited_for() -> None:
     """Sleeping until an earlier time returns at once."""
     loop = VirtualLoop()
-    clock = SimulatedClock(loop, began_us=0, story_began_s=0.0, speed=1.0)
+    clock = SimulatedClock(loop, began_us=0, began_simulated_s=0.0, speed=1.0)
 
     async def rest() -> None:
         await clock.sleep(-5)
@@ -43,7 +43,7 @@ def test_time_that_has_passed_is_not_waited_for() -> None:
 def test_a_block_that_takes_too_long_is_left() -> None:
     """A timeout is told from a task that somebody else has ended, as with `asyncio.timeout`."""
     loop = VirtualLoop()
-    clock = SimulatedClock(loop, began_us=0, story_began_s=0.0, speed=1.0)
+    clock = SimulatedClock(loop, began_us=0, began_simulated_s=0.0, speed=1.0)
 
     async def wait(limit_s: float) -> str:
         try:
@@ -71,7 +71,7 @@ def test_a_block_that_takes_too_long_is_left() -> None:
 def test_a_meter_is_read_in_time_though_the_clock_is_set_back() -> None:
     """How long something takes is a matter of physics; the time of day may be set meanwhile."""
     loop = VirtualLoop()
-    clock = SimulatedClock(loop, began_us=0, story_began_s=0.0, speed=60.0)
+    clock = SimulatedClock(loop, began_us=0, began_simulated_s=0.0, speed=60.0)
     flow = Flow(clock)
 
     async def read() -> None:

@@ -7,11 +7,11 @@ import msgspec
 import pytest
 
 from ledger_core.units import US_PER_S
+from scenarios.schema.document import Scenario
 from scenarios.simulation.injected_bugs import Plant, planted
 from scenarios.simulation.loop import VirtualLoop
 from scenarios.simulation.telemetry import unlogged
 from scenarios.simulation.world import World
-from scenarios.story.document import Story
 from tangleway.negotiation import State
 from tangleway.runtime import Entry, SystemClock
 from vehicle_agent import agent
@@ -30,8 +30,8 @@ DRIVE = {"step": "drive", "to": "far"}
 CHARGE = {"step": "charge", "energy_wh": 4_000, "budget": 6_000_000}
 
 
-def story_of(step: dict[str, object]) -> Story:
-    """Return a story with a charger, a gate, and a car that carries out one step."""
+def scenario_of(step: dict[str, object]) -> Scenario:
+    """Return a scenario with a charger, a gate, and a car that carries out one step."""
     places = {"home": [0, 0], "far": [1_000, 0]}
     charger = {
         "name": "site",
@@ -51,7 +51,7 @@ def story_of(step: dict[str, object]) -> Story:
         "charger": [charger],
         "vehicle": [car | {"itinerary": [step]}],
     }
-    return msgspec.convert(document, Story)
+    return msgspec.convert(document, Scenario)
 
 
 def is_met(
@@ -69,7 +69,7 @@ def is_met(
 
     try:
         with unlogged(), planted(plant or Plant()):
-            world = World(story_of(step), loop=loop)
+            world = World(scenario_of(step), loop=loop)
             loop.run_until_complete(play(world))
     finally:
         asyncio.set_event_loop(None)

@@ -12,7 +12,7 @@ from scenarios.simulation.loop import VirtualLoop
 
 def clock_of(loop: VirtualLoop) -> SimulatedClock:
     """Return a clock on a loop."""
-    return SimulatedClock(loop, began_us=0, story_began_s=0.0, speed=1.0)
+    return SimulatedClock(loop, began_us=0, began_simulated_s=0.0, speed=1.0)
 
 
 def test_an_hour_passes_at_once(loop: VirtualLoop) -> None:

@@ -2,13 +2,13 @@
 
 import os
 
+from scenarios.schema.loading import find_scenario
 from scenarios.simulation.seeds import Worker
-from scenarios.story.loading import find_story
 
 
 def test_an_interrupt_is_not_for_workers() -> None:
     """A terminal sends Ctrl+C to the whole group: workers would print a stack trace each."""
-    worker = Worker(find_story("one_charge"))
+    worker = Worker(find_scenario("one_charge"))
     try:
         assert os.getpgid(worker._process.pid) != os.getpgrp()
     finally:

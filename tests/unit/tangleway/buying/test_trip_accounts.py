@@ -31,7 +31,7 @@ async def test_accounts_are_emptied_that_a_lost_journal_knew(
     """The car finds them on the ledger when it takes the next number, however old they are."""
     monkeypatch.setattr(trip_accounts, "LATEST_TRIPS", 0)
 
-    async def story() -> None:
+    async def scenario() -> None:
         mine = car(itinerary=(CHARGE,), fresh_account=True)
         async with open_shop(town, SHOPS[0]) as shop:
             async with town.runtime(mine, "vehicle") as runtime:
@@ -45,7 +45,7 @@ async def test_accounts_are_emptied_that_a_lost_journal_knew(
                 await VehicleAgent(mine, runtime).run()
             await town.until_idle(shop.desk)
 
-    await town.play(story(), limit_s=1_800)
+    await town.play(scenario(), limit_s=1_800)
     assert town.ledger.ledger.balance(fresh(1)) == 0
     assert town.balance("anna") + town.balance("mill") == 2 * GRANT
 

@@ -112,7 +112,7 @@ def raising(monkeypatch: pytest.MonkeyPatch, error: BaseException) -> None:
     def fail(**_: object) -> NoReturn:
         raise error
 
-    monkeypatch.setattr("scenarios.story_files", fail)
+    monkeypatch.setattr("scenarios.scenario_files", fail)
 
 
 @pytest.mark.parametrize(
@@ -192,8 +192,8 @@ def test_a_mistake_in_settings_is_told_once(
     assert told.count("\n") == 1
 
 
-def test_list_of_stories(capsys: pytest.CaptureFixture[str]) -> None:
-    """The list has a line for each story, or is one JSON document."""
+def test_list_of_scenarios(capsys: pytest.CaptureFixture[str]) -> None:
+    """The list has a line for each scenario, or is one JSON document."""
     assert run_command(["stories"]) == 0
     assert "\nrush_hour " in capsys.readouterr().out
     assert run_command(["stories", "--json"]) == 0

@@ -1,4 +1,4 @@
-"""Bash learns the verbs and the stories, by the script that the command prints."""
+"""Bash learns the verbs and the scenarios, by the script that the command prints."""
 
 import os
 import subprocess
@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tangleway.cli.command import run_command
-from tangleway.cli.completion import Shell, story_names
+from tangleway.cli.completion import Shell, scenario_names
 
 TABS = """
 eval "$(tangleway completion bash)"
@@ -20,7 +20,7 @@ ask tangleway run one; echo "${COMPREPLY[*]}"
 
 
 @pytest.mark.heavy
-def test_bash_completes_verbs_and_stories() -> None:
+def test_bash_completes_verbs_and_scenarios() -> None:
     """The real shell asks the real command."""
     commands = Path(sys.executable).parent
     path = f"{commands}{os.pathsep}{os.environ['PATH']}"
@@ -40,13 +40,13 @@ def test_each_shell_has_a_script(shell: Shell, capsys: pytest.CaptureFixture[str
     assert "'tcsh' is not one of 'bash', 'zsh', 'fish'; see tangleway completion --help" in line
 
 
-def test_asking_imports_no_story() -> None:
-    """A shell asks at each Tab: verbs that take a story load none before they run."""
+def test_asking_imports_no_scenario() -> None:
+    """A shell asks at each Tab: verbs that take a scenario load none before they run."""
     code = (
         "import sys; from tangleway.cli import run, simulate, stories;"
         "from tangleway.cli.completion import story_names as names;"
-        "print(names('comm'), 'scenarios.story' in sys.modules)"
+        "print(names('comm'), 'scenarios.schema' in sys.modules)"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert done.stdout == "['commute'] False\n"
-    assert story_names("no-such") == []
+    assert scenario_names("no-such") == []

@@ -7,7 +7,7 @@ from typing import NoReturn
 
 import pytest
 
-from scenarios import RunOptions, RunResult, Story, Tell
+from scenarios import RunOptions, RunResult, Scenario, Tell
 from scenarios.errors import ResultFileError
 from tangleway.cli.command import run_command
 from tests.unit.scenarios.reporting.pictures import picture
@@ -21,10 +21,10 @@ def test_signals_end_a_run_in_order(
     capsys: pytest.CaptureFixture[str],
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """The story is told to end and has time for it; the exit code names the signal."""
+    """The scenario is told to end and has time for it; the exit code names the signal."""
     ended: list[str] = []
 
-    async def play(_story: Story, _options: RunOptions, _tell: Tell) -> NoReturn:
+    async def play(_scenario: Scenario, _options: RunOptions, _tell: Tell) -> NoReturn:
         signal.raise_signal(number)
         try:
             await asyncio.Event().wait()
@@ -33,7 +33,7 @@ def test_signals_end_a_run_in_order(
             ended.append("in order")
         raise AssertionError("nobody has ended it")
 
-    monkeypatch.setattr("scenarios.run_story", play)
+    monkeypatch.setattr("scenarios.run_scenario", play)
     folder = tmp_path / "run"
     assert run_command(["run", "one_charge", "--headless", "--data", str(folder)]) == 128 + number
     assert ended == ["in order"]
@@ -44,7 +44,7 @@ def test_signals_end_a_run_in_order(
 def _full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a run have ended well, and the disk refuse its page."""
 
-    async def play(_story: Story, _options: RunOptions, _tell: Tell) -> RunResult:
+    async def play(_scenario: Scenario, _options: RunOptions, _tell: Tell) -> RunResult:
         return result(session())
 
     async def draw(*_given):
@@ -53,7 +53,7 @@ def _full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     def refuse(*_given: object) -> NoReturn:
         raise ResultFileError("the page can not be written: No space left on device")
 
-    monkeypatch.setattr("scenarios.run_story", play)
+    monkeypatch.setattr("scenarios.run_scenario", play)
     monkeypatch.setattr("scenarios.reporting.picture_of_run", draw)
     monkeypatch.setattr("scenarios.reporting.write_report", refuse)
 
@@ -98,22 +98,22 @@ def test_only_tables_name_the_checks_that_passed(command, has_tables, tmp_path, 
 
 @pytest.mark.usefixtures("_full_disk")
 @pytest.mark.parametrize(("speed", "limit_s"), [(10, 720), (80, 180)])
-def test_a_slower_story_gets_more_time(speed, limit_s, tmp_path, monkeypatch):
+def test_a_slower_scenario_gets_more_time(speed, limit_s, tmp_path, monkeypatch):
     played = []
 
     async def play(story, _options, _tell):
         played.append((story.title, story.speed, story.time_limit_s))
         return result(session())
 
-    monkeypatch.setattr("scenarios.run_story", play)
+    monkeypatch.setattr("scenarios.run_scenario", play)
     assert run_command(["demo", "--speed", str(speed), "--data", str(tmp_path / "run")]) == 0
     assert played == [("A morning by the river", speed, limit_s)]
 
 
 @pytest.mark.parametrize(
-    ("story", "speed"), [("demo", "0"), ("demo", "nan"), ("demo", "inf"), ("real_people", "5")]
+    ("scenario", "speed"), [("demo", "0"), ("demo", "nan"), ("demo", "inf"), ("real_people", "5")]
 )
-def test_an_impossible_speed_starts_nothing(story, speed, tmp_path, capsys):
-    assert run_command(["run", story, "--speed", speed, "--data", str(tmp_path / "run")]) == 2
+def test_an_impossible_speed_starts_nothing(scenario, speed, tmp_path, capsys):
+    assert run_command(["run", scenario, "--speed", speed, "--data", str(tmp_path / "run")]) == 2
     assert "--speed" in capsys.readouterr().err
     assert not (tmp_path / "run").exists()

@@ -1,4 +1,4 @@
-"""A story's first screen: one purchase through town and Tangle, a crash, the end and the replay."""
+"""A scenario's first screen: one purchase through town and Tangle, a crash, the end and the replay."""
 
 import signal
 import subprocess
@@ -11,9 +11,9 @@ from tangleway.dashboard.drawing.city import CityPicture
 from tangleway.dashboard.drawing.followed_deal import deal_lines, followable
 from tangleway.dashboard.drawing.happenings import happenings
 from tangleway.dashboard.drawing.labelled_tangle import entry_cells, tangle_lines
+from tangleway.dashboard.drawing.scenario_lines import recovery_line, result_lines, scenario_bar
 from tangleway.dashboard.drawing.signs import ASCII, Signs
 from tangleway.dashboard.drawing.spans import Tone, width
-from tangleway.dashboard.drawing.story_lines import recovery_line, result_lines, story_bar
 from tangleway.dashboard.model import advance, take
 from tangleway.dashboard.observed import MapPoint, ProcessChanged, RunEnded
 from tangleway.dashboard.recording import Recorder
@@ -120,7 +120,7 @@ def test_a_street_graph_names_only_its_sellers():
 
 def test_all_times_are_the_storys():
     model = model_of(began(speed=60.0), SETTLED, news(14, "berta", "seller", story_s=8 * 3600))
-    bar = story_bar(model, Signs(), playback_state="REPLAY x2 00:14/01:00", columns=80)
+    bar = scenario_bar(model, Signs(), playback_state="REPLAY x2 00:14/01:00", columns=80)
     assert words([bar]).startswith("Rush hour 08:00 REPLAY x2")
     assert "00:14" not in words([bar])
     assert "07:50 anna has paid" in words(happenings(model, Signs(), rows=9, columns=80))

@@ -159,7 +159,7 @@ def test_a_reason_is_one_short_printable_line() -> None:
 
 
 def test_an_instant_counts_in_real_seconds() -> None:
-    """Deadlines are real time, whatever the story's speed."""
+    """Deadlines are real time, whatever the scenario's speed."""
     assert Instant(at_us=NOW_US, story_s=1.5).after(2) == NOW_US + 2_000_000
 
 

@@ -30,7 +30,7 @@ from tests.support.records.sold import SETTINGS, sold
 
 
 def terms_with(prices):
-    """Return terms with prices in cents, by the story second at which each begins."""
+    """Return terms with prices in cents, by the simulated second at which each begins."""
     starts_us = tuple(reading(0, at_s).at_us for at_s in prices)
     schedule = Schedule(starts_us=starts_us, levels=tuple(prices.values()))
     price = max(prices.values()) * TOKEN // 100

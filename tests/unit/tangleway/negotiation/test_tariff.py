@@ -216,8 +216,8 @@ def test_the_first_hour_that_covers_counts(hour: float, percent: int) -> None:
     assert hour_percent([NIGHT, RUSH], first_hour=0, at_s=hour * 3_600) == percent
 
 
-def test_a_story_may_begin_at_any_hour() -> None:
-    """Second 0 is the first hour of the story."""
+def test_a_scenario_may_begin_at_any_hour() -> None:
+    """Second 0 is the first hour of the scenario."""
     assert hour_percent([NIGHT], first_hour=22, at_s=0) == 50
     assert hour_percent([NIGHT], first_hour=22, at_s=8 * 3_600) == 100
 
@@ -284,7 +284,7 @@ def test_a_hold_is_never_empty() -> None:
 
 
 def test_hours_may_be_those_of_some_days() -> None:
-    """A story begins on a Monday; a clock shows its own day."""
+    """A scenario begins on a Monday; a clock shows its own day."""
     weekend = HourPrice(from_hour=0, until_hour=24, percent=80, days=(Day.SATURDAY, Day.SUNDAY))
     days = [hour_percent([weekend], first_hour=0, at_s=day * 86_400) for day in range(8)]
     assert days == [100] * 5 + [80, 80, 100]

@@ -18,8 +18,8 @@ from tangleway.runtime import (
 )
 
 
-def test_the_story_begins_at_its_epoch() -> None:
-    """Story time counts from the epoch, as fast as it is told, and is negative before it."""
+def test_the_scenario_begins_at_its_epoch() -> None:
+    """Simulated time counts from the epoch, as fast as it is told, and is negative before it."""
     now_us = SystemClock().now_us()
     clock = SystemClock(speed=60.0, epoch_us=now_us - 10_000_000)
     assert 600.0 <= clock.story_s() < 660.0
@@ -29,7 +29,7 @@ def test_the_story_begins_at_its_epoch() -> None:
 
 
 def test_story_time_never_falls() -> None:
-    """Readings of the story's time are in order."""
+    """Readings of the scenario's time are in order."""
     clock = SystemClock(speed=1e6)
     readings = [clock.story_s() for _ in range(1_000)]
     assert readings == sorted(readings)
@@ -44,7 +44,7 @@ def test_a_machine_that_sleeps_loses_no_time(monkeypatch: pytest.MonkeyPatch) ->
 
 
 async def test_the_machine_clock_waits() -> None:
-    """Waiting lasts at least as long as asked, in story time as in real time."""
+    """Waiting lasts at least as long as asked, in simulated time as in real time."""
     clock = SystemClock(speed=100.0)
     began_s = clock.story_s()
     await clock.sleep(0.01)
@@ -128,8 +128,8 @@ async def test_a_manual_clock_ends_what_takes_too_long() -> None:
     assert clock.sleepers == 0
 
 
-def test_runs_as_the_story_does() -> None:
-    """Without a pause it shows the story's time."""
+def test_runs_as_the_scenario_does() -> None:
+    """Without a pause it shows the scenario's time."""
     time = ServiceTime()
     assert (time.at_s(5), time.at_s(100), time.is_paused) == (5, 100, False)
 
@@ -179,7 +179,7 @@ def test_hours_are_those_of_the_place(zone: str, hour: int) -> None:
         assert (shown.weekday(), shown.hour, shown.minute) == (2, hour, 0)
 
 
-def test_a_story_has_its_own_hours() -> None:
+def test_a_scenario_has_its_own_hours() -> None:
     """They begin at the first hour, on a Monday; so do those of a site that names one."""
     assert place_time("UTC", first_hour=20, at_s=5 * 3_600).strftime("%A %H:%M") == "Tuesday 01:00"
     assert place_time("UTC", first_hour=20, at_us=NOON_US).hour == 20
@@ -195,7 +195,7 @@ def test_a_story_has_its_own_hours() -> None:
     ],
 )
 def test_a_car_comes_now_or_later(clock: ClockSettings, arrival_us: int, at_us: int | None) -> None:
-    """A story, which has a speed or a beginning of its own, has no time by the clock."""
+    """A scenario, which has a speed or a beginning of its own, has no time by the clock."""
     assert clock_us(clock, now_us=NOON_US, arrival_us=arrival_us) == at_us
 
 

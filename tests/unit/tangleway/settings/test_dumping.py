@@ -28,7 +28,7 @@ class Place(msgspec.Struct, frozen=True, forbid_unknown_fields=True, tag="place"
     inner: dict[str, int] = {}
 
 
-class Story(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Scenario(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A whole file."""
 
     title: str
@@ -55,8 +55,8 @@ places = st.builds(
     colour=st.sampled_from(Colour),
     inner=st.dictionaries(texts, st.integers(-(2**63), 2**63 - 1), max_size=2),
 )
-stories = st.builds(
-    Story,
+scenario_list = st.builds(
+    Scenario,
     title=texts,
     count=st.integers(-(2**63), 2**63 - 1),
     on=st.booleans(),
@@ -68,18 +68,20 @@ stories = st.builds(
 
 
 @pytest.mark.heavy
-@given(story=stories)
-def test_loads_into_the_same(story: Story, tmp_path_factory: pytest.TempPathFactory) -> None:
+@given(scenario=scenario_list)
+def test_loads_into_the_same(scenario: Scenario, tmp_path_factory: pytest.TempPathFactory) -> None:
     """Any settings come back equal, whatever characters and tables they hold."""
     path = tmp_path_factory.getbasetemp() / "story.toml"
-    path.write_text(dump(story), encoding="utf-8", newline="")
-    assert load(path, Story, environment={}) == story
+    path.write_text(dump(scenario), encoding="utf-8", newline="")
+    assert load(path, Scenario, environment={}) == scenario
 
 
 def test_reads_well() -> None:
     """The text is what a person would have written: own keys first, then sections."""
-    story = Story(title="x", places=(Place(name="a", at_m=(1.0, 2.5)),), free={"b c": {"d": ["e"]}})
-    assert dump(story) == (
+    scenario = Scenario(
+        title="x", places=(Place(name="a", at_m=(1.0, 2.5)),), free={"b c": {"d": ["e"]}}
+    )
+    assert dump(scenario) == (
         'title = "x"\ncount = 0\non = true\nrows = []\n\n'
         '[[places]]\ntype = "place"\nname = "a"\nat_m = [1.0, 2.5]\ncolour = "red"\n\n'
         '[places.inner]\n\n[free."b c"]\nd = ["e"]\n'

@@ -36,7 +36,7 @@ class Energy(msgspec.Struct, frozen=True, tag="energy"):
     price_per_kwh: int
 
 
-class Story(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class Scenario(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A whole file."""
 
     title: str
@@ -65,7 +65,7 @@ def write(folder: Path, text: str) -> Path:
 def sentence(folder: Path, text: str, **environment: str) -> str:
     """Return what the error about a settings file says after the folder's name."""
     with pytest.raises(SettingsError) as caught:
-        load(write(folder, text), Story, environment=environment)
+        load(write(folder, text), Scenario, environment=environment)
     return str(caught.value).removeprefix(f"{folder}/")
 
 
@@ -88,7 +88,7 @@ def test_reads_everything(tmp_path: Path) -> None:
         price_per_kwh = 250_000
         """,
     )
-    assert load(path, Story, environment={}) == Story(
+    assert load(path, Scenario, environment={}) == Scenario(
         title="Commute",
         clock=Clock(speed=60.0),
         cars=(Car(name="ada", policy="fastest"),),
@@ -171,7 +171,7 @@ def test_names_the_line_that_is_not_text(tmp_path: Path) -> None:
     path = tmp_path / "commute.toml"
     path.write_bytes(b'title = "x"\n# \xff\n')
     with pytest.raises(SettingsError, match=r"line 2 is not UTF-8 text: save the file as UTF-8$"):
-        load(path, Story, environment={})
+        load(path, Scenario, environment={})
 
 
 def test_refuses_deep_nesting(tmp_path: Path) -> None:
@@ -190,9 +190,9 @@ def test_names_a_missing_file(tmp_path: Path) -> None:
     with pytest.raises(
         SettingsError, match=r"nowhere.toml: this file does not exist: name another one"
     ):
-        load(tmp_path / "nowhere.toml", Story, environment={})
+        load(tmp_path / "nowhere.toml", Scenario, environment={})
     with pytest.raises(SettingsError, match=r"cannot read .*: Is a directory"):
-        load(tmp_path, Story, environment={})
+        load(tmp_path, Scenario, environment={})
 
 
 def test_the_exit_code_is_that_of_wrong_input() -> None:

@@ -10,7 +10,7 @@ from tangleway.settings import SettingsError, load, text_of
 TEXT = 'title = "Müllers Säule"\nspeed = 2\n'
 
 
-class Story(msgspec.Struct, frozen=True):
+class Scenario(msgspec.Struct, frozen=True):
     """A whole file."""
 
     title: str
@@ -35,7 +35,7 @@ def test_a_file_is_read_as_it_was_saved(tmp_path: Path, content: bytes) -> None:
     """A mark, UTF-16 and other line ends change nothing."""
     path = tmp_path / "story.toml"
     path.write_bytes(content)
-    assert load(path, Story, environment={}) == Story("Müllers Säule", 2)
+    assert load(path, Scenario, environment={}) == Scenario("Müllers Säule", 2)
     assert text_of(content) == TEXT
 
 
@@ -45,17 +45,17 @@ def test_a_code_page_is_not_guessed(tmp_path: Path, code_page: str) -> None:
     path = tmp_path / "story.toml"
     path.write_bytes(b"speed = 2\n" + TEXT.partition("\n")[0].encode(code_page))
     with pytest.raises(SettingsError, match=r"line 2 is not UTF-8 text: save the file as UTF-8$"):
-        load(path, Story, environment={})
+        load(path, Scenario, environment={})
 
 
 def test_a_copied_block_of_code_is_read(tmp_path: Path) -> None:
     """Its fence is no part of it, and errors name the lines as they stand in the file."""
     path = tmp_path / "story.toml"
     path.write_text(f"```toml\n{TEXT}```\n", "utf-8")
-    assert load(path, Story, environment={}) == Story("Müllers Säule", 2)
+    assert load(path, Scenario, environment={}) == Scenario("Müllers Säule", 2)
     path.write_text(f"```\n{TEXT}speed\n```", "utf-8")
     with pytest.raises(SettingsError, match="line 4"):
-        load(path, Story, environment={})
+        load(path, Scenario, environment={})
 
 
 @pytest.mark.parametrize(
@@ -71,5 +71,5 @@ def test_signs_that_only_look_right_are_named(tmp_path: Path, line: str, cause: 
     path = tmp_path / "story.toml"
     path.write_text(f"# a story\n{line}\n", "utf-8")
     with pytest.raises(SettingsError) as caught:
-        load(path, Story, environment={})
+        load(path, Scenario, environment={})
     assert str(caught.value).endswith(f"; that line has {cause}")

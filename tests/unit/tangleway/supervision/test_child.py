@@ -1,4 +1,4 @@
-"""One process of a story: its command, its log, its word, its end."""
+"""One process of a scenario: its command, its log, its word, its end."""
 
 import asyncio
 import json
@@ -139,7 +139,7 @@ def test_command_names_every_configuration() -> None:
 
 
 def test_settings_variables_are_not_inherited() -> None:
-    """A variable that overrides one agent's settings must not reach all of a story's."""
+    """A variable that overrides one agent's settings must not reach all of a scenario's."""
     inherited = child_environment({"PATH": "/bin", "TANGLEWAY_CLOCK_SPEED": "9"})
     assert inherited == {"PATH": "/bin", "PYTHONUNBUFFERED": "1"}
 

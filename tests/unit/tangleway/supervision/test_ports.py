@@ -1,4 +1,4 @@
-"""Ports of a run: free ones that no outgoing connection gets, or the ones that a story fixes."""
+"""Ports of a run: free ones that no outgoing connection gets, or the ones that a scenario fixes."""
 
 import socket
 import sys
@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from tangleway.supervision.errors import StoryPortError
+from tangleway.supervision.errors import ScenarioPortError
 from tangleway.supervision.ports import CHOICE, HOST, choose_ports
 
 
@@ -18,7 +18,7 @@ def test_free_ports_differ_and_lie_below_outgoing_ones() -> None:
 
 
 def test_fixed_port_is_kept() -> None:
-    """A port that a story fixes is used when it is free."""
+    """A port that a scenario fixes is used when it is free."""
     (free,) = choose_ports(0)
     assert choose_ports(0, free)[1] == free
 
@@ -32,7 +32,7 @@ def test_a_port_is_kept_for_whoever_is_to_listen_there(monkeypatch: pytest.Monke
         for _ in range(2):
             with socket.create_server((HOST, port)):
                 pass
-            with pytest.raises(StoryPortError, match="no port is free between"):
+            with pytest.raises(ScenarioPortError, match="no port is free between"):
                 choose_ports(0)
     assert choose_ports(0) == (port,)
 
@@ -43,7 +43,7 @@ def test_taken_port_is_named() -> None:
         other.bind((HOST, 0))
         other.listen()
         taken = other.getsockname()[1]
-        with pytest.raises(StoryPortError, match=rf"port {taken} of 127.0.0.1 is in use"):
+        with pytest.raises(ScenarioPortError, match=rf"port {taken} of 127.0.0.1 is in use"):
             choose_ports(0, taken)
 
 
@@ -55,5 +55,5 @@ def test_no_free_port(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(
             "tangleway.supervision.ports.CHOICE", range(other.getsockname()[1], 65536)[:1]
         )
-        with pytest.raises(StoryPortError, match="no port is free between"):
+        with pytest.raises(ScenarioPortError, match="no port is free between"):
             choose_ports(0)

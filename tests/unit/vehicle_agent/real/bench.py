@@ -64,7 +64,7 @@ class CarBench:
 
     def __init__(self):
         self.loop, self.numbers = VirtualLoop(), itertools.count(1)
-        self.clock = SimulatedClock(self.loop, began_us=NOW_US, story_began_s=0, speed=1)
+        self.clock = SimulatedClock(self.loop, began_us=NOW_US, began_simulated_s=0, speed=1)
         self.sellers, self.adverts, self.lines, self.log = {}, {}, [], []
         self.balance, self.has_ledger = 100 * TOKEN, True
         self._settings, self._running = USUAL, None

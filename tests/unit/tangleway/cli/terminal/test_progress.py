@@ -7,18 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from scenarios import LedgerMoved, StoryBegan, StoryStepBegan
+from scenarios import LedgerMoved, ScenarioBegan, ScenarioStepBegan
 from tangleway.cli.terminal import progress
 from tangleway.cli.terminal.progress import EventLines, Window
 from tangleway.dashboard.run_window import STOP_THE_RUN
 
-BEGAN = StoryBegan("Test", (), {}, 2, Path("/run"))
+BEGAN = ScenarioBegan("Test", (), {}, 2, Path("/run"))
 
 
 def test_lines(capsys: pytest.CaptureFixture[str]) -> None:
     """Each thing that happens is a line with its time, on standard error."""
     written = EventLines()
-    written.take(StoryStepBegan("starting the ledger"))
+    written.take(ScenarioStepBegan("starting the ledger"))
     written.take(LedgerMoved(1, 0))
     out, errors = capsys.readouterr()
     assert out == ""
@@ -55,7 +55,7 @@ async def test_a_dashboard_is_left(
     written = EventLines()
     window = Window(written)
     window.take(BEGAN)
-    window.take(StoryStepBegan("unseen"))
+    window.take(ScenarioStepBegan("unseen"))
     await asyncio.sleep(0)
     errors = capsys.readouterr().err
     assert "q closes it" in errors
@@ -64,7 +64,7 @@ async def test_a_dashboard_is_left(
     assert window._shown is not None
     await window._shown
     await window.close()
-    window.take(StoryStepBegan("seen"))
+    window.take(ScenarioStepBegan("seen"))
     errors = capsys.readouterr().err
     assert words in errors
     assert "seen" in errors

@@ -17,8 +17,8 @@ from scenarios import (
     ProcessReady,
     ProcessRestarts,
     ProcessStruck,
-    StoryBegan,
-    StoryStepBegan,
+    ScenarioBegan,
+    ScenarioStepBegan,
     TimeIsUp,
 )
 from tangleway.cli.terminal.run_lines import RunLines
@@ -46,7 +46,7 @@ def lines() -> RunLines:
     fresh = RunLines()
     agents = (("vehicle", "anna"), ("charger", "mill"))
     names = {ANNA: "anna", MILL: "mill"}
-    said = fresh.take(StoryBegan("Test", agents, names, 3, Path("/run")))
+    said = fresh.take(ScenarioBegan("Test", agents, names, 3, Path("/run")))
     assert list(said) == ["Test begins"]
     return fresh
 
@@ -54,7 +54,7 @@ def lines() -> RunLines:
 @pytest.mark.parametrize(
     ("happening", "line"),
     [
-        (StoryStepBegan("starting the ledger"), "starting the ledger"),
+        (ScenarioStepBegan("starting the ledger"), "starting the ledger"),
         (ProcessReady("node", 7, 0.52), "node is ready: after 0.5 s (process 7)"),
         (
             ProcessReady("second-node", 7, 0.52, stands_by=True),
@@ -77,7 +77,7 @@ def lines() -> RunLines:
         (TimeIsUp(60.0), "time limit of 60 s reached"),
     ],
 )
-def test_lines(lines: RunLines, happening: StoryStepBegan, line: str) -> None:
+def test_lines(lines: RunLines, happening: ScenarioStepBegan, line: str) -> None:
     """Each thing that happens to processes is one line."""
     assert list(lines.take(happening)) == [line]
 

@@ -31,7 +31,7 @@ async def test_a_charge_is_listed(tmp_path: Path, capsys: pytest.CaptureFixture[
     town = await Town.of("anna", "mill")
     mine = car(itinerary=(Charge(budget=20_000, energy_wh=2_000),))
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with (
             open_shop(town, charger("mill", position_m=MILL)) as shop,
             town.runtime(mine, "vehicle") as runtime,
@@ -39,7 +39,7 @@ async def test_a_charge_is_listed(tmp_path: Path, capsys: pytest.CaptureFixture[
             await VehicleAgent(mine, runtime).run()
             await town.until_idle(shop.desk)
 
-    await town.play(story(), limit_s=900)
+    await town.play(scenario(), limit_s=900)
     journal = await SqlJournal.open(tmp_path / "car.db")
     for entry in await town.entries("anna"):
         await journal.save(entry)

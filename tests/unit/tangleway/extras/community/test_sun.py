@@ -15,8 +15,8 @@ from charger_agent.power.planner import Planner
 from charger_agent.settings import SunSettings
 from charger_agent.site import Outlet, Site
 from scenarios.reporting.page import page_of
+from scenarios.schema.loading import find_scenario, load_scenario
 from scenarios.simulation.play import simulate
-from scenarios.story.loading import find_story, load_story
 from tangleway.capacity import QuarterClock
 from tangleway.extras.community.months import BillingMonth
 from tangleway.extras.community.sun import SunHours, SunWaiting, SurplusAhead, is_patient
@@ -208,9 +208,9 @@ async def test_no_car_waits_without_a_usable_file_and_the_log_says_so_once(sun_f
     assert [line["event"][:12] for line in logs] == ["no car waits"]
 
 
-def test_the_cars_of_the_story_follow_the_sun_despite_faults():
+def test_the_cars_of_the_scenario_follow_the_sun_despite_faults():
     """With this seed, a restarted garage loses a bill while an older voucher is on its way."""
-    outcome = simulate(load_story(find_story("neighbours")), 1, is_pictured=True)
+    outcome = simulate(load_scenario(find_scenario("neighbours")), 1, is_pictured=True)
     assert [finding for finding in outcome.findings if not finding.ok] == []
     assert {"cars_are_ready", "corrections_are_local"} <= {each.name for each in outcome.findings}
 

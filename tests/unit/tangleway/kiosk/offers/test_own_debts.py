@@ -15,7 +15,7 @@ from tests.unit.tangleway.kiosk.charging_visitor import OUTLETS, charge
 pytestmark = pytest.mark.heavy
 
 OFFLINE_S = 200
-"""How long the kiosk is offline: longer than the site waits for the next voucher. [story s]"""
+"""How long the kiosk is offline: longer than the site waits for the next voucher. [simulated s]"""
 
 
 @pytest.fixture(autouse=True)

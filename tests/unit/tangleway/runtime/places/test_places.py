@@ -1,4 +1,4 @@
-"""Story times become real deadlines, and terms are made of them."""
+"""Scenario times become real deadlines, and terms are made of them."""
 
 import pytest
 
@@ -16,7 +16,7 @@ SECOND_US = 1_000_000
 @pytest.mark.parametrize("speed", [1.0, 60.0])
 @pytest.mark.parametrize(("arrives_in_s", "waits_s"), [(-50, 0), (0, 0), (120, 120)])
 def test_a_place_is_kept_after_the_arrival(speed: float, arrives_in_s: int, waits_s: int) -> None:
-    """Story seconds pass faster, delays of programs do not; an arrival gone by is now."""
+    """Simulated seconds pass faster, delays of programs do not; an arrival gone by is now."""
     clock = ManualClock(speed=speed)
     arrival_us = clock.now_us() + round(arrives_in_s / speed * SECOND_US)
     deadlines = Deadlines.of(clock, arrival_us=arrival_us, kept_s=600)

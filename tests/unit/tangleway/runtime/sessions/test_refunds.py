@@ -46,9 +46,9 @@ async def town() -> Town:
 
 
 async def refunding(
-    town: Town, story: Callable[[Refunds, Entry, Runtime], Awaitable[None]]
+    town: Town, scenario: Callable[[Refunds, Entry, Runtime], Awaitable[None]]
 ) -> None:
-    """Play a story with the refunds of the car park as it is started anew, and its only session."""
+    """Play a scenario with the refunds of the car park as it is started anew, and its only session."""
 
     async def play() -> None:
         async with town.runtime(car_park(), "car_park") as runtime:
@@ -56,7 +56,7 @@ async def refunding(
             await refunds.resume()
             (entry,) = await town.entries("square")
             try:
-                await story(refunds, entry, runtime)
+                await scenario(refunds, entry, runtime)
             finally:
                 await refunds.close()
 
@@ -79,7 +79,7 @@ async def credited(town: Town) -> int:
 async def test_gives_all_back_once(town: Town) -> None:
     """The car has its money again, the session its credit, and a second try is refused."""
 
-    async def story(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
+    async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         found = await refunds.find(entry.dialogue[:6].upper())
         refund = await refunds.give_back(found, None, within_s=WITHIN_S)
         assert refund.amount == entry.paid
@@ -89,7 +89,7 @@ async def test_gives_all_back_once(town: Town) -> None:
         with pytest.raises(RefusedError, match="which is possible only once"):
             await refunds.give_back(entry, 1, within_s=WITHIN_S)
 
-    await refunding(town, story)
+    await refunding(town, scenario)
     assert (town.balance("anna"), town.balance("square")) == (GRANT, GRANT)
     (entry,) = await town.entries("square")
     assert await credited(town) == entry.paid
@@ -98,13 +98,13 @@ async def test_gives_all_back_once(town: Town) -> None:
 async def test_two_hands_at_once_give_back_once(town: Town) -> None:
     """Whoever comes second is refused, though nothing is on the ledger yet."""
 
-    async def story(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
+    async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         both = [refunds.give_back(entry, 10, within_s=WITHIN_S) for _ in range(2)]
         first, second = await asyncio.gather(*both, return_exceptions=True)
         assert isinstance(second, RefusedError)
         assert not isinstance(first, BaseException)
 
-    await refunding(town, story)
+    await refunding(town, scenario)
     assert await credited(town) == 10
     (entry,) = await town.entries("square")
     assert town.balance("anna") == GRANT - entry.paid + 10
@@ -126,12 +126,12 @@ async def test_never_more_than_was_paid(town: Town, amount: int) -> None:
     """Nor nothing, nor less than that; no token moves."""
     before = town.balance("anna")
 
-    async def story(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
+    async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         with pytest.raises(RefusedError, match="were paid for this session"):
             await refunds.give_back(entry, amount, within_s=WITHIN_S)
         assert not await runtime.journal.notes(DEBT_NOTE)
 
-    await refunding(town, story)
+    await refunding(town, scenario)
     assert town.balance("anna") == before
 
 
@@ -280,13 +280,13 @@ async def test_an_empty_account_gives_nothing_back(town: Town) -> None:
     )
     assert answer.verdict is Verdict.ACCEPTED
 
-    async def story(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
+    async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         with pytest.raises(PaymentRefusedError, match="INSUFFICIENT_FUNDS"):
             await refunds.give_back(entry, None, within_s=WITHIN_S)
         await town.grant("square")
         await refunds.give_back(entry, None, within_s=WITHIN_S)
 
-    await refunding(town, story)
+    await refunding(town, scenario)
     (entry,) = await town.entries("square")
     assert await credited(town) == entry.paid
 
@@ -297,8 +297,8 @@ async def test_an_empty_account_gives_nothing_back(town: Town) -> None:
 async def test_finds_one_session_or_says_why(town: Town, beginning: str, why: str) -> None:
     """A slip of the finger pays nobody."""
 
-    async def story(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
+    async def scenario(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         with pytest.raises(InputError, match=why):
             await refunds.find(beginning)
 
-    await refunding(town, story)
+    await refunding(town, scenario)

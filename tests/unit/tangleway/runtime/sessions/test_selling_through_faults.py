@@ -209,7 +209,7 @@ async def test_a_driver_that_ignores_its_cancellation_is_left_behind(town: Town)
             except asyncio.CancelledError:
                 continue
 
-    async def story() -> None:
+    async def scenario() -> None:
         async with open_shop(town, charger()) as shop, shopper(town) as anna:
             deal = await begin(anna)
             shop.trade.read = stuck
@@ -218,7 +218,7 @@ async def test_a_driver_that_ignores_its_cancellation_is_left_behind(town: Town)
             await town.until_idle(shop.desk)
 
     try:
-        await town.play(story())
+        await town.play(scenario())
     finally:
         ended.set()
     await town.check_books("anna", "mill")

@@ -1,0 +1,1 @@
+"""The format of scenarios: their tables, agents, behaviours, and keys."""

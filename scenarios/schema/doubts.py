@@ -1,0 +1,188 @@
+"""Finds what a valid scenario probably does not mean, and the keys that have no effect in it."""
+
+import datetime as dt
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from charger_agent import ChargerSettings
+from ledger_core import Currency, InputError, using_currency
+from scenarios.schema.default_doubts import default_doubts
+from scenarios.schema.document import Scenario
+from scenarios.schema.member_tables import Member
+from scenarios.schema.roster import seller_settings
+from scenarios.schema.series_doubts import series_doubts
+from scenarios.schema.sites import SIMULATED, sun_w
+from scenarios.schema.timeline import clock_zone
+from scenarios.schema.unit_doubts import unit_doubts
+from tangleway.runtime import place_time
+from tangleway.settings import read_table
+from tangleway.settings.bare_numbers import leaves
+from tangleway.settings.computed import plain_values
+from tangleway.settings.times import dated
+from vehicle_agent import Charge
+
+MAP_KEYS = ("place", "road")
+
+WARNINGS_SUFFIX = ".script-warnings"
+
+
+def scenario_doubts(scenario: Scenario, table: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return a sentence for each probable mistake in a scenario, which was read from `table`."""
+    agents = {key: each for key, each in table.items() if key not in MAP_KEYS}
+    plain = plain_values(agents, rounds=False)
+    written = dict(leaves(plain))
+    with using_currency(Currency(scenario.network.currency)):
+        return (
+            *unit_doubts(scenario, written),
+            *series_doubts(scenario, table, clock_zone(plain)),
+            *default_doubts(scenario, written),
+            *_zone_doubts(scenario, written),
+            *_device_doubts(scenario, written),
+            *_grid_doubts(scenario, written),
+            *_floor_doubts(written),
+            *_owner_doubts(scenario),
+            *_class_doubts(scenario),
+            *_seller_doubts(scenario),
+            *(
+                f"{vehicle.name}: {doubt}"
+                for vehicle in scenario.vehicle
+                for doubt in _vehicle_doubts(vehicle)
+            ),
+        )
+
+
+def save_warnings(file: Path, warnings: Sequence[str]) -> None:
+    """Save the warnings about a script's table beside the file that was generated from it.
+
+    That file also has values that nobody wrote, so warnings about it would be false.
+    """
+    file.with_suffix(WARNINGS_SUFFIX).write_bytes(msgspec.json.encode(warnings))
+
+
+def warnings_of_file(scenario: Scenario, file: Path) -> tuple[str, ...]:
+    """Return the probable mistakes in a scenario's file, or in the script that generated it."""
+    try:
+        saved = file.with_suffix(WARNINGS_SUFFIX).read_bytes()
+        return msgspec.json.decode(saved, type=tuple[str, ...])
+    except (OSError, msgspec.DecodeError):
+        return scenario_doubts(scenario, read_table(file))
+
+
+def _zone_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
+    begins = dated(written.get("begins_at"))
+    if not isinstance(begins, dt.datetime) or begins.tzinfo is None:
+        return
+    for key, zone in written.items():
+        if key.endswith(".pricing.time_zone"):
+            local = place_time(zone, first_day=scenario.first_day, at_s=scenario.begins_s)
+            if local.utcoffset() != begins.utcoffset():
+                yield (
+                    f"begins_at is in another zone than {key}, but a scenario has only one clock:"
+                    f' write "{begins.astimezone(local.tzinfo).isoformat()}"'
+                )
+
+
+def _device_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
+    for key, value in written.items():
+        if key.endswith((".move_s", ".pulse_s")) and value:
+            yield f"{key} delays no car, because queues at barriers are not modelled: delete it"
+        elif key.endswith(".pricing.first_hour") and value and scenario.begins_s:
+            yield f"{key} has no effect, because begins_at sets the scenario's clock: delete it"
+
+
+def _grid_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
+    times = [
+        (at_s, key)
+        for key, at_s in written.items()
+        if ".operator.options." in key and key.endswith(".at_s")
+        if isinstance(at_s, int | float) and at_s > 0
+    ]
+    first_s, first_key = min(times, default=(0, ""))
+    if 0 < scenario.begins_s <= first_s:
+        yield (
+            f"{first_key} counts from begins_at, but up to version 0.3.0 from midnight: write the"
+            ' operator\'s times as times of day such as "17:00", or with a unit such as "9 h"'
+        )
+
+
+def _floor_doubts(written: Mapping[str, Any]) -> Iterator[str]:
+    for key in written:
+        floor = key.removesuffix("negotiate") + "floor_percent"
+        if key.endswith(".pricing.negotiate") and floor not in written:
+            yield f"{key} can give at most 10 % off: set {floor} to its lowest price"
+
+
+def _owner_doubts(scenario: Scenario) -> Iterator[str]:
+    for shop in getattr(scenario, "shop", ()):
+        if shop.owner and shop.funds != Member(name=shop.name).funds:
+            yield f"{shop.name}: funds has no effect, because it uses its owner's account"
+
+
+def _class_doubts(scenario: Scenario) -> Iterator[str]:
+    vehicles: tuple[Any, ...] = scenario.vehicle
+    gates: tuple[Any, ...] = scenario.toll_gate
+    classes = {each.vehicle_class for each in vehicles}
+    for gate in gates:
+        if classes and classes.isdisjoint(gate.pricing.classes):
+            yield (
+                f"{gate.name}: no vehicle of the scenario can pass: add a price for"
+                f" {min(classes)!r} to pricing.classes"
+            )
+
+
+def _seller_doubts(scenario: Scenario) -> Iterator[str]:
+    for seller in seller_settings(scenario):
+        found = [*getattr(seller, "own_doubts", tuple)()]
+        pricing = seller.pricing
+        if not (pricing.customers_file or pricing.kiosks):
+            found += [
+                f"pricing.groups: {group.name} has no members: name its cars in accounts"
+                for group in pricing.groups
+                if not group.accounts
+            ]
+        if isinstance(seller, ChargerSettings):
+            found += [*_sun_doubts(seller), *_outlet_doubts(seller, scenario)]
+        yield from (f"{seller.name}: {doubt}" for doubt in dict.fromkeys(found))
+
+
+def _sun_doubts(site: ChargerSettings) -> Iterator[str]:
+    if site.sun is None:
+        if site.pricing.waits_percent != 100:
+            yield "pricing.waits_percent has no effect: add sun"
+        return
+    try:
+        if site.sun.file and 0 < max(sun_w(site.sun)) < 1_000:
+            yield "sun.file stays below 1 kW: write its powers in watts"
+    except (OSError, InputError) as error:
+        yield f"sun.file cannot be used, so there is no sun: {error}"
+    if site.meter is not None and site.meter.driver != SIMULATED:
+        yield 'sun adds no power beside this meter: set meter.driver = "simulated"'
+
+
+def _outlet_doubts(site: ChargerSettings, scenario: Scenario) -> Iterator[str]:
+    for options in (site.options_of(each) for each in site.outlets if each.driver == SIMULATED):
+        if options.get("car_phases", 3) != 3 and not options.get("phases"):
+            yield "car_phases has no effect at an outlet with direct current: set its phases"
+        for key, at_s in options.items():
+            if (
+                key.endswith("_at_s")
+                and isinstance(at_s, int | float)
+                and 0 < at_s < scenario.begins_s
+            ):
+                yield (
+                    f"{key} counts from midnight, so it is before the scenario begins: write a time"
+                    ' of day such as "08:10"'
+                )
+
+
+def _vehicle_doubts(vehicle: Any) -> Iterator[str]:  # noqa: ANN401 (its class is made at run time)
+    charges = [step for step in vehicle.steps if isinstance(step, Charge)]
+    if vehicle.again:
+        yield "again has no effect, because a scenario starts each car once: repeat the steps"
+    if vehicle.vary.energy_wh and not any(step.energy_wh for step in charges):
+        yield "vary.energy_wh has no effect: list a charge without to_percent"
+    if any(step.stays_s and step.leaves_s is not None for step in charges):
+        yield "stays_s has no effect beside leaves_s: delete one of them"

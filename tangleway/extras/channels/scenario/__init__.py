@@ -1,0 +1,1 @@
+"""Data channels in scenarios: sensors, readers, cheats, checks and deliberate bugs."""

@@ -1,1 +1,0 @@
-"""Data channels in stories: sensors, readers, cheats, checks and deliberate bugs."""

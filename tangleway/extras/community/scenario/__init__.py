@@ -1,0 +1,1 @@
+"""An energy community in scenarios: its homes, checks and chart."""

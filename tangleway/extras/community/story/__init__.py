@@ -1,1 +1,0 @@
-"""An energy community in stories: its homes, checks and chart."""

@@ -1,0 +1,1 @@
+"""Feeders in scenarios: their meter and control room, checks and deliberate bugs."""

@@ -1,1 +1,0 @@
-"""Feeders in stories: their meter and control room, checks and deliberate bugs."""

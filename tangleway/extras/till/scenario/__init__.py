@@ -1,0 +1,1 @@
+"""Tills in scenarios: their agents, a thief, checks and deliberate bugs."""

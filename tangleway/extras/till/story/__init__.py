@@ -1,1 +1,0 @@
-"""Tills in stories: their agents, a thief, checks and deliberate bugs."""
