@@ -35,11 +35,11 @@ class GantryTolls:
         self._runtime, self._tolls = runtime, tolls
         self._notes = JournalNotes(runtime.journal, OWED_NOTE, _OwedToll)
         self._owed: asyncio.Queue[_OwedToll] = asyncio.Queue()
-        self._deals: dict[str, BuyerSession] = {}
+        self._buyer_sessions: dict[str, BuyerSession] = {}
 
     async def load(self, resumed: Collection[BuyerSession]) -> None:
         """Add the tolls that an earlier run has left unpaid."""
-        self._deals = {each.memory.dialogue.hex(): each for each in resumed}
+        self._buyer_sessions = {each.memory.dialogue.hex(): each for each in resumed}
         for toll in (await self._notes.all()).values():
             self._owed.put_nowait(toll)
 
@@ -75,20 +75,20 @@ class GantryTolls:
     async def _pay(self, toll: _OwedToll) -> None:
         if await self._is_paid(toll):
             return
-        deal = await self._tolls.agree_with_gantry(toll.need, crossed_us=toll.crossed_us)
-        if deal is None:
+        session = await self._tolls.agree_with_gantry(toll.need, crossed_us=toll.crossed_us)
+        if session is None:
             return
 
-        toll.dialogue = deal.memory.dialogue.hex()
-        self._deals[toll.dialogue] = deal
+        toll.dialogue = session.memory.dialogue.hex()
+        self._buyer_sessions[toll.dialogue] = session
         await self._notes.set(toll.key, toll)
-        await self._tolls.pay(deal)
+        await self._tolls.pay(session)
         if not await self._is_paid(toll):
             raise UnavailableError("the gantry has not collected the toll: pay it again")
 
     async def _is_paid(self, toll: _OwedToll) -> bool:
         """Wait for the result of the latest attempt, so that no toll is paid twice."""
-        if (deal := self._deals.pop(toll.dialogue, None)) is not None:
-            return cost_of(await deal.result()) > 0
+        if (session := self._buyer_sessions.pop(toll.dialogue, None)) is not None:
+            return cost_of(await session.result()) > 0
         entry = await self._runtime.journal.session(toll.dialogue)
         return entry is not None and cost_of(DialogueState.decode(entry.snapshot)) > 0

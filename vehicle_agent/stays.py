@@ -124,7 +124,7 @@ class ParkingStays:
         return min(duration_s, BOOKING_MAX_S * self._clock.speed)
 
     async def park(
-        self, visit: Visit, deal: BuyerSession, *, left_s: float, overstay_s: float = 0
+        self, visit: Visit, session: BuyerSession, *, left_s: float, overstay_s: float = 0
     ) -> None:
         """Stay as long as wanted and ask to leave, unless the agreement ends earlier.
 
@@ -136,7 +136,7 @@ class ParkingStays:
         stays_on = booked_s < left_s
         duration_s = booked_s if stays_on else left_s + overstay_s
         waiting = asyncio.create_task(self._clock.sleep_story(duration_s))
-        ending = asyncio.create_task(deal.result())
+        ending = asyncio.create_task(session.result())
         try:
             await asyncio.wait({waiting, ending}, return_when=asyncio.FIRST_COMPLETED)
         finally:
@@ -146,7 +146,7 @@ class ParkingStays:
         if stays_on:
             await visit.end_booking()
         else:
-            await deal.stop("the car leaves")
+            await session.stop("the car leaves")
 
     async def finish(self, visit: Visit, *, until_s: float = 0.0) -> bool:
         """Continue a stay whose agreement has ended, and leave when its time is over.
@@ -169,18 +169,18 @@ class ParkingStays:
             self._car.doing = "getting out of the car park"
             left_s = max(0.0, until_s - self._clock.story_s())
             budget = await self._price_max(visit, stay, left_s=left_s) - visit.cost
-            deal = await self._agree(stay, left_s=self.bookable_s(left_s), budget=budget)
+            session = await self._agree(stay, left_s=self.bookable_s(left_s), budget=budget)
 
-            if (ending := ending_of(deal.memory)) in EXIT_OPENS:
+            if (ending := ending_of(session.memory)) in EXIT_OPENS:
                 if ending is Ending.PAYS_LATER:
-                    await self._save_promise(stay, deal.terms.limits.amount_max)
+                    await self._save_promise(stay, session.terms.limits.amount_max)
                 await visit.record_exit()
                 return was_inside or ending is Ending.PAYS_LATER
 
             was_inside, began_s = True, physics_s(self._clock)
-            await self._use_agreement(visit, deal, left_s=left_s)
+            await self._use_agreement(visit, session, left_s=left_s)
             # An agreement that has ended is simply renewed; one that stays open means being stuck.
-            memory = deal.memory
+            memory = session.memory
             is_still_open = memory.started is not None and not memory.ended
             if is_still_open and not memory.has_left:
                 failed_exits += 1
@@ -241,22 +241,22 @@ class ParkingStays:
             return True  # It is paid, even if the car park asks for more.
 
         budget = promised - promise.cost
-        deal = await self._agree(stay, left_s=0, budget=budget, place=PAID_LATER)
-        if deal.memory.terms is None and not promise.cost:
+        session = await self._agree(stay, left_s=0, budget=budget, place=PAID_LATER)
+        if session.memory.terms is None and not promise.cost:
             # The promise is not due on its own, so the car may still need the exit.
-            deal = await self._agree(stay, left_s=0, budget=budget)
-        ending = ending_of(deal.memory)
+            session = await self._agree(stay, left_s=0, budget=budget)
+        ending = ending_of(session.memory)
         if ending not in EXIT_OPENS:  # Afterwards, the car park says whether that was everything.
-            await self._use_agreement(promise, deal, left_s=0)
+            await self._use_agreement(promise, session, left_s=0)
         return ending is Ending.EXIT_IS_FREE
 
-    async def _use_agreement(self, visit: Visit, deal: BuyerSession, *, left_s: float) -> None:
+    async def _use_agreement(self, visit: Visit, session: BuyerSession, *, left_s: float) -> None:
         """Start an agreement that was made from inside, and wait for its end."""
-        self._expenses.add(deal)
-        await visit.add(deal)
-        if await deal.begin(0):
-            await self.park(visit, deal, left_s=left_s)
-        await wait_for_end(deal, self._clock, from_inside=True)
+        self._expenses.add(session)
+        await visit.add(session)
+        if await session.begin(0):
+            await self.park(visit, session, left_s=left_s)
+        await wait_for_end(session, self._clock, from_inside=True)
         self._car.doing = f"at {self._car.place}"
 
     async def _save_promise(self, stay: CarParkStay, amount: int) -> None:
@@ -303,23 +303,23 @@ class ParkingStays:
         while refusals < REFUSALS_MAX and silences < SILENCES_MAX:
             # After each second refusal, the car asks as if the car park had an earlier version.
             is_old = refusals % 2 == 1
-            deal = await self._ask_for_offer(stay, left_s=left_s, is_old=is_old, place=place)
-            terms = None if deal is None else await deal.offer()
+            session = await self._ask_for_offer(stay, left_s=left_s, is_old=is_old, place=place)
+            terms = None if session is None else await session.offer()
 
-            if deal is not None and terms is not None:
-                is_agreed = await self._accept(deal, terms, await self._prepare_budget(budget))
-                if is_agreed or ending_of(deal.memory) is Ending.PAYS_LATER:
-                    return deal
+            if session is not None and terms is not None:
+                is_agreed = await self._accept(session, terms, await self._prepare_budget(budget))
+                if is_agreed or ending_of(session.memory) is Ending.PAYS_LATER:
+                    return session
                 refusals += 1
-            elif deal is not None and ending_of(deal.memory) in answers_without_offer:
-                return deal
-            elif deal is not None and deal.memory.heard >= 0:  # It has answered.
+            elif session is not None and ending_of(session.memory) in answers_without_offer:
+                return session
+            elif session is not None and session.memory.heard >= 0:  # It has answered.
                 refusals += 1
             else:
                 silences += 1
 
-            if deal is not None and deal.memory.reason:
-                reason = deal.memory.reason
+            if session is not None and session.memory.reason:
+                reason = session.memory.reason
             await self._clock.sleep(ASK_AGAIN_S)
         raise LockedInError(reason)
 
@@ -371,21 +371,21 @@ class ParkingStays:
         )
         return next(iter(adverts), None)
 
-    async def _accept(self, deal: BuyerSession, terms: Terms | None, budget: int) -> bool:
+    async def _accept(self, session: BuyerSession, terms: Terms | None, budget: int) -> bool:
         """Accept an offer within the budget; if the hold would be too large, ask for less."""
         if terms is not None and terms.limits.amount_max > budget > 0:
             tariff = terms.tariff
             capped = Tariff(elements=tariff.elements, maximum=max(budget, tariff.minimum))
-            terms = await deal.counter(capped)
+            terms = await session.counter(capped)
         if terms is None:
             return False
         if terms.limits.amount_max > budget:
-            await deal.withdraw("it may cost more than the account has")
+            await session.withdraw("it may cost more than the account has")
             return False
-        return await deal.accept()
+        return await session.accept()
 
 
-async def wait_for_end(deal: BuyerSession, clock: Clock, *, from_inside: bool = False) -> None:
+async def wait_for_end(session: BuyerSession, clock: Clock, *, from_inside: bool = False) -> None:
     """Wait for the end of a dialogue, for a limited time; a car in a car park waits longer.
 
     Args:
@@ -393,14 +393,14 @@ async def wait_for_end(deal: BuyerSession, clock: Clock, *, from_inside: bool = 
             park that sends no bill: without the node, that cannot see the hold. Another agreement
             would only put more money on hold.
     """
-    memory = deal.memory
+    memory = session.memory
 
     def is_still_inside() -> bool:
         return memory.stands_inside or (from_inside and not memory.bill.chunks)
 
     with contextlib.suppress(TimeoutError):
         async with clock.timeout(CLOSE_S):
-            await deal.result()
+            await session.result()
     with contextlib.suppress(TimeoutError):
         async with clock.timeout(STUCK_S):
             while not memory.ended and is_still_inside():

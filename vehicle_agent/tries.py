@@ -180,12 +180,12 @@ class ChargeTries:
         await self._visit.add(bargain.deal)  # From now on, a deposit may be due.
         return bargain.deal
 
-    async def count(self, deal: BuyerSession) -> None:
+    async def count(self, session: BuyerSession) -> None:
         """Count the tries that an ended agreement has used."""
-        if not deal.memory.bill.usage.energy_wh and await is_node_offline(self._runtime):
-            self._excused.add(deal.memory.dialogue)
-        elif not was_only_slow(deal.memory):
-            self._used += _tries_used(self._visit, deal, self._excused)
+        if not session.memory.bill.usage.energy_wh and await is_node_offline(self._runtime):
+            self._excused.add(session.memory.dialogue)
+        elif not was_only_slow(session.memory):
+            self._used += _tries_used(self._visit, session, self._excused)
 
 
 def was_only_slow(charge: DialogueState) -> bool:
@@ -203,7 +203,7 @@ def sellers_of(visit: Visit) -> frozenset[bytes]:
     return NO_SELLERS.union(memory.partner for memory in visit.agreements)
 
 
-def _tries_used(visit: Visit, deal: BuyerSession, excused: set[bytes]) -> int:
+def _tries_used(visit: Visit, session: BuyerSession, excused: set[bytes]) -> int:
     """Return how many of `SELLERS_MAX` tries a charge that has ended uses up.
 
     Args:
@@ -211,7 +211,7 @@ def _tries_used(visit: Visit, deal: BuyerSession, excused: set[bytes]) -> int:
     """
     if visit.ending is Ending.FULL:  # Only the seller says so: one more try shows whether it lies.
         return SELLERS_MAX - 1
-    if energy_wh := deal.memory.bill.usage.energy_wh:
+    if energy_wh := session.memory.bill.usage.energy_wh:
         # The car has not left by itself, even if its site has lost sight of it.
         is_interrupted = visit.was_cut_short or visit.ending is Ending.CAR_GONE
         return int(energy_wh < WORTH_ANOTHER_TRY_WH or not is_interrupted)
@@ -219,7 +219,7 @@ def _tries_used(visit: Visit, deal: BuyerSession, excused: set[bytes]) -> int:
     # A seller's first failure to deliver anything counts only if a second one follows: the first
     # uses no try, the second uses two, and each further one uses one.
     failures = sum(
-        memory.partner == deal.memory.partner and not memory.bill.usage.energy_wh
+        memory.partner == session.memory.partner and not memory.bill.usage.energy_wh
         for memory in visit.agreements
         if memory.dialogue not in excused
     )

@@ -44,9 +44,9 @@ class ChargesOnManyKeys:
                 adverts = await account_runtime.discovery.find(
                     "charger", SEEK_S, service=Service.CHARGE
                 )
-                for _, deal in await desk.call(Service.CHARGE, NEEDS, adverts):
-                    if await deal.accept() and await deal.begin(NEEDS.power_w_max or 0):
-                        await deal.result()
+                for _, session in await desk.call(Service.CHARGE, NEEDS, adverts):
+                    if await session.accept() and await session.begin(NEEDS.power_w_max or 0):
+                        await session.result()
 
 
 KIND = AgentKind(

@@ -14,7 +14,7 @@ from tangleway.dashboard.model import (
     OwnSeller,
     ShownSession,
     count,
-    deal_words,
+    purchase_step_words,
 )
 from tangleway.dashboard.model.purchase_words import PurchaseFacts, entry_words, purchase_steps
 from tangleway.dashboard.observed import AgentNews, Observation, write_line
@@ -48,12 +48,12 @@ __all__ = [
     "Wanted",
     "collect",
     "count",
-    "deal_words",
     "entry_words",
     "is_live",
     "is_sound",
     "line_of",
     "listen",
+    "purchase_step_words",
     "purchase_steps",
     "quantity",
     "relate",

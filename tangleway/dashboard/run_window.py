@@ -82,7 +82,7 @@ class RunWindowApp(DashboardApp):
         """
         overview = self.screen_stack[0].query_one(OverviewPane)
         selected = "" if self.pane is overview else self.pane.agent
-        name = selected or (deal.seller if (deal := overview.purchase) else "")
+        name = selected or (session.seller if (session := overview.purchase) else "")
         process = self.viewer.shown.run.processes.get(name)
         if process is None or process.state != "ready":
             self.notify(

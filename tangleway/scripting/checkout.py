@@ -95,7 +95,7 @@ def _free_passage(gate: str) -> PurchaseResult:
 class PurchaseLoop(ABC):
     """Makes agreements until an order is met, and continues one that a crash has interrupted.
 
-    A subclass deals with the person or program that buys.
+    A subclass talks to the person or program that buys.
     """
 
     def __init__(self, buyer: CardBuyer, order: PurchaseOrder) -> None:

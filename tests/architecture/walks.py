@@ -195,13 +195,13 @@ def bargain() -> set[str]:
         async with open_shop(town, charger()) as shop, shopper(town) as anna:
             adverts = await anna.runtime.discovery.find("charger", within_s=5)
             walk.is_watched = True
-            ((_, deal),) = await anna.desk.call(Service.CHARGE, CHARGE, adverts)
-            assert await deal.accept()
-            assert await deal.begin(22_000)
-            while deal.memory.vouched < COUNTED + 1:
+            ((_, session),) = await anna.desk.call(Service.CHARGE, CHARGE, adverts)
+            assert await session.accept()
+            assert await session.begin(22_000)
+            while session.memory.vouched < COUNTED + 1:
                 await town.clock.sleep(LOOK_S)
             walk.is_watched = False
-            await deal.result()
+            await session.result()
             await town.until_idle(shop.desk)
 
     async def play_it() -> None:

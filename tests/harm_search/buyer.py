@@ -53,8 +53,8 @@ class DishonestBuyer:
 
                 with contextlib.suppress(TimeoutError):
                     async with clock.timeout(PURCHASE_MAX_S):
-                        for deal in [self._called(desk, adverts[0]) for _ in range(calls)]:
-                            await self._buy(desk, deal, adverts[0])
+                        for session in [self._called(desk, adverts[0]) for _ in range(calls)]:
+                            await self._buy(desk, session, adverts[0])
 
                 await clock.sleep(pick("comes again after", 60, {"1 s": 1, "1 h": 3_600}))
 
@@ -76,13 +76,13 @@ class DishonestBuyer:
         self, desk: BuyerSessions, seller: Advert, *, stay: bytes | None = None
     ) -> BuyerSession:
         needs = self._needs if stay is None else Needs()
-        deal = desk.ask(self._service, needs, seller, stay=stay)
-        assert deal is not None, "the seller's address is valid"
-        return deal
+        session = desk.ask(self._service, needs, seller, stay=stay)
+        assert session is not None, "the seller's address is valid"
+        return session
 
-    async def _buy(self, desk: BuyerSessions, deal: BuyerSession, seller: Advert) -> None:
+    async def _buy(self, desk: BuyerSessions, session: BuyerSession, seller: Advert) -> None:
         clock, pick = self._runtime.clock, self._pick
-        if not await self._agrees(deal):
+        if not await self._agrees(session):
             return
 
         pauses_s = {"1 min": 60, "20 min": 1_200, "forever": None}
@@ -92,24 +92,24 @@ class DishonestBuyer:
         await clock.sleep(pause_s)
 
         if self._service is Service.TOLL:
-            await deal.pay()
-        elif await deal.begin(self._needs.power_w_max) and self._service is Service.PARK:
+            await session.pay()
+        elif await session.begin(self._needs.power_w_max) and self._service is Service.PARK:
             await clock.sleep_story(self._needs.time_s)
             stays = pick("ends the stay, but its car stays", False, {"yes": True})
-            await deal.do(lambda now: deal._dialogue.stop("enough", now, stays=stays))
+            await session.do(lambda now: session._dialogue.stop("enough", now, stays=stays))
 
-        memory = await deal.result()
+        memory = await session.result()
         if self._service is Service.PARK:
             await self._leave_again(desk, seller, stay=memory.dialogue)
 
-    async def _agrees(self, deal: BuyerSession) -> bool:
+    async def _agrees(self, session: BuyerSession) -> bool:
         """Negotiate, and return whether both have agreed."""
-        if await deal.offer() is None:
+        if await session.offer() is None:
             return False
         for _ in range(self._pick("makes counter-offers", 0, {"once": 1, "5 times": 5})):
-            if await deal.counter(scaled(deal.terms.tariff, 0.5)) is None:
+            if await session.counter(scaled(session.terms.tariff, 0.5)) is None:
                 return False
-        return self._pick("accepts", True, {"never": False}) and await deal.accept()
+        return self._pick("accepts", True, {"never": False}) and await session.accept()
 
     async def _leave_again(self, desk: BuyerSessions, seller: Advert, *, stay: bytes) -> None:
         """Ask for the exit once more after a stay, if the plan says so."""
@@ -120,7 +120,7 @@ class DishonestBuyer:
             return
 
         await clock.sleep(pause_s)
-        deal = self._called(desk, seller, stay=stay)
-        if await deal.offer() and await deal.accept() and await deal.begin(0):
-            await deal.stop("the car leaves")
-        await deal.result()
+        session = self._called(desk, seller, stay=stay)
+        if await session.offer() and await session.accept() and await session.begin(0):
+            await session.stop("the car leaves")
+        await session.result()

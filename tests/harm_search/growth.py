@@ -117,7 +117,7 @@ class PlanGrowth:
         self._in_play = []
         if not self._cards:
             self.rounds += self._plans > 1
-            self._deal()
+            self._session()
 
         is_addition = self._plans % (CARD_PLANS + 1) == 0
         if self.leads and is_addition != bool(self.rounds):  # Later, additions prevail.
@@ -140,7 +140,7 @@ class PlanGrowth:
                 hand.append(card)
         return hand
 
-    def _deal(self) -> None:
+    def _session(self) -> None:
         """Make cards of all questions: those about messages for a random variant each."""
         for question, answers in self.answers.items():
             variants = [each for each, twin in self._twins.items() if question in twin.answers]

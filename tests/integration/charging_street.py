@@ -147,15 +147,15 @@ class Street:
         """Buy for no more than an amount: the seller stops when it is spent. [base units]"""
         capped = msgspec.structs.replace(ENERGY_TARIFF, maximum=amount)
         async with asyncio.timeout(PATIENCE_S), BuyerSessions.open(self.car) as desk:
-            deals: Sequence[tuple[object, BuyerSession]] = ()
-            while not deals:
+            sessions: Sequence[tuple[object, BuyerSession]] = ()
+            while not sessions:
                 adverts = await self.car.discovery.find("charger", within_s=PATIENCE_S)
-                deals = await desk.call(Service.CHARGE, needs, adverts)
-            ((_, deal),) = deals
-            assert await deal.counter(capped)
-            assert await deal.accept()
-            assert await deal.begin(needs.power_w_max)
-            await deal.result()
+                sessions = await desk.call(Service.CHARGE, needs, adverts)
+            ((_, session),) = sessions
+            assert await session.counter(capped)
+            assert await session.accept()
+            assert await session.begin(needs.power_w_max)
+            await session.result()
 
     async def sold(self) -> list[Entry]:
         """Return the dialogues of the site's books that were agreed on, once all have ended."""

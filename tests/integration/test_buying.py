@@ -154,15 +154,15 @@ async def test_an_agent_of_an_earlier_version_never_charges_the_neighbour(mill: 
     await mill.plug(1)
     async with BuyerSessions.open(mill.street.car) as sessions:
         (advert,) = await mill.street.car.discovery.find("charger", within_s=PATIENCE_S)
-        deal = sessions.ask(Service.CHARGE, Needs(energy_wh=200, power_w_max=CAR_W), advert)
-        assert deal is not None
-        assert await deal.offer()
-        assert deal.terms.place == "2"
-        assert await deal.accept()
-        assert await deal.begin(CAR_W)
+        session = sessions.ask(Service.CHARGE, Needs(energy_wh=200, power_w_max=CAR_W), advert)
+        assert session is not None
+        assert await session.offer()
+        assert session.terms.place == "2"
+        assert await session.accept()
+        assert await session.begin(CAR_W)
         await mill.station.until("heard", action="RemoteStartTransaction")
         mill.station.tell("plug", outlet=2, watts=CAR_W)
-        memory = await deal.result()
+        memory = await session.result()
     assert memory.paid > 0
     assert mill.station.all("began", outlet=1) == []
 

@@ -23,8 +23,8 @@ from tangleway.runtime.accounts import ACCOUNT_NOTES, SellerAccounts
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 from tangleway.runtime.sessions.refunds import Refund
-from tests.support.town.deals import note, paid
 from tests.support.town.memory_ledger import POLICY
+from tests.support.town.purchases import note, paid
 from tests.support.town.shopper import CHARGE, Shopper, shopper
 from tests.support.town.shops import TOLL, charger, gate, open_shop
 from tests.support.town.town import GRANT, Town, key_of
@@ -74,23 +74,23 @@ def lose(town: Town) -> None:
 
 
 async def charged(anna: Shopper) -> BuyerSession:
-    """Return a deal under which a charge was delivered and paid."""
-    deal = await anna.agree(Service.CHARGE, CHARGE)
-    assert await deal.begin(22_000)
-    assert (await deal.result()).paid > 0
-    return deal
+    """Return a session under which a charge was delivered and paid."""
+    session = await anna.agree(Service.CHARGE, CHARGE)
+    assert await session.begin(22_000)
+    assert (await session.result()).paid > 0
+    return session
 
 
 @pytest.mark.parametrize("away_s", [1, 200])
 async def test_a_lost_toll_is_paid_once(town: Town, away_s: int) -> None:
     """While it is valid the same record comes back; later the buyer signs it anew."""
     async with town.playing(limit_s=2_000), open_shop(town, gate()), shopper(town) as anna:
-        deal = await paid(anna)
+        session = await paid(anna)
         lose(town)
         await town.clock.sleep(away_s)
         town.ledger.away = 0
         assert [await proved(town, name) for name in ("anna", "gate")] == [Kind.TRANSFER] * 2
-        assert (deal.memory.hold in town.ledger.records) == (away_s == 1)
+        assert (session.memory.hold in town.ledger.records) == (away_s == 1)
 
     assert (town.balance("anna"), town.balance("gate")) == (GRANT - TOLL, GRANT + TOLL)
 
@@ -180,12 +180,12 @@ async def test_a_long_account_is_read_from_its_end(
 async def test_a_lost_charge_comes_back(town: Town) -> None:
     """Its hold and the last voucher over it, in both journals."""
     async with town.playing(limit_s=2_000), open_shop(town, charger()), shopper(town) as anna:
-        deal = await charged(anna)
+        session = await charged(anna)
         lose(town)
         await town.clock.sleep(1)
         town.ledger.away = 0
         assert [await proved(town, name) for name in ("anna", "mill")] == [Kind.SETTLE] * 2
-        cost = deal.memory.paid
+        cost = session.memory.paid
 
     assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
 
@@ -204,7 +204,7 @@ async def test_a_seller_brings_back_the_lost_hold_of_a_buyer_that_has_gone(town:
 async def test_a_charge_whose_hold_has_ended_is_paid_by_transfer(town: Town) -> None:
     """Both journals name the transaction that stands in its place."""
     async with town.playing(limit_s=9_000), open_shop(town, charger()), shopper(town) as anna:
-        deal = await charged(anna)
+        session = await charged(anna)
         lose(town)
         await town.clock.sleep(4_000)
         town.ledger.away = 0
@@ -213,7 +213,7 @@ async def test_a_charge_whose_hold_has_ended_is_paid_by_transfer(town: Town) -> 
                 await town.clock.sleep(0.5)
             assert town.ledger.kinds() == [Kind.TRANSFER]
             assert f"of transaction {list(town.ledger.records)[-1].hex()}" in found.reason
-        cost = deal.memory.paid
+        cost = session.memory.paid
 
     assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
 

@@ -25,13 +25,13 @@ from tests.support.town.town import GRANT, Town
 async def test_a_whole_charge(town: Town) -> None:
     """Energy flows against vouchers, one SETTLE pays all of it, and the outlet is free again."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
-        memory = await deal.result()
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
+        memory = await session.result()
         assert memory.state is State.SETTLED
         assert memory.bill.usage.energy_wh == pytest.approx(CHARGE.energy_wh, rel=0.02)
         assert memory.paid == memory.bill.usage.energy_wh * ENERGY_PRICE // 1000
-        assert memory.unpaid_max <= deal.terms.slice_amount
+        assert memory.unpaid_max <= session.terms.slice_amount
         await town.until_idle(shop.desk)
         assert shop.trade.site.occupancy == 0
 
@@ -42,11 +42,11 @@ async def test_a_whole_charge(town: Town) -> None:
 async def test_a_whole_stay_with_overstay(town: Town) -> None:
     """Booked time and overstay are billed, and the way out opens when all is paid."""
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.PARK, PARK)
-        assert await deal.begin(0)
+        session = await anna.agree(Service.PARK, PARK)
+        assert await session.begin(0)
         await town.clock.sleep_story(PARK.time_s + 600)
-        await deal.stop("the car leaves")
-        memory = await deal.result()
+        await session.stop("the car leaves")
+        memory = await session.result()
         assert memory.state is State.SETTLED
         usage = memory.bill.usage
         assert usage.time_s == PARK.time_s
@@ -61,9 +61,9 @@ async def test_a_whole_stay_with_overstay(town: Town) -> None:
 async def test_a_whole_toll(town: Town) -> None:
     """One TRANSFER pays, and the gate opens when it is on the ledger."""
     async with town.playing(), open_shop(town, gate()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.TOLL, Needs())
-        await deal.pay()
-        memory = await deal.result()
+        session = await anna.agree(Service.TOLL, Needs())
+        await session.pay()
+        memory = await session.result()
         assert (memory.state, memory.paid) == (State.SETTLED, TOLL)
         await town.until_idle(shop.desk)
         (passage,) = shop.trade.gate.passages
@@ -78,13 +78,13 @@ async def test_a_whole_toll(town: Town) -> None:
 async def test_a_counter_offer_brings_the_price_down(town: Town) -> None:
     """The seller yields to its floor, and the lower price is the one that is agreed and paid."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
-        terms = await deal.counter(tariff(energy=1))
+        (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+        terms = await session.counter(tariff(energy=1))
         assert terms is not None
         assert terms.tariff.elements == tariff(energy=ENERGY_PRICE * 9 // 10).elements
-        assert await deal.accept()
-        assert await deal.begin(22_000)
-        memory = await deal.result()
+        assert await session.accept()
+        assert await session.begin(22_000)
+        memory = await session.result()
         assert memory.paid == memory.bill.usage.energy_wh * ENERGY_PRICE * 9 // 10_000
 
     await town.check_books("anna", "mill")
@@ -135,15 +135,15 @@ async def test_an_outlet_is_promised_once(town: Town) -> None:
 async def test_a_place_is_kept_and_given_free_again(town: Town) -> None:
     """A car that does not come loses its place, and the next one gets it."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         assert await anna.offers(Service.CHARGE, CHARGE) == {}
-        memory = await deal.result()
+        memory = await session.result()
         assert (memory.state, memory.reason) == (
             State.CANCELLED, "the car did not come in time"
         )  # fmt: skip
         await town.until_idle(shop.desk)
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        await deal.withdraw("it was only a test")
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        await session.withdraw("it was only a test")
 
     await town.check_books("anna", "mill")
 
@@ -157,9 +157,9 @@ async def test_a_buyer_without_funds_is_refused(town: Town) -> None:
         open_shop(town, charger()) as shop,
         shopper(town, "poor") as poor,
     ):
-        deal = await poor.agree(Service.CHARGE, CHARGE)
-        assert not await deal.begin(22_000)
-        memory = await deal.result()
+        session = await poor.agree(Service.CHARGE, CHARGE)
+        assert not await session.begin(22_000)
+        memory = await session.result()
         assert memory.state is State.FAILED
         assert memory.reason == "the ledger refused the hold: INSUFFICIENT_FUNDS"
         await town.until_idle(shop.desk)
@@ -174,9 +174,9 @@ async def test_a_car_that_can_not_pay_its_toll_is_recorded_and_refused(town: Tow
     await town.grant("poor", 10)
 
     async with town.playing(), open_shop(town, gate()) as shop, shopper(town, "poor") as poor:
-        deal = await poor.agree(Service.TOLL, Needs())
-        await deal.pay()
-        memory = await deal.result()
+        session = await poor.agree(Service.TOLL, Needs())
+        await session.pay()
+        memory = await session.result()
         assert memory.state is State.FAILED
         await town.until_idle(shop.desk)
         (passage,) = shop.trade.gate.passages
@@ -193,16 +193,16 @@ async def test_a_buyer_that_stops_vouching_costs_one_slice_at_most(
     """The seller pauses within the slice, ends in time, and gets what the best voucher pays."""
     signing = BuyerSession._sign_voucher
 
-    async def sign_five(deal: BuyerSession, command: SignVoucher) -> None:
+    async def sign_five(purchase: BuyerSession, command: SignVoucher) -> None:
         if command.index < 5:
-            await signing(deal, command)
+            await signing(purchase, command)
 
     monkeypatch.setattr(BuyerSession, "_sign_voucher", sign_five)
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
-        memory = await deal.result()
+        purchase = await anna.agree(Service.CHARGE, CHARGE)
+        assert await purchase.begin(22_000)
+        memory = await purchase.result()
         assert memory.state is State.SETTLED
         assert memory.vouched == 5
         await town.until_idle(shop.desk)
@@ -221,16 +221,16 @@ async def test_a_stay_that_is_no_longer_paid_costs_one_slice_at_most(
     """Time can not be stopped, but it is not counted while no voucher comes."""
     signing = BuyerSession._sign_voucher
 
-    async def sign_three(deal: BuyerSession, command: SignVoucher) -> None:
+    async def sign_three(purchase: BuyerSession, command: SignVoucher) -> None:
         if command.index < 3:
-            await signing(deal, command)
+            await signing(purchase, command)
 
     monkeypatch.setattr(BuyerSession, "_sign_voucher", sign_three)
 
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.PARK, PARK)
-        assert await deal.begin(0)
-        await deal.result()
+        purchase = await anna.agree(Service.PARK, PARK)
+        assert await purchase.begin(0)
+        await purchase.result()
         await town.until_idle(shop.desk)
         (session,) = shop.desk._ended.values()
         assert session.memory.unpaid_max <= session._dialogue.terms.slice_amount
@@ -245,9 +245,9 @@ async def test_many_cars_at_one_site(town: Town) -> None:
 
     async def charge(name: str) -> None:
         async with shopper(town, name) as car:
-            deal = await car.agree(Service.CHARGE, CHARGE)
-            assert await deal.begin(22_000)
-            assert (await deal.result()).state is State.SETTLED
+            session = await car.agree(Service.CHARGE, CHARGE)
+            assert await session.begin(22_000)
+            assert (await session.result()).state is State.SETTLED
 
     async def scenario() -> None:
         async with (
@@ -260,11 +260,11 @@ async def test_many_cars_at_one_site(town: Town) -> None:
 
     async def park(name: str) -> None:
         async with shopper(town, name) as car:
-            deal = await car.agree(Service.PARK, PARK)
-            assert await deal.begin(0)
+            session = await car.agree(Service.PARK, PARK)
+            assert await session.begin(0)
             await town.clock.sleep_story(900)
-            await deal.stop("the car leaves")
-            assert (await deal.result()).state is State.SETTLED
+            await session.stop("the car leaves")
+            assert (await session.result()).state is State.SETTLED
 
     await town.play(scenario())
     await town.check_books("a", "b", "c", "mill", "square")

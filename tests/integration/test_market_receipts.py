@@ -13,7 +13,7 @@ from tangleway.runtime import (
 )
 from tangleway.runtime.journal.journal import RECEIPT_NOTE
 from tangleway.runtime.ledger.proofs import FINAL_S
-from tests.support.town.deals import kept, note
+from tests.support.town.purchases import kept, note
 from tests.support.town.shopper import CHARGE, Shopper, shopper
 from tests.support.town.shops import TOLL, charger, gate, open_shop
 from tests.support.town.town import LEDGER, Town
@@ -30,21 +30,21 @@ async def noted(town: Town, name: str, state: ReceiptState) -> ReceiptNote:
 
 
 async def charged(anna: Shopper) -> BuyerSession:
-    """Return a deal under which a whole charge was delivered and paid."""
-    deal = await anna.agree(Service.CHARGE, CHARGE)
-    assert await deal.begin(22_000)
-    await deal.result()
-    return deal
+    """Return a session under which a whole charge was delivered and paid."""
+    session = await anna.agree(Service.CHARGE, CHARGE)
+    assert await session.begin(22_000)
+    await session.result()
+    return session
 
 
 async def test_both_sides_keep_the_receipt_of_a_charge(town: Town) -> None:
     """It proves terms, bill and payment, and is the same on both sides."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        deal = await charged(anna)
+        session = await charged(anna)
         found = await kept(town, "anna")
-        assert found.terms == deal.terms
-        assert found.bill == deal.memory.bill
-        assert int(found.ledger.record["amount"]) == deal.memory.paid > 0
+        assert found.terms == session.terms
+        assert found.bill == session.memory.bill
+        assert int(found.ledger.record["amount"]) == session.memory.paid > 0
         twin = await kept(town, "mill")
         assert (twin.terms, twin.bill) == (found.terms, found.bill)
         done = ReceiptNote(state=ReceiptState.KEPT, finality=PaymentFinality.FINAL)
@@ -57,8 +57,8 @@ async def test_both_sides_keep_the_receipt_of_a_charge(town: Town) -> None:
 async def test_a_toll_leaves_its_receipt(town: Town) -> None:
     """Its terms are its bill."""
     async with town.playing(), open_shop(town, gate()), shopper(town) as anna:
-        deal = await anna.agree(Service.TOLL, Needs())
-        await deal.pay()
+        session = await anna.agree(Service.TOLL, Needs())
+        await session.pay()
         for name in ("anna", "gate"):
             found = await kept(town, name)
             assert found.ledger.record["kind"] == Kind.TRANSFER
@@ -68,10 +68,10 @@ async def test_a_toll_leaves_its_receipt(town: Town) -> None:
 async def test_a_hold_that_was_given_back_leaves_its_receipt(town: Town) -> None:
     """The payer can show that the payee has released it."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal._open_hold()
-        await deal.withdraw("the plans have changed")
-        assert (await deal.result()).state is State.RELEASED
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session._open_hold()
+        await session.withdraw("the plans have changed")
+        assert (await session.result()).state is State.RELEASED
         for name in ("anna", "mill"):
             assert (await kept(town, name)).ledger.record["kind"] == Kind.RELEASE
 
@@ -80,17 +80,17 @@ async def test_a_hold_that_was_taken_back_leaves_its_receipt(town: Town) -> None
     """The payer has reclaimed it; the seller has vanished."""
     async with town.playing(limit_s=20_000), shopper(town) as anna:
         async with open_shop(town, charger()):
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            assert await deal._open_hold()
-        assert (await deal.result()).state is State.RECLAIMED
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            assert await session._open_hold()
+        assert (await session.result()).state is State.RECLAIMED
         assert (await kept(town, "anna")).ledger.record["kind"] == Kind.RECLAIM
 
 
 async def test_sessions_without_a_payment_leave_none(town: Town) -> None:
     """A rejected offer proves nothing."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
-        await deal.reject("too dear")
+        (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+        await session.reject("too dear")
         await town.clock.sleep(5)
 
     assert await town.journals["anna"].notes(RECEIPT_NOTE) == {}
@@ -102,12 +102,12 @@ async def test_a_receipt_that_is_not_final_yet_is_asked_for_again(town: Town) ->
     town.ledger.final_size = 1
 
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        deal = await charged(anna)
-        assert deal.memory.state is State.SETTLED
+        session = await charged(anna)
+        assert session.memory.state is State.SETTLED
         await town.clock.sleep(60)
         assert (await note(town, "anna")).state is ReceiptState.DUE
         town.ledger.final_size = None
-        assert (await kept(town, "anna")).terms == deal.terms
+        assert (await kept(town, "anna")).terms == session.terms
 
 
 async def test_a_restart_forgets_no_receipt(town: Town) -> None:
@@ -134,8 +134,8 @@ async def test_a_node_that_has_pruned_it_says_so(town: Town) -> None:
     town.ledger.final_size = 1
 
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        deal = await charged(anna)
-        town.ledger.pruned = set(deal.memory.transactions)
+        session = await charged(anna)
+        town.ledger.pruned = set(session.memory.transactions)
         gone = await noted(town, "anna", ReceiptState.GONE)
         assert gone.reason == "the node has pruned this transaction"
 
@@ -143,8 +143,8 @@ async def test_a_node_that_has_pruned_it_says_so(town: Town) -> None:
 async def test_a_session_whose_words_are_lost_has_no_receipt(town: Town) -> None:
     """The journal says so, instead of asking for ever."""
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        deal = await charged(anna)
-        town.journals["anna"]._messages[deal.memory.dialogue.hex()].clear()
+        session = await charged(anna)
+        town.journals["anna"]._messages[session.memory.dialogue.hex()].clear()
         gone = await noted(town, "anna", ReceiptState.GONE)
         assert (
             gone.reason
@@ -180,16 +180,16 @@ async def test_a_large_settlement_is_done_when_it_is_final(town: Town) -> None:
         open_shop(town, charger(ledger=FINAL)) as shop,
         shopper(town, ledger=FINAL) as anna,
     ):
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
+        purchase = await anna.agree(Service.CHARGE, CHARGE)
+        assert await purchase.begin(22_000)
         while Kind.SETTLE not in town.ledger.kinds():
             await town.clock.sleep(0.1)
         await town.clock.sleep(FINAL_S / 3)
         (session,) = shop.desk._open.values()
-        assert (session.memory.state, deal.memory.ended) == (State.CLOSING, False)
+        assert (session.memory.state, purchase.memory.ended) == (State.CLOSING, False)
         assert session.summary.news(session.memory)["final"] is False
         town.ledger.final_size = None
-        assert (await deal.result()).state is State.SETTLED
+        assert (await purchase.result()).state is State.SETTLED
         await town.until_idle(shop.desk)
         assert session.summary.news(session.memory)["final"] is True
 
@@ -207,8 +207,8 @@ async def test_a_settlement_below_the_limit_does_not_wait(town: Town) -> None:
         open_shop(town, charger(ledger=some)),
         shopper(town, ledger=some) as anna,
     ):
-        deal = await charged(anna)
-        assert deal.memory.state is State.SETTLED
+        session = await charged(anna)
+        assert session.memory.state is State.SETTLED
 
     assert (await note(town, "anna")).finality is PaymentFinality.DURABLE
 
@@ -219,8 +219,8 @@ async def test_nobody_waits_for_finality_for_ever(town: Town) -> None:
 
     async def first() -> None:
         async with open_shop(town, charger(ledger=FINAL)) as shop, shopper(town) as anna:
-            deal = await charged(anna)
-            assert deal.memory.state is State.SETTLED
+            session = await charged(anna)
+            assert session.memory.state is State.SETTLED
             await town.until_idle(shop.desk)
 
     await town.play(first())
@@ -244,14 +244,14 @@ async def test_a_crash_while_it_waits_loses_nothing(town: Town) -> None:
 
     async with town.playing(), shopper(town) as anna:
         async with open_shop(town, charger(ledger=FINAL)):
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            assert await deal.begin(22_000)
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            assert await session.begin(22_000)
             while Kind.SETTLE not in town.ledger.kinds():
                 await town.clock.sleep(0.1)
         town.ledger.final_size = None
         async with open_shop(town, charger(ledger=FINAL)) as shop:
             await town.until_idle(shop.desk)
-            assert (await deal.result()).state is State.SETTLED
+            assert (await session.result()).state is State.SETTLED
 
     assert town.ledger.kinds() == [Kind.HOLD, Kind.SETTLE]
     assert (await note(town, "mill")).finality is PaymentFinality.FINAL
@@ -267,8 +267,8 @@ async def test_a_toll_never_waits(town: Town) -> None:
         open_shop(town, gate(ledger=FINAL)),
         shopper(town, ledger=FINAL) as anna,
     ):
-        deal = await anna.agree(Service.TOLL, Needs())
-        await deal.pay()
+        session = await anna.agree(Service.TOLL, Needs())
+        await session.pay()
         began_us = town.clock.now_us()
-        assert (await deal.result()).state is State.SETTLED
+        assert (await session.result()).state is State.SETTLED
         assert town.clock.now_us() - began_us < 1_000_000

@@ -24,12 +24,12 @@ class BreakdownError(Exception):
 async def test_a_car_that_does_not_come_has_bought_the_reservation(town: Town) -> None:
     """The deposit is settled when the time is over; both books and both receipts say so."""
     async with town.playing(), open_shop(town, RESERVED) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         assert town.ledger.kinds() == [Kind.HOLD]
         assert shop.trade.site.occupancy == 1
-        memory = await deal.result()
+        memory = await session.result()
         assert memory.state is State.SETTLED
-        assert 0 < memory.paid <= deal.terms.slice_amount
+        assert 0 < memory.paid <= session.terms.slice_amount
         assert memory.paid == memory.agreed_bill.total
         await town.until_idle(shop.desk)
         assert shop.trade.site.occupancy == 0
@@ -63,8 +63,8 @@ async def test_a_car_that_says_nothing_more_has_bought_it_too(town: Town) -> Non
             while not (await town.entries("mill"))[0].ended:
                 await town.clock.sleep(1)
             async with shopper(town) as anna:
-                (deal,) = await anna.desk.resume()
-                assert (await deal.result()).state is State.SETTLED
+                (session,) = await anna.desk.resume()
+                assert (await session.result()).state is State.SETTLED
 
     with pytest.raises(BreakdownError):
         await town.play(scenario())
@@ -77,10 +77,10 @@ async def test_a_car_that_says_nothing_more_has_bought_it_too(town: Town) -> Non
 async def test_who_comes_pays_for_what_was_kept_and_delivered(town: Town) -> None:
     """The deposit is void, the reservation stands in the bill, and one SETTLE pays all."""
     async with town.playing(), open_shop(town, RESERVED) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         await town.clock.sleep(1)
-        assert await deal.begin(22_000)
-        memory = await deal.result()
+        assert await session.begin(22_000)
+        memory = await session.result()
         assert memory.state is State.SETTLED
         assert memory.bill.usage.reserved_s >= 60
         assert memory.bill.usage.energy_wh == pytest.approx(CHARGE.energy_wh, rel=0.02)
@@ -93,9 +93,9 @@ async def test_who_comes_pays_for_what_was_kept_and_delivered(town: Town) -> Non
 async def test_a_free_reservation_locks_no_money(town: Town) -> None:
     """Where nothing is charged for it, the money is set aside when the car is there."""
     async with town.playing(), open_shop(town, FREE) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         assert town.ledger.kinds() == []
-        assert (await deal.result()).state is State.CANCELLED
+        assert (await session.result()).state is State.CANCELLED
         await town.until_idle(shop.desk)
 
     assert town.balance("anna") == GRANT
@@ -105,10 +105,10 @@ async def test_a_free_reservation_locks_no_money(town: Town) -> None:
 async def test_a_seller_that_closes_gives_a_deposit_back(town: Town) -> None:
     """It has broken its promise, so the reservation is not due."""
     async with town.playing(), open_shop(town, RESERVED) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         await town.clock.sleep(1)
         await shop.desk.wind_up()
-        assert (await deal.result()).state is State.RELEASED
+        assert (await session.result()).state is State.RELEASED
 
     assert town.balance("anna") == GRANT
     await town.check_books("anna", "mill")
@@ -117,9 +117,9 @@ async def test_a_seller_that_closes_gives_a_deposit_back(town: Town) -> None:
 async def test_a_bay_is_kept_for_a_deposit_too(town: Town) -> None:
     """All sellers on hold do the same; a car park without a reservation fee asks for none."""
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.PARK, PARK)
-        assert deal.memory.deposit is None
-        await deal.withdraw("the plans have changed")
+        session = await anna.agree(Service.PARK, PARK)
+        assert session.memory.deposit is None
+        await session.withdraw("the plans have changed")
         await town.until_idle(shop.desk)
 
     assert town.balance("anna") == GRANT

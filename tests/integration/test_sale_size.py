@@ -32,9 +32,9 @@ from tangleway.runtime.journal.sql_journal import read_sessions
 from tests.integration import year_of_sales
 from tests.integration.year_of_sales import rows
 from tests.released.stored import STORED, put_back
-from tests.support.town.deals import kept
 from tests.support.town.journal_growth import CountingJournal
 from tests.support.town.memory_ledger import POLICY
+from tests.support.town.purchases import kept
 from tests.support.town.shopper import shopper
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import Town, key_of
@@ -46,9 +46,9 @@ async def charge(town: Town) -> bytes:
     """Charge 5 kWh, and return the receipt, which is the same on both sides."""
     await town.grant("anna")
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, Needs(energy_wh=5_000, power_w_max=22_000))
-        assert await deal.begin(22_000)
-        await deal.result()
+        session = await anna.agree(Service.CHARGE, Needs(energy_wh=5_000, power_w_max=22_000))
+        assert await session.begin(22_000)
+        await session.result()
         await kept(town, "anna"), await kept(town, "mill")
         await town.clock.sleep(1)
     assert town.receipts["anna"].kept == town.receipts["mill"].kept

@@ -123,5 +123,5 @@ async def street(town, settings, *, step_s: float = 0.25):
 
 
 async def charges(anna) -> bool:
-    deal = await anna.agree(Service.CHARGE, SMALL_CHARGE)
-    return await deal.begin(22_000) and (await deal.result()).state is State.SETTLED
+    session = await anna.agree(Service.CHARGE, SMALL_CHARGE)
+    return await session.begin(22_000) and (await session.result()).state is State.SETTLED

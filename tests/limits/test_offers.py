@@ -26,7 +26,7 @@ from tangleway.runtime.sessions.offers import TicketSeal
 from tests.limits.repeating import repeated
 from tests.limits.strangers import CALL, OUTLETS, SMALL_CHARGE, Strangers, charges, street
 from tests.support.patience import beside, until
-from tests.support.town.deals import MILL, begin
+from tests.support.town.purchases import MILL, begin
 from tests.support.town.shopper import shopper
 from tests.support.town.shops import charger, open_shop, tariff
 from tests.support.town.town import key_of
@@ -172,14 +172,14 @@ async def test_a_place_is_kept_only_for_the_last_hour_before_a_late_start(town) 
     async with street(town, charger(), step_s=5) as (shop, anna, _):
         arrival_us = town.clock.now_us() + 7_000_000_000
         needs = msgspec.structs.replace(SMALL_CHARGE, arrival_us=arrival_us)
-        deal = await anna.agree(Service.CHARGE, needs)
-        left_s = (deal.terms.start_by_us - town.clock.now_us()) / 1e6
+        session = await anna.agree(Service.CHARGE, needs)
+        left_s = (session.terms.start_by_us - town.clock.now_us()) / 1e6
 
         await town.clock.sleep(left_s - 60 * ACCOUNT_PLACE_MINUTES.most - 120)
         assert not is_reserved(shop)
         await town.clock.sleep(180)
         assert is_reserved(shop)
-        await deal.withdraw("it was only a test")
+        await session.withdraw("it was only a test")
 
 
 async def test_a_restart_gives_no_running_charges_outlet_to_an_earlier_claim(town) -> None:
@@ -191,13 +191,13 @@ async def test_a_restart_gives_no_running_charges_outlet_to_an_earlier_claim(tow
             )
             call = msgspec.structs.replace(CALL, needs=later)
             assert isinstance(await Strangers(anna, shop).agree(BEN, call), Confirm)
-            deal = await begin(anna)
+            session = await begin(anna)
 
         async with open_shop(town, MILL) as shop:
             await town.clock.sleep(30)
             assert shop.trade.site.outlets["left"].state is PlaceState.OCCUPIED
-            await deal.stop("that is enough")
-            assert (await deal.result()).state is State.SETTLED
+            await session.stop("that is enough")
+            assert (await session.result()).state is State.SETTLED
 
 
 async def test_a_restart_keeps_a_claim_a_claim_and_a_reservation_a_reservation(town) -> None:
@@ -223,10 +223,10 @@ async def test_a_purchase_refills_the_minutes(town) -> None:
     async with street(town, charger(), step_s=2) as (shop, anna, _):
 
         async def is_kept_for(wait_s: float) -> bool:
-            deal = await anna.agree(Service.CHARGE, SMALL_CHARGE)
+            session = await anna.agree(Service.CHARGE, SMALL_CHARGE)
             was_kept = is_reserved(shop)
             await town.clock.sleep(wait_s)
-            await deal.withdraw("it was only a test")
+            await session.withdraw("it was only a test")
             await town.until_idle(shop.desk)
             return was_kept
 

@@ -41,7 +41,7 @@ async def test_calls_leave_nothing_behind(flood, town, monkeypatch) -> None:
     lower(monkeypatch, crowds, "WAITING_FRAMES", 40)
     call = msgspec.structs.replace(CALL, returns_offer=True)
     async with street(town, charger()) as (shop, anna, strangers):
-        (deal,) = (await anna.offers(Service.CHARGE, SMALL_CHARGE)).values()
+        (session,) = (await anna.offers(Service.CHARGE, SMALL_CHARGE)).values()
         for owner in flood.owners():
             await strangers.talk(key(owner)).send(call)
         await town.clock.sleep(1)
@@ -49,9 +49,9 @@ async def test_calls_leave_nothing_behind(flood, town, monkeypatch) -> None:
         assert not shop.desk._open
         assert not shop.desk._offers.of_released_buyers
         assert await town.entries("mill") == []
-        assert await deal.accept()
-        assert await deal.begin(22_000)
-        assert (await deal.result()).state is State.SETTLED
+        assert await session.accept()
+        assert await session.begin(22_000)
+        assert (await session.result()).state is State.SETTLED
 
 
 @repeated(limits.OFFERS_TO_RELEASED_BUYERS, short=100)
@@ -59,15 +59,15 @@ async def test_calls_of_released_buyers(flood, town, monkeypatch) -> None:
     """They share one pool; new buyers need no room in it, and a released one finds some."""
     lower(monkeypatch, offers, "OFFERS_TO_RELEASED_BUYERS", 20)
     async with street(town, charger()) as (shop, anna, strangers):
-        (deal,) = (await anna.offers(Service.CHARGE, SMALL_CHARGE)).values()
+        (session,) = (await anna.offers(Service.CHARGE, SMALL_CHARGE)).values()
         for owner in flood.owners():
             await strangers.talk(key(owner)).send(CALL)
         await town.clock.sleep(3)
 
         assert len(shop.desk._offers.of_released_buyers) == 20
         assert await town.entries("mill") == []
-        assert await deal.accept()
-        await deal.withdraw("the next one may have it")
+        assert await session.accept()
+        await session.withdraw("the next one may have it")
         await town.until_idle(shop.desk)
         released = await strangers.offered(key_of("ben"), CALL, is_released=True)
         assert isinstance(await released.accept(), Confirm)
@@ -106,9 +106,9 @@ async def test_agreements_at_a_gate(flood, town, monkeypatch) -> None:
         await town.clock.sleep(1)
         assert len(shop.desk._open) == (limits.BUYER_DIALOGUES.most if flood.keys == 1 else 30)
 
-        deal = await anna.agree(PASSAGE.service, PASSAGE.needs)
-        await deal.pay()
-        assert (await deal.result()).state is State.SETTLED
+        session = await anna.agree(PASSAGE.service, PASSAGE.needs)
+        await session.pay()
+        assert (await session.result()).state is State.SETTLED
 
 
 @pytest.mark.parametrize("stay", [None, bytes(16)], ids=["plain", "with an invented stay"])
@@ -191,12 +191,12 @@ async def test_only_money_on_hold_spares_a_connection(town, monkeypatch) -> None
     async with street(town, charger(outlets=OUTLETS)) as (shop, anna, strangers):
         [spared] = asked
         assert isinstance(await strangers.agree(key_of("ben"), CALL), Confirm)
-        deal = await anna.agree(Service.CHARGE, SMALL_CHARGE)
-        assert await deal.begin(22_000)
+        session = await anna.agree(Service.CHARGE, SMALL_CHARGE)
+        assert await session.begin(22_000)
         await town.clock.sleep(1)
-        assert spared() == [shop.desk._open[deal.memory.dialogue].memory.peer]
+        assert spared() == [shop.desk._open[session.memory.dialogue].memory.peer]
 
-        await deal.result()
+        await session.result()
         await town.clock.sleep(1)
         assert spared() == []
 

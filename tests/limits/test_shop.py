@@ -48,17 +48,17 @@ async def swap_street(town, **changes):
 
             async def agree(**needs):
                 needs = Needs(place="pack", **needs)
-                [(_, deal)] = await anna.desk.call(Service.ITEM, needs, adverts, car=QUEUES.car)
-                assert await deal.accept()
-                return deal
+                [(_, session)] = await anna.desk.call(Service.ITEM, needs, adverts, car=QUEUES.car)
+                assert await session.accept()
+                return session
 
             yield shop, agree, Strangers(anna, Shop(runtime, shop, shop._sessions, serving))
 
 
-async def cost_of(deal):
-    await deal.pay()
-    await deal.result()
-    return deal.memory.paid - deal.memory.credited
+async def cost_of(session):
+    await session.pay()
+    await session.result()
+    return session.memory.paid - session.memory.credited
 
 
 async def test_strangers_without_money_reserve_nothing(town):

@@ -90,9 +90,9 @@ async def kill_when_offline(town, work):
 
 
 async def pay_toll(anna):
-    deal = await anna.agree(Service.TOLL, Needs())
-    await deal.pay()
-    await deal.result()
+    session = await anna.agree(Service.TOLL, Needs())
+    await session.pay()
+    await session.result()
 
 
 async def ordered_refund(town, *, is_accepted):

@@ -57,15 +57,15 @@ async def half_done(name, folder):
 
     async def case():
         async with open_shop(town, shop), shopper(town) as anna:
-            deal = await anna.agree(service, needs)
-            assert await deal.begin(demand_w)
-            while deal.memory.vouched < CHUNKS:
+            session = await anna.agree(service, needs)
+            assert await session.begin(demand_w)
+            while session.memory.vouched < CHUNKS:
                 await town.clock.sleep(0.05)
             for side in ("anna", "mill"):
                 file = Path(folder) / f"{name}-{side}.db"
-                text = await copied(town.journals[side], deal.memory.dialogue.hex(), file)
+                text = await copied(town.journals[side], session.memory.dialogue.hex(), file)
                 lines.append(json.dumps([f"{name} {side}", text]))
-            await deal.stop("enough")
+            await session.stop("enough")
 
     await town.play(case())
     return lines

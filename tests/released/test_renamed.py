@@ -214,7 +214,7 @@ async def test_a_programs_meter_limits_the_outlets():
     assert capacity.power_w() == 75_000
 
 
-async def test_a_programs_deal_and_dialogue_buy_a_charge():
+async def test_a_programs_session_and_dialogue_buy_a_charge():
     queued, processed, tasks = [], [], []
 
     class OwnDialogue(BuyerDialogue):
@@ -222,7 +222,7 @@ async def test_a_programs_deal_and_dialogue_buy_a_charge():
             processed.append(envelope.body.performative)
             return super().hear(envelope, now)
 
-    class OwnDeal(Deal):
+    class OwnSession(Deal):
         def hear(self, envelope, frame):
             queued.append(envelope.body.performative)
             super().hear(envelope, frame)
@@ -255,11 +255,11 @@ async def test_a_programs_deal_and_dialogue_buy_a_charge():
             network=anna.runtime.network_number,
         )
         dialogue = OwnDialogue(anna.runtime.key_pair, memory)
-        deal = OwnDeal(anna.runtime, dialogue, advert.endpoint)
-        running = asyncio.create_task(deal.live(partial(dialogue.call, CHARGE)))
-        assert await deal.offer()
-        assert await deal.accept()
-        assert await deal.begin(22_000)
+        session = OwnSession(anna.runtime, dialogue, advert.endpoint)
+        running = asyncio.create_task(session.live(partial(dialogue.call, CHARGE)))
+        assert await session.offer()
+        assert await session.accept()
+        assert await session.begin(22_000)
         assert await running is memory
 
     assert (memory.state, memory.reason) == (State.SETTLED, "enough")

@@ -70,9 +70,9 @@ class Grandchild(WithMixin):
 
 async def refusal_of_request(anna):
     (advert,) = await anna.runtime.discovery.find("charger", within_s=5)
-    deal = anna.desk.ask(Service.CHARGE, CHARGE, advert)
-    assert await deal.offer() is None
-    return deal.memory.reason, deal.memory.cause
+    session = anna.desk.ask(Service.CHARGE, CHARGE, advert)
+    assert await session.offer() is None
+    return session.memory.reason, session.memory.cause
 
 
 @pytest.mark.parametrize("seller", [WithoutBase, OnBaseSeller, WithMixin, Grandchild])
@@ -86,13 +86,13 @@ async def test_sentences_refuse_and_an_empty_text_reserves(monkeypatch, seller):
     ):
         assert await refusal_of_request(anna) == (CLOSED, Cause.CLOSED)
 
-        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
-        assert not await deal.accept()
-        assert deal.memory.reason == "one moment"
+        (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+        assert not await session.accept()
+        assert session.memory.reason == "one moment"
 
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
-        assert (await deal.result()).state is State.SETTLED
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
+        assert (await session.result()).state is State.SETTLED
         await town.until_idle(shop.desk)
 
 
@@ -107,9 +107,9 @@ async def test_a_replaced_method_is_called(monkeypatch):
         assert await refusal_of_request(anna) == ("from the class", None)
         shop.trade.reserve = lambda _: "from the instance"
         monkeypatch.undo()
-        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
-        assert not await deal.accept()
-        assert deal.memory.reason == "from the instance"
+        (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+        assert not await session.accept()
+        assert session.memory.reason == "from the instance"
 
 
 def test_a_restart_calls_the_override():

@@ -55,10 +55,10 @@ async def test_a_released_seller_sells(monkeypatch, bases):
         shops.open_shop(town, shops.charger()) as shop,
         shopper(town) as anna,
     ):
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert deal.memory.plugged_in_s == 7
-        assert await deal.begin(22_000)
-        assert (await deal.result()).state is State.SETTLED
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert session.memory.plugged_in_s == 7
+        assert await session.begin(22_000)
+        assert (await session.result()).state is State.SETTLED
         await town.until_idle(shop.desk)
     assert shown
 
@@ -131,10 +131,10 @@ async def test_a_charging_site_calls_the_methods_of_its_subclass(monkeypatch):
         shops.open_shop(town, shops.charger()) as shop,
         shopper(town) as anna,
     ):
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert deal.memory.plugged_in_s == 7
-        assert await deal.begin(22_000)
-        assert (await deal.result()).state is State.SETTLED
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert session.memory.plugged_in_s == 7
+        assert await session.begin(22_000)
+        assert (await session.result()).state is State.SETTLED
         await town.until_idle(shop.desk)
     assert False in held_back
 
@@ -148,8 +148,8 @@ async def test_a_car_park_calls_the_methods_of_its_subclass(monkeypatch):
     settings = shops.car_park()
     town = await Town.of("anna", settings.name)
     async with town.playing(), shops.open_shop(town, settings), shopper(town) as anna:
-        (deal,) = (await anna.offers(Service.PARK, PARK)).values()
-        assert deal.memory.plugged_in_s == 7
+        (session,) = (await anna.offers(Service.PARK, PARK)).values()
+        assert session.memory.plugged_in_s == 7
 
 
 def test_our_own_sellers_need_no_adapter():

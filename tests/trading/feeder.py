@@ -58,14 +58,14 @@ async def open_feeder(town: Town, settings: FeederSettings) -> AsyncIterator[Fee
 async def book(
     buyer: Shopper, agent: FeederAgent, *powers_w: int, interruptible: bool = False
 ) -> BuyerSession | str:
-    """Book from the quarter hour that runs; return the deal, or why there is none."""
+    """Book from the quarter hour that runs; return the session, or why there is none."""
     adverts = await buyer.runtime.discovery.find(FEEDER_ROLE, within_s=10)
     first = agent.trade.quarters.now()
     wanted = Booking(first_quarter=first, powers_w=powers_w, interruptible=interruptible)
     offers = await buyer.desk.call(Service.CAPACITY, Needs(capacity=wanted), adverts)
     if not offers:
         return buyer.desk.refusals["street"]
-    ((_, deal),) = offers
-    assert await deal.accept()
-    assert await deal.begin(max(powers_w))
-    return deal
+    ((_, session),) = offers
+    assert await session.accept()
+    assert await session.begin(max(powers_w))
+    return session

@@ -60,9 +60,9 @@ async def site_with_car(
 
 async def begin(buyer: Shopper, energy_wh: int) -> BuyerSession:
     needs = Needs(energy_wh=energy_wh, power_w_max=POWER_W, place="left")
-    deal = await buyer.agree(Service.CHARGE, needs)
-    assert await deal.begin(POWER_W)
-    return deal
+    session = await buyer.agree(Service.CHARGE, needs)
+    assert await session.begin(POWER_W)
+    return session
 
 
 async def charge(town: Town, shop: Shop, buyer: Shopper, *, energy_wh: int) -> DialogueState:
@@ -74,9 +74,9 @@ async def charge(town: Town, shop: Shop, buyer: Shopper, *, energy_wh: int) -> D
 async def debt_of(buyer: Shopper) -> int:
     """Return the debt in an offer that is large enough for all of it."""
     needs = Needs(energy_wh=50_000, power_w_max=POWER_W, place="left")
-    (deal,) = (await buyer.offers(Service.CHARGE, needs)).values()
-    await deal.reject("it was only a question")
-    return deal.memory.owed
+    (session,) = (await buyer.offers(Service.CHARGE, needs)).values()
+    await session.reject("it was only a question")
+    return session.memory.owed
 
 
 async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
@@ -85,14 +85,14 @@ async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
         shopper(town) as anna,
     ):
         anna.desk.goes_on = True
-        deal = await begin(anna, 1_000)
-        while not shop.trade.delivery_state(deal.terms).bills_idle:
+        session = await begin(anna, 1_000)
+        while not shop.trade.delivery_state(session.terms).bills_idle:
             await town.clock.sleep(0.25)
         await town.clock.sleep(400)
-        assert (deal.memory.state, (await outlet.meter()).power_w) == (State.DELIVERING, 0)
+        assert (session.memory.state, (await outlet.meter()).power_w) == (State.DELIVERING, 0)
 
         outlet.unplug()
-        memory = await deal.result()
+        memory = await session.result()
         await town.until_idle(shop.desk)
         assert await debt_of(anna) == 0
 
@@ -120,15 +120,15 @@ async def test_a_full_car_cannot_avoid_the_fee_by_asking_for_power(town: Town) -
         shopper(town) as anna,
     ):
         anna.desk.goes_on = True
-        deal = await begin(anna, 5_000)
+        session = await begin(anna, 5_000)
         await town.clock.sleep(100)
         outlet.plug_in(0)
         await town.clock.sleep(UNPLUG_S + 130)
-        assert not deal.memory.ended
-        assert deal.memory.obstacle == "the car takes no more power"
+        assert not session.memory.ended
+        assert session.memory.obstacle == "the car takes no more power"
 
         outlet.unplug()
-        assert (await deal.result()).stopped is StopReason.CABLE
+        assert (await session.result()).stopped is StopReason.CABLE
         await town.until_idle(shop.desk)
         assert await debt_of(anna) == pytest.approx(120, abs=5)  # It is counted in steps of 30 s.
         assert not shop.trade.site.outlets["left"].fault
@@ -141,11 +141,11 @@ async def test_an_empty_order_does_not_end_the_blocking_fee(town: Town) -> None:
     ):
         await charge(town, shop, anna, energy_wh=1_000)
         needs = Needs(energy_wh=1_000, power_w_max=POWER_W, place="left")
-        deal = await anna.agree(Service.CHARGE, needs)
-        assert await deal.begin(0)
+        session = await anna.agree(Service.CHARGE, needs)
+        assert await session.begin(0)
         await town.clock.sleep(200)
-        await deal.stop("it was only a trick")
-        memory = await deal.result()
+        await session.stop("it was only a trick")
+        memory = await session.result()
         await town.clock.sleep(UNPLUG_S + 100)
         outlet.unplug()
         await town.clock.sleep(2)
@@ -244,11 +244,11 @@ async def test_a_car_cannot_avoid_the_fee_by_asking_for_one_watt(
         shopper(town) as anna,
     ):
         anna.desk.goes_on = True
-        deal = await begin(anna, 5_000)
+        session = await begin(anna, 5_000)
         await town.clock.sleep(70)
-        deal.demand(1)
+        session.demand(1)
         await town.clock.sleep(UNPLUG_S + 180)
         outlet.unplug()
-        await deal.result()
+        await session.result()
         await town.until_idle(shop.desk)
         assert await debt_of(anna) == pytest.approx(120, abs=30)

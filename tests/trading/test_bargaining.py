@@ -12,10 +12,10 @@ ROUNDS = 5
 """Counter-offers that a seller answers in one dialogue."""
 
 
-async def ask_for_less(deal: BuyerSession, kind: ElementKind) -> int:
+async def ask_for_less(session: BuyerSession, kind: ElementKind) -> int:
     """Ask for everything for next to nothing; return the price that is offered then."""
-    elements = deal.terms.tariff.elements
-    terms = await deal.counter(
+    elements = session.terms.tariff.elements
+    terms = await session.counter(
         Tariff(elements=tuple(Element(kind=each.kind, price=1) for each in elements))
     )
     assert terms is not None
@@ -43,14 +43,14 @@ async def test_discounts_do_not_add_up(
 
     async with town.playing(), shopper(town) as anna:
         async with open_shop(town, settings):
-            (deal,) = (await anna.offers(service, needs)).values()
-            first = deal.terms.tariff.price(kind)
+            (session,) = (await anna.offers(service, needs)).values()
+            first = session.terms.tariff.price(kind)
             rounds = restarts_after or ROUNDS
-            prices = [await ask_for_less(deal, kind) for _ in range(rounds)]
+            prices = [await ask_for_less(session, kind) for _ in range(rounds)]
 
         async with open_shop(town, settings):
-            prices += [await ask_for_less(deal, kind) for _ in range(ROUNDS - rounds)]
-            await deal.withdraw("it was only a question")
+            prices += [await ask_for_less(session, kind) for _ in range(ROUNDS - rounds)]
+            await session.withdraw("it was only a question")
 
     assert len(prices) == ROUNDS
     assert min(prices) == prices[-1] == first * settings.pricing.floor_percent // 100

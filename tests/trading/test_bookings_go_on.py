@@ -13,9 +13,9 @@ from tests.trading.feeder import book, feeder, open_feeder
 BOOKED_W = 40_000
 
 
-def power_w(town: Town, deal: BuyerSession) -> int:
+def power_w(town: Town, session: BuyerSession) -> int:
     """Return the power that a site may draw now by its booking."""
-    granted_w, until_s = granted(deal.memory)
+    granted_w, until_s = granted(session.memory)
     return granted_w if until_s > town.clock.story_s() else 0
 
 
@@ -25,20 +25,20 @@ async def test_a_booking_outlives_a_lost_connection_and_a_restart_of_the_feeder(
     async with town.playing(3_000, step_s=0.25), shopper(town, "north") as site:
         site.desk.goes_on = True
         async with open_feeder(town, settings) as agent:
-            deal = await book(site, agent, BOOKED_W, BOOKED_W, BOOKED_W)
+            session = await book(site, agent, BOOKED_W, BOOKED_W, BOOKED_W)
             await town.clock.sleep(20)
-            with mock.patch.object(deal._connection, "send", mock.AsyncMock()):
+            with mock.patch.object(session._connection, "send", mock.AsyncMock()):
                 await town.clock.sleep(3 * settings.slice_s)
-                assert power_w(town, deal) == 0
+                assert power_w(town, session) == 0
             await town.clock.sleep(30)
-            assert power_w(town, deal) == BOOKED_W
+            assert power_w(town, session) == BOOKED_W
 
         await town.clock.sleep(2 * settings.slice_s)
         async with open_feeder(town, settings):
             await town.clock.sleep(2 * settings.slice_s)
-            assert power_w(town, deal) == BOOKED_W
-            await deal.stop("it is no longer needed")
-            memory = await deal.result()
+            assert power_w(town, session) == BOOKED_W
+            await session.stop("it is no longer needed")
+            memory = await session.result()
 
     assert (memory.state, memory.paid) == (State.SETTLED, memory.bill.total)
 
@@ -53,14 +53,14 @@ async def test_a_purchase_of_data_outlives_a_lost_connection() -> None:
     ):
         anna.desk.goes_on = True
         adverts = await anna.runtime.discovery.find("publisher", within_s=5)
-        ((_, deal),) = await anna.desk.call(Service.DATA, Needs(messages=300), adverts)
-        assert await deal.accept()
-        assert await deal.begin(0)
+        ((_, session),) = await anna.desk.call(Service.DATA, Needs(messages=300), adverts)
+        assert await session.accept()
+        assert await session.begin(0)
         await town.clock.sleep(5)
-        with mock.patch.object(deal._connection, "send", mock.AsyncMock()):
+        with mock.patch.object(session._connection, "send", mock.AsyncMock()):
             await town.clock.sleep(40)
         assert len(heard) < 300
-        memory = await deal.result()
+        memory = await session.result()
 
     assert len(heard) == memory.bill.usage.messages >= 300
     assert GRANT - town.balance("anna") == len(heard) * PER_MESSAGE

@@ -22,7 +22,7 @@ from tangleway.runtime import BuyerSession, CorrectedClock, DriverSilentError, P
 from tangleway.runtime.sessions.interruptions import RESUMPTIONS_MAX
 from tangleway.runtime.sessions.sale import PAUSED_LOOK_S
 from tests.support.town.cars import car
-from tests.support.town.deals import MILL, START, WANTED, begin
+from tests.support.town.purchases import MILL, START, WANTED, begin
 from tests.support.town.shopper import shopper
 from tests.support.town.shops import ENERGY_PRICE, Shop, charger, open_shop
 from tests.support.town.town import GRANT, Town, key_of
@@ -31,11 +31,11 @@ from vehicle_agent.agent import VehicleAgent
 
 
 @asynccontextmanager
-async def unconnected(deal: BuyerSession, shop: Shop) -> AsyncIterator[None]:
+async def unconnected(session: BuyerSession, shop: Shop) -> AsyncIterator[None]:
     """Lose all messages during a block."""
     lost = mock.AsyncMock()
     with (
-        mock.patch.object(deal._connection, "send", lost),
+        mock.patch.object(session._connection, "send", lost),
         mock.patch.object(shop.desk._listener, "send", lost),
     ):
         yield
@@ -66,13 +66,13 @@ async def test_lost_connections(town: Town) -> None:
         open_shop(town, MILL) as shop,
         shopper(town) as anna,
     ):
-        deal = await begin(anna)
+        session = await begin(anna)
         for lost_s in (20, 90, 300):
-            async with unconnected(deal, shop):
+            async with unconnected(session, shop):
                 await town.clock.sleep(lost_s)
-            assert deal.memory.unpaid_max <= deal.terms.slice_amount
+            assert session.memory.unpaid_max <= session.terms.slice_amount
             await town.clock.sleep(100)
-        assert (await deal.result()).state is State.SETTLED
+        assert (await session.result()).state is State.SETTLED
     await check_paid(town)
 
 
@@ -80,13 +80,13 @@ async def test_a_seller_that_restarts(town: Town) -> None:
     """It finds the car and the bill where it had left them."""
     async with town.playing(limit_s=7_200, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL):
-            deal = await begin(anna)
+            session = await begin(anna)
         for off_s in (5, 50):
             await town.clock.sleep(off_s)
             async with open_shop(town, MILL) as shop:
                 await town.clock.sleep(100)
         async with open_shop(town, MILL) as shop:
-            assert (await deal.result()).state is State.SETTLED
+            assert (await session.result()).state is State.SETTLED
             await town.until_idle(shop.desk)
     await check_paid(town)
 
@@ -95,15 +95,15 @@ async def test_a_paused_charge_is_read_as_rarely_after_a_restart(town: Town) -> 
     """Many devices cannot be asked often, and a pause may last for days."""
     async with town.playing(limit_s=7_200, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL) as shop:
-            deal = await begin(anna)
+            session = await begin(anna)
         async with open_shop(town, MILL) as shop:
             await town.clock.sleep(100)
-            async with unconnected(deal, shop):
+            async with unconnected(session, shop):
                 await town.clock.sleep(100)
                 with mock.patch.object(shop.trade, "read", wraps=shop.trade.read) as read:
                     await town.clock.sleep(20 * PAUSED_LOOK_S)
             assert 18 <= read.call_count <= 21
-            assert (await deal.result()).state is State.SETTLED
+            assert (await session.result()).state is State.SETTLED
 
 
 async def test_a_buyer_that_restarts(town: Town) -> None:
@@ -117,8 +117,8 @@ async def test_a_buyer_that_restarts(town: Town) -> None:
         await stack.aclose()
         await town.clock.sleep(60)
         async with shopper(town) as anna:
-            (deal,) = await anna.desk.resume()
-            assert (await deal.result()).state is State.SETTLED
+            (session,) = await anna.desk.resume()
+            assert (await session.result()).state is State.SETTLED
     await check_paid(town)
 
 
@@ -134,9 +134,9 @@ async def test_a_restarted_car_stops_all_its_old_charges(town: Town, silent: str
             await stack.enter_async_context(open_shop(town, away))
             anna = await stack.enter_async_context(shopper(town))
             anna.desk.fee_max, anna.desk.goes_on = 10_000, True
-            for deal in (await anna.offers(Service.CHARGE, WANTED)).values():
-                assert await deal.accept()
-                assert await deal.begin(22_000)
+            for session in (await anna.offers(Service.CHARGE, WANTED)).values():
+                assert await session.accept()
+                assert await session.begin(22_000)
             await town.clock.sleep(100)
             for task in list(anna.desk._group._tasks):
                 task.cancel()
@@ -157,9 +157,9 @@ async def test_a_clock_that_is_set(town: Town, by_s: float) -> None:
         async with open_shop(town, MILL):
             town.clock = right
             async with shopper(town) as anna:
-                deal = await begin(anna)
+                session = await begin(anna)
                 clock.ahead_us = lambda: round(by_s * 1_000_000)
-                assert (await deal.result()).state is State.SETTLED
+                assert (await session.result()).state is State.SETTLED
     await check_paid(town)
 
 
@@ -170,11 +170,11 @@ async def test_a_buyer_of_an_earlier_version(town: Town) -> None:
         open_shop(town, MILL) as shop,
         shopper(town) as anna,
     ):
-        deal = await begin(anna, goes_on=False)
-        async with unconnected(deal, shop):
+        session = await begin(anna, goes_on=False)
+        async with unconnected(session, shop):
             await town.clock.sleep(20)
         async with asyncio.timeout(60):
-            assert (await deal.result()).bill.usage.energy_wh < WANTED.energy_wh
+            assert (await session.result()).bill.usage.energy_wh < WANTED.energy_wh
 
 
 async def test_a_car_that_leaves_unheard(town: Town) -> None:
@@ -186,13 +186,13 @@ async def test_a_car_that_leaves_unheard(town: Town) -> None:
         open_shop(town, mill) as shop,
         shopper(town) as anna,
     ):
-        deal = await begin(anna)
-        async with unconnected(deal, shop):
+        session = await begin(anna)
+        async with unconnected(session, shop):
             while town.clock.story_s() < 270:
                 await town.clock.sleep(1)
             assert shop.trade.site.outlets["left"].state is PlaceState.FREE
             await town.clock.sleep(200)
-        memory = await deal.result()
+        memory = await session.result()
         assert memory.paid == memory.bill.total > START
         assert shop.trade.delivered_wh == memory.bill.usage.energy_wh
 
@@ -205,21 +205,21 @@ async def test_a_buyer_that_never_pays_keeps_no_outlet(town: Town) -> None:
         shopper(town) as anna,
     ):
         anna.desk.fee_max, anna.desk.goes_on = 10_000, True
-        deal = await anna.agree(Service.CHARGE, WANTED)
-        with mock.patch.object(deal, "_sign_voucher", mock.AsyncMock()):
-            assert await deal.begin(22_000)
+        session = await anna.agree(Service.CHARGE, WANTED)
+        with mock.patch.object(session, "_sign_voucher", mock.AsyncMock()):
+            assert await session.begin(22_000)
             await town.clock.sleep(20)
             assert shop.trade.site.outlets["left"].state is PlaceState.FREE
-            await deal.result()
+            await session.result()
     assert town.balance("anna") == GRANT
 
 
-async def bill_late(town: Town, deal: BuyerSession, *, energy_wh: int, time_s: int) -> None:
+async def bill_late(town: Town, session: BuyerSession, *, energy_wh: int, time_s: int) -> None:
     """Let a dishonest site send the last bill of a charge that its buyer has ended long ago."""
-    memory, key_pair, now_us = deal.memory, key_of("mill"), town.clock.now_us()
+    memory, key_pair, now_us = session.memory, key_of("mill"), town.clock.now_us()
     start = memory.latest or Reading(at_us=now_us)
     end = Reading(at_us=now_us, energy_wh=start.energy_wh + energy_wh, time_s=start.time_s + time_s)
-    chunk = next_chunk(deal.terms, memory.bill, start=start, end=end)
+    chunk = next_chunk(session.terms, memory.bill, start=start, end=end)
     body = Meter(
         index=len(memory.bill.chunks),
         chunks=(chunk,),
@@ -233,7 +233,7 @@ async def bill_late(town: Town, deal: BuyerSession, *, energy_wh: int, time_s: i
         reply_by_us=now_us + 10_000_000,
         body=body,
     )
-    deal.receive(envelope, seal(key_pair, envelope))
+    session.receive(envelope, seal(key_pair, envelope))
     await town.clock.sleep(5)
 
 
@@ -242,26 +242,26 @@ async def test_nothing_is_paid_for_a_charge_that_never_began(town: Town) -> None
     async with town.playing(limit_s=7_200, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL) as shop:
             anna.desk.fee_max, anna.desk.goes_on = 10_000, True
-            deal = await anna.agree(Service.CHARGE, WANTED)
+            session = await anna.agree(Service.CHARGE, WANTED)
             shop.serving.cancel()
-            assert await deal.begin(22_000)
+            assert await session.begin(22_000)
             await town.clock.sleep(1_200)
-            assert deal.memory.state is State.CLOSING
-            await bill_late(town, deal, energy_wh=7_000, time_s=1_200)
-        assert not deal.memory.vouched
+            assert session.memory.state is State.CLOSING
+            await bill_late(town, session, energy_wh=7_000, time_s=1_200)
+        assert not session.memory.vouched
 
 
 async def test_no_energy_is_paid_that_flowed_after_the_end(town: Town) -> None:
     """The car has left, and the site bills another one's energy."""
     async with town.playing(limit_s=7_200, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL) as shop:
-            deal = await begin(anna)
+            session = await begin(anna)
             shop.serving.cancel()
-            await deal.stop("the car leaves")
-            signed = deal.memory.vouched_amount
+            await session.stop("the car leaves")
+            signed = session.memory.vouched_amount
             await town.clock.sleep(1_200)
-            await bill_late(town, deal, energy_wh=6_000, time_s=1_200)
-        assert deal.memory.vouched_amount == signed
+            await bill_late(town, session, energy_wh=6_000, time_s=1_200)
+        assert session.memory.vouched_amount == signed
 
 
 async def test_a_site_that_missed_the_end_is_paid_for_its_slice(town: Town) -> None:
@@ -271,11 +271,11 @@ async def test_a_site_that_missed_the_end_is_paid_for_its_slice(town: Town) -> N
         open_shop(town, MILL) as shop,
         shopper(town) as anna,
     ):
-        deal = await begin(anna)
-        async with unconnected(deal, shop):
-            await deal.stop("the car leaves")
+        session = await begin(anna)
+        async with unconnected(session, shop):
+            await session.stop("the car leaves")
             await town.clock.sleep(300)
-        memory = await deal.result()
+        memory = await session.result()
         assert memory.paid == memory.bill.total > START
         assert shop.trade.delivered_wh == memory.bill.usage.energy_wh
 
@@ -284,14 +284,14 @@ async def test_a_charge_that_ends_before_its_device_is_back_stays_ended(town: To
     """After a restart of the site, its charger connects too late."""
     async with town.playing(limit_s=7_200, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL):
-            deal = await begin(anna)
+            session = await begin(anna)
         async with open_shop(town, MILL) as shop:
             driver, outlet = shop.trade.drivers["left"], shop.trade.site.outlets["left"]
             silent = mock.AsyncMock(side_effect=DriverSilentError("it is off"))
             with mock.patch.multiple(driver, status=silent, meter=silent, enable=silent):
                 await town.clock.sleep(20)
-                await deal.stop("the car leaves")
-                await deal.result()
+                await session.stop("the car leaves")
+                await session.result()
             outlet.repair()
             await town.clock.sleep(20)
             assert outlet.state is PlaceState.FREE
@@ -313,13 +313,13 @@ async def test_an_ended_charge_takes_no_outlet_from_the_next_car(town: Town) -> 
             silent.start()
             await town.clock.sleep(60)
             assert shop.trade.site.outlets["left"].state is PlaceState.FREE
-            deal = await begin(ben)
+            session = await begin(ben)
         town.ledger.away = 1_000_000
         async with open_shop(town, MILL) as shop:
             await town.clock.sleep(400)
             town.ledger.away = 0
             silent.stop()
-            assert (await deal.result()).bill.usage.energy_wh >= WANTED.energy_wh
+            assert (await session.result()).bill.usage.energy_wh >= WANTED.energy_wh
             await town.until_idle(shop.desk)
 
 
@@ -330,9 +330,9 @@ async def test_a_final_bill_that_is_refused_ends_the_sale_at_once(town: Town) ->
         open_shop(town, MILL),
         shopper(town) as anna,
     ):
-        deal = await begin(anna)
-        deal._dialogue.slack_s = -60  # From now on, each bill seems to count too much time.
-        memory = await deal.result()
+        session = await begin(anna)
+        session._dialogue.slack_s = -60  # From now on, each bill seems to count too much time.
+        memory = await session.result()
     assert (memory.state, memory.paid) == (State.SETTLED, memory.bill.total)
 
 
@@ -343,13 +343,13 @@ async def test_errors_of_the_sellers_program_end_no_charge(town: Town) -> None:
         open_shop(town, MILL) as shop,
         shopper(town) as anna,
     ):
-        deal = await begin(anna)
+        session = await begin(anna)
         for _ in range(2):
             with mock.patch.object(SellerDialogue, "metered", side_effect=KeyError) as metered:
                 while metered.call_count < RESUMPTIONS_MAX:
                     await town.clock.sleep(0.25)
             await town.clock.sleep(60)
-        await deal.result()
+        await session.result()
         await town.until_idle(shop.desk)
     await check_paid(town)
 

@@ -34,7 +34,7 @@ from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.sessions.receipts import ReceiptFetcher
 from tests.support.dashboard.heard import at, model_of, news
 from tests.support.dashboard.page_text import lines_of, text
-from tests.support.town.deals import paid
+from tests.support.town.purchases import paid
 from tests.support.town.shopper import CHARGE, shopper
 from tests.support.town.shops import charger, gate, open_shop
 from tests.support.town.till import (
@@ -125,17 +125,17 @@ async def test_a_toll_is_refunded_after_a_refusal_and_shown_until_then(town: Tow
 async def test_a_voucher_is_shown_while_the_node_is_offline(town: Town) -> None:
     model = await watching(town)
     async with town.playing(limit_s=900), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(11_000)
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(11_000)
         await town.clock.sleep(3)
         town.ledger.away = 10**6
-        await deal.stop("enough")
+        await session.stop("enough")
         await town.clock.sleep(20)
         (debt,) = status_of(model).debts
         assert (debt.kind, debt.creditor) == ("voucher", "mill")
 
         town.ledger.away = 0
-        await deal.result()
+        await session.result()
         await town.until_idle(shop.desk)
         assert town.balance("mill") == GRANT + debt.amount
         assert not await debts_of(town, "mill")

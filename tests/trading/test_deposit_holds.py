@@ -40,27 +40,27 @@ def open_holds(town: Town) -> list[Hold]:
 
 
 async def reserve(anna: Shopper) -> BuyerSession:
-    """Return a deal whose deposit has reached the seller, for a car that is on its way."""
+    """Return a session whose deposit has reached the seller, for a car that is on its way."""
     clock = anna.runtime.clock
     needs = msgspec.structs.replace(
         CHARGE, energy_wh=1_000, arrival_us=clock.now_us() + DRIVE_S * US_PER_S
     )
-    deal = await anna.agree(Service.CHARGE, needs)
+    session = await anna.agree(Service.CHARGE, needs)
     await clock.sleep(5)
-    return deal
+    return session
 
 
 async def test_the_large_hold_is_opened_at_the_place(town: Town) -> None:
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
-        deal = await reserve(anna)
+        session = await reserve(anna)
         (small,) = open_holds(town)
-        assert small.amount == deal.memory.deposit.cost
-        assert small.ends_at < deal.terms.start_by_us + (DEPOSIT_HOLD_S + 60) * US_PER_S
+        assert small.amount == session.memory.deposit.cost
+        assert small.ends_at < session.terms.start_by_us + (DEPOSIT_HOLD_S + 60) * US_PER_S
 
-        assert await deal.begin(22_000)
+        assert await session.begin(22_000)
         await town.clock.sleep(5)
-        assert [hold.amount for hold in open_holds(town)] == [deal.terms.limits.amount_max]
-        memory = await deal.result()
+        assert [hold.amount for hold in open_holds(town)] == [session.terms.limits.amount_max]
+        memory = await session.result()
         await town.until_idle(shop.desk)
 
     assert (memory.state, memory.bill.usage.energy_wh) == (State.SETTLED, 1_000)
@@ -70,8 +70,8 @@ async def test_the_large_hold_is_opened_at_the_place(town: Town) -> None:
 
 async def test_a_car_that_does_not_come_pays_the_deposit(town: Town) -> None:
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
-        deal = await reserve(anna)
-        memory = await deal.result()
+        session = await reserve(anna)
+        memory = await session.result()
         await town.until_idle(shop.desk)
 
     assert GRANT - town.balance("anna") == memory.paid == memory.deposit.cost
@@ -81,11 +81,11 @@ async def test_a_car_that_does_not_come_pays_the_deposit(town: Town) -> None:
 async def test_a_start_that_is_lost_costs_the_deposit_alone(town: Town) -> None:
     """The seller learns of the large hold from the buyer's repeated cancellation."""
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
-        deal = await reserve(anna)
-        with mock.patch.object(deal._connection, "send", mock.AsyncMock()):
-            assert await deal.begin(22_000)
+        session = await reserve(anna)
+        with mock.patch.object(session._connection, "send", mock.AsyncMock()):
+            assert await session.begin(22_000)
             await town.until_idle(shop.desk)
-        memory = await deal.result()
+        memory = await session.result()
 
     assert not open_holds(town)
     assert GRANT - town.balance("anna") == memory.paid == memory.deposit.cost
@@ -94,12 +94,12 @@ async def test_a_start_that_is_lost_costs_the_deposit_alone(town: Town) -> None:
 async def test_a_site_that_was_off_takes_no_deposit(town: Town) -> None:
     async with town.playing(limit_s=2_000, step_s=0.25), shopper(town) as anna:
         async with open_shop(town, MILL):
-            deal = await reserve(anna)
+            session = await reserve(anna)
         await town.clock.sleep(DRIVE_S)
-        assert await deal.begin(22_000)
+        assert await session.begin(22_000)
         await town.clock.sleep(200)
         async with open_shop(town, MILL):
-            memory = await deal.result()
+            memory = await session.result()
 
     assert (memory.paid, town.balance("anna"), open_holds(town)) == (0, GRANT, [])
 
@@ -133,12 +133,12 @@ async def test_a_seller_that_answers_each_repetition_keeps_no_buyer_busy(town: T
             pass
 
     async with town.playing(step_s=0.25), scripted_seller(town, Deaf), shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
         await town.clock.sleep(31)
-        with mock.patch.object(deal, "send", wraps=deal.send) as send:
+        with mock.patch.object(session, "send", wraps=session.send) as send:
             await town.clock.sleep(5)
-        assert deal.memory.has_unused_hold
+        assert session.memory.has_unused_hold
         assert send.call_count <= 6 * (ANSWERS_PER_S_MAX + 2)
         for task in list(anna.desk._group._tasks):
             task.cancel()
@@ -180,15 +180,15 @@ async def test_false_sellers_lock_one_large_hold_at_most(town: Town) -> None:
 async def test_words_alone_do_not_void_a_deposit(town: Town, trick: str) -> None:
     """Otherwise, a buyer could keep a place for nothing, again and again."""
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
-        deal = await reserve(anna)
+        session = await reserve(anna)
         (small,) = open_holds(town)
         body = {
             "failure": Failure(reason="the wallet is empty"),
             "unknown hold": Start(hold=bytes(32), demand_w=22_000),
             "small hold": Start(hold=small.id, demand_w=22_000),
         }[trick]
-        with mock.patch.object(deal._dialogue, "_move"):
-            await deal.do(lambda now: [deal._dialogue._send(body, now)])
+        with mock.patch.object(session._dialogue, "_move"):
+            await session.do(lambda now: [session._dialogue._send(body, now)])
         await town.until_idle(shop.desk)
 
     assert GRANT - town.balance("anna") == small.amount
@@ -202,22 +202,22 @@ async def test_a_start_without_a_car_does_not_void_a_deposit(
     """The hold is real, but it is sent from far away."""
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
         anna.desk.goes_on = goes_on
-        deal = await reserve(anna)
+        session = await reserve(anna)
         await town.clock.sleep(DRIVE_S)
         with mock.patch(
             "charger_agent.sale.delivery.cable_of", return_value=None
         ):  # Nobody plugs in.
             if then == "cancels":  # Right behind the start, before the seller has seen the hold.
                 with mock.patch.object(PaymentCollector, "look_up", mock.AsyncMock()):
-                    assert await deal.begin(22_000)
-                    await deal.do(lambda now: deal._dialogue.cancel("it was a trick", now))
+                    assert await session.begin(22_000)
+                    await session.do(lambda now: session._dialogue.cancel("it was a trick", now))
                     await town.clock.sleep(1)
             else:
-                assert await deal.begin(22_000)
+                assert await session.begin(22_000)
             if then == "stops":
                 await town.clock.sleep(5)
-                await deal.stop("it was a trick")
-            memory = await deal.result()
+                await session.stop("it was a trick")
+            memory = await session.result()
         await town.until_idle(shop.desk)
 
     assert GRANT - town.balance("anna") == memory.paid == memory.deposit.cost
@@ -228,12 +228,12 @@ async def test_a_start_without_a_car_does_not_void_a_deposit(
 async def test_a_car_that_comes_after_its_drive_owes_no_deposit(town: Town, fails: bool) -> None:
     """It pays for its charge, or nothing if the device does not start."""
     async with town.playing(step_s=0.25), open_shop(town, MILL) as shop, shopper(town) as anna:
-        deal = await reserve(anna)
+        session = await reserve(anna)
         await town.clock.sleep(DRIVE_S)
         if fails:
             shop.trade.drivers["left"].enable = mock.AsyncMock(side_effect=OSError("it is off"))
-        assert await deal.begin(22_000)
-        memory = await deal.result()
+        assert await session.begin(22_000)
+        memory = await session.result()
         await town.until_idle(shop.desk)
 
     assert memory.bill.usage.energy_wh == (0 if fails else 1_000)
@@ -245,9 +245,9 @@ async def test_a_reservation_outlasts_an_update_of_its_site(town: Town) -> None:
     async with town.playing(step_s=0.25), shopper(town) as anna:
         anna.desk.goes_on = True
         async with open_shop(town, MILL) as shop:
-            deal = await reserve(anna)
+            session = await reserve(anna)
             await shop.desk.wind_up()
         async with open_shop(town, MILL):
             await town.clock.sleep(5)
-            assert await deal.begin(22_000)
-            assert (await deal.result()).bill.usage.energy_wh == 1_000
+            assert await session.begin(22_000)
+            assert (await session.result()).bill.usage.energy_wh == 1_000

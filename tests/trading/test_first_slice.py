@@ -36,9 +36,9 @@ def signing(count: int, patch: pytest.MonkeyPatch) -> Iterator[None]:
     """Let buyers sign so many vouchers in a session, and no more."""
     sign = BuyerSession._sign_voucher
 
-    async def sign_some(deal: BuyerSession, command: SignVoucher) -> None:
+    async def sign_some(session: BuyerSession, command: SignVoucher) -> None:
         if command.index < count:
-            await sign(deal, command)
+            await sign(session, command)
 
     with patch.context() as patched:
         patched.setattr(BuyerSession, "_sign_voucher", sign_some)
@@ -47,9 +47,9 @@ def signing(count: int, patch: pytest.MonkeyPatch) -> Iterator[None]:
 
 async def buy(anna: Shopper, needs: Needs = CHARGE) -> DialogueState:
     """Charge until the seller has delivered all, or will not go on."""
-    deal = await anna.agree(Service.CHARGE, needs)
-    assert await deal.begin(22_000)
-    return await deal.result()
+    session = await anna.agree(Service.CHARGE, needs)
+    assert await session.begin(22_000)
+    return await session.result()
 
 
 async def test_a_buyer_that_signs_nothing_gets_nothing(
@@ -69,9 +69,9 @@ async def test_a_buyer_that_signs_nothing_gets_nothing(
                 assert (memory.state, memory.paid) == (State.RELEASED, 0)
                 await town.until_idle(shop.desk)
         assert True not in began
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert deal.terms.tariff.elements == shop.trade._settings.pricing.tariff.elements
-        await deal.withdraw("it was only a question")
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert session.terms.tariff.elements == shop.trade._settings.pricing.tariff.elements
+        await session.withdraw("it was only a question")
 
     await town.check_books("anna", "mill")
 
@@ -93,8 +93,8 @@ async def test_a_bill_left_unpaid_is_due_with_the_next(
             agreed = await anna.agree(Service.CHARGE, CHARGE)
             other = await anna.offers(Service.CHARGE, CHARGE)
             assert len(other["mill"].terms.tariff.elements) == 1  # It is due only once.
-            for deal in (agreed, other["mill"]):
-                await deal.withdraw("it was only a question")
+            for session in (agreed, other["mill"]):
+                await session.withdraw("it was only a question")
             await town.until_idle(shop.desk)
             second = await buy(anna)
             assert second.terms is not None
@@ -128,9 +128,9 @@ async def test_a_bill_left_unpaid_outlives_a_crash_at_the_end(
             await town.until_idle(shop.desk)
         town.journals["mill"] = left[0]
         async with open_shop(town, charger()) as shop:
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            assert deal.terms.tariff.elements[-1].kind is ElementKind.FLAT
-            await deal.withdraw("it was only a question")
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            assert session.terms.tariff.elements[-1].kind is ElementKind.FLAT
+            await session.withdraw("it was only a question")
             await town.until_idle(shop.desk)
 
 
@@ -139,14 +139,14 @@ async def test_a_buyer_that_has_paid_for_ten_slices_is_known(town: Town) -> None
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         paid = 0
         while True:
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            terms = deal.terms
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            terms = session.terms
             if not terms.tariff.minimum:
                 break
             assert terms.tariff.minimum > terms.slice_amount
             assert paid < SLICES_TO_KNOW * terms.slice_amount
-            assert await deal.begin(22_000)
-            paid += (await deal.result()).paid
+            assert await session.begin(22_000)
+            paid += (await session.result()).paid
             await town.until_idle(shop.desk)
         assert paid >= SLICES_TO_KNOW * terms.slice_amount
         accounts, sale = shop.desk._customers, shop.desk._open[terms.dialogue].memory
@@ -156,21 +156,21 @@ async def test_a_buyer_that_has_paid_for_ten_slices_is_known(town: Town) -> None
             paid=SLICES_TO_KNOW * terms.slice_amount
         )
         assert accounts.terms(other, terms).tariff.minimum > 0
-        await deal.withdraw("it was only a question")
+        await session.withdraw("it was only a question")
 
 
 async def end_after(
-    shop: Shop, deal: BuyerSession, energy_wh: int, why: StopReason
+    shop: Shop, session: BuyerSession, energy_wh: int, why: StopReason
 ) -> DialogueState:
     """Let the site end a charge after some energy, and return the buyer's result."""
-    assert await deal.begin(22_000)
-    sale = shop.desk._open[deal.memory.dialogue]
+    assert await session.begin(22_000)
+    sale = shop.desk._open[session.memory.dialogue]
     while (
         not sale.memory.latest or sale.memory.latest.since(sale.memory.first).energy_wh < energy_wh
     ):
         await shop.runtime.clock.sleep(0.05)
     sale._stop("it ends early", why)
-    return await deal.result()
+    return await session.result()
 
 
 @pytest.mark.parametrize("why", [StopReason.FAULT, StopReason.LOCAL])
@@ -182,12 +182,12 @@ async def test_the_unused_part_of_a_first_slice_comes_back(town: Town, why: Stop
         shopper(town) as anna,
     ):
         anna.desk.goes_on = True
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        memory = await end_after(shop, deal, 100, why)
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        memory = await end_after(shop, session, 100, why)
         await town.until_idle(shop.desk)
 
     price = memory.bill.usage.energy_wh * ENERGY_PRICE // 1_000
-    assert 0 < price < memory.paid == deal.terms.tariff.minimum
+    assert 0 < price < memory.paid == session.terms.tariff.minimum
     assert memory.paid - memory.credited == GRANT - town.balance("anna") == price
     assert memory.stopped is why
     assert shop.desk._customers._known[key_of("anna").public_key.hex()].paid == price
@@ -200,8 +200,8 @@ async def test_a_start_fee_is_earned_with_the_first_kwh(town: Town, energy_wh: i
     mill = charger(pricing=Pricing(tariff=Tariff(elements=(energy, fee))), slice_wh=1_000)
     async with town.playing(), open_shop(town, mill) as shop, shopper(town) as anna:
         shop.desk._customers._known[key_of("anna").public_key.hex()] = CustomerNote(paid=10**6)
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        memory = await end_after(shop, deal, energy_wh, StopReason.FAULT)
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        memory = await end_after(shop, session, energy_wh, StopReason.FAULT)
         await town.until_idle(shop.desk)
 
     got_wh = memory.bill.usage.energy_wh
@@ -246,11 +246,11 @@ async def test_a_device_that_never_starts_takes_no_fee(
         shopper(town) as anna,
     ):
         shop.desk._customers._known[key_of("anna").public_key.hex()] = CustomerNote(paid=10**6)
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert 0 < deal.terms.tariff.cost(Usage()) <= deal.terms.slice_amount
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert 0 < session.terms.tariff.cost(Usage()) <= session.terms.slice_amount
         monkeypatch.setattr(shop.trade.drivers["left"], "enable", fail)
-        assert await deal.begin(22_000)
-        memory = await deal.result()
+        assert await session.begin(22_000)
+        memory = await session.result()
         assert (memory.state, memory.paid) == (State.RELEASED, 0)
     await town.check_books("anna", "mill")
 
@@ -271,9 +271,9 @@ async def test_a_site_that_submits_an_earlier_voucher_blocks_nobody(
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         memory = await buy(anna)
         await town.until_idle(shop.desk)
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert deal.memory.owed == memory.bill.total - memory.paid > 0
-        await deal.withdraw("it was only a question")
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert session.memory.owed == memory.bill.total - memory.paid > 0
+        await session.withdraw("it was only a question")
 
 
 async def test_a_site_that_crashes_after_an_earlier_voucher_blocks_nobody(
@@ -294,16 +294,16 @@ async def test_a_site_that_crashes_after_an_earlier_voucher_blocks_nobody(
     monkeypatch.setattr(LedgerChecks, "collect", hang_after_the_second)
     async with town.playing(), shopper(town) as anna:
         async with open_shop(town, charger()):
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            assert await deal.begin(22_000)
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            assert await session.begin(22_000)
             await is_collected.wait()
 
         async with open_shop(town, charger()) as shop:
-            memory = await deal.result()
+            memory = await session.result()
             await town.until_idle(shop.desk)
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            assert deal.memory.owed == memory.bill.total - memory.paid > 0
-            await deal.withdraw("it was only a question")
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            assert session.memory.owed == memory.bill.total - memory.paid > 0
+            await session.withdraw("it was only a question")
 
 
 async def test_a_payment_that_is_refunded_pays_no_debt(
@@ -314,12 +314,12 @@ async def test_a_payment_that_is_refunded_pays_no_debt(
         known, key = shop.desk._customers._known, key_of("anna").public_key.hex()
         known[key] = CustomerNote(paid=10**6, owed=100)
         monkeypatch.setattr(cable_of(shop.trade.drivers["left"]), "plug_in", lambda _: None)
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
-        while not deal.memory.voucher:
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
+        while not session.memory.voucher:
             await town.clock.sleep(0.01)
         checks = LedgerChecks(anna.runtime.ledger, anna.runtime.wallet, town.clock)
-        assert (await checks.collect(deal.memory.voucher)).position is not None
+        assert (await checks.collect(session.memory.voucher)).position is not None
         await town.until_idle(shop.desk)
 
     assert town.balance("anna") == GRANT
@@ -330,6 +330,6 @@ async def test_a_new_buyer_can_have_a_debt_before_its_sale_has_ended(town: Town)
     """A blocking fee begins while the site still waits for the last voucher."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         await shop.desk._customers.add_debt(key_of("anna").public_key, 100)
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert deal.memory.owed == 100
-        await deal.withdraw("it was only a question")
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert session.memory.owed == 100
+        await session.withdraw("it was only a question")

@@ -33,9 +33,9 @@ async def test_a_site_pays_for_what_is_kept() -> None:
         open_feeder(town, feeder()) as agent,
         shopper(town, "north") as buyer,
     ):
-        deal = await book(buyer, agent, 40_000, 40_000)
-        assert isinstance(deal, BuyerSession)
-        memory = await deal.result()
+        session = await book(buyer, agent, 40_000, 40_000)
+        assert isinstance(session, BuyerSession)
+        memory = await session.result()
         assert memory.state is State.SETTLED
         assert memory.bill.usage.time_s <= 2 * QUARTER_S + 60
 
@@ -60,12 +60,12 @@ async def test_a_clock_that_is_set_ends_no_booking(
         async with open_feeder(town, feeder(clock=ClockSettings())) as agent:
             town.clock = right
             async with shopper(town, "north") as buyer:
-                deal = await book(buyer, agent, 40_000)
-                assert isinstance(deal, BuyerSession)
-                while not granted(deal.memory)[0]:
+                session = await book(buyer, agent, 40_000)
+                assert isinstance(session, BuyerSession)
+                while not granted(session.memory)[0]:
                     await town.clock.sleep(0.1)
                 clock.ahead_us = lambda: back_s * 1_000_000
-                memory = await deal.result()
+                memory = await session.result()
 
     assert (memory.state, memory.reason) == (State.SETTLED, "the booked time is over")
     assert memory.bill.usage.capacity_wh == pytest.approx(10_000, rel=0.05)
@@ -159,10 +159,10 @@ async def test_who_does_not_pay_has_no_capacity() -> None:
         open_feeder(town, feeder()) as agent,
         shopper(town, "north") as north,
     ):
-        deal = await book(north, agent, *[50_000] * 4)
-        assert isinstance(deal, BuyerSession)
-        deal._dialogue.voucher_signed = lambda *_: []
-        await deal.result()
+        session = await book(north, agent, *[50_000] * 4)
+        assert isinstance(session, BuyerSession)
+        session._dialogue.voucher_signed = lambda *_: []
+        await session.result()
         await town.clock.sleep_story(feeder().slice_s)
         assert agent.trade.status["granted_w"] == 0
         (entry,) = await town.entries("street")
@@ -307,17 +307,17 @@ async def test_what_was_guaranteed_and_not_given_is_credited() -> None:
         open_feeder(town, settings) as agent,
         shopper(town, "north") as north,
     ):
-        deal = await book(north, agent, *[40_000] * 4)
-        assert isinstance(deal, BuyerSession)
-        while granted(deal.memory)[0] != 40_000:
+        session = await book(north, agent, *[40_000] * 4)
+        assert isinstance(session, BuyerSession)
+        while granted(session.memory)[0] != 40_000:
             await town.clock.sleep(0.1)
         operator.publish("grid/limit", b"70000")
-        while granted(deal.memory)[0] != 20_000:
+        while granted(session.memory)[0] != 20_000:
             await town.clock.sleep(0.1)
         await town.clock.sleep_story(QUARTER_S)
         assert await town.journals["street"].notes(CREDIT_NOTE)
         operator.publish("grid/limit", b"100000")
-        memory = await deal.result()
+        memory = await session.result()
         assert 4_500 < memory.bill.credited_wh < 6_500
         withheld_wh = agent.trade.status["withheld_wh"]
         assert withheld_wh == pytest.approx(memory.bill.credited_wh, abs=100)

@@ -137,8 +137,8 @@ async def test_a_strategy_that_hangs_gives_no_discount_and_blocks_nothing(town, 
         site = charger(pricing=Pricing(tariff=tariff(energy=500), negotiate=name))
         async with town.playing(), open_shop(town, site), shopper(town) as anna:
             adverts = await anna.runtime.discovery.find("charger", within_s=5)
-            ((_, deal),) = await anna.desk.call(Service.CHARGE, CHARGE, adverts)
-            answers = [await deal.counter(tariff(energy=bid)) for bid in (460, 470)]
+            ((_, session),) = await anna.desk.call(Service.CHARGE, CHARGE, adverts)
+            answers = [await session.counter(tariff(energy=bid)) for bid in (460, 470)]
     released.set()
     assert [terms.tariff.price(ElementKind.ENERGY) for terms in answers] == [500, 500]
     assert sum("pricing.negotiate failed" in line["event"] for line in lines) == 1

@@ -230,11 +230,11 @@ class Scenario:
                 bay = self.chance.choice(list(self.bays))
                 with suppress(TanglewayError):
                     needs = Needs(energy_wh=40, place=str(bay))
-                    for deal in (await stranger.offers(Service.CHARGE, needs)).values():
+                    for session in (await stranger.offers(Service.CHARGE, needs)).values():
                         self.note(f"an account buys at {bay}")
                         self.stranger_paid_s[bay] = self.now_s
-                        if await deal.accept() and await deal.begin(CAR_W):
-                            await deal.result()
+                        if await session.accept() and await session.begin(CAR_W):
+                            await session.result()
 
     @asynccontextmanager
     async def bay(self) -> AsyncIterator[int]:
@@ -504,8 +504,8 @@ async def test_a_purchase_at_an_empty_outlet_dates_no_cable() -> None:
         shopper(town, "stranger") as stranger,
     ):
         await town.clock.sleep(10)
-        deal = await stranger.agree(Service.CHARGE, Needs(energy_wh=500, place="1"))
-        assert await deal.begin(CAR_W)
+        session = await stranger.agree(Service.CHARGE, Needs(energy_wh=500, place="1"))
+        assert await session.begin(CAR_W)
         await town.clock.sleep(25)
         station.plug_in(1, "anna")
         await town.clock.sleep(10)

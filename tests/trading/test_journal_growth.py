@@ -22,8 +22,8 @@ from tangleway.negotiation.bill import CHUNKS_MAX
 from tangleway.runtime.journal.journal import JournalWriter, SessionSummary, open_dialogues
 from tests.support.dialogues.memories import memory_of
 from tests.support.town.cars import car
-from tests.support.town.deals import begin
 from tests.support.town.journal_growth import CountingJournal
+from tests.support.town.purchases import begin
 from tests.support.town.shopper import shopper
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import Town, key_of
@@ -113,9 +113,9 @@ async def test_repeating_a_message_writes_nothing(tmp_path: Path) -> None:
         open_shop(town, charger()) as shop,
         shopper(town) as anna,
     ):
-        deal = await begin(anna)
+        session = await begin(anna)
         lost = mock.AsyncMock()
-        with mock.patch.object(deal._connection, "send", lost):
+        with mock.patch.object(session._connection, "send", lost):
             (sale,) = shop.desk._open.values()
             while not sale.memory.paused:
                 await town.clock.sleep(1)
@@ -127,4 +127,4 @@ async def test_repeating_a_message_writes_nothing(tmp_path: Path) -> None:
             assert heard.call_count > 5
             assert lost.await_count > sent + 5
             assert [each.written for each in journals] == before
-        await deal.result()
+        await session.result()

@@ -138,8 +138,8 @@ async def test_a_charge_that_was_stopped_unheard_ends_when_the_connection_is_bac
         killed = AsyncExitStack()
         anna = await killed.enter_async_context(shopper(town, ledger=LONG))
         anna.desk.goes_on = True
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
         await town.clock.sleep(60)
         for task in list(anna.desk._group._tasks):
             task.cancel()
@@ -147,10 +147,10 @@ async def test_a_charge_that_was_stopped_unheard_ends_when_the_connection_is_bac
 
         async with shopper(town, ledger=LONG) as anna:
             with mock.patch.object(town.network, "carry"):
-                (deal,) = await anna.desk.resume()
-                await deal.stop("the driver has enough")
+                (session,) = await anna.desk.resume()
+                await session.stop("the driver has enough")
                 await town.clock.sleep(300)
             async with town.clock.timeout(WITHIN_S):
-                memory = await deal.result()
+                memory = await session.result()
             assert memory.paid == memory.bill.total > 0
             assert shop.trade.delivered_wh == memory.bill.usage.energy_wh

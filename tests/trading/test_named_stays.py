@@ -25,10 +25,10 @@ async def ask(buyer: Shopper, service: Service, needs: Needs, stay: bytes) -> Bu
     """Return the answered call of a buyer that names a stay."""
     role = "feeder" if service is Service.CAPACITY else ROLES[service]
     (advert,) = await buyer.runtime.discovery.find(role, within_s=10)
-    deal = buyer.desk.ask(service, needs, advert, stay=stay)
-    assert deal is not None
-    await deal.offer()
-    return deal
+    session = buyer.desk.ask(service, needs, advert, stay=stay)
+    assert session is not None
+    await session.offer()
+    return session
 
 
 async def block(shop: Shop, name: str) -> None:
@@ -44,12 +44,12 @@ async def test_nobody_keeps_outlets_without_money() -> None:
     async with town.playing(), open_shop(town, site) as shop, AsyncExitStack() as stack:
         for number in range(len(site.outlets)):
             mallory = await stack.enter_async_context(shopper(town, f"mallory {number}"))
-            deal = await ask(mallory, Service.CHARGE, CHARGE, INVENTED)
-            await deal.accept()
+            session = await ask(mallory, Service.CHARGE, CHARGE, INVENTED)
+            await session.accept()
         assert {str(each.state) for each in shop.trade.site.outlets.values()} == {"free"}
         anna = await stack.enter_async_context(shopper(town))
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        await deal.withdraw("it was only a question")
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        await session.withdraw("it was only a question")
 
 
 @pytest.mark.parametrize(
@@ -65,8 +65,8 @@ async def test_a_blocked_buyer_stays_blocked(
 
     async with town.playing(), open_shop(town, settings) as shop, shopper(town, "mallory") as buyer:
         await block(shop, "mallory")
-        deal = await ask(buyer, service, needs, INVENTED)
-        assert deal.memory.reason.startswith("you owe ")
+        session = await ask(buyer, service, needs, INVENTED)
+        assert session.memory.reason.startswith("you owe ")
 
 
 async def test_a_sites_own_kiosk_is_never_blocked(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -76,8 +76,8 @@ async def test_a_sites_own_kiosk_is_never_blocked(monkeypatch: pytest.MonkeyPatc
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town, "kiosk") as kiosk:
         await block(shop, "kiosk")
-        deal = await kiosk.agree(Service.CHARGE, CHARGE)
-        await deal.withdraw("it was only a question")
+        session = await kiosk.agree(Service.CHARGE, CHARGE)
+        await session.withdraw("it was only a question")
 
 
 async def test_a_feeder_reserves_nothing_without_money() -> None:
@@ -86,8 +86,8 @@ async def test_a_feeder_reserves_nothing_without_money() -> None:
 
     async with town.playing(), open_feeder(town, feeder()) as agent, shopper(town, "north") as site:
         wanted = Booking(first_quarter=agent.trade.quarters.now(), powers_w=(40_000,))
-        deal = await ask(site, Service.CAPACITY, Needs(capacity=wanted), INVENTED)
-        await deal.accept()
+        session = await ask(site, Service.CAPACITY, Needs(capacity=wanted), INVENTED)
+        await session.accept()
         assert not agent.trade.feeder.bookings
 
 
@@ -105,9 +105,9 @@ async def test_a_blocked_buyer_may_pay_for_its_car_inside() -> None:
         await block(shop, "ben")
 
         for needs in (PARK, LEAVE):
-            deal = await ask(ben, Service.PARK, needs, entered.memory.dialogue)
-            assert deal.terms.place == entered.terms.place
-            await deal.reject("it was only a question")
+            session = await ask(ben, Service.PARK, needs, entered.memory.dialogue)
+            assert session.terms.place == entered.terms.place
+            await session.reject("it was only a question")
 
         forgotten = await ask(ben, Service.PARK, LEAVE, INVENTED)
         assert forgotten.memory.state is State.OFFERED

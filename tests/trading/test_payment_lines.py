@@ -17,9 +17,9 @@ async def test_both_sides_say_the_sum() -> None:
     town = await Town.of("anna", "mill")
     with capture_logs() as log:
         async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            assert await deal.begin(22_000)
-            memory = await deal.result()
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            assert await session.begin(22_000)
+            memory = await session.result()
     lines = [each for each in log if "figures" in each]
     assert {each["figures"]["paid"] for each in lines} == {memory.paid}
     sold = payment_line(memory).removeprefix("paid ")
@@ -41,14 +41,14 @@ def test_small_sums_are_not_rounded_away(paid: int, told: str) -> None:
 async def test_a_short_charge_shows_its_bill_and_not_the_advance() -> None:
     town = await Town.of("anna", "mill", speed=1)
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(2_000)
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(2_000)
         await town.clock.sleep(35)
-        shown, bill = running_cost(deal.terms, deal.memory.bill), deal.memory.bill
+        shown, bill = running_cost(session.terms, session.memory.bill), session.memory.bill
         assert shown == pytest.approx(bill.usage.energy_wh * ENERGY_PRICE / 1_000, abs=1)
         assert shown < bill.total
-        await deal.stop("enough")
-        memory = await deal.result()
+        await session.stop("enough")
+        memory = await session.result()
     spent = GRANT - town.balance("anna")
     assert spent < memory.paid
     assert payment_line(memory).startswith(f"paid {format_cost(spent)} for")

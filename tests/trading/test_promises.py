@@ -24,10 +24,10 @@ OUTLETS = tuple(OutletSettings(name=f"bay {number}") for number in range(1, 5))
 
 
 async def accepted(stack, town, name):
-    """Return whether a site keeps a place for a buyer of this name, and the deal."""
+    """Return whether a site keeps a place for a buyer of this name, and the session."""
     buyer = await stack.enter_async_context(shopper(town, name))
-    (deal,) = (await buyer.offers(Service.CHARGE, CHARGE)).values()
-    return await deal.accept(), deal
+    (session,) = (await buyer.offers(Service.CHARGE, CHARGE)).values()
+    return await session.accept(), session
 
 
 def play(story):
@@ -69,50 +69,50 @@ async def _flood(stack, town, shop):
             await town.clock.sleep_story(10)
 
     flood = asyncio.create_task(ever_new_keys())
-    is_kept, deal = await accepted(stack, town, "newcomer")
+    is_kept, session = await accepted(stack, town, "newcomer")
     assert is_kept
     await town.clock.sleep_story(60)
     await town.grant("newcomer")
     await town.clock.sleep_story(NEWCOMER_WAIT_S)
     assert reserved(shop) == 1
-    assert await deal.begin(11_000)
-    assert (await deal.result()).state is State.SETTLED
+    assert await session.begin(11_000)
+    assert (await session.result()).state is State.SETTLED
     flood.cancel()
 
 
 async def _newcomer(stack, town, shop):
-    is_kept, deal = await accepted(stack, town, "newcomer")
+    is_kept, session = await accepted(stack, town, "newcomer")
     assert is_kept
     others = [await accepted(stack, town, name) for name in ("anna", "bert")]
-    assert deal.terms.place not in {each.terms.place for _, each in others}
+    assert session.terms.place not in {each.terms.place for _, each in others}
     await town.grant("newcomer")
-    assert await deal.begin(11_000)  # sooner than anybody has looked for its money
-    assert (await deal.result()).state is State.SETTLED
+    assert await session.begin(11_000)  # sooner than anybody has looked for its money
+    assert (await session.result()).state is State.SETTLED
 
 
 async def _false_start(stack, town, shop):
-    _, deal = await accepted(stack, town, "stranger")
-    async with (wallet := deal._runtime.wallet).turn():
+    _, session = await accepted(stack, town, "stranger")
+    async with (wallet := session._runtime.wallet).turn():
         unsent = await wallet.sign_hold(
-            target=deal.terms.seller, amount=1, digest=bytes(32), valid_for_s=60
+            target=session.terms.seller, amount=1, digest=bytes(32), valid_for_s=60
         )
-    deal._save_signed_hold(unsent)
-    deal._dialogue.held()
-    assert await deal.do(partial(deal._dialogue.start, 11_000))
+    session._save_signed_hold(unsent)
+    session._dialogue.held()
+    assert await session.do(partial(session._dialogue.start, 11_000))
     shown = set()
-    while not deal.memory.ended:
+    while not session.memory.ended:
         shown |= {each.state for each in shop.trade.site.outlets.values()}
         await town.clock.sleep(0.5)
     assert shown == {"free"}
-    assert "does not have this hold" in deal.memory.reason
+    assert "does not have this hold" in session.memory.reason
 
 
 async def _greedy(stack, town, shop):
     buyer = await stack.enter_async_context(shopper(town, "poor"))
     await town.grant("poor", 3_000)  # enough for one charge
     for _ in range(4):
-        (deal,) = (await buyer.offers(Service.CHARGE, CHARGE)).values()
-        assert await deal.accept()
+        (session,) = (await buyer.offers(Service.CHARGE, CHARGE)).values()
+        assert await session.accept()
     assert reserved(shop) == 1
 
 

@@ -20,18 +20,20 @@ async def test_an_outage_opens_the_exit_only_for_a_signature(
     """The vouchers so far pay for a part of the stay alone. Who only ends its agreement stays."""
     town = await Town.of("ben", speed=60)
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town, "ben") as ben:
-        deal = await ben.agree(Service.PARK, PARK)
-        assert await deal.begin(0)
+        session = await ben.agree(Service.PARK, PARK)
+        assert await session.begin(0)
         await town.clock.sleep_story(1_800)
-        assert deal.memory.vouched
+        assert session.memory.vouched
         town.ledger.away = FOREVER
 
         async def sign_nothing(_: object) -> None:
             """Let the car park wait for the last voucher."""
 
         if not signs:
-            monkeypatch.setattr(deal, "_sign_voucher", sign_nothing)
-        await deal.do(partial(deal._dialogue.stop, "the driver has ended it", stays=not leaves))
+            monkeypatch.setattr(session, "_sign_voucher", sign_nothing)
+        await session.do(
+            partial(session._dialogue.stop, "the driver has ended it", stays=not leaves)
+        )
         while not any(each.state is State.CLOSING for each in shop.trade._memories.values()):
             await town.clock.sleep(0.1)
         await town.clock.sleep(10)

@@ -23,17 +23,17 @@ async def test_a_purchase_that_never_began_returns_its_money(
     async with town.playing(), shopper(town) as anna, AsyncExitStack() as shops:
         site = await shops.enter_async_context(AsyncExitStack())
         await site.enter_async_context(open_shop(town, SITE))
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         with monkeypatch.context() as patch:
             patch.setattr(town.network, "carry", lambda *_, **__: None)
-            assert await deal.begin(22_000)
+            assert await session.begin(22_000)
             assert town.balance("anna") < GRANT
             if is_restarted:
                 await site.aclose()
             await town.clock.sleep(broken_s)
         if is_restarted:
             await shops.enter_async_context(open_shop(town, SITE))
-        memory = await deal.result()
+        memory = await session.result()
         assert memory.state in {State.RELEASED, State.SETTLED}
         assert town.balance("anna") == GRANT - memory.paid
 
@@ -48,9 +48,9 @@ async def test_a_cancellation_releases_no_other_hold(town: Town) -> None:
         assert await running.begin(22_000)
         while running.memory.state is not State.DELIVERING:
             await town.clock.sleep(0.1)
-        for deal in (cancelled, running):
+        for session in (cancelled, running):
             envelope = Envelope(
-                dialogue=deal.memory.dialogue,
+                dialogue=session.memory.dialogue,
                 number=99,
                 sender=anna.runtime.key_pair.public_key,
                 reply_by_us=0,
@@ -65,12 +65,12 @@ async def test_a_late_start_costs_nothing(monkeypatch: pytest.MonkeyPatch) -> No
     """The connection breaks for eight seconds, in which the seller keeps the place."""
     town = await Town.of("anna", speed=1.0)
     async with town.playing(), open_shop(town, charger()), shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         with monkeypatch.context() as patch:
             patch.setattr(town.network, "carry", lambda *_, **__: None)
-            assert await deal.begin(22_000)
+            assert await session.begin(22_000)
             await town.clock.sleep(8)
-        while deal.memory.bill.usage.energy_wh < 100:
-            assert not deal.memory.reason
+        while session.memory.bill.usage.energy_wh < 100:
+            assert not session.memory.reason
             await town.clock.sleep(0.1)
-        await deal.withdraw("it was long enough")
+        await session.withdraw("it was long enough")

@@ -41,9 +41,9 @@ async def test_a_wrong_clock_does_not_end_all_buying(ahead_s: int) -> None:
         right, town.clock = town.clock, WrongClock(town.clock, ahead_s)  # type: ignore[assignment]
         async with shopper(town) as anna:
             town.clock = right
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            assert await deal.begin(22_000)
-            memory = await deal.result()
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            assert await session.begin(22_000)
+            memory = await session.result()
             assert (memory.state, memory.reason) == (
                 State.SETTLED,
                 "the agreed energy is delivered",

@@ -119,19 +119,21 @@ class CarBuyer(CardBuyer):
         if (record := await self._load_visit()) is None:
             return None
         journal = self.runtime.journal
-        return await Visit.load(record, journal, save=self._save_visit, resumed=self._deals)
+        return await Visit.load(
+            record, journal, save=self._save_visit, resumed=self._buyer_sessions
+        )
 
-    def open_deal(self, visit: Visit) -> BuyerSession | None:
+    def open_session(self, visit: Visit) -> BuyerSession | None:
         """Return a visit's latest agreement, unless it has ended."""
-        deals = (each for each in self._deals if each.memory is visit.latest)
-        return next((each for each in deals if not each.memory.ended), None)
+        sessions = (each for each in self._buyer_sessions if each.memory is visit.latest)
+        return next((each for each in sessions if not each.memory.ended), None)
 
     async def await_payment(self, visit: Visit, *, within_s: float) -> None:
         """Wait until the ledger shows a visit's last payment, or the time is over."""
-        if (deal := self.open_deal(visit)) is not None:
+        if (session := self.open_session(visit)) is not None:
             with suppress(TimeoutError):
                 async with self.runtime.clock.timeout(within_s):
-                    await deal.result()
+                    await session.result()
 
     async def reopen(
         self, wallets: Mapping[bytes, Wallet] = MappingProxyType({})
@@ -140,7 +142,7 @@ class CarBuyer(CardBuyer):
         if self._budget is None:
             return await super().reopen(wallets)
         visit = await self.saved_visit()
-        return [deal] if visit and (deal := self.open_deal(visit)) else []
+        return [session] if visit and (session := self.open_session(visit)) else []
 
     async def _load_visit(self) -> VisitRecord | None:
         return await (self._saved_visit.get() if self._has_own_visit else super()._load_visit())
@@ -181,7 +183,9 @@ class CarBuyer(CardBuyer):
             return await self._affordable_charge(offer, budget)
         if offer.advert is not None and sells_offline(offer.advert):
             await self.toll_adverts.save(offer.advert)
-            is_stalled = any(each.awaits_node for each in self._deals if not each.memory.ended)
+            is_stalled = any(
+                each.awaits_node for each in self._buyer_sessions if not each.memory.ended
+            )
             offer.deal.pays_offline = is_stalled or not await self.reaches_ledger()
         return await self._within(offer, at_most)
 
@@ -215,10 +219,10 @@ class CarBuyer(CardBuyer):
         raise OverLimitError(f"the spending limits leave only {format_cost(left)}{detail}")
 
     async def _negotiate_within_limit(
-        self, deal: BuyerSession, order: PurchaseOrder, *, balance: int
+        self, session: BuyerSession, order: PurchaseOrder, *, balance: int
     ) -> None:
         try:
-            await super()._negotiate_within_limit(deal, order, balance=balance)
+            await super()._negotiate_within_limit(session, order, balance=balance)
         except OverLimitError as error:
             if self._budget is not None and balance < (order.at_most or math.inf):
                 raise LowCardError.of(balance) from error

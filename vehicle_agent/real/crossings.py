@@ -224,7 +224,7 @@ class GantryCrossings:
 
     async def _pay(self, crossing: Crossing) -> None:
         buyer = self._buyer.for_visit("gantry")  # A failed purchase must delete no other visit.
-        if (earlier := buyer.open_deal(crossing.visit)) is not None:
+        if (earlier := buyer.open_session(crossing.visit)) is not None:
             await earlier.result()
         if crossing.visit.cost:
             return

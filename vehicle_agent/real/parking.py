@@ -174,10 +174,10 @@ class CarParkVisit:
                 await self._leave(car)
 
     async def _leave(self, car: CarDetails) -> None:
-        deal, was_inside = self._buyer.open_deal(self.visit), self.is_inside
-        if deal is not None and deal.memory.phase is Phase.OPEN:
+        session, was_inside = self._buyer.open_session(self.visit), self.is_inside
+        if session is not None and session.memory.phase is Phase.OPEN:
             await self._check_first_at_exit(car)
-            await deal.stop("the car leaves")
+            await session.stop("the car leaves")
         await self._await_end_of_agreement()
 
         has_paid = was_inside and (not self.is_inside or self._was_ended_at_exit)
@@ -233,10 +233,10 @@ class CarParkVisit:
             raise OfferRefusedError(offer.deal.memory.reason or "the payment was not taken")
 
     async def _await_end_of_agreement(self) -> None:
-        if (deal := self._buyer.open_deal(self.visit)) is not None:
+        if (session := self._buyer.open_session(self.visit)) is not None:
             try:
                 async with self._clock.timeout(CLOSING_TIMEOUT_S):
-                    await _until_billed(deal)
+                    await _until_billed(session)
             except TimeoutError as error:
                 raise UnavailableError("the car park does not answer: try again") from error
             await self._buyer.await_payment(self.visit, within_s=PAYMENT_TIMEOUT_S)
@@ -259,8 +259,8 @@ class CarParkVisit:
     async def keep(self) -> None:
         """Look after the stay until nothing is left to do for it."""
         while self.is_inside or self._has_promised or self._blind_openings:
-            if (deal := self._buyer.open_deal(self.visit)) is not None:
-                await _until_billed(deal)
+            if (session := self._buyer.open_session(self.visit)) is not None:
+                await _until_billed(session)
             with suppress(RefusedError, UnavailableError):
                 async with self._lock:
                     await self._look_after_stay()
@@ -343,13 +343,13 @@ class CarParkVisit:
 
     async def pause(self) -> None:
         """Pay for the time so far, and leave the car parked."""
-        if self.is_inside and self._buyer.open_deal(self.visit) is not None:
+        if self.is_inside and self._buyer.open_session(self.visit) is not None:
             await self.visit.end_booking()
             await self._buyer.await_payment(self.visit, within_s=PAYMENT_TIMEOUT_S)
 
 
-async def _until_billed(deal: BuyerSession) -> None:
+async def _until_billed(session: BuyerSession) -> None:
     """Wait until an agreement needs nothing more from the car."""
-    async for memory in deal.progress():
+    async for memory in session.progress():
         if memory.awaits_ledger or memory.is_vouched_for:
             return

@@ -88,9 +88,11 @@ class CarBudget:
             msgspec.structs.replace(each, changed_at_us=ended_us(each)) for each in recent
         )
         ended = {entry.dialogue for entry in recent if entry.ended}
-        self._expenses.add(*(deal for deal in resumed if deal.memory.dialogue.hex() not in ended))
+        self._expenses.add(
+            *(session for session in resumed if session.memory.dialogue.hex() not in ended)
+        )
 
-        running = {deal.memory.dialogue.hex(): deal.memory for deal in resumed}
+        running = {session.memory.dialogue.hex(): session.memory for session in resumed}
         self._charges = [
             (each.opened_at_us, running.get(each.dialogue) or DialogueState.decode(each.snapshot))
             for each in recent
@@ -127,7 +129,7 @@ class CarBudget:
 
     def unused_holds(self) -> int:
         """Return the money on hold that running purchases have not used yet. [base units]"""
-        running = (each.memory for each in self._expenses.open_deals())
+        running = (each.memory for each in self._expenses.open_sessions())
         return sum(
             max(0, each.terms.limits.amount_max - each.bill.total)
             for each in running
@@ -136,7 +138,7 @@ class CarBudget:
 
     def charging_site(self) -> str:
         """Return the name of the site at which the car buys energy now; empty if there is none."""
-        running = (each.memory for each in self._expenses.open_deals())
+        running = (each.memory for each in self._expenses.open_sessions())
         return next((each.partner_name for each in running if each.service is Service.CHARGE), "")
 
     def way_home(self) -> int:

@@ -101,8 +101,8 @@ class TollRoad:
         if visit is None or (toll := visit.latest) is None or toll.jammed:
             return False
         is_recent = is_recent_toll(toll, now_us=self._clock.now_us())
-        if is_recent and not toll.opened and (deal := self._buyer.open_deal(visit)):
-            await self._buyer.settle([deal])
+        if is_recent and not toll.opened and (session := self._buyer.open_session(visit)):
+            await self._buyer.settle([session])
             if not toll.ended:
                 raise UnavailableError("the ledger has not confirmed the last toll yet: wait")
         if visit.cost:

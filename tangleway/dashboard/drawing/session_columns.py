@@ -9,7 +9,7 @@ from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.drawing.table import Column, amounts
 from tangleway.dashboard.drawing.words import age, price_cell, price_unit, session_tone
 from tangleway.dashboard.model import Model, ShownSession, price, quantity, stage, tokens
-from tangleway.dashboard.model.deal_words import selling_words
+from tangleway.dashboard.model.purchase_steps import selling_words
 from tangleway.negotiation import describe
 
 SessionColumn = Column[ShownSession]

@@ -22,7 +22,7 @@ from tangleway.dashboard.model import (
     stage,
     tokens,
 )
-from tangleway.dashboard.model.deal_words import price_words, selling_words
+from tangleway.dashboard.model.purchase_steps import price_words, selling_words
 from tangleway.negotiation import describe
 
 DIAGRAM, MESSAGES = "diagram", "messages"

@@ -4,7 +4,7 @@ from ledger_core import currency_in_use
 from tangleway.dashboard.drawing.bar import shown_time
 from tangleway.dashboard.drawing.spans import Tone
 from tangleway.dashboard.model import Model, ShownSession, price as in_tokens
-from tangleway.dashboard.model.deal_words import SHORT_UNITS
+from tangleway.dashboard.model.purchase_steps import SHORT_UNITS
 from tangleway.dashboard.model.sessions import BROKEN
 from tangleway.negotiation import describe
 

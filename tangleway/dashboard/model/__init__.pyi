@@ -24,9 +24,6 @@ from .city import (
     Bounds as Bounds,
     City as City,
 )
-from .deal_words import (
-    deal_words as deal_words,
-)
 from .each_second import update_alerts as update_alerts
 from .earnings import (
     Earnings as Earnings,
@@ -56,6 +53,9 @@ from .money import (
     price as price,
     quantity as quantity,
     tokens as tokens,
+)
+from .purchase_steps import (
+    purchase_step_words as purchase_step_words,
 )
 from .reducer import (
     advance as advance,

@@ -7,7 +7,7 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 
 from tangleway.dashboard.drawing.city import short_legend
-from tangleway.dashboard.drawing.followed_deal import deal_lines, followable
+from tangleway.dashboard.drawing.followed_purchase import followable, purchase_lines
 from tangleway.dashboard.drawing.happenings import happenings
 from tangleway.dashboard.drawing.health import health
 from tangleway.dashboard.drawing.labelled_tangle import tangle_legend, tangle_lines
@@ -48,7 +48,9 @@ class OverviewPane(Pane, can_focus=True):
         self._map = CityMap(self, id="small-city")
         self._map.can_focus = False
         self._town = TitledFrame(dashboard, self._map, leads_to="map", id="town-frame")
-        self._deal = TitledFrame(dashboard, Painted(), leads_to="sessions", id="purchase-frame")
+        self._purchase_frame = TitledFrame(
+            dashboard, Painted(), leads_to="sessions", id="purchase-frame"
+        )
         self._tangle = TitledFrame(
             dashboard, Painted(classes="values"), leads_to="tangle", id="tangle-frame"
         )
@@ -58,7 +60,7 @@ class OverviewPane(Pane, can_focus=True):
         """Create the widgets."""
         yield Painted(id="health", classes="values")
         yield Painted(id="earnings", classes="values")
-        yield Horizontal(self._town, self._deal)
+        yield Horizontal(self._town, self._purchase_frame)
         yield self._tangle
         yield self._news
 
@@ -144,11 +146,11 @@ class OverviewPane(Pane, can_focus=True):
         self._map.draw()
 
     def _show_purchase(self, purchase: ShownSession | None) -> None:
-        model, signs, frame = self.model, self.signs, self._deal
+        model, signs, frame = self.model, self.signs, self._purchase_frame
         columns, rows = frame.size
         if purchase is not None:
             frame.label("One purchase", "step by step", foot=_key_hint("n", "next"))
-            lines = deal_lines(model, purchase, signs, columns=columns, rows=rows)
+            lines = purchase_lines(model, purchase, signs, columns=columns, rows=rows)
         elif model.run.ended_us:
             foot = _key_hint("r", "replays the run") if self.dashboard.can_replay else ()
             frame.label("The result", foot=foot)

@@ -10,7 +10,7 @@ from textual.containers import Horizontal, Vertical
 from ledger_core import currency_in_use
 from ledger_core.units import US_PER_S
 from tangleway.basics.staff_text import staff_text
-from tangleway.dashboard.drawing.followed_deal import STAYS_S
+from tangleway.dashboard.drawing.followed_purchase import STAYS_S
 from tangleway.dashboard.drawing.sale_figures import offer_lines, payment_lines
 from tangleway.dashboard.drawing.sequence import sequence_lines
 from tangleway.dashboard.drawing.session_columns import export_columns, session_columns
@@ -19,8 +19,8 @@ from tangleway.dashboard.drawing.table import SortedTable
 from tangleway.dashboard.drawing.words import price_unit
 from tangleway.dashboard.export import View
 from tangleway.dashboard.model import ShownSession, count, money
-from tangleway.dashboard.model.deal_words import selling_words
 from tangleway.dashboard.model.numbers import whole
+from tangleway.dashboard.model.purchase_steps import selling_words
 from tangleway.dashboard.screens.pane import Dashboard, Pane
 from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.painted import Painted

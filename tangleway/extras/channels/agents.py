@@ -230,9 +230,9 @@ class ReaderAgent:
         # Purchases that a crash has interrupted come first.
         sessions.goes_on = True
         interrupted = await sessions.resume()
-        for deal in interrupted:  # Their messages since the crash have not been read.
-            await deal.stop("the buyer has restarted")
-        resumed = [await deal.result() for deal in interrupted]
+        for session in interrupted:  # Their messages since the crash have not been read.
+            await session.stop("the buyer has restarted")
+        resumed = [await session.result() for session in interrupted]
         await reclaim_lost_holds(runtime)
         missing = settings.messages - sum(memory.bill.usage.messages for memory in resumed)
         if missing <= 0:  # They were enough.
@@ -250,17 +250,17 @@ class ReaderAgent:
             return f"no messages of {channel.name} were bought: {reason}"
 
         # There is only one, because name and key belong to a single publisher.
-        ((advert, deal),) = offers
-        price = deal.terms.tariff.price(ElementKind.MESSAGES)
+        ((advert, session),) = offers
+        price = session.terms.tariff.price(ElementKind.MESSAGES)
         if settings.price_max is not None and price > settings.price_max:
-            await deal.reject("it costs more than this reader's limit")
+            await session.reject("it costs more than this reader's limit")
             asked, limit = f"{price} base units", str(settings.price_max)
             if currency := currency_in_use():
                 asked, limit = map(currency.format_price, (price, settings.price_max))
             return f"a thousand messages of {channel.name} cost {asked}, but price_max is {limit}"
 
         evidence = None if settings.keep is None else EvidenceFile(Path(settings.keep))
-        return await read_and_pay(runtime, advert, deal, heard=self._on_message, keep=evidence)
+        return await read_and_pay(runtime, advert, session, heard=self._on_message, keep=evidence)
 
 
 def sell_messages(arguments: list[str] | None = None) -> int:

@@ -103,16 +103,16 @@ class BayData:
         self, offers: list[tuple[Advert, BuyerSession]], needs: Needs
     ) -> list[tuple[Advert, BuyerSession]]:
         """Return the offers that the car can accept together, cheapest first; reject the rest."""
-        total = sum(deal.terms.limits.amount_max for _, deal in offers)
+        total = sum(session.terms.limits.amount_max for _, session in offers)
         budget = await self._budget(total) if offers else 0
         affordable = []
-        for advert, deal in sorted(offers, key=lambda offer: offer[1].terms.limits.amount_max):
-            amount_max = deal.terms.limits.amount_max
-            if amount_max <= min(budget, self._hold_max(deal.terms, needs)):
+        for advert, session in sorted(offers, key=lambda offer: offer[1].terms.limits.amount_max):
+            amount_max = session.terms.limits.amount_max
+            if amount_max <= min(budget, self._hold_max(session.terms, needs)):
                 budget -= amount_max
-                affordable.append((advert, deal))
+                affordable.append((advert, session))
             else:
-                await deal.reject("it is above this car's limit")
+                await session.reject("it is above this car's limit")
         return affordable
 
     def _hold_max(self, terms: Terms, needs: Needs) -> int:
@@ -125,26 +125,28 @@ class BayData:
             return 0
         return ceil_div(self._limits.price_max * COUNTS_HELD_MAX, COUNTS_PRICED)
 
-    async def _buy_count(self, advert: Advert, deal: BuyerSession) -> BayCount | None:
+    async def _buy_count(self, advert: Advert, session: BuyerSession) -> BayCount | None:
         """Return a publisher's data after paying for it; None if nothing arrives."""
-        self._expenses.add(deal)
+        self._expenses.add(session)
         counts: list[BayCount] = []
 
         def store_count(message: ChannelMessage) -> None:
             with contextlib.suppress(msgspec.MsgspecError):
                 counts.append(msgspec.json.decode(message.content, type=BayCount))
 
-        reading = asyncio.create_task(read_and_pay(self._runtime, advert, deal, heard=store_count))
+        reading = asyncio.create_task(
+            read_and_pay(self._runtime, advert, session, heard=store_count)
+        )
         try:
-            await self._wait_for_data(reading, deal)
+            await self._wait_for_data(reading, session)
         finally:
             await end_tasks(reading)
         return counts[-1] if counts else None
 
-    async def _wait_for_data(self, reading: "asyncio.Task[object]", deal: BuyerSession) -> None:
+    async def _wait_for_data(self, reading: "asyncio.Task[object]", session: BuyerSession) -> None:
         """Wait for the data. If none arrives in time, stop the purchase, and wait for its end."""
         if not await self._ends_in_time(reading):
-            await deal.stop("no data has arrived")
+            await session.stop("no data has arrived")
             await self._ends_in_time(reading)
 
     async def _ends_in_time(self, reading: "asyncio.Task[object]") -> bool:

@@ -78,8 +78,8 @@ async def read_and_pay(
             await end_tasks(watching)
 
 
-async def _stop_when_convicted(subscriber: Subscriber, deal: BuyerSession) -> None:
-    await deal.stop(await subscriber.convicted())
+async def _stop_when_convicted(subscriber: Subscriber, session: BuyerSession) -> None:
+    await session.stop(await subscriber.convicted())
 
 
 def _connect(runtime: Runtime, advert: Advert) -> Link | ZmqSubscriber:

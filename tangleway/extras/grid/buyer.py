@@ -107,7 +107,7 @@ class CapacityBuyer:
         self._needs_w = needs_w
         clock = right_clock(runtime.clock, runtime.clock_offset)
         self._quarters = QuarterClock(clock, runtime.settings.clock)
-        self._deals: dict[bytes, BuyerSession] = {}
+        self._buyer_sessions: dict[bytes, BuyerSession] = {}
         self._retry_at_s = -math.inf
         self._shortages: dict[int, tuple[int, float]] = {}
         """By quarter hour: the available power, and until when that is assumed. [W, simulated s]"""
@@ -119,10 +119,10 @@ class CapacityBuyer:
         """Continue the bookings that a crash has interrupted, and book more until cancelled."""
         async with BuyerSessions.open(self._runtime) as sessions, asyncio.TaskGroup() as group:
             sessions.goes_on = True
-            for deal in await sessions.resume():
-                if deal.is_running:
-                    self._deals[deal.memory.dialogue] = deal
-                group.create_task(self._follow_booking(deal))
+            for session in await sessions.resume():
+                if session.is_running:
+                    self._buyer_sessions[session.memory.dialogue] = session
+                group.create_task(self._follow_booking(session))
             group.create_task(reclaim_lost_holds(self._runtime))
             try:
                 while True:
@@ -155,13 +155,13 @@ class CapacityBuyer:
         """End all bookings, if the feeder answers."""
         with contextlib.suppress(TimeoutError):
             async with self._runtime.clock.timeout(STOP_TIMEOUT_S):
-                for deal in list(self._deals.values()):
-                    await deal.stop("the site closes")
-                    await deal.result()
+                for session in list(self._buyer_sessions.values()):
+                    await session.stop("the site closes")
+                    await session.result()
 
     def _booked_w(self, quarter: int) -> int:
         """Return the booked power in a quarter hour. [W]"""
-        bookings = [deal.terms.limits.capacity for deal in self._deals.values()]
+        bookings = [session.terms.limits.capacity for session in self._buyer_sessions.values()]
         return sum([booking.power_w(quarter) for booking in bookings if booking])
 
     def _unbooked_w(self) -> list[int]:
@@ -182,8 +182,8 @@ class CapacityBuyer:
         unbooked_w = self._unbooked_w()
 
         spare_since_s: dict[bytes, float] = {}
-        for dialogue, deal in self._deals.items():
-            booking = deal.terms.limits.capacity
+        for dialogue, session in self._buyer_sessions.items():
+            booking = session.terms.limits.capacity
             # A booking is spare if nothing would be missing without it, in any of its quarters.
             if booking and all(
                 lack_w + booking.power_w(quarter) <= 0
@@ -196,7 +196,7 @@ class CapacityBuyer:
         # One at a time: without it, the others may be needed.
         longest = min(spare_since_s, key=lambda dialogue: spare_since_s[dialogue], default=b"")
         if longest and now_s - spare_since_s[longest] >= SPARE_BOOKING_KEPT_S:
-            await self._deals[longest].stop("it is no longer needed")
+            await self._buyer_sessions[longest].stop("it is no longer needed")
 
     def _missing_booking(self) -> Booking | None:
         """Return a booking for the needs that are not booked yet, or None if there are none."""
@@ -232,30 +232,30 @@ class CapacityBuyer:
                 available_w = self._booked_w(quarter) + offered_w
                 self._shortages[quarter] = (available_w, self._retry_at_s + SHORTAGE_VALID_FOR_S)
 
-        for _, deal in offers:
-            price = deal.terms.tariff.price(ElementKind.CAPACITY)
+        for _, session in offers:
+            price = session.terms.tariff.price(ElementKind.CAPACITY)
             if settings.price_max is not None and price > settings.price_max:
-                await deal.reject("it costs more than this site's limit")
+                await session.reject("it costs more than this site's limit")
                 runtime.log.info(
                     "capacity is too expensive", price=currency_in_use().price_digits(price)
                 )
-            elif await deal.accept() and await deal.begin(max(wanted.powers_w)):
-                self._deals[deal.memory.dialogue] = deal
+            elif await session.accept() and await session.begin(max(wanted.powers_w)):
+                self._buyer_sessions[session.memory.dialogue] = session
                 self._retry_at_s = -math.inf
-                group.create_task(self._follow_booking(deal))
+                group.create_task(self._follow_booking(session))
 
-    async def _follow_booking(self, deal: BuyerSession) -> None:
+    async def _follow_booking(self, session: BuyerSession) -> None:
         """Apply the power that a booking grants, until it ends."""
-        async for _ in deal.progress():
+        async for _ in session.progress():
             self._apply_grants()
-        self._deals.pop(deal.memory.dialogue, None)
+        self._buyer_sessions.pop(session.memory.dialogue, None)
         self._apply_grants()
 
     def _apply_grants(self) -> None:
         """Limit the site to its minimum plus all granted power, until the leases expire."""
         minimum_w = self._settings.minimum_w
         start_s = self._runtime.clock.story_s()
-        grants = [granted(deal.memory) for deal in self._deals.values()]
+        grants = [granted(session.memory) for session in self._buyer_sessions.values()]
         leases = sorted([(end_s, power_w) for power_w, end_s in grants if end_s > start_s])
 
         limit_w = minimum_w + sum([power_w for _, power_w in leases])

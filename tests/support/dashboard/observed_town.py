@@ -193,10 +193,10 @@ def _dialogues() -> Iterator[Observation]:
         prices = {} if price is None else {"prices": {"energy": price}}
         body = {"service": "charge", **prices}
         yield _said(second, sides, sender, CHARGING, number=number, performative=name, body=body)
-    deal = {"service": "charge", "unit": "Wh", "slice": 380_000, "counters": 1}
-    yield _session(8, sides, CHARGING, "confirmed", **deal)
+    session = {"service": "charge", "unit": "Wh", "slice": 380_000, "counters": 1}
+    yield _session(8, sides, CHARGING, "confirmed", **session)
     more = {"quantity": 3_100, "billed": 1_178_000, "vouched": 1_140_000}
-    yield _session(79, sides, CHARGING, "delivering", **deal, **more)
+    yield _session(79, sides, CHARGING, "delivering", **session, **more)
     parked = {"service": "park", "unit": "s", "quantity": 2_400, "billed": 800_000}
     yield _session(78, ("ben", "town-park"), PARKING, "delivering", **parked)
     paid = {"unit": "passage", "quantity": 1, "billed": 600_000, "paid": 600_000, "ended": True}

@@ -61,7 +61,7 @@ class CountingJournal(SqlJournal):
 
 
 async def session(town: Town, service: Service, hours: float, stack: AsyncExitStack) -> Any:
-    """Begin a charge or a stay of some hours, and return the buyer, its deal and the seller."""
+    """Begin a charge or a stay of some hours, and return the buyer, its session and the seller."""
     for name in ("anna", "mill"):
         await town.grant(name)
     needs = Needs(time_s=round(hours * HOUR_S))
@@ -69,9 +69,9 @@ async def session(town: Town, service: Service, hours: float, stack: AsyncExitSt
         needs = Needs(energy_wh=round(hours * POWER_W), power_w_max=POWER_W)
     shop: Shop = await stack.enter_async_context(open_shop(town, SITES[service]))
     anna: Shopper = await stack.enter_async_context(shopper(town))
-    deal = await anna.agree(service, needs)
-    assert await deal.begin(POWER_W if service is Service.CHARGE else 0)
-    return anna, deal, shop
+    session = await anna.agree(service, needs)
+    assert await session.begin(POWER_W if service is Service.CHARGE else 0)
+    return anna, session, shop
 
 
 async def grow(service: Service, hours: list[float], folder: Path) -> None:
@@ -81,7 +81,7 @@ async def grow(service: Service, hours: list[float], folder: Path) -> None:
         town.journals[name] = await CountingJournal.open(folder / f"{name}.db", is_story=True)
     limit_s = (max(hours) + 2) * HOUR_S
     async with town.playing(limit_s, step_s=STEP_S), AsyncExitStack() as stack:
-        _, deal, _ = await session(town, service, max(hours) + 1, stack)
+        _, purchase, _ = await session(town, service, max(hours) + 1, stack)
         for hour in sorted(hours):
             await town.clock.sleep(hour * HOUR_S - town.clock.story_s() - 60)
             before = {name: each.written for name, each in town.journals.items()}
@@ -91,10 +91,10 @@ async def grow(service: Service, hours: list[float], folder: Path) -> None:
                 rate = (journal.written - before[name]) / 60
                 sys.stdout.write(
                     f"{service} after {hour:g} h, {entry.role}: {rate / 1000:.1f} kB/s,"
-                    f" {len(deal.memory.bill.chunks)} parts, {journal.written / 1e6:.0f} MB\n"
+                    f" {len(purchase.memory.bill.chunks)} parts, {journal.written / 1e6:.0f} MB\n"
                 )
                 sys.stdout.flush()
-        await deal.stop("measured")
+        await purchase.stop("measured")
 
 
 def main() -> None:

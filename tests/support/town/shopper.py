@@ -32,14 +32,15 @@ class Shopper:
         """Call all sellers of a service and return their offers by seller."""
         adverts = await self.runtime.discovery.find(ROLES[service], within_s=5)
         return {
-            advert.agent: deal for advert, deal in await self.desk.call(service, needs, adverts)
+            advert.agent: session
+            for advert, session in await self.desk.call(service, needs, adverts)
         }
 
     async def agree(self, service: Service, needs: Needs) -> BuyerSession:
         """Take the offer of the only seller."""
-        (deal,) = (await self.offers(service, needs)).values()
-        assert await deal.accept()
-        return deal
+        (session,) = (await self.offers(service, needs)).values()
+        assert await session.accept()
+        return session
 
 
 @asynccontextmanager

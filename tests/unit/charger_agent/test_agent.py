@@ -25,14 +25,14 @@ async def test_is_found_sells_and_winds_up(town: Town) -> None:
         serving = asyncio.create_task(ChargerAgent(charger(), runtime).run())
         (advert,) = await anna.runtime.discovery.find("charger", within_s=5)
         assert advert.details.items() >= {"outlets": 1, "power_w_max": 22_000}.items()
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
-        while deal.memory.vouched < 4:
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
+        while session.memory.vouched < 4:
             await town.clock.sleep(0.1)
         serving.cancel()
         with pytest.raises(asyncio.CancelledError):
             await serving
-        memory = await deal.result()
+        memory = await session.result()
         assert (memory.state, memory.reason) == (State.SETTLED, "the seller closes")
         assert anna.runtime.discovery.adverts == {}
 
@@ -44,11 +44,11 @@ async def test_calls_that_come_while_it_closes_are_not_answered(town: Town) -> N
     async with town.playing(), shopper(town) as anna, town.runtime(charger(), "charger") as runtime:
         serving = asyncio.create_task(ChargerAgent(charger(), runtime).run())
         adverts = await anna.runtime.discovery.find("charger", within_s=5)
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         serving.cancel()
         assert await anna.desk.call(Service.CHARGE, CHARGE, adverts) == []
         await asyncio.gather(serving, return_exceptions=True)
-        assert (await deal.result()).state is State.CANCELLED
+        assert (await session.result()).state is State.CANCELLED
 
     await town.check_books("anna", "mill")
 

@@ -30,12 +30,12 @@ async def test_a_car_park_sells(town: Town) -> None:
         serving = asyncio.create_task(ParkingAgent(car_park(), runtime).run())
         (advert,) = await anna.runtime.discovery.find("car_park", within_s=5)
         assert (advert.agent, advert.details["bays"]) == ("square", 2)
-        deal = await anna.agree(Service.PARK, PARK)
-        assert await deal.begin(0)
+        session = await anna.agree(Service.PARK, PARK)
+        assert await session.begin(0)
         await town.clock.sleep_story(600)
         serving.cancel()
         await asyncio.gather(serving, return_exceptions=True)
-        assert (await deal.result()).state is State.SETTLED
+        assert (await session.result()).state is State.SETTLED
 
     await town.check_books("anna", "square")
 
@@ -84,9 +84,9 @@ async def test_a_toll_gate_sells(town: Town) -> None:
         serving = asyncio.create_task(TollAgent(gate(), runtime).run())
         (advert,) = await anna.runtime.discovery.find("toll", within_s=5)
         assert advert.details.items() >= {"classes": {"car": TOLL}}.items()
-        deal = await anna.agree(Service.TOLL, Needs())
-        await deal.pay()
-        assert (await deal.result()).paid == TOLL
+        session = await anna.agree(Service.TOLL, Needs())
+        await session.pay()
+        assert (await session.result()).paid == TOLL
         serving.cancel()
         await asyncio.gather(serving, return_exceptions=True)
 

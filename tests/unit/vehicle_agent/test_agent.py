@@ -105,12 +105,12 @@ async def test_a_seller_that_cancels_at_the_last_moment_is_left_for_another(
     """The car goes on to the next one, and nothing stays on hold."""
     beginning = BuyerSession.begin
 
-    async def begin(deal: BuyerSession, demand_w: int) -> bool:
-        session = shops[0].desk._open.get(deal.memory.dialogue)
+    async def begin(purchase: BuyerSession, demand_w: int) -> bool:
+        session = shops[0].desk._open.get(purchase.memory.dialogue)
         if session is not None:
             dialogue: SellerDialogue = session._dialogue
             await session.do(lambda now: _decline(dialogue, now))
-        return await beginning(deal, demand_w)
+        return await beginning(purchase, demand_w)
 
     def _decline(dialogue: SellerDialogue, now: Instant) -> list:  # type: ignore[type-arg]
         return dialogue.declined("the outlet is needed for a fire engine", now)

@@ -340,7 +340,7 @@ def test_who_buys_from_an_adversary_loses_a_slice_at_most(honest: RunEvidence) -
     assert "anna (charge d1) paid 0.0003 for a delivery worth 0.000199" in finding.detail
 
 
-def test_an_honest_side_is_held_to_its_books_with_whomever_it_deals(honest: RunEvidence) -> None:
+def test_an_honest_side_is_held_to_its_books_with_whomever_it_sessions(honest: RunEvidence) -> None:
     """Dealing with a cheat is no excuse: an honest journal still agrees with the ledger."""
     cheats = with_field(adversaries=frozenset({"mill"}))
     for lie, check in (

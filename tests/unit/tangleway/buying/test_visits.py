@@ -100,7 +100,7 @@ async def test_the_rest_is_bought_only_while_the_same_cable_is_in(
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000 if is_same_cable else 0)
     async with town.playing(step_s=0.1), open_shop(town, charger()), anna(town) as buyer:
         visit, purchase = await begin(buyer)
-        with mock.patch.object(purchase._deal._connection, "send", mock.AsyncMock()):
+        with mock.patch.object(purchase._session._connection, "send", mock.AsyncMock()):
             await town.clock.sleep(20)
         await purchase.result()
         assert visit.ending is Ending.INTERRUPTED
@@ -140,9 +140,9 @@ async def test_a_lost_start_is_repeated_in_a_few_new_agreements(
     monkeypatch.setattr(SeenCars, "present_s", lambda *_: 1_000)
     send = BuyerSession.send
 
-    async def lose_starts(deal: BuyerSession, frame: bytes) -> None:
-        if deal.memory.said is not Performative.START or len(visit.agreements) > lost:
-            await send(deal, frame)
+    async def lose_starts(session: BuyerSession, frame: bytes) -> None:
+        if session.memory.said is not Performative.START or len(visit.agreements) > lost:
+            await send(session, frame)
 
     monkeypatch.setattr(BuyerSession, "send", lose_starts)
     async with town.playing(step_s=0.5), open_shop(town, charger()), anna(town) as buyer:

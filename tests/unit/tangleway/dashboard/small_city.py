@@ -8,7 +8,7 @@ PLACES = (MapPoint("west", -3000, 0), MapPoint("centre", 0, 0), MapPoint("north"
 """A corner with a gate on its way to the north."""
 
 
-DEAL = (
+AGREED_SESSION = (
     began(),
     said(1, "cfp", 0, service="charge", energy_wh=5_000),
     said(1.1, "propose", 0, agent="berta", prices={"energy": 420_000}),

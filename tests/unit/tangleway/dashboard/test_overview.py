@@ -8,7 +8,7 @@ import pytest
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.drawing.canvas import Canvas
 from tangleway.dashboard.drawing.city import CityPicture
-from tangleway.dashboard.drawing.followed_deal import deal_lines, followable
+from tangleway.dashboard.drawing.followed_purchase import followable, purchase_lines
 from tangleway.dashboard.drawing.happenings import happenings
 from tangleway.dashboard.drawing.labelled_tangle import entry_cells, tangle_lines
 from tangleway.dashboard.drawing.scenario_lines import recovery_line, result_lines, scenario_bar
@@ -22,10 +22,14 @@ from tangleway.dashboard.run_window import RunWindowApp
 from tests.support.dashboard.heard import at, began, model_of, news, records, session, tx_id
 from tests.support.dashboard.page_text import text
 from tests.support.patience import PATIENCE_S
-from tests.unit.tangleway.dashboard.small_city import DEAL, advert, town
+from tests.unit.tangleway.dashboard.small_city import AGREED_SESSION, advert, town
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
-CHARGING = (*DEAL[:-1], records(3, 0, kind="hold"), session(3, "delivering", hold=tx_id(0)))
+CHARGING = (
+    *AGREED_SESSION[:-1],
+    records(3, 0, kind="hold"),
+    session(3, "delivering", hold=tx_id(0)),
+)
 """Anna holds 1.50, and has signed for 0.38."""
 
 SETTLED = session(4, "settled", paid=1_100_000, ended=True)
@@ -46,7 +50,7 @@ def highlighted(lines):
 @pytest.mark.parametrize(
     ("heard", "expected"),
     [
-        (DEAL[:-2], "✓ Agree The charger asks 0.42. They agree on 0.38 a kWh. ▶ Hold"),
+        (AGREED_SESSION[:-2], "✓ Agree The charger asks 0.42. They agree on 0.38 a kWh. ▶ Hold"),
         (CHARGING, "✓ Hold The car sets 1.50 aside on the Tangle, as a deposit. ▶ Charge"),
         (CHARGING, "1.00 kWh of 5.00 kWh The car has signed for 0.38. ○ Settle"),
         ((*CHARGING, SETTLED), "✓ Settle One transaction pays 1.10. The car gets 0.40 back."),
@@ -62,17 +66,17 @@ def highlighted(lines):
 )
 def test_a_purchase_in_four_steps(heard, expected):
     model = model_of(*heard)
-    [deal] = followable(model)
-    assert expected in words(deal_lines(model, deal, Signs(), columns=42, rows=15))
+    [purchase] = followable(model)
+    assert expected in words(purchase_lines(model, purchase, Signs(), columns=42, rows=15))
 
-    smallest = deal_lines(model, deal, ASCII, columns=29, rows=10)
+    smallest = purchase_lines(model, purchase, ASCII, columns=29, rows=10)
     assert words(smallest).startswith("anna pays berta")
     assert len(smallest) <= 10
     assert max(map(width, smallest)) <= 29
 
 
 def test_an_offer_that_may_still_be_rejected_is_not_followed():
-    assert followable(model_of(*DEAL[:-3])) == []
+    assert followable(model_of(*AGREED_SESSION[:-3])) == []
 
 
 def test_lines_lead_to_the_real_parents():
@@ -127,7 +131,7 @@ def test_all_times_are_the_storys():
 
 
 def test_a_crash_is_told_from_its_beginning_to_the_result():
-    model = model_of(*DEAL, process(5, "ready"))
+    model = model_of(*AGREED_SESSION, process(5, "ready"))
     assert recovery_line(model) is None
     take(model, process(6, "died"))
     assert "berta is down" in text([recovery_line(model)])
@@ -170,7 +174,7 @@ async def test_x_kills_the_seller_of_the_followed_purchase(tmp_path):
 @pytest.mark.heavy
 async def test_r_replays_a_finished_run_and_x_then_kills_nothing(tmp_path):
     recorder, model = Recorder(tmp_path / RECORDING_FILE), model_of()
-    for heard in (*DEAL, RunEnded(at_us=at(600), ok=True)):
+    for heard in (*AGREED_SESSION, RunEnded(at_us=at(600), ok=True)):
         recorder.take(heard, model)
         take(model, heard)
     recorder.close()

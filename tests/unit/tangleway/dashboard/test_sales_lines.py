@@ -5,14 +5,14 @@ from tangleway.dashboard.drawing.sales_lines import sales_lines
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.model import new_model, take
 from tests.support.dashboard.heard import BEGIN_US, model_of, news
-from tests.unit.tangleway.dashboard.small_city import DEAL
+from tests.unit.tangleway.dashboard.small_city import AGREED_SESSION
 
 
 def test_each_step_of_a_sale_is_one_line() -> None:
     """Whoever watches reads who agrees, who pays whom how much for what, and so far."""
     model, told = new_model(BEGIN_US), ToldLines()
     lines = []
-    for one in DEAL:
+    for one in AGREED_SESSION:
         take(model, one)
         lines += told.take(one, model)
     assert [line.partition(" ")[2] for line in lines] == [

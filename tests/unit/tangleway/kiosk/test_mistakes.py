@@ -22,12 +22,12 @@ async def test_an_error_in_one_purchase_ends_no_other(
     town: Town, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next start of the kiosk pays for what the visitor got."""
-    deals: list[BuyerSession] = []
+    sessions: list[BuyerSession] = []
     begin = BuyerSession.begin
 
-    async def beginning(deal: BuyerSession, demand_w: int) -> bool:
-        deals.append(deal)
-        return await begin(deal, demand_w)
+    async def beginning(session: BuyerSession, demand_w: int) -> bool:
+        sessions.append(session)
+        return await begin(session, demand_w)
 
     monkeypatch.setattr(BuyerSession, "begin", beginning)
 
@@ -38,7 +38,7 @@ async def test_an_error_in_one_purchase_ends_no_other(
         async with town_kiosk(town, "square") as at:
             anna = await at.park(await at.card())
             ben = await at.park(await at.card())
-            deals[0].post(fail)  # type: ignore[arg-type]
+            sessions[0].post(fail)  # type: ignore[arg-type]
             while at.kiosk.live(anna.sale.number) is not None:
                 await town.clock.sleep(0.1)
             async with at.phones(tmp_path) as settings, phone_of(settings) as phone:

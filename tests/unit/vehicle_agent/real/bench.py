@@ -35,24 +35,26 @@ class BenchJournal(MemoryJournal):
         self._sellers = sellers
 
     def sales(self):
-        return [deal for seller in self._sellers.values() for deal in seller.sales]
+        return [session for seller in self._sellers.values() for session in seller.sales]
 
     async def sessions(self):
         return [
             Entry(
-                dialogue=deal.memory.dialogue.hex(),
+                dialogue=session.memory.dialogue.hex(),
                 role="buyer",
-                service=deal.memory.service,
-                partner=deal.memory.partner.hex(),
-                state=deal.memory.state,
-                ended=deal.memory.ended,
-                agreed={"place": deal.terms.place},
-                paid=deal.memory.paid,
-                snapshot=deal.memory.encode(),
-                opened_at_us=deal.opened_us,
-                changed_at_us=deal.memory.latest.at_us if deal.memory.latest else deal.opened_us,
+                service=session.memory.service,
+                partner=session.memory.partner.hex(),
+                state=session.memory.state,
+                ended=session.memory.ended,
+                agreed={"place": session.terms.place},
+                paid=session.memory.paid,
+                snapshot=session.memory.encode(),
+                opened_at_us=session.opened_us,
+                changed_at_us=session.memory.latest.at_us
+                if session.memory.latest
+                else session.opened_us,
             )
-            for deal in self.sales()
+            for session in self.sales()
         ]
 
     async def session(self, dialogue):
@@ -128,8 +130,8 @@ class CarBench:
             self.stop()
         finally:
             self.loop.end()
-        deals = [deal for seller in self.sellers.values() for deal in seller.requests]
-        assert all(each.memory.phase is not Phase.OFFERED for each in deals), "it blocks a place"
+        sessions = [session for seller in self.sellers.values() for session in seller.requests]
+        assert all(each.memory.phase is not Phase.OFFERED for each in sessions), "it blocks a place"
 
     def do(self, work):
         return self.loop.run_until_complete(asyncio.wait_for(work, 3_600))

@@ -41,7 +41,7 @@ def entry_of(name):
     return f"{name}@{sha256(name.encode()).hexdigest()[:12]}"
 
 
-class ScriptedDeal:
+class ScriptedSession:
     """Takes the place of a `BuyerSession`."""
 
     pays_offline, shown_power_w, is_cable_proved = False, 0, False
@@ -185,12 +185,12 @@ class ScriptedSeller:
         return [each.at_s for each in self.sales]
 
     def ask(self, service, needs, **options):
-        self.requests.append(deal := ScriptedDeal(self, service, needs, **options))
-        if why := self.refusal or self.answer(deal):
-            deal.refuse(why)
-        return deal
+        self.requests.append(session := ScriptedSession(self, service, needs, **options))
+        if why := self.refusal or self.answer(session):
+            session.refuse(why)
+        return session
 
-    def close(self, deal):
+    def close(self, session):
         pass
 
 
@@ -215,9 +215,9 @@ class ScriptedSite(ScriptedSeller):
         if self.running and self.running.terms.place == outlet:
             self.running.end(Ending.CAR_GONE)
 
-    def answer(self, deal):
+    def answer(self, session):
         ages_s = {name: int(self.bench.now_s - at_s) for name, at_s in self.cables.items()}
-        outlet, car, energy_wh = deal.needs.place or "1", deal.car, deal.needs.energy_wh
+        outlet, car, energy_wh = session.needs.place or "1", session.car, session.needs.energy_wh
         if car and car.plugged_s and self.advert.details["sees_cables"]:
             taken = (*car.tried, self.running and self.running.terms.place)
             span_s = range(car.plugged_s[0], car.plugged_s[1] + 1)
@@ -226,29 +226,29 @@ class ScriptedSite(ScriptedSeller):
                 return Cause.OTHER_CAR_CAME if fitting else Cause.NO_CABLE
             outlet = min(fitting, key=ages_s.get)
         limits = {"power_w_max": 12_000, "energy_wh_max": energy_wh, "time_s_max": 86_400}
-        deal.change(served_in=self.served_in, plugged_in_s=ages_s.get(outlet))
-        return deal.propose(
+        session.change(served_in=self.served_in, plugged_in_s=ages_s.get(outlet))
+        return session.propose(
             outlet, ElementKind.ENERGY, 400_000, amount_max=400 * energy_wh, **limits
         )
 
-    def deliver(self, deal):
-        self.bench.loop.call_later(METER_S, self._read_meter, deal)
+    def deliver(self, session):
+        self.bench.loop.call_later(METER_S, self._read_meter, session)
 
-    def _read_meter(self, deal):
-        if not deal.is_running:
+    def _read_meter(self, session):
+        if not session.is_running:
             return
-        flows = deal.terms.place not in self.resting
-        self._show_charging(deal, flows)
-        deal.meter(energy_wh=50 * flows)
-        if deal.memory.latest.energy_wh >= deal.needs.energy_wh:
-            deal.end(Ending.USED_UP)
-        self.deliver(deal)
+        flows = session.terms.place not in self.resting
+        self._show_charging(session, flows)
+        session.meter(energy_wh=50 * flows)
+        if session.memory.latest.energy_wh >= session.needs.energy_wh:
+            session.end(Ending.USED_UP)
+        self.deliver(session)
 
-    def close(self, deal):
-        self._show_charging(deal, False)
+    def close(self, session):
+        self._show_charging(session, False)
 
-    def _show_charging(self, deal, flows):
-        if deal.terms.place == self.own and self.bench.signals.reports_charging:
+    def _show_charging(self, session, flows):
+        if session.terms.place == self.own and self.bench.signals.reports_charging:
             self.bench.say(charging=flows)
 
 
@@ -268,14 +268,14 @@ class ScriptedGate(ScriptedSeller):
         super().__init__(bench, name, "toll", **(place | details))
         self.knows_car = camera
 
-    def answer(self, deal):
-        if self.knows_car and deal.car.paid_in:
+    def answer(self, session):
+        if self.knows_car and session.car.paid_in:
             return Ending.ENTRY_OPENS
-        return deal.propose("gate", ElementKind.FLAT, self.price, amount_max=self.price)
+        return session.propose("gate", ElementKind.FLAT, self.price, amount_max=self.price)
 
-    def deliver(self, deal):
+    def deliver(self, session):
         if self.delivers is not SILENT:
-            deal.end(paid=self.price * self.delivers, opened=self.delivers)
+            session.end(paid=self.price * self.delivers, opened=self.delivers)
 
 
 class ScriptedCarPark(ScriptedSeller):
@@ -288,14 +288,14 @@ class ScriptedCarPark(ScriptedSeller):
         super().__init__(bench, name, "car_park", location=east(at_m), **places)
         self.openings = []
 
-    def answer(self, deal):
-        needs, car = deal.needs, deal.car
+    def answer(self, session):
+        needs, car = session.needs, session.car
         if needs.is_at_entry:
             self.openings.append("entry")
             return Ending.ENTRY_OPENS
-        if needs.time_s and not (needs.has_left and deal.stay):
+        if needs.time_s and not (needs.has_left and session.stay):
             limits = {"time_s_max": needs.time_s, "amount_max": 1_000 * needs.time_s}
-            return deal.propose(self.bay, ElementKind.TIME, 3_600_000, **limits)
+            return session.propose(self.bay, ElementKind.TIME, 3_600_000, **limits)
 
         is_at_exit = car is not None and not needs.has_left
         asks_camera = is_at_exit and car.plate_checksum is not None and not car.is_at_barrier
@@ -305,18 +305,18 @@ class ScriptedCarPark(ScriptedSeller):
             return Cause.ASK_AGAIN
         if self.debt:
             place = self.bay if is_at_exit else "paid later"
-            return deal.propose(place, ElementKind.FLAT, self.debt, amount_max=self.debt)
+            return session.propose(place, ElementKind.FLAT, self.debt, amount_max=self.debt)
         self.openings += ["exit"] * is_at_exit
         return Ending.EXIT_IS_FREE
 
-    def deliver(self, deal):
+    def deliver(self, session):
         if self.delivers:
-            self.openings += [] if deal.stay else ["entry"]
-            deal.meter(time_s=60)
+            self.openings += [] if session.stay else ["entry"]
+            session.meter(time_s=60)
         else:
-            deal.end(Ending.FAULT, final=False)
+            session.end(Ending.FAULT, final=False)
 
-    def close(self, deal):
-        if deal.memory.leaves:
+    def close(self, session):
+        if session.memory.leaves:
             self.debt = 0
-            self.openings += [] if deal.terms.is_paid_later else ["exit"]
+            self.openings += [] if session.terms.is_paid_later else ["exit"]

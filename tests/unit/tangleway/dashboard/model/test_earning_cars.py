@@ -1,7 +1,7 @@
 """The dashboard shows a car's income under the car's name, and never deducts it from a bill."""
 
-from tangleway.dashboard.model import advance, deal_words, stage, take
-from tangleway.dashboard.model.deal_words import selling_words
+from tangleway.dashboard.model import advance, purchase_step_words, stage, take
+from tangleway.dashboard.model.purchase_steps import selling_words
 from tangleway.dashboard.observed import AdvertSeen
 from tests.support.dashboard.heard import at, began, key, model_of, news, said, session
 
@@ -25,7 +25,9 @@ def test_a_car_sells_and_then_pays_its_whole_bill():
 
     take(model, session(5, "settled", ended=True, paid=2_664_600, quantity=8_882, **SOLD))
 
-    assert deal_words(shown).endswith("2.66 tokens for 8.88 kWh; it sold 5.00 kWh, earned 2.60")
+    assert purchase_step_words(shown).endswith(
+        "2.66 tokens for 8.88 kWh; it sold 5.00 kWh, earned 2.60"
+    )
     car, charger = model.agents["anna"], model.agents["berta"]
     assert (car.earned, car.paid) == (charger.paid, charger.earned) == (2_600_000, 2_664_600)
 

@@ -1,8 +1,8 @@
 """Sessions, as both sides tell of them: the ladder of offers, vouchers, ends."""
 
 from tangleway.dashboard.drawing.words import price_cell
-from tangleway.dashboard.model import Model, ShownSession, deal_words, stage, take
-from tangleway.dashboard.model.deal_words import price_words
+from tangleway.dashboard.model import Model, ShownSession, purchase_step_words, stage, take
+from tangleway.dashboard.model.purchase_steps import price_words
 from tangleway.dashboard.model.sessions import MOVES_KEPT, SESSIONS_KEPT, STAGES
 from tangleway.negotiation import State
 from tests.support.dashboard.heard import at, began, key, model_of, news, said, session
@@ -130,4 +130,4 @@ def test_a_price_names_all_that_makes_the_sum() -> None:
     [session] = model.sessions.values()
     assert price_words(session) == "0.25 + 0.48 a kWh, at least 1.00"
     assert price_cell(session) == "0.25+0.48"
-    assert "0.25 + 0.48 a kWh" in deal_words(session)
+    assert "0.25 + 0.48 a kWh" in purchase_step_words(session)

@@ -17,18 +17,18 @@ async def buy(town: Town, heard: list[bytes], name: str, *, count: int, pays: bo
     """Buy messages as they come; return how it has ended. Who does not pay signs once."""
     async with shopper(town, name) as buyer:
         adverts = await buyer.runtime.discovery.find("publisher", within_s=5)
-        ((_, deal),) = await buyer.desk.call(Service.DATA, Needs(messages=count), adverts)
-        assert await deal.accept()
-        deal.heard(0)
+        ((_, session),) = await buyer.desk.call(Service.DATA, Needs(messages=count), adverts)
+        assert await session.accept()
+        session.heard(0)
         if not pays:
-            sign, left = deal._dialogue.voucher_signed, [1]
-            deal._dialogue.voucher_signed = lambda *signed: (
+            sign, left = session._dialogue.voucher_signed, [1]
+            session._dialogue.voucher_signed = lambda *signed: (
                 sign(*signed) if left and left.pop() else []
             )
-        assert await deal.begin(0)
-        async for _ in deal.progress():
-            deal.heard(len(heard))
-        return (await deal.result()).state
+        assert await session.begin(0)
+        async for _ in session.progress():
+            session.heard(len(heard))
+        return (await session.result()).state
 
 
 async def test_who_pays_reads_and_nobody_else() -> None:

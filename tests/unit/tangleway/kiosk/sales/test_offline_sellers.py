@@ -95,7 +95,9 @@ async def test_an_exit_opens_although_the_connection_breaks(
             sale, card = await ended(at, number), await at.cards.find(code)
             await town.clock.sleep(60)
             live = await at.kiosk.begin("leaving", card, await at.kiosk.way_out(sale))
-            while not any(each.memory.state is State.HOLDING for each in at.kiosk._buyer._deals):
+            while not any(
+                each.memory.state is State.HOLDING for each in at.kiosk._buyer._buyer_sessions
+            ):
                 await town.clock.sleep(0)
             with monkeypatch.context() as patch:
                 patch.setattr(town.network, "carry", lambda *_, **__: None)

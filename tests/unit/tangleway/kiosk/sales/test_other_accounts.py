@@ -40,9 +40,9 @@ async def strangers_charge(town: Town, shop: Shop, energy_wh: int) -> AsyncItera
     async with shopper(town, "stranger") as stranger:
         stranger.desk.goes_on = True
         await plug(shop)
-        deal = await stranger.agree(Service.CHARGE, Needs(energy_wh=energy_wh, place="left"))
-        assert await deal.begin(11_000)
-        yield deal
+        session = await stranger.agree(Service.CHARGE, Needs(energy_wh=energy_wh, place="left"))
+        assert await session.begin(11_000)
+        yield session
 
 
 @pytest.mark.parametrize("has_ended", [False, True])
@@ -51,9 +51,9 @@ async def test_a_car_that_identifies_itself_takes_over(
 ) -> None:
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, owner := await at.card())
-        async with strangers_charge(town, shop, 30) as deal:
+        async with strangers_charge(town, shop, 30) as session:
             if has_ended:
-                await deal.result()
+                await session.result()
             late = {"outlets": ("left",), "plugged_before_s": {"left": 15}}
             await readers.present(replace(CAR, **(late if has_ended else SOLD)))
             await until_paying(at, owner)
@@ -65,11 +65,11 @@ async def test_the_driver_takes_over_from_a_sale_without_power(
     monkeypatch.setattr("charger_agent.sale.delivery.PAUSED_MAX_S", 0)
     async with town_kiosk(town, "mill") as at:
         readers = await readers_with_links(at, owner := await at.card())
-        async with strangers_charge(town, shop, 5_000) as deal:
-            deal.demand(1)
+        async with strangers_charge(town, shop, 5_000) as session:
+            session.demand(1)
             await readers.present(replace(CAR, **SOLD))
             await until_paying(at, owner)
-            assert "has taken over" in (await deal.result()).reason
+            assert "has taken over" in (await session.result()).reason
 
 
 async def test_a_visitor_can_pay_while_an_account_holds_the_empty_outlet(
@@ -79,14 +79,14 @@ async def test_a_visitor_can_pay_while_an_account_holds_the_empty_outlet(
     async with town_kiosk(town, "mill") as at, shopper(town, "stranger") as stranger:
         other = stranger.runtime.key_pair.public_key
         monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda _, account: account != other)
-        deal = await stranger.agree(Service.CHARGE, Needs(energy_wh=30, place="left"))
-        assert await deal.begin(11_000)
+        session = await stranger.agree(Service.CHARGE, Needs(energy_wh=30, place="left"))
+        assert await session.begin(11_000)
 
         live = await pay(at, "visitor")
         await town.clock.sleep(45)
         assert len(live.purchases.agreements) <= 3
         await plug(shop)
-        assert (await deal.result()).bill.usage.energy_wh
+        assert (await session.result()).bill.usage.energy_wh
         await until_charging(at, live)
 
 

@@ -20,12 +20,12 @@ pytestmark = pytest.mark.heavy
 
 
 async def cancelled(town: Town, anna: Shopper, shop: Shop, service: Service) -> BuyerSession:
-    """Return a deal whose seller has just withdrawn."""
-    deal = await anna.agree(service, CHARGE if service is Service.CHARGE else PARK)
-    session = shop.desk._open[deal.memory.dialogue]
+    """Return a session whose seller has just withdrawn."""
+    purchase = await anna.agree(service, CHARGE if service is Service.CHARGE else PARK)
+    session = shop.desk._open[purchase.memory.dialogue]
     assert await session.do(lambda now: session._dialogue.declined("a fire engine comes", now))
     await town.clock.sleep(0.1)
-    return deal
+    return purchase
 
 
 async def test_nobody_to_call_is_no_offer(town: Town) -> None:
@@ -45,8 +45,8 @@ async def test_a_car_that_has_lost_its_journal_gets_offers(town: Town) -> None:
             async with town.runtime(settings, "vehicle") as runtime:
                 live = replace(runtime, secret_bytes=Runtime.secret_bytes)
                 async with BuyerSessions.open(live) as desk:
-                    (deal,) = (await Shopper(live, desk).offers(Service.CHARGE, CHARGE)).values()
-                    await deal.withdraw("it was only a question")
+                    (session,) = (await Shopper(live, desk).offers(Service.CHARGE, CHARGE)).values()
+                    await session.withdraw("it was only a question")
 
 
 async def test_an_offer_that_comes_late_is_rejected(
@@ -107,18 +107,18 @@ async def test_dialogues_have_ids_of_their_own_at_each_start(town: Town) -> None
     async with town.playing():
         for _ in range(2):
             async with open_shop(town, charger("mill")), shopper(town) as anna:
-                (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
-                await deal.reject("it was only a test")
+                (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+                await session.reject("it was only a test")
 
     assert len(await town.entries("anna")) == 2
 
 
-async def test_a_deal_that_was_cancelled_puts_nothing_on_hold(town: Town) -> None:
+async def test_a_session_that_was_cancelled_puts_nothing_on_hold(town: Town) -> None:
     """Whoever comes to begin finds that out, and the ledger sees no record."""
     async with town.playing(), open_shop(town, charger("mill")) as shop, shopper(town) as anna:
-        deal = await cancelled(town, anna, shop, Service.CHARGE)
-        assert not await deal.begin(22_000)
-        memory = await deal.result()
+        session = await cancelled(town, anna, shop, Service.CHARGE)
+        assert not await session.begin(22_000)
+        memory = await session.result()
         assert (memory.state, memory.reason) == (State.CANCELLED, "a fire engine comes")
 
     assert town.ledger.kinds() == []
@@ -129,21 +129,21 @@ async def test_a_deal_that_was_cancelled_puts_nothing_on_hold(town: Town) -> Non
 async def test_every_move_ends_when_the_dialogue_has(town: Town, move: str) -> None:
     """Too late is no error, and nobody waits."""
     async with town.playing(limit_s=10), open_shop(town, car_park()) as shop, shopper(town) as anna:
-        deal = await cancelled(town, anna, shop, Service.PARK)
+        session = await cancelled(town, anna, shop, Service.PARK)
         match move:
             case "accept":
-                assert not await deal.accept()
+                assert not await session.accept()
             case "counter":
-                assert await deal.counter(tariff(time=1)) is None
+                assert await session.counter(tariff(time=1)) is None
             case "reject":
-                await deal.reject("too late")
+                await session.reject("too late")
             case "withdraw":
-                await deal.withdraw("too late")
+                await session.withdraw("too late")
             case "stop":
-                await deal.stop("too late")
+                await session.stop("too late")
             case "result":
-                assert (await deal.result()).state is State.CANCELLED
-        assert deal.memory.reason == "a fire engine comes"
+                assert (await session.result()).state is State.CANCELLED
+        assert session.memory.reason == "a fire engine comes"
 
 
 @pytest.mark.parametrize(
@@ -158,17 +158,17 @@ async def test_every_move_ends_when_the_dialogue_has(town: Town, move: str) -> N
 async def test_withdrawing_is_possible_at_any_time(town: Town, after: str, state: State) -> None:
     """An offer is rejected, a promise cancelled, a hold given back, a delivery stopped and paid."""
     async with town.playing(), open_shop(town, charger("mill")) as shop, shopper(town) as anna:
-        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+        (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
         if after != "offer":
-            assert await deal.accept()
+            assert await session.accept()
         if after == "begin":
             shop.trade.deliver = _never
         if after in {"begin", "delivery"}:
-            assert await deal.begin(22_000)
-        while after == "delivery" and deal.memory.vouched < 3:
+            assert await session.begin(22_000)
+        while after == "delivery" and session.memory.vouched < 3:
             await town.clock.sleep(0.1)
-        await deal.withdraw("it was only a test")
-        assert (await deal.result()).state is state
+        await session.withdraw("it was only a test")
+        assert (await session.result()).state is state
         await town.until_idle(shop.desk)
 
     await town.check_books("anna", "mill")
@@ -179,17 +179,17 @@ async def _never(*_: object) -> None:
 
 
 async def test_progress_ends_with_the_last_word(town: Town) -> None:
-    """Whoever follows a deal sees its end, however busy it was meanwhile."""
+    """Whoever follows a session sees its end, however busy it was meanwhile."""
     async with town.playing(), open_shop(town, charger("mill")), shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
         states, energy_wh = [], 0
-        async for memory in deal.progress():
+        async for memory in session.progress():
             states.append(memory.state)
             energy_wh = memory.bill.usage.energy_wh
             await town.clock.sleep(1)
         assert states[-1] is State.SETTLED
-        assert energy_wh == deal.memory.bill.usage.energy_wh
+        assert energy_wh == session.memory.bill.usage.energy_wh
 
 
 async def test_a_seller_that_returns_after_minutes_is_found(town: Town) -> None:
@@ -198,35 +198,35 @@ async def test_a_seller_that_returns_after_minutes_is_found(town: Town) -> None:
 
     async def charge_until_power_cut() -> None:
         async with open_shop(town, charger()), shopper(town) as anna:
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            assert await deal.begin(11_000)
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            assert await session.begin(11_000)
             raise RuntimeError("power cut")
 
     async with town.playing():
         with pytest.raises(RuntimeError, match="power cut"):
             await charge_until_power_cut()
         async with shopper(town) as anna:
-            (deal,) = await anna.desk.resume()
+            (session,) = await anna.desk.resume()
             await town.clock.sleep(2 * UNUSED_S)
-            old_endpoint = deal._endpoint
+            old_endpoint = session._endpoint
             async with open_shop(town, charger(), port=1) as shop:
                 assert shop.desk.endpoint != old_endpoint
-                while deal._endpoint != shop.desk.endpoint:
+                while session._endpoint != shop.desk.endpoint:
                     await town.clock.sleep(1)
-                await deal.stop("enough")
-                await deal.result()
+                await session.stop("enough")
+                await session.result()
 
 
 async def test_a_charge_whose_records_were_pruned_is_paid(town: Town) -> None:
     """A car that was off for so long has paid what it had signed for."""
     async with town.playing(), open_shop(town, charger()) as shop:
         async with shopper(town) as anna:
-            deal = await anna.agree(Service.CHARGE, CHARGE)
-            assert await deal.begin(11_000)
-            while not deal.memory.vouched_amount:
+            session = await anna.agree(Service.CHARGE, CHARGE)
+            assert await session.begin(11_000)
+            while not session.memory.vouched_amount:
                 await town.clock.sleep(1)
-            crashed, vouched = deepcopy(town.journals["anna"]), deal.memory.vouched_amount
-            await deal.stop("enough")
+            crashed, vouched = deepcopy(town.journals["anna"]), session.memory.vouched_amount
+            await session.stop("enough")
         await town.until_idle(shop.desk)
 
     town.journals["anna"] = crashed

@@ -34,11 +34,11 @@ async def town() -> Town:
         await town.grant(name)
 
     async with town.playing(), shopper(town) as anna, open_shop(town, car_park()) as shop:
-        deal = await anna.agree(Service.PARK, PARK)
-        assert await deal.begin(0)
+        session = await anna.agree(Service.PARK, PARK)
+        assert await session.begin(0)
         await town.clock.sleep_story(600)
-        await deal.stop("enough")
-        await deal.result()
+        await session.stop("enough")
+        await session.result()
         await town.until_idle(shop.desk)
 
     assert town.balance("anna") < GRANT

@@ -92,12 +92,12 @@ async def test_garbage_and_strangers_change_nothing(town: Town) -> None:
             body=Stop(reason=""),
         )
         await connection.send(seal(STRANGER, stop))
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        intruding = msgspec.structs.replace(stop, dialogue=deal.memory.dialogue, number=99)
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        intruding = msgspec.structs.replace(stop, dialogue=session.memory.dialogue, number=99)
         await connection.send(seal(STRANGER, intruding))
         assert await answers(town, connection) == []
-        assert deal.memory.state is State.CONFIRMED
-        await deal.withdraw("it was only a test")
+        assert session.memory.state is State.CONFIRMED
+        await session.withdraw("it was only a test")
 
     assert len(await town.entries("mill")) == 1
 
@@ -166,12 +166,12 @@ async def test_a_flood_of_calls_silences_nobody(
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         await flood(anna, shop, 2 * room)
         assert len(shop.desk._offers.of_released_buyers) == room
-        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+        (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
         await flood(anna, shop, room // 2)
-        assert await deal.accept()
+        assert await session.accept()
         await flood(anna, shop, 2 * room)
-        assert await deal.begin(22_000)
-        assert (await deal.result()).state is State.SETTLED
+        assert await session.begin(22_000)
+        assert (await session.result()).state is State.SETTLED
 
 
 async def test_accepted_tolls_do_not_close_a_gate(
@@ -232,17 +232,17 @@ async def test_a_stop_does_not_overtake_a_voucher(
     monkeypatch.setattr(town.ledger, "transaction", transaction)
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
-        while deal.memory.vouched < 4:
+        purchase = await anna.agree(Service.CHARGE, CHARGE)
+        assert await purchase.begin(22_000)
+        while purchase.memory.vouched < 4:
             await town.clock.sleep(0.1)
-        session = shop.desk._open[deal.memory.dialogue]
+        session = shop.desk._open[purchase.memory.dialogue]
         session._payment._parents._known.clear()
         slow.clear()
-        while deal.memory.vouched == session.memory.vouched:
+        while purchase.memory.vouched == session.memory.vouched:
             await town.clock.sleep(0.05)
-        vouched = deal.memory.vouched
-        await deal.stop("enough")
+        vouched = purchase.memory.vouched
+        await purchase.stop("enough")
         await town.clock.sleep(0.2)
         assert (session.memory.state, session.memory.vouched) == (
             State.DELIVERING, vouched - 1
@@ -250,7 +250,7 @@ async def test_a_stop_does_not_overtake_a_voucher(
         slow.set()
         await town.clock.sleep(0.2)
         assert session.memory.vouched >= vouched
-        assert (await deal.result()).state is State.SETTLED
+        assert (await purchase.result()).state is State.SETTLED
 
     await town.check_books("anna", "mill")
 
@@ -260,12 +260,12 @@ async def test_a_voucher_with_unknown_parents_ends_the_delivery(
 ) -> None:
     """It would be refused in the end; what was vouched for before is paid."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
-        while deal.memory.vouched < 4:
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
+        while session.memory.vouched < 4:
             await town.clock.sleep(0.1)
         monkeypatch.setattr(anna.runtime.wallet, "_voucher_parents", _strangers)
-        memory = await deal.result()
+        memory = await session.result()
         assert memory.state is State.SETTLED
         assert memory.reason == "the voucher names parents that the ledger does not have"
         assert memory.vouched >= 4
@@ -292,10 +292,10 @@ async def test_a_car_that_can_not_be_served_gets_its_money_back_at_once(
         raise error
 
     async with town.playing(limit_s=5), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         shop.trade.arrived = arrived
-        assert await deal.begin(22_000)
-        memory = await deal.result()
+        assert await session.begin(22_000)
+        memory = await session.result()
         assert (memory.state, memory.reason) == (State.RELEASED, str(error))
         await town.until_idle(shop.desk)
 
@@ -310,10 +310,10 @@ async def test_a_device_that_does_not_start_costs_nothing(town: Town) -> None:
         raise DriverSilentError("the outlet does not answer")
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         shop.trade.deliver = deliver
-        assert await deal.begin(22_000)
-        memory = await deal.result()
+        assert await session.begin(22_000)
+        memory = await session.result()
         assert (memory.state, memory.paid) == (State.RELEASED, 0)
         assert "the outlet does not answer" in memory.reason
 
@@ -332,9 +332,9 @@ async def test_a_meter_that_fails_for_a_moment_is_read_again(
 ) -> None:
     """Only one that stays silent ends the delivery; what was read before is paid."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
-        while deal.memory.vouched < 4:
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        assert await session.begin(22_000)
+        while session.memory.vouched < 4:
             await town.clock.sleep(0.1)
         left, reading = [failures], shop.trade.read
 
@@ -346,7 +346,7 @@ async def test_a_meter_that_fails_for_a_moment_is_read_again(
             return value
 
         shop.trade.read = read
-        memory = await deal.result()
+        memory = await session.result()
         assert (memory.state, memory.reason) == (State.SETTLED, reason)
         assert memory.paid > 0
 
@@ -360,14 +360,14 @@ async def test_a_place_is_free_even_if_its_device_fails(town: Town) -> None:
         raise DriverFaultedError("the barrier does not move")
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
+        session = await anna.agree(Service.CHARGE, CHARGE)
         freeing, shop.trade.free = shop.trade.free, free
-        await deal.withdraw("it was only a test")
+        await session.withdraw("it was only a test")
         await town.until_idle(shop.desk)
-        await freeing(deal.terms, State.CANCELLED)
+        await freeing(session.terms, State.CANCELLED)
         shop.trade.free = freeing
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        await deal.withdraw("it was only a test")
+        session = await anna.agree(Service.CHARGE, CHARGE)
+        await session.withdraw("it was only a test")
 
     await town.check_books("anna", "mill")
 
@@ -375,13 +375,13 @@ async def test_a_place_is_free_even_if_its_device_fails(town: Town) -> None:
 async def test_a_lost_receipt_is_said_again(town: Town) -> None:
     """An ended dialogue still answers who asks."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        await deal.withdraw("it was only a test")
+        purchase = await anna.agree(Service.CHARGE, CHARGE)
+        await purchase.withdraw("it was only a test")
         await town.until_idle(shop.desk)
         (session,) = shop.desk._ended.values()
         assert session.memory.ended
         await session.receive_from_peer(
-            unseal(deal.memory.last_frame), deal.memory.last_frame, peer=session.memory.peer
+            unseal(purchase.memory.last_frame), purchase.memory.last_frame, peer=session.memory.peer
         )
 
 
@@ -389,23 +389,23 @@ async def test_a_buyer_may_sign_late(town: Town, monkeypatch: pytest.MonkeyPatch
     """While a voucher is missing, nothing more is delivered than a slice; then it goes on."""
     signing = BuyerSession._sign_voucher
 
-    async def sign_slowly(deal: BuyerSession, command: SignVoucher) -> None:
+    async def sign_slowly(purchase: BuyerSession, command: SignVoucher) -> None:
         if command.index == 5:
             await town.clock.sleep(5)
-        await signing(deal, command)
+        await signing(purchase, command)
 
     monkeypatch.setattr(BuyerSession, "_sign_voucher", sign_slowly)
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await anna.agree(Service.CHARGE, CHARGE)
-        assert await deal.begin(22_000)
-        memory = await deal.result()
+        purchase = await anna.agree(Service.CHARGE, CHARGE)
+        assert await purchase.begin(22_000)
+        memory = await purchase.result()
         assert (memory.state, memory.reason) == (
             State.SETTLED, "the agreed energy is delivered"
         )  # fmt: skip
         await town.until_idle(shop.desk)
         (session,) = shop.desk._ended.values()
-        assert session.memory.unpaid_max <= deal.terms.slice_amount
+        assert session.memory.unpaid_max <= purchase.terms.slice_amount
 
     await town.check_books("anna", "mill")
 

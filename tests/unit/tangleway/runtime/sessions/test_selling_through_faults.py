@@ -85,12 +85,12 @@ def each_with_some(calls: list[str], *some: str) -> list[tuple[str, str]]:
 
 
 async def begin(anna: Shopper) -> Any:
-    """Return a deal that is being delivered, some of it paid."""
-    deal = await anna.agree(Service.CHARGE, Needs(energy_wh=3_000, power_w_max=22_000))
-    assert await deal.begin(22_000)
-    while deal.memory.vouched < 3:
+    """Return a session that is being delivered, some of it paid."""
+    session = await anna.agree(Service.CHARGE, Needs(energy_wh=3_000, power_w_max=22_000))
+    assert await session.begin(22_000)
+    while session.memory.vouched < 3:
         await anna.runtime.clock.sleep(0.1)
-    return deal
+    return session
 
 
 async def serves(town: Town, anna: Shopper, shop: Shop) -> None:
@@ -188,9 +188,9 @@ async def test_a_driver_that_fails_ends_its_own_session_alone(
 async def test_registers_that_are_no_numbers_are_not_believed(town: Town, answer: object) -> None:
     """No journal could keep them; the reading before them is billed."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await begin(anna)
+        session = await begin(anna)
         shop.trade.read = shop.trade.end = answering(answer)
-        memory = await deal.result()
+        memory = await session.result()
         assert (memory.state, memory.paid > 0) == (State.SETTLED, True)
         assert "this meter reading is impossible" in memory.reason
         assert not shop.serving.done()
@@ -211,9 +211,9 @@ async def test_a_driver_that_ignores_its_cancellation_is_left_behind(town: Town)
 
     async def scenario() -> None:
         async with open_shop(town, charger()) as shop, shopper(town) as anna:
-            deal = await begin(anna)
+            session = await begin(anna)
             shop.trade.read = stuck
-            memory = await deal.result()
+            memory = await session.result()
             assert (memory.state, memory.paid > 0) == (State.SETTLED, True)
             await town.until_idle(shop.desk)
 
@@ -264,7 +264,7 @@ async def test_a_mistake_that_never_goes_away_still_brings_the_money(
     monkeypatch.setattr(SellerDialogue, "metered", never)
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        deal = await begin(anna)
+        session = await begin(anna)
         await town.until_idle(shop.desk)
         assert len(failures) == INTERRUPTIONS_MAX
         assert str(shop.trade.site.outlets["left"].state) == "free"
@@ -273,7 +273,7 @@ async def test_a_mistake_that_never_goes_away_still_brings_the_money(
             while not (await town.entries("mill"))[0].ended:
                 await town.clock.sleep(0.5)
         (entry,) = await town.entries("mill")
-        assert entry.paid == (await deal.result()).paid > 0
+        assert entry.paid == (await session.result()).paid > 0
 
     assert not [hold for hold in town.ledger.holds.values() if hold.open]
 
@@ -314,8 +314,8 @@ async def test_a_journal_that_is_damaged_ends_the_seller(town: Town) -> None:
     town.journals["mill"] = Damaged()
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
-        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
-        assert not await deal.accept()
+        (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+        assert not await session.accept()
         with pytest.raises(JournalDamagedError):
             await shop.serving
 
@@ -329,15 +329,15 @@ async def test_a_barrier_that_fails_ends_no_car_park(town: Town, call: str, faul
     async with town.playing(), open_shop(town, car_park()) as shop, shopper(town) as anna:
         working = getattr(shop.trade, call)
         setattr(shop.trade, call, FAULTS[fault])
-        deal = await anna.agree(Service.PARK, PARK)
-        await deal.begin(0)
+        session = await anna.agree(Service.PARK, PARK)
+        await session.begin(0)
         await town.clock.sleep(2)
-        await deal.stop("enough")
-        await deal.result()
+        await session.stop("enough")
+        await session.result()
         await town.until_idle(shop.desk)
         setattr(shop.trade, call, working)
-        deal = await anna.agree(Service.PARK, PARK)
-        await deal.withdraw("it was only a test")
+        session = await anna.agree(Service.PARK, PARK)
+        await session.withdraw("it was only a test")
         assert not shop.serving.done()
 
     await town.check_books("anna", "square")
@@ -348,9 +348,9 @@ async def test_a_gate_that_fails_gives_the_toll_back(town: Town, fault: str) -> 
     """Whatever its driver raises."""
     async with town.playing(), open_shop(town, gate()) as shop, shopper(town) as anna:
         shop.trade.deliver = FAULTS[fault]
-        deal = await anna.agree(Service.TOLL, Needs())
-        await deal.pay()
-        memory = await deal.result()
+        session = await anna.agree(Service.TOLL, Needs())
+        await session.pay()
+        memory = await session.result()
         assert memory.credited == memory.paid > 0
         assert not shop.serving.done()
 
@@ -370,8 +370,8 @@ async def test_a_toll_is_given_back_once(town: Town, trouble: str) -> None:
         async with shopper(town) as anna:
             async with open_shop(town, gate()) as shop:
                 shop.trade.deliver = jam
-                deal = await anna.agree(Service.TOLL, Needs())
-                await deal.pay()
+                session = await anna.agree(Service.TOLL, Needs())
+                await session.pay()
                 while town.balance("anna") < GRANT or not backup:
                     await town.clock.sleep(0.1)
             town.ledger.away = 0
@@ -401,12 +401,12 @@ async def test_a_pruned_payment_makes_nobody_a_debtor(town: Town) -> None:
 
     async def parks() -> None:
         async with open_shop(town, car_park()) as shop, shopper(town) as anna:
-            deal = await anna.agree(Service.PARK, PARK)
-            assert await deal.begin(0)
+            session = await anna.agree(Service.PARK, PARK)
+            assert await session.begin(0)
             await town.clock.sleep_story(600)
             backup = deepcopy(town.journals["square"])
-            await deal.stop("enough")
-            assert (await deal.result()).paid
+            await session.stop("enough")
+            assert (await session.result()).paid
             await town.until_idle(shop.desk)
         town.journals["square"] = backup
 
@@ -478,7 +478,7 @@ async def test_decisions_that_fail_are_careful_ones(town: Town) -> None:
         quote, shop.trade.quote = shop.trade.quote, fail
         assert await anna.offers(Service.CHARGE, CHARGE) == {}
         shop.trade.quote, shop.trade.reserve = quote, fail
-        (deal,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
-        assert not await deal.accept()
-        assert deal.memory.reason == "the place cannot be reserved"
+        (session,) = (await anna.offers(Service.CHARGE, CHARGE)).values()
+        assert not await session.accept()
+        assert session.memory.reason == "the place cannot be reserved"
         assert not shop.serving.done()

@@ -19,11 +19,11 @@ WANTED = Needs(energy_wh=8_000, power_w_max=22_000)
 
 
 async def paid(anna: Shopper) -> BuyerSession:
-    """Return a deal under which a toll was paid."""
-    deal = await anna.agree(Service.TOLL, Needs())
-    await deal.pay()
-    assert (await deal.result()).state is State.SETTLED
-    return deal
+    """Return a session under which a toll was paid."""
+    session = await anna.agree(Service.TOLL, Needs())
+    await session.pay()
+    assert (await session.result()).state is State.SETTLED
+    return session
 
 
 async def kept(town: Town, name: str) -> VerifiedSession:
@@ -37,12 +37,12 @@ async def kept(town: Town, name: str) -> VerifiedSession:
 
 
 async def begin(anna: Shopper, *, goes_on: bool = True) -> BuyerSession:
-    """Return a deal that has charged for some minutes."""
+    """Return a session that has charged for some minutes."""
     anna.desk.fee_max, anna.desk.goes_on = 10_000, goes_on
-    deal = await anna.agree(Service.CHARGE, WANTED)
-    assert await deal.begin(22_000)
+    session = await anna.agree(Service.CHARGE, WANTED)
+    assert await session.begin(22_000)
     await anna.runtime.clock.sleep(200)
-    return deal
+    return session
 
 
 async def note(town: Town, name: str) -> ReceiptNote:

@@ -8,7 +8,7 @@ from tangleway.dashboard.drawing.paragraphs import paragraph
 from tangleway.dashboard.drawing.signs import Sign, Signs
 from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone, cut, width
 from tangleway.dashboard.model import Model, ShownSession, quantity
-from tangleway.dashboard.model.deal_words import selling_words
+from tangleway.dashboard.model.purchase_steps import selling_words
 from tangleway.dashboard.model.purchase_words import PurchaseFacts, PurchaseStep, purchase_steps
 from tangleway.dashboard.model.sessions import SELLING, STAGES, stage
 from tangleway.negotiation import SERVICES, describe
@@ -47,7 +47,7 @@ def followable(model: Model) -> list[ShownSession]:
     return sorted((each for each in agreed if each.paid), key=lambda each: each.since_us)[-1:]
 
 
-def deal_lines(
+def purchase_lines(
     model: Model, session: ShownSession, signs: Signs, *, columns: int, rows: int
 ) -> list[Line]:
     """Return who pays whom, and the four steps in as many words as fit."""

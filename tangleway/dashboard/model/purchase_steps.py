@@ -26,7 +26,7 @@ SHORT_UNITS = {"a kWh": "/kWh", "an hour": "/h"}
 """The units of prices, as they follow the sign of a currency."""
 
 
-def deal_words(session: ShownSession) -> str:
+def purchase_step_words(session: ShownSession) -> str:
     """Describe a purchase's latest step.
 
     Returns:
