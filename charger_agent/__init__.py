@@ -1,6 +1,6 @@
 """The charging site's agent: it prices energy, reserves outlets, delivers energy and gets paid.
 
-Read `sale.trade` first: it leads through one charge. The parts are:
+Read `sale.charging_seller` first: it leads through one charge. The parts are:
 
 - `agent` runs a site from its `settings`;
 - `sale` offers an outlet, delivers and meters; `visit` is the state of one sale;

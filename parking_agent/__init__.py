@@ -15,7 +15,7 @@ access through a barrier:
   commands (`door_of`);
 - *settings*: `ParkingSettings`, `TollSettings`;
 - *agents*: `parking_agent.agent` for car parks, with the decisions during a sale in
-  `parking_agent.trade`, and `parking_agent.toll` for toll gates.
+  `parking_agent.parking_seller`, and `parking_agent.toll` for toll gates.
 
 Only the agents wait, send messages and save data. Everything else gets its input, even the time, as
 arguments.
@@ -23,4 +23,5 @@ arguments.
 
 from tangleway.basics.lazy_package import attach_stub
 
-__getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
+__getattr__, __dir__, __all__ = attach_stub(__name__, __file__, old=("trade",))
+__path__.append(f"{__path__[0]}/old_names/modules")

@@ -1,7 +1,7 @@
 from . import (
     agent as agent,
+    parking_seller as parking_seller,
     toll as toll,
-    trade as trade,
 )
 from .agent import (
     DevicePorts as DevicePorts,
@@ -83,7 +83,7 @@ from .stays import (
     Passback as Passback,
     may_leave as may_leave,
 )
-from .toll_trade import (
+from .toll_seller import (
     Outcome as Outcome,
     TollGate as TollGate,
     TollPassage as TollPassage,

@@ -19,7 +19,7 @@ from parking_agent.plates import Plate
 from parking_agent.policy import TollPricing
 from parking_agent.settings import FREE_FLOW, TollSettings
 from parking_agent.sold_crossings import SoldCrossings
-from parking_agent.toll_trade import TollTrade
+from parking_agent.toll_seller import TollGateSeller
 from parking_agent.uncollected_tolls import UncollectedTolls
 from parking_agent.unpaid_passages import KEPT_US, PaidPassage, UnpaidPassages
 from tangleway.negotiation import (
@@ -38,7 +38,7 @@ from tangleway.runtime import DevicePorts, Journal, end_tasks
 HAS_PAYMENT = "the gantry already has a payment for this crossing: ask again for its result"
 
 
-class GantryTrade(TollTrade):
+class GantrySeller(TollGateSeller):
     """The seller backend of a gantry. Its delivery deletes a plate from the unpaid passages."""
 
     is_gantry = True

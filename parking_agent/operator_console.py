@@ -36,10 +36,10 @@ from ledger_core import (
 from parking_agent.barriers import HeldOpen
 from parking_agent.drivers import GateDriver
 from parking_agent.drivers.sensing import last_value_of
+from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import ENTRY, EXIT, ParkingSettings, TollSettings
 from parking_agent.staff_list import ToCheck
 from parking_agent.stays import ParkedCar
-from parking_agent.trade import ParkingTrade
 from parking_agent.uncollected_tolls import UncollectedTolls
 from tangleway.negotiation import Cause, CodedReason, DialogueState
 from tangleway.runtime import (
@@ -205,7 +205,7 @@ cars can enter."""
 
 
 class OperatedSite(Protocol):
-    """The part of a car park's or toll gate's trade that an operator controls."""
+    """The part of a car park's or toll gate's seller that an operator controls."""
 
     turned_away: str
     """The reason why nobody can enter, in one sentence for drivers; empty if everybody can."""
@@ -494,37 +494,37 @@ BAYS_NAMED = 5
 class ParkingByHand:
     """The part of a car park that its operator controls."""
 
-    def __init__(self, trade: ParkingTrade) -> None:
-        self._trade = trade
+    def __init__(self, seller: ParkingSeller) -> None:
+        self._backend = seller
 
     @property
     def turned_away(self) -> str:
         """The reason why nobody can enter, in one sentence for drivers; empty if everybody can."""
-        return self._trade.turned_away
+        return self._backend.turned_away
 
     @turned_away.setter
     def turned_away(self, why: str) -> None:
-        self._trade.turned_away = why
+        self._backend.turned_away = why
 
     @property
     def gates(self) -> Mapping[str, GateDriver]:
         """All barriers by name."""
-        return self._trade.gates
+        return self._backend.gates
 
     @property
     def faults(self) -> Mapping[str, str]:
         """Problems that need attention, by the name of the barrier."""
-        return self._trade.faults
+        return self._backend.faults
 
     @property
     def to_check(self) -> list[ToCheck]:
         """What staff should check, because the counts at the barriers do not add up."""
-        return self._trade.to_check
+        return self._backend.to_check
 
     @property
     def bay_values(self) -> Mapping[str, str]:
         """The latest value of each bay's sensor, and what it was taken for."""
-        return self._trade.bay_values
+        return self._backend.bay_values
 
     @property
     def inside(self) -> tuple[dict[str, object], ...]:
@@ -534,9 +534,9 @@ class ParkingByHand:
                 "bay": parked.bay,
                 "session": parked.stay.hex(),
                 "since_us": parked.since_us,
-                "owed": self._trade.owed(parked),
+                "owed": self._backend.owed(parked),
             }
-            for parked in self._trade.cars
+            for parked in self._backend.cars
         )
 
     async def pass_by_hand(self, barrier: str, who: str) -> str:
@@ -554,13 +554,13 @@ class ParkingByHand:
         """
         check_barrier(barrier, {ENTRY: None, EXIT: None, **self.gates})
         named_car = self._find_car(who) if who else None
-        is_exit = await self._trade.open_by_hand(barrier)
+        is_exit = await self._backend.open_by_hand(barrier)
         if not is_exit:
-            bay = (await self._trade.note_entered()).bay or "no bay"
+            bay = (await self._backend.note_entered()).bay or "no bay"
             return f"the car has {bay}, and owes for its time until it pays or is let out"
         if parked := named_car or self._guess_car():
             return await self._end_stay(parked, is_let_out=True)
-        await self._trade.note_unknown_exit(None)
+        await self._backend.note_unknown_exit(None)
         return (
             "its bay is still taken: name the car that has left with tangleway gate left"
             f" {self._occupied_bays_text}"
@@ -575,20 +575,20 @@ class ParkingByHand:
         Raises:
             InputError: There is no such car.
         """
-        everybody = (*self._trade.cars, *self._trade.unconfirmed_departures)
+        everybody = (*self._backend.cars, *self._backend.unconfirmed_departures)
         cars = everybody if who == EVERYBODY else (self._find_car(who),)
         results = [await self._end_stay(parked) for parked in cars]
         if who == EVERYBODY:
-            await self._trade.note_empty()
+            await self._backend.note_empty()
         return "; ".join(results) or "no cars were inside"
 
     async def _end_stay(self, parked: ParkedCar, *, is_let_out: bool = False) -> str:
         """Record that a car has left; return which bay is free now, and what was not paid."""
         if parked.is_out:  # Its bay may have another car by now.
-            await self._trade.note_left(parked, is_let_out=is_let_out)
+            await self._backend.note_left(parked, is_let_out=is_let_out)
             return f"the car from {parked.bay or 'no bay'} has left"
-        owed = self._trade.owed(parked)
-        await self._trade.note_left(parked, is_let_out=is_let_out)
+        owed = self._backend.owed(parked)
+        await self._backend.note_left(parked, is_let_out=is_let_out)
         waived = f", {format_money(owed)} were not paid" if owed else ""
         return f"{parked.bay or 'the car'} is free{waived}"
 
@@ -598,9 +598,9 @@ class ParkingByHand:
         This is the only car that a camera sees at the exit, or that waits there with a pass, or
         else the only one inside.
         """
-        cars = self._trade.cars
+        cars = self._backend.cars
         with_pass = [parked for parked in cars if parked.out_since_us]
-        waiting = self._trade.cars_at_exit or with_pass or cars
+        waiting = self._backend.cars_at_exit or with_pass or cars
         return waiting[0] if len(waiting) == 1 else None
 
     def _find_car(self, who: str) -> ParkedCar:
@@ -611,7 +611,7 @@ class ParkingByHand:
         """
         found = [
             parked
-            for parked in (*self._trade.cars, *self._trade.unconfirmed_departures)
+            for parked in (*self._backend.cars, *self._backend.unconfirmed_departures)
             if (parked.bay == who and not parked.is_out)
             or parked.stay.hex().startswith(who.lower())
         ]
@@ -624,7 +624,7 @@ class ParkingByHand:
     @property
     def _occupied_bays_text(self) -> str:
         """Return the occupied bays as text."""
-        cars = self._trade.cars
+        cars = self._backend.cars
         if not cars:
             return "none: no cars are inside"
         names = " or ".join(parked.bay or parked.stay.hex()[:8] for parked in cars[:BAYS_NAMED])

@@ -8,7 +8,7 @@ from tangleway.runtime.sessions.seller_status import SellerStatus
 
 
 def posting_alerts(
-    settings: ParkingSettings | TollSettings, runtime: Runtime, trade: BaseSeller
+    settings: ParkingSettings | TollSettings, runtime: Runtime, seller: BaseSeller
 ) -> AbstractAsyncContextManager[None]:
     """Post a seller's lasting alerts during a block, if its settings have `notify`."""
     if not settings.notify:
@@ -17,4 +17,4 @@ def posting_alerts(
     from tangleway.supervision.own_posts import posting
 
     recipient = Recipient(settings.name, settings.notify, settings.notify_after_s)
-    return posting(runtime, recipient, SellerStatus(runtime, trade, runtime.sales).faults)
+    return posting(runtime, recipient, SellerStatus(runtime, seller, runtime.sales).faults)

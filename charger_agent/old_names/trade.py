@@ -1,11 +1,11 @@
-"""The old name of `charger_agent.sale.trade`, with the names that releases had there."""
+"""The old name of `charger_agent.sale.charging_seller`, with the names that releases had there."""
 
 import sys
 
 from charger_agent.drivers import ChargerStatus, ConnectionState
 from charger_agent.policy import bounds_of
 from charger_agent.power.site_power import LIMIT_LEAD_TIME_S
-from charger_agent.sale import trade
+from charger_agent.sale import charging_seller
 from charger_agent.sale.delivery import DEVICE_FAULTS, REPLUG, order_complete_error
 from charger_agent.visit import FOLLOWS_S
 from tangleway.negotiation import State, StopReason
@@ -27,8 +27,9 @@ def check_goes_on(status: ChargerStatus) -> None:
         raise DeliveryOverError("the cable was pulled", why=StopReason.CABLE)
 
 
-vars(trade).update(
-    CABLE_WORDS=trade.CABLE_TEXTS,
+vars(charging_seller).update(
+    ChargingTrade=charging_seller.ChargingSeller,
+    CABLE_WORDS=charging_seller.CABLE_TEXTS,
     DEVICE_ERRORS=DEVICE_ERRORS,
     FOLLOWS_S=FOLLOWS_S,
     KEEPS_OUTLET=frozenset(
@@ -43,4 +44,4 @@ vars(trade).update(
     check_within=check_within,
 )
 
-sys.modules[__name__] = trade
+sys.modules[__name__] = charging_seller

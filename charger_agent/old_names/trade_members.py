@@ -1,4 +1,4 @@
-"""The members that `ChargingTrade` had in a release, and whose work its parts do now."""
+"""The members that `ChargingSeller` had in a release, and whose work its parts do now."""
 
 from collections.abc import Callable
 from operator import attrgetter
@@ -23,31 +23,31 @@ _MOVED = {
 _ClassT = TypeVar("_ClassT", bound=type)
 
 
-def with_released_members(trade_class: _ClassT) -> _ClassT:
+def with_released_members(seller_class: _ClassT) -> _ClassT:
     """Add the old members to the class. Type checkers do not see them, so no source uses them."""
     members: dict[str, object] = {name: property(attrgetter(path)) for name, path in _MOVED.items()}
     members |= {name: _field_of("delivery_state", name) for name in DeliveryState._fields}
     members |= {name: _field_of("seen_car", name) for name in ("plugged_in_s", "served_in")}
     members["set_clock_right"] = _set_clock_right
     for name, member in members.items():
-        setattr(trade_class, name, member)
-    return trade_class
+        setattr(seller_class, name, member)
+    return seller_class
 
 
 class _OverriddenPower:
-    def __init__(self, trade: object) -> None:
-        self._trade = trade
+    def __init__(self, seller: object) -> None:
+        self._backend = seller
 
     def __getattr__(self, name: str) -> object:
-        return attrgetter(name if name in _MOVED else f"power.{name}")(self._trade)
+        return attrgetter(name if name in _MOVED else f"power.{name}")(self._backend)
 
 
-def power_with_overrides(trade: object, base: type) -> SitePower | None:
-    """Return a trade's `power` with its own `cars` and `defer_charging`; None if it has neither."""
+def power_with_overrides(seller: object, base: type) -> SitePower | None:
+    """Return a seller's `power` with its own `cars` and `defer_charging`; None if it has neither."""
     names = ("cars", "defer_charging")
-    if all(getattr(type(trade), each) is getattr(base, each) for each in names):
+    if all(getattr(type(seller), each) is getattr(base, each) for each in names):
         return None
-    return cast("SitePower", _OverriddenPower(trade))
+    return cast("SitePower", _OverriddenPower(seller))
 
 
 def _field_of(method: str, field: str) -> Callable[[object, Terms], object]:

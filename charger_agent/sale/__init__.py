@@ -1,4 +1,4 @@
-"""One sale of energy: `trade` offers an outlet, `delivery` delivers, and `readings` meters.
+"""One sale: `charging_seller` offers an outlet, `delivery` delivers, and `readings` meters.
 
 The other modules work between sales, or on what only some sales or devices need.
 """

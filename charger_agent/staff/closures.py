@@ -11,7 +11,7 @@ from sqlalchemy import Executable, select
 from sqlalchemy.dialects.sqlite import insert
 from sqlmodel import Field
 
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.staff.events import StaffRow
 from charger_agent.staff.station_controls import stations_of
 from ledger_core import TanglewayError
@@ -40,21 +40,21 @@ CLOSURES = StaffRow.metadata.tables["closed_outlet"]
 class Closures:
     """Closes and opens the outlets of one site."""
 
-    def __init__(self, trade: ChargingTrade, journal: SqlJournal, clock: Clock) -> None:
-        self._trade = trade
+    def __init__(self, seller: ChargingSeller, journal: SqlJournal, clock: Clock) -> None:
+        self._backend = seller
         self._journal = journal
         self._clock = clock
-        self._stations = stations_of(trade.drivers)
+        self._stations = stations_of(seller.drivers)
         self._notes: dict[str, str] = {}
         self._untold: set[str] = set()
-        self._locks = {name: asyncio.Lock() for name in trade.site.outlets}
+        self._locks = {name: asyncio.Lock() for name in seller.site.outlets}
 
     async def load(self) -> None:
         """Close the outlets that were closed when the site stopped; their sales go on."""
         rows = await self._journal.transact(lambda file: file.execute(select(CLOSURES)).all())
         sales = await self._journal.open_dialogues() if rows else []
         for name, is_closed, note in rows:
-            if (outlet := self._trade.site.outlets.get(name)) is not None:
+            if (outlet := self._backend.site.outlets.get(name)) is not None:
                 outlet.interrupted = {
                     bytes.fromhex(each.dialogue)
                     for each in sales
@@ -68,7 +68,7 @@ class Closures:
             await self._clock.sleep(RETRY_INTERVAL_S)
             for name in sorted(self._untold):
                 async with self._locks[name]:
-                    is_closed = self._trade.site.outlets[name].is_closed
+                    is_closed = self._backend.site.outlets[name].is_closed
                     with contextlib.suppress(TanglewayError):
                         await self._tell_station(name, is_closed=is_closed)
 
@@ -85,7 +85,7 @@ class Closures:
 
     async def resume(self, name: str) -> str:
         """Open an outlet; return what its station has answered, or else an empty text."""
-        outlet = self._trade.site.outlets[name]
+        outlet = self._backend.site.outlets[name]
         async with self._locks[name]:
             was_closed = outlet.is_closed
             await self._save(name, is_closed=False, note="")
@@ -97,14 +97,14 @@ class Closures:
         return answer
 
     def _apply(self, name: str, *, is_closed: bool, note: str) -> None:
-        self._trade.site.outlets[name].set_closed(is_closed)
+        self._backend.site.outlets[name].set_closed(is_closed)
         self._notes[name] = note
         self._untold.add(name)
 
     async def _tell_station(self, name: str, *, is_closed: bool) -> str:
         answer = ""
         if (station := self._stations.get(name)) is not None:
-            if is_closed and self._trade.site.outlets[name].dialogue:
+            if is_closed and self._backend.site.outlets[name].dialogue:
                 return ""  # Some stations would end the running transaction.
             try:
                 answer = await station.set_available(is_available=not is_closed)

@@ -71,20 +71,20 @@ class QuarterLog:
 
     def sample(self, outlets: Sequence[OutletView]) -> None:
         """Add the time since the previous sample to the current quarter hour."""
-        trade, now_us = self._site.trade, self._site.ports.clock.now_us()
+        seller, now_us = self._site.trade, self._site.ports.clock.now_us()
         step_s = min(max(0.0, (now_us - self._sampled_us) / US_PER_S), SAMPLE_GAP_MAX_S)
         self._sampled_us, start_us = now_us, now_us - now_us % QUARTER_US
         quarter = self._unsaved.setdefault(start_us, SiteQuarter(start_us=start_us))
 
-        limit = trade.power.limit
+        limit = seller.power.limit
         if not quarter.limit_source or limit.power_w < quarter.limit_w:
             # Until its meter has reported, a starting site has a low limit that means nothing.
             source = "" if self._site.is_starting else str(limit.source)
             if source or not quarter.limit_source:
                 quarter.limit_w, quarter.limit_source = limit.power_w, source
-        quarter.kwh_price = trade.overview.coming_prices.present_price()
+        quarter.kwh_price = seller.overview.coming_prices.present_price()
 
-        cars_w, building_w = sum(each.power_w for each in outlets), trade.power.building_w
+        cars_w, building_w = sum(each.power_w for each in outlets), seller.power.building_w
         self.minutes.sample(now_us, cars_w=cars_w, limit=limit)
         quarter.observed_s += step_s
         weight = step_s / quarter.observed_s if quarter.observed_s else 1.0
@@ -93,7 +93,7 @@ class QuarterLog:
             mean_w = building_w if quarter.building_w is None else quarter.building_w
             quarter.building_w = mean_w + (building_w - mean_w) * weight
 
-        guests_w = sum(each.power_w for each in outlets if trade.overview.has_guest(each.name))
+        guests_w = sum(each.power_w for each in outlets if seller.overview.has_guest(each.name))
         quarter.cars_wh += self._take_metered_wh() + guests_w * step_s / S_PER_HOUR
         quarter.running_wh = self._running_wh
 

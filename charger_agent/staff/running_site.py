@@ -3,7 +3,7 @@
 import datetime as dt
 from collections.abc import Iterator
 
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.settings import ChargerSettings
 from charger_agent.site import Outlet
 from charger_agent.staff.closures import Closures
@@ -27,11 +27,13 @@ class RunningSite:
         ports: The clock, the log, and a journal in a file.
     """
 
-    def __init__(self, settings: ChargerSettings, ports: EarlyPorts, trade: ChargingTrade) -> None:
+    def __init__(
+        self, settings: ChargerSettings, ports: EarlyPorts, seller: ChargingSeller
+    ) -> None:
         assert isinstance(ports.journal, SqlJournal), "only processes have staff, not simulations"
         self.settings = settings
         self.ports = ports
-        self.trade = trade
+        self.trade = seller
         self.runtime: Runtime | None = None
         """None until the ledger's node has answered."""
         self.sessions: SellerSessions | None = None
@@ -42,8 +44,8 @@ class RunningSite:
         self.notifier = site_notifier(
             settings, clock=ports.clock, log=ports.log, record=self.events.add
         )
-        self.closures = Closures(trade, ports.journal, ports.clock)
-        self.stations = stations_of(trade.drivers)
+        self.closures = Closures(seller, ports.journal, ports.clock)
+        self.stations = stations_of(seller.drivers)
         """The controls of each outlet that is a connector of an OCPP station."""
 
     @property

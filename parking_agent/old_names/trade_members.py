@@ -1,4 +1,4 @@
-"""The methods that `ParkingTrade` had in a release, and that are fields of `seen_car` now."""
+"""The methods that `ParkingSeller` had in a release, and that are fields of `seen_car` now."""
 
 from typing import Any, TypeVar
 
@@ -7,11 +7,11 @@ from tangleway.negotiation import Terms
 _ClassT = TypeVar("_ClassT", bound=type)
 
 
-def with_released_members(trade_class: _ClassT) -> _ClassT:
+def with_released_members(seller_class: _ClassT) -> _ClassT:
     """Add the old methods to the class. Type checkers do not see them, so no source uses them."""
     for method in (plugged_in_s, may_have_left_s):
-        setattr(trade_class, method.__name__, method)
-    return trade_class
+        setattr(seller_class, method.__name__, method)
+    return seller_class
 
 
 # The class answers: the instance's `seen_car` may ask a subclass's method, which asks `super()`.

@@ -33,7 +33,7 @@ from ledger_core import (
 )
 from ledger_core.units import US_PER_S
 from parking_agent import Bay
-from parking_agent.trade import ParkingTrade
+from parking_agent.parking_seller import ParkingSeller
 from tangleway.basics.add_ons import ADD_ONS, load_add_on
 from tangleway.capacity import CapacityInterval, CapacitySource, ImportCapacity
 from tangleway.negotiation import (
@@ -221,7 +221,7 @@ def _accept_copy_at_once(self: OldCopyGuard, _may_continue: object) -> bool:
 
 
 def _keep_exit_shut(
-    self: ParkingTrade, free: Callable[..., object], terms: Terms, _state: State
+    self: ParkingSeller, free: Callable[..., object], terms: Terms, _state: State
 ) -> object:
     return free(self, terms, State.CANCELLED)
 
@@ -243,7 +243,7 @@ def _keep_no_minimum(
 
 
 def _forget_payments_and_quote(
-    self: ParkingTrade, quote: Callable[..., object], *arguments: object
+    self: ParkingSeller, quote: Callable[..., object], *arguments: object
 ) -> object:
     for parked in self.cars:
         parked.paid, parked.paid_until_us = 0, parked.since_us
@@ -335,10 +335,10 @@ MISTAKES: tuple[tuple[str, type | ModuleType, object, Callable[..., object]], ..
     ("never_reclaims", Wallet, Wallet.reclaim, _reclaim_nothing),
     ("signs_unseen", LedgerJudge, LedgerJudge.cosign, _sign_unseen),
     ("believes_copies", OldCopyGuard, OldCopyGuard.may_continue, _accept_copy_at_once),
-    ("keeps_shut", ParkingTrade, ParkingTrade.free, _keep_exit_shut),
+    ("keeps_shut", ParkingSeller, ParkingSeller.free, _keep_exit_shut),
     ("forgets_bays", Bay, Bay.occupy, _occupy_nothing),
     ("forgets_minimum", ImportCapacity, ImportCapacity.schedule, _keep_no_minimum),
-    ("forgets_payments", ParkingTrade, ParkingTrade.offer_or_refuse, _forget_payments_and_quote),
+    ("forgets_payments", ParkingSeller, ParkingSeller.offer_or_refuse, _forget_payments_and_quote),
     ("doubles_capacity", ImportCapacity, ImportCapacity.power_w, _draw_double),
     ("forgets_silence", ImportCapacity, ImportCapacity.schedule, _keep_first_limit),
     ("forgets_refunds", credit_notes, credit_notes.earlier_credit_note, _find_no_refund),

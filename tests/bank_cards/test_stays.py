@@ -108,14 +108,14 @@ async def test_a_bank_card_buys_a_lost_ticket(localstripe: str, tmp_path: Path) 
         open_street(localstripe, tmp_path, square, speed=10) as street,
         beside(street.shop.trade.watch()),
     ):
-        trade, visitor = street.shop.trade, await street.visitor()
+        seller, visitor = street.shop.trade, await street.visitor()
         await street.town.clock.sleep(30)
-        trade._exit.vehicle_comes()
+        seller._exit.vehicle_comes()
         await visitor.load("/no-ticket/square")
         await visitor.until("I have a prepaid card")
         await visitor.tap("Pay by card")
 
-        leaving = asyncio.create_task(trade._exit.drive_through())
+        leaving = asyncio.create_task(seller._exit.drive_through())
         await visitor.pay()
         await check_left(street, visitor)
         await leaving

@@ -5,7 +5,7 @@ from unittest.mock import patch
 import pytest
 
 from ledger_core import TOKEN, TanglewayError
-from parking_agent.toll_trade import TollTrade
+from parking_agent.toll_seller import TollGateSeller
 from parking_agent.uncollected_tolls import UncollectedTolls
 from tangleway.runtime import DriverFaultedError, Wallet
 from tests.cars.road import TOLL, trip
@@ -84,7 +84,9 @@ async def test_a_lost_toll_cancels_its_debts_unless_it_was_refunded(road, is_ref
     gate, car, _ = await debtor(road, 2)
     backup = backup_of(road, "bridge")
     if is_refunded:
-        jammed = patch.object(TollTrade, "deliver", side_effect=DriverFaultedError("it is stuck"))
+        jammed = patch.object(
+            TollGateSeller, "deliver", side_effect=DriverFaultedError("it is stuck")
+        )
         with jammed, pytest.raises(TanglewayError, match="did not open"):
             await car.agent.toll("bridge")
         await wait(5)

@@ -45,21 +45,21 @@ def test_a_sale_that_ends_before_its_station_is_back(device):
         with mock.patch.object(outlet.street, "open"):
             await outlet.restart_site(3)
             await outlet.clock.sleep(2)
-        trade = outlet.trade
-        connector = trade.drivers["odd"]._connector
+        seller = outlet.trade
+        connector = seller.drivers["odd"]._connector
         assert connector.is_inherited
 
-        (delivery,) = trade._deliveries.values()
+        (delivery,) = seller._deliveries.values()
         terms, billed_wh = delivery.visit.terms, delivery.visit.meter.delivered_wh
         with pytest.raises(DriverSilentError):
-            await trade.end(terms)
-        await trade.free(terms, State.SETTLED)
+            await seller.end(terms)
+        await seller.free(terms, State.SETTLED)
         await outlet.car.crash()
 
         await outlet.reconnect()
         await outlet.clock.sleep(0.1)
         assert await outlet.until(lambda: not connector.token and not connector.may_draw)
-        unbilled_wh = trade._places.get("odd").last_bill.unbilled_wh
+        unbilled_wh = seller._places.get("odd").last_bill.unbilled_wh
         assert unbilled_wh > ROUNDING_WH
         assert billed_wh + unbilled_wh == pytest.approx(outlet.delivered_wh, abs=NEAR_WH)
         outlet.car.start()

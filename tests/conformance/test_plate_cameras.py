@@ -13,8 +13,8 @@ import pytest
 from parking_agent import BarrierSettings, DevicePorts, SensorSetup, UnknownDriverError
 from parking_agent.drivers import load_camera
 from parking_agent.drivers.plate_cameras import PlateCamera
+from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import CameraSettings
-from parking_agent.trade import ParkingTrade
 from tangleway.negotiation import Needs, Service, State, Terms
 from tangleway.runtime import BrokerSettings, SystemClock
 from tests.support.dialogues.memories import agreed, call_of, memory_of
@@ -135,32 +135,32 @@ async def test_the_exit_opens_for_the_car_that_frigate_saw_enter(frigate: FakeFr
 
     ports = DevicePorts(clock=SystemClock(), random=random.Random(1), secret=b"k")
     settings = car_park(entry=barrier("in"), exit=barrier("out"))
-    trade = ParkingTrade(settings, ports, account=bytes(32))
+    seller = ParkingSeller(settings, ports, account=bytes(32))
 
     async def enters(number: int, plate: str) -> Terms:
         memory = memory_of(Service.PARK, Needs(time_s=3_600), number)
-        terms = agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
-        trade.reserve_or_refuse(terms)
-        await asyncio.gather(trade.arrived(memory), frigate.reads("in", plate))
-        await trade.deliver(terms, 0)
+        terms = agreed(memory, seller.offer_or_refuse(memory, call_of(memory), None))
+        seller.reserve_or_refuse(terms)
+        await asyncio.gather(seller.arrived(memory), frigate.reads("in", plate))
+        await seller.deliver(terms, 0)
         return terms
 
-    await trade.open()
+    await seller.open()
     try:
-        await until(lambda: not trade.faults, "both cameras")
-        trade.gates["entry"].vehicle_comes()
+        await until(lambda: not seller.faults, "both cameras")
+        seller.gates["entry"].vehicle_comes()
         anna, ben = await enters(1, "KANN100"), await enters(2, "HHXY4711")
 
-        way_out = trade.gates["exit"]
+        way_out = seller.gates["exit"]
         way_out.vehicle_comes()
         await frigate.reads("out", "KANN1OO")
-        await until(lambda: bool(trade.cars_at_exit), "the plate")
-        await trade.free(ben, State.SETTLED)
+        await until(lambda: bool(seller.cars_at_exit), "the plate")
+        await seller.free(ben, State.SETTLED)
         assert way_out.pulses == 0
 
-        await trade.free(anna, State.SETTLED)
+        await seller.free(anna, State.SETTLED)
         way_out.vehicle_leaves()
-        await until(lambda: len(trade.cars) == 1, "the end of her stay")
-        assert (way_out.pulses, trade.cars[0].stay) == (1, ben.dialogue)
+        await until(lambda: len(seller.cars) == 1, "the end of her stay")
+        assert (way_out.pulses, seller.cars[0].stay) == (1, ben.dialogue)
     finally:
-        await trade.close()
+        await seller.close()

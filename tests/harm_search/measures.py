@@ -168,8 +168,8 @@ class Measures:
 
     def _blocked_outlets(self, site: AgentProcess) -> int:
         """Return how many outlets of a site are neither free nor in use."""
-        trade = getattr(site.running_agent, "trade", None)
-        outlets = trade.site.outlets.items() if trade is not None else ()
+        seller = getattr(site.running_agent, "trade", None)
+        outlets = seller.site.outlets.items() if seller is not None else ()
         return sum(
             place.state is not PlaceState.FREE
             and not self._street.outlets[site.name, name].power_w > 0

@@ -51,7 +51,7 @@ class Square:
     @property
     def inside(self) -> int:
         """The number of cars inside."""
-        return len(self.agent._trade.cars)
+        return len(self.agent._backend.cars)
 
 
 @pytest.fixture
@@ -214,7 +214,7 @@ async def test_a_car_that_staff_let_out_owes_nothing(
     square: Square, tmp_path: Path, *, is_forgotten: bool
 ) -> None:
     """Its driver comes again later, when the car park may no longer know the first stay."""
-    settings, trade = kiosk_settings(square, tmp_path), square.agent._trade
+    settings, seller = kiosk_settings(square, tmp_path), square.agent._backend
     async with phone_of(settings) as anna:
         async with running_kiosk(square, settings):
             anna.code = await new_card(settings)
@@ -223,10 +223,10 @@ async def test_a_car_that_staff_let_out_owes_nothing(
             await anna.until("I am at the exit")
         async with running_kiosk(square, settings):
             await anna.until("Your car is still inside")
-            (parked,) = trade.cars
-            await trade.note_left(parked)
+            (parked,) = seller.cars
+            await seller.note_left(parked)
             if is_forgotten:
-                await trade._stays.forget(parked)
+                await seller._stays.forget(parked)
             balance = await anna.balance()
             await until(lambda: square.inside == 0)
             await anna.load("/at/square")

@@ -6,7 +6,7 @@ from unittest import mock
 
 import pytest
 
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from scenarios.simulation.world import World
 from tangleway.runtime.sessions import meter_polling
 from tests.support.chargers.virtual_site import site_scenario, virtual_loop
@@ -63,7 +63,7 @@ def test_the_outlets_together_stay_within_the_limit(seed, monkeypatch):
     """With odd seeds, all buyers get the limits of the site's kiosk, which last for hours."""
     monkeypatch.setattr(meter_polling, "POLL_MAX_S", 2.0)
     if seed % 2:
-        monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda *_: True)
+        monkeypatch.setattr(ChargingSeller, "is_own_kiosk", lambda *_: True)
     chance, totals_w = random.Random(seed), []
     outlets = [
         {

@@ -70,7 +70,7 @@ class Bench:
         from parking_agent.agent import ParkingAgent
 
         agent = ParkingAgent(settings, runtime)
-        self.runtime, self.trade = runtime, agent._trade
+        self.runtime, self.trade = runtime, agent._backend
         return agent
 
     @property

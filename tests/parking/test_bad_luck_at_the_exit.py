@@ -5,7 +5,7 @@ import pytest
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
 from parking_agent.exit_barrier import DRIVE_OFF_S, MISSED_MAX
 from parking_agent.operator_console import ParkingByHand
-from parking_agent.trade import ParkingTrade
+from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import UNKNOWN_STAY, WAY_IS_FREE, Needs
 from tests.parking import bench
 from tests.parking.real_cars import (
@@ -187,8 +187,8 @@ def test_a_crash_at_the_end_of_a_dialogue_loses_no_payment(monkeypatch) -> None:
             await park.sleep(bench.LIMIT_S)
 
         with monkeypatch.context() as patch:
-            patch.setattr(ParkingTrade, "free", never_free)
-            patch.setattr(ParkingTrade, "let_go", never_free)
+            patch.setattr(ParkingSeller, "free", never_free)
+            patch.setattr(ParkingSeller, "let_go", never_free)
             while not park.entries or not await park.paid():
                 await park.sleep(0.5)
             await park.site.crash()

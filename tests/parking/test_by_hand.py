@@ -32,14 +32,14 @@ def _known_runtime(monkeypatch):
 
 def hand_of(bench):
     """Return the operator's hand at the car park as it lives now."""
-    trade, runtime = bench.trade, bench.runtime
+    seller, runtime = bench.trade, bench.runtime
     hand = OperatorConsole(
-        ParkingByHand(trade),
-        clock=trade._clock,
+        ParkingByHand(seller),
+        clock=seller._clock,
         journal=runtime.journal,
         log=structlog.get_logger(),
     )
-    trade.held = hand.held
+    seller.held = hand.held
     return hand
 
 

@@ -5,7 +5,7 @@ from msgspec import UNSET
 from msgspec.structs import replace
 
 from parking_agent.exit_barrier import DRIVE_OFF_S
-from parking_agent.trade import ParkingTrade
+from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import (
     PAID_LATER,
     PAY_LATER,
@@ -256,17 +256,17 @@ def test_a_car_pays_its_promise_at_a_car_park_that_ignores_the_place(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     """Earlier releases do that for a car that names its stay."""
-    quote = ParkingTrade.quote
+    quote = ParkingSeller.quote
 
-    def quote_without_place(trade: ParkingTrade, memory: DialogueState, call: Cfp, counter: None):
-        return quote(trade, memory, replace(call, needs=replace(call.needs, place=UNSET)), counter)
+    def quote_without_place(seller: ParkingSeller, memory: DialogueState, call: Cfp, counter: None):
+        return quote(seller, memory, replace(call, needs=replace(call.needs, place=UNSET)), counter)
 
     async def scenario(park: bench.Bench) -> None:
         await promise_of_anna(park)
         await park.sleep(20)
         await park.world.ledger.start()
 
-    monkeypatch.setattr(ParkingTrade, "quote", quote_without_place)
+    monkeypatch.setattr(ParkingSeller, "quote", quote_without_place)
     park = bench.play(bench.car("anna", 60), story=scenario)
     assert (park.trade.status["promised"], len(park.exits)) == (0, 1)
     park.check()

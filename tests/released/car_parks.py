@@ -26,8 +26,8 @@ from tests.support.town.town import Town
 class Square:
     """A car park with a sensor at each barrier, its kiosk, and the cards of the drivers."""
 
-    def __init__(self, at, trade):
-        self.town, self.at, self.kiosk, self.trade = at.town, at, at.kiosk, trade
+    def __init__(self, at, seller):
+        self.town, self.at, self.kiosk, self.trade = at.town, at, at.kiosk, seller
         self.sleep, self.cards = at.town.clock.sleep, {}
 
     def drives(self, name, barrier):
@@ -65,7 +65,7 @@ async def open_square(town, *, has_cameras):
         async with beside(agent.run()):
             await town.clock.sleep(0.1)
             async with town_kiosk(town, "square") as at:
-                yield Square(at, agent._trade)
+                yield Square(at, agent._backend)
 
 
 async def at_the_entry(square):

@@ -140,7 +140,7 @@ async def open_car_park(town):
         agent = ParkingAgent(settings, runtime)
         async with beside(agent.run()):
             await town.clock.sleep(0.1)
-            yield agent._trade
+            yield agent._backend
 
 
 async def drive(town):

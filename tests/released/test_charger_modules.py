@@ -45,22 +45,22 @@ def test_a_module_has_its_released_names(name):
 
 async def test_the_seller_has_its_released_members():
     ports = DevicePorts(clock=ManualClock(), random=random.Random(1))
-    trade = ChargingTrade(charger(), ports, account=bytes(32))
-    assert [each for each in TRADE_MEMBERS.split() if not hasattr(trade, each)] == []
+    seller = ChargingTrade(charger(), ports, account=bytes(32))
+    assert [each for each in TRADE_MEMBERS.split() if not hasattr(seller, each)] == []
 
-    name = next(iter(trade.site.outlets))
+    name = next(iter(seller.site.outlets))
     terms = SimpleNamespace(dialogue=b"unknown", place=name, buyer=bytes(32))
-    assert (trade.is_empty(terms), trade.obstacle(terms)) == (True, "")
-    assert trade.plugged_in_s(terms) is None
-    trade.let_wait(frozenset({name}))
-    assert trade.site.waiting == {name}
-    await trade.close()
+    assert (seller.is_empty(terms), seller.obstacle(terms)) == (True, "")
+    assert seller.plugged_in_s(terms) is None
+    seller.let_wait(frozenset({name}))
+    assert seller.site.waiting == {name}
+    await seller.close()
 
 
 async def test_the_agent_calls_the_overrides_of_a_subclass():
     calls = set()
 
-    class OwnTrade(ChargingTrade):
+    class OwnSeller(ChargingTrade):
         @property
         def cars(self):
             calls.add("cars")
@@ -73,8 +73,8 @@ async def test_the_agent_calls_the_overrides_of_a_subclass():
     town, settings = Town(speed=1), charger(sun=SunSettings(surplus_w=(5_000,) * 24))
     async with town.runtime(settings, "charger") as runtime:
         ports = DevicePorts(clock=runtime.clock, random=runtime.random, journal=runtime.journal)
-        trade = OwnTrade(settings, ports, account=runtime.key_pair.public_key)
-        async with beside(ChargerAgent(settings, runtime, trade).run()):
+        seller = OwnSeller(settings, ports, account=runtime.key_pair.public_key)
+        async with beside(ChargerAgent(settings, runtime, seller).run()):
             await town.clock.advance(10)
 
     assert calls == {"cars", "defer_charging"}
@@ -82,13 +82,13 @@ async def test_the_agent_calls_the_overrides_of_a_subclass():
 
 async def test_a_futile_replug_is_remembered_for_a_while():
     clock = ManualClock()
-    trade = ChargingTrade(
+    seller = ChargingTrade(
         charger(), DevicePorts(clock=clock, random=random.Random(1)), account=bytes(32)
     )
-    places = trade.overview.parts.places
+    places = seller.overview.parts.places
 
     places.note_pulled_in_vain("left")
     assert places.was_kept_in_vain("left")
     await clock.advance(181)
     assert not places.was_kept_in_vain("left")
-    await trade.close()
+    await seller.close()

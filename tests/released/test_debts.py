@@ -87,10 +87,10 @@ async def test_a_tills_payout_is_paid_once(name: str, outage_s: float) -> None:
 async def test_a_car_pays_its_deferred_parking_fee(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     earned = town.balance("square")
-    async with town.playing(), open_car_park(town) as trade:
-        promised = trade.status["promised"]
+    async with town.playing(), open_car_park(town) as seller:
+        promised = seller.status["promised"]
         await drive(town)
-        assert not trade.status["promised"]
+        assert not seller.status["promised"]
     assert town.balance("square") - earned == promised > 0
     assert not await has_notes(town, "anna", "owed_stay/")
 
@@ -100,8 +100,8 @@ async def test_a_car_pays_its_deferred_parking_fee(name: str, outage_s: float) -
 async def test_a_kiosk_pays_its_deferred_parking_fee(name: str, outage_s: float) -> None:
     town = await town_after(name, outage_s)
     earned = town.balance("square")
-    async with town.playing(limit_s=100_000), open_car_park(town) as trade:
-        promised = trade.status["promised"]
+    async with town.playing(limit_s=100_000), open_car_park(town) as seller:
+        promised = seller.status["promised"]
         async with town_kiosk(town, "square") as at:
             await until(town, lambda: at.kiosk.live("leaving") is None)
             sale = await at.kiosk.sale("leaving")

@@ -8,7 +8,7 @@ from charger_agent.trade import ChargingTrade
 from tangleway.channels import DataTrade
 
 from parking_agent import Bay, DevicePorts
-from parking_agent.toll_trade import TollTrade
+from parking_agent.toll_seller import TollGateSeller
 from tangleway.negotiation import Cause, CodedReason, Needs, PlaceTakenReason, Service, State
 from tangleway.runtime import BaseSeller, ManualClock, PlaceAccess, PlaceOffers, RefusalTexts
 from tests.support.dialogues.memories import agreed, memory_of
@@ -77,7 +77,7 @@ async def refusal_of_request(anna):
 
 @pytest.mark.parametrize("seller", [WithoutBase, OnBaseSeller, WithMixin, Grandchild])
 async def test_sentences_refuse_and_an_empty_text_reserves(monkeypatch, seller):
-    monkeypatch.setattr(shops, "ChargingTrade", seller)
+    monkeypatch.setattr(shops, "ChargingSeller", seller)
     town = await Town.of("anna", "mill")
     async with (
         town.playing(),
@@ -136,7 +136,7 @@ def test_a_seller_must_still_define_how_it_offers():
 def test_callers_of_a_seller_get_sentences():
     ports = DevicePorts(clock=ManualClock(), random=random.Random(0))
     gate, memory = (
-        TollTrade(shops.gate(), ports, account=bytes(32)),
+        TollGateSeller(shops.gate(), ports, account=bytes(32)),
         memory_of(Service.CHARGE, CHARGE),
     )
     refusal = gate.quote(memory=memory, call=memory.call, counter=None)

@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 from charger_agent.trade import ChargingTrade
+from parking_agent.trade import ParkingTrade
 from tangleway.channels import DataTrade
 
-from parking_agent.trade import ParkingTrade
 from tangleway.negotiation import Deferral, Refusal, Service, State
 from tangleway.runtime import (
     BaseSeller,
@@ -27,10 +27,10 @@ from tests.support.town.town import Town
 USUAL = ("open", "quote", "reserve", "arrived", "deliver", "pause", "read", "end", "free")
 
 
-@pytest.mark.parametrize("bases", [(), (Trade,), (SellerBackend, protocols.ShowingTrade)])
+@pytest.mark.parametrize("bases", [(), (Trade,), (SellerBackend, protocols.ShowingSeller)])
 async def test_a_released_seller_sells(monkeypatch, bases):
     """Its optional methods are called; members that only share a name with a hook are not."""
-    usual, shown = shops.trade_of, []
+    usual, shown = shops.seller_of, []
 
     class Released(*bases):
         news = "its own"
@@ -42,13 +42,13 @@ async def test_a_released_seller_sells(monkeypatch, bases):
         async def show(self, memory):
             shown.append(memory.vouched)
 
-    def trade_of(settings, runtime):
-        role, service, trade = usual(settings, runtime)
+    def seller_of(settings, runtime):
+        role, service, seller = usual(settings, runtime)
         released = Released()
-        vars(released).update({name: getattr(trade, name) for name in USUAL})
+        vars(released).update({name: getattr(seller, name) for name in USUAL})
         return role, service, released
 
-    monkeypatch.setattr(shops, "trade_of", trade_of)
+    monkeypatch.setattr(shops, "seller_of", seller_of)
     town = await Town.of("anna", "mill")
     async with (
         town.playing(),
@@ -86,7 +86,7 @@ def test_a_protocol_counts_only_with_all_its_members():
 def test_released_protocols_are_found_and_checked():
     """Their oldest names work too."""
 
-    class Gate(protocols.TrustingTrade):
+    class Gate(protocols.TrustingSeller):
         patience_s = 2.0
 
         def trust(self, memory):
@@ -95,8 +95,8 @@ def test_released_protocols_are_found_and_checked():
     gate = as_base_seller(Gate())
     assert (gate.patience_s, gate.trust(None), gate.closed(None)) == (2.0, "", None)
     assert isinstance(Gate(), protocols.SupportsOfflineTolls)
-    assert not isinstance(Gate(), protocols.SigningTrade)
-    assert isinstance(SimpleNamespace(signed=print), protocols.SigningTrade)
+    assert not isinstance(Gate(), protocols.SigningSeller)
+    assert isinstance(SimpleNamespace(signed=print), protocols.SigningSeller)
     assert not hasattr(protocols, "SupportsAnything")
 
 
@@ -124,7 +124,7 @@ async def test_a_charging_site_calls_the_methods_of_its_subclass(monkeypatch):
             held_back.append(super().holds_back(terms))
             return held_back[-1]
 
-    monkeypatch.setattr(shops, "ChargingTrade", Site)
+    monkeypatch.setattr(shops, "ChargingSeller", Site)
     town = await Town.of("anna", "mill")
     async with (
         town.playing(),
@@ -144,7 +144,7 @@ async def test_a_car_park_calls_the_methods_of_its_subclass(monkeypatch):
         def plugged_in_s(self, terms):
             return super().plugged_in_s(terms) or super().may_have_left_s(terms) or 7
 
-    monkeypatch.setattr(shops, "ParkingTrade", CarPark)
+    monkeypatch.setattr(shops, "ParkingSeller", CarPark)
     settings = shops.car_park()
     town = await Town.of("anna", settings.name)
     async with town.playing(), shops.open_shop(town, settings), shopper(town) as anna:

@@ -11,7 +11,9 @@ from ledger_core import CheckFailedError
     "function",
     [
         pytest.param("tangleway.runtime.ledger.wallet.is_node_offline", id="ends the agent"),
-        pytest.param("charger_agent.sale.trade.ChargingTrade.deliver", id="is caught and logged"),
+        pytest.param(
+            "charger_agent.sale.charging_seller.ChargingSeller.deliver", id="is caught and logged"
+        ),
     ],
 )
 def test_the_exception_comes_first(function, monkeypatch):

@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 import structlog
 
 from charger_agent import OutletSettings, Pricing, SharedParts
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from ledger_core.units import US_PER_S
 from tangleway.runtime import DevicePorts, SellerSessions
 from tangleway.wallet import encode_address
@@ -146,9 +146,9 @@ async def open_station_site(town: Town, station: ReaderStation) -> AsyncIterator
         door = shared.part(("ocpp listener", URL), lambda: Door(URL, clock=town.clock, log=log))
         station.street.open(door)
         ports = DevicePorts(clock=town.clock, random=runtime.random, journal=runtime.journal)
-        trade = ChargingTrade(settings, ports, account=key_of("mill").public_key, shared=shared)
-        await trade.open()
-        desk = SellerSessions.open(runtime, trade, "tcp://127.0.0.1:40000")
+        seller = ChargingSeller(settings, ports, account=key_of("mill").public_key, shared=shared)
+        await seller.open()
+        desk = SellerSessions.open(runtime, seller, "tcp://127.0.0.1:40000")
         await runtime.discovery.advertise(
             endpoint=desk.endpoint,
             services=("charge",),
@@ -156,10 +156,10 @@ async def open_station_site(town: Town, station: ReaderStation) -> AsyncIterator
             details={"places": [str(number) for number in station.plugs]},
         )
         try:
-            async with beside(desk.run()) as serving, beside(trade.watch()):
+            async with beside(desk.run()) as serving, beside(seller.watch()):
                 try:
-                    yield shops.Shop(runtime, trade, desk, serving)
+                    yield shops.Shop(runtime, seller, desk, serving)
                 finally:
                     station.street.shut()
         finally:
-            await trade.close()
+            await seller.close()

@@ -7,10 +7,10 @@ from typing import Any
 import pytest
 
 from charger_agent import Pricing
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from parking_agent import ParkingPricing, TollPricing
-from parking_agent.toll_trade import TollTrade
-from parking_agent.trade import ParkingTrade
+from parking_agent.parking_seller import ParkingSeller
+from parking_agent.toll_seller import TollGateSeller
 from tangleway.negotiation import HourPrice, Needs, Service
 from tangleway.runtime import DevicePorts, EarlyArrivalError, ManualClock
 from tests.support.dialogues.memories import agreed, call_of, memory_of
@@ -22,15 +22,15 @@ HOURS = (HourPrice(from_hour=9, until_hour=24, percent=10),)
 MINUTE_US = 60_000_000
 
 SITES: dict[Service, Callable[[DevicePorts], Any]] = {
-    Service.CHARGE: lambda ports: ChargingTrade(
+    Service.CHARGE: lambda ports: ChargingSeller(
         charger(pricing=Pricing(tariff=tariff(energy=400), hours=HOURS)), ports, account=bytes(32)
     ),
-    Service.PARK: lambda ports: ParkingTrade(
+    Service.PARK: lambda ports: ParkingSeller(
         car_park(pricing=ParkingPricing(tariff=tariff(time=600, parking_time=600), hours=HOURS)),
         ports,
         account=bytes(32),
     ),
-    Service.TOLL: lambda ports: TollTrade(
+    Service.TOLL: lambda ports: TollGateSeller(
         gate(pricing=TollPricing(classes={"car": TOLL}, hours=HOURS)), ports, account=bytes(32)
     ),
 }
@@ -40,42 +40,42 @@ SITES: dict[Service, Callable[[DevicePorts], Any]] = {
 async def test_the_price_of_a_later_hour_is_not_for_a_car_that_comes_now(service: Service) -> None:
     """It has to ask again; a few minutes early, or at the same price, it is served."""
     clock = ManualClock()
-    trade = SITES[service](DevicePorts(clock=clock, random=random.Random(1)))
-    await trade.open()
+    seller = SITES[service](DevicePorts(clock=clock, random=random.Random(1)))
+    await seller.open()
     at_nine_us = clock.now_us() + 61 * MINUTE_US
     needs = Needs(time_s=1_800, energy_wh=5_000, arrival_us=at_nine_us)
     memory = memory_of(service, needs)
-    terms = agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
-    assert trade.reserve_or_refuse(terms) is None
+    terms = agreed(memory, seller.offer_or_refuse(memory, call_of(memory), None))
+    assert seller.reserve_or_refuse(terms) is None
     with pytest.raises(EarlyArrivalError, match="ask for a new offer"):
-        await trade.arrived(memory)
+        await seller.arrived(memory)
     await clock.advance(57 * 60)
-    await trade.arrived(memory)
-    await trade.close()
+    await seller.arrived(memory)
+    await seller.close()
 
 
 @pytest.mark.parametrize("service", SITES)
 async def test_a_car_that_is_early_for_the_same_price_is_served(service: Service) -> None:
     """Nothing is gained by sending it away."""
     clock = ManualClock()
-    trade = SITES[service](DevicePorts(clock=clock, random=random.Random(1)))
-    await trade.open()
+    seller = SITES[service](DevicePorts(clock=clock, random=random.Random(1)))
+    await seller.open()
     needs = Needs(time_s=600, energy_wh=5_000, arrival_us=clock.now_us() + 30 * MINUTE_US)
     memory = memory_of(service, needs)
     assert (
-        trade.reserve_or_refuse(
-            agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
+        seller.reserve_or_refuse(
+            agreed(memory, seller.offer_or_refuse(memory, call_of(memory), None))
         )
         is None
     )
-    await trade.arrived(memory)
-    await trade.close()
+    await seller.arrived(memory)
+    await seller.close()
 
 
 async def test_a_toll_is_agreed_for_the_same_day_only() -> None:
     """Else a car names the cheapest hour of the week."""
     clock = ManualClock()
-    trade = SITES[Service.TOLL](DevicePorts(clock=clock, random=random.Random(1)))
+    seller = SITES[Service.TOLL](DevicePorts(clock=clock, random=random.Random(1)))
     memory = memory_of(Service.TOLL, Needs(arrival_us=clock.now_us() + 13 * 60 * MINUTE_US))
-    answer = trade.quote(memory, call_of(memory), None)
+    answer = seller.quote(memory, call_of(memory), None)
     assert answer == "prices are agreed at most 12 hours ahead: ask again later"

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from parking_agent import DevicePorts, ParkingPricing, ParkingSettings
-from parking_agent.trade import ParkingTrade
+from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import Service
 from tangleway.runtime import BaseSeller, Runtime
 from tests.support.kiosk.town_kiosk import town_kiosk
@@ -38,16 +38,16 @@ WITHIN_S = 60
 @pytest.fixture(autouse=True)
 def journals(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let car parks keep their stays in their journal."""
-    usual = shops.trade_of
+    usual = shops.seller_of
 
-    def trade_of(settings: Settings, runtime: Runtime) -> tuple[str, Service, BaseSeller]:
+    def seller_of(settings: Settings, runtime: Runtime) -> tuple[str, Service, BaseSeller]:
         if not isinstance(settings, ParkingSettings):
             return usual(settings, runtime)
         ports = DevicePorts(clock=runtime.clock, random=runtime.random, journal=runtime.journal)
-        trade = ParkingTrade(settings, ports, account=runtime.key_pair.public_key)
-        return "car_park", Service.PARK, trade
+        seller = ParkingSeller(settings, ports, account=runtime.key_pair.public_key)
+        return "car_park", Service.PARK, seller
 
-    monkeypatch.setattr(shops, "trade_of", trade_of)
+    monkeypatch.setattr(shops, "seller_of", seller_of)
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from charger_agent import OutletSettings
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from tangleway.negotiation import Booking, Needs, Service, State
 from tangleway.runtime import BuyerSession
 from tests.support.town.shopper import CHARGE, PARK, ROLES, Shopper, shopper
@@ -71,7 +71,7 @@ async def test_a_blocked_buyer_stays_blocked(
 
 async def test_a_sites_own_kiosk_is_never_blocked(monkeypatch: pytest.MonkeyPatch) -> None:
     """All visitors share its account, and earlier releases have blocked it by mistake."""
-    monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda *_: True)
+    monkeypatch.setattr(ChargingSeller, "is_own_kiosk", lambda *_: True)
     town = await Town.of("kiosk", speed=1)
 
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town, "kiosk") as kiosk:

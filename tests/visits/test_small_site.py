@@ -174,16 +174,16 @@ async def test_an_outlet_that_overloads_the_site_is_stopped(site, is_sold):
 async def test_a_sale_goes_on_after_a_reboot(site, is_reset):
     stations, fuse = await small_site(site, outlets=2)
     driver = await arrive(site, 1)
-    trade = site.agent.trade
-    sale = trade.site.outlets["1"].dialogue
+    seller = site.agent.trade
+    sale = seller.site.outlets["1"].dialogue
     if is_reset:
-        await trade.drivers["1"].staff_calls.reset(is_hard=False)
+        await seller.drivers["1"].staff_calls.reset(is_hard=False)
     else:
         stations[1].power_off()
         await wait(10)
         stations[1].power_on()
     await wait(2 * MINUTE)
-    assert (fuse.amperes, trade.site.outlets["1"].dialogue) == ([32, 0], sale)
+    assert (fuse.amperes, seller.site.outlets["1"].dialogue) == ([32, 0], sale)
     await driver.leave()
 
 

@@ -9,4 +9,5 @@ simulations.
 
 from tangleway.basics.lazy_package import attach_stub
 
-__getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
+__getattr__, __dir__, __all__ = attach_stub(__name__, __file__, old=("trade",))
+__path__.append(f"{__path__[0]}/old_names/modules")

@@ -1,6 +1,6 @@
 from . import (
+    data_seller as data_seller,
     readers as readers,
-    trade as trade,
 )
 from .agents import (
     PUBLISHER_ROLE as PUBLISHER_ROLE,
@@ -18,6 +18,10 @@ from .bays import (
 from .commitments import (
     COMMIT_EVERY_S as COMMIT_EVERY_S,
     Commitments as Commitments,
+)
+from .data_seller import (
+    MESSAGES_PER_SLICE as MESSAGES_PER_SLICE,
+    DataSeller as DataSeller,
 )
 from .errors import (
     ChannelError as ChannelError,
@@ -43,6 +47,7 @@ from .frames import (
     open_message as open_message,
     split_messages as split_messages,
 )
+from .old_names.aliases import DataTrade as DataTrade
 from .publisher import (
     Publisher as Publisher,
     SliceNumbers as SliceNumbers,
@@ -71,8 +76,4 @@ from .topics import (
     ChannelTopic as ChannelTopic,
     topic_of as topic_of,
     topics_of_adverts as topics_of_adverts,
-)
-from .trade import (
-    MESSAGES_PER_SLICE as MESSAGES_PER_SLICE,
-    DataTrade as DataTrade,
 )

@@ -11,6 +11,7 @@ from tangleway.extra_settings.channels import (
     ChannelSettings as ChannelSettings,
     ReaderSettings as ReaderSettings,
 )
+from tangleway.extras.channels.data_seller import MESSAGES_PER_SLICE, DataSeller
 from tangleway.extras.channels.errors import ChannelRefusedError
 from tangleway.extras.channels.evidence import EvidenceFile
 from tangleway.extras.channels.frames import Channel
@@ -20,7 +21,6 @@ from tangleway.extras.channels.readers import AccessLog
 from tangleway.extras.channels.reading import read_and_pay
 from tangleway.extras.channels.sources import messages_from
 from tangleway.extras.channels.subscriber import ChannelMessage
-from tangleway.extras.channels.trade import MESSAGES_PER_SLICE, DataTrade
 from tangleway.negotiation import DialogueState, ElementKind, Needs, Service
 from tangleway.node import LedgerClient
 from tangleway.runtime import (
@@ -106,7 +106,7 @@ class PublisherAgent:
         self._runtime = runtime
         self._messages = messages
         self._details = details
-        self.trade = DataTrade(
+        self.trade = DataSeller(
             price=settings.price,
             clock=runtime.clock,
             account=runtime.key_pair.public_key,

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import msgspec
 
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.settings import ChargerSettings
 from ledger_core.units import US_PER_S
 from tangleway.capacity import CapacitySource, OperatorLink, QuarterClock
@@ -44,13 +44,13 @@ CHANNEL = "operator"
 
 
 def join_site(
-    settings: ChargerSettings, trade: ChargingTrade, runtime: Runtime
+    settings: ChargerSettings, seller: ChargingSeller, runtime: Runtime
 ) -> Coroutine[None, None, None]:
     """Return the task that writes a site's file."""
     assert runtime.folder is not None
-    assert trade.power.operator is not None
+    assert seller.power.operator is not None
     path = runtime.folder / f"{settings.name}.operator.jsonl"
-    return OperatorRecord(trade, trade.power.operator, runtime, path=path).run()
+    return OperatorRecord(seller, seller.power.operator, runtime, path=path).run()
 
 
 class OperatorSaid(msgspec.Struct, frozen=True, kw_only=True, tag="said"):
@@ -89,9 +89,9 @@ class OperatorRecord:
     """
 
     def __init__(
-        self, trade: ChargingTrade, operator: OperatorLink, runtime: Runtime, *, path: Path
+        self, seller: ChargingSeller, operator: OperatorLink, runtime: Runtime, *, path: Path
     ) -> None:
-        self._trade = trade
+        self._backend = seller
         self._operator = operator
         self._runtime = runtime
         self._path = path
@@ -175,7 +175,7 @@ class OperatorRecord:
 
         A period ends with its quarter hour, or when the limit changes.
         """
-        source = self._trade.power.capacity.sources[CapacitySource.OPERATOR]
+        source = self._backend.power.capacity.sources[CapacitySource.OPERATOR]
         now_s = self._runtime.clock.story_s()
         limit_w = source.power_w(now_s)
         allowed_w = None if limit_w == float("inf") else int(limit_w)
@@ -190,7 +190,7 @@ class OperatorRecord:
             message = OperatorSaid(at=self._now_text(), state=state, allowed_w=allowed_w)
             publisher.publish(msgspec.json.encode(message))
 
-        drawn_w = sum(self._trade.power.powers_w.values())
+        drawn_w = sum(self._backend.power.powers_w.values())
         self._highest_w = max(self._highest_w, drawn_w)
         if drawn_w > limit_w:
             self._obeyed_after_s = now_s - self._began_s
@@ -205,7 +205,7 @@ class OperatorRecord:
         self._quarter = self._quarters.now()
         self._began_text = self._now_text()
         self._began_s = self._runtime.clock.story_s()
-        self._began_wh = self._trade.overview.delivered_wh
+        self._began_wh = self._backend.overview.delivered_wh
         self._obeyed_after_s = 0.0
         self._highest_w = 0
 
@@ -215,7 +215,7 @@ class OperatorRecord:
             ends=self._now_text(),
             allowed_w=allowed_w,
             highest_w=self._highest_w,
-            energy_wh=self._trade.overview.delivered_wh - self._began_wh,
+            energy_wh=self._backend.overview.delivered_wh - self._began_wh,
             obeyed_after_s=round(self._obeyed_after_s, 1),
         )
 

@@ -26,7 +26,7 @@ from charger_agent.policy import UNNAMED_POWER_W
 from charger_agent.power.forecast import CarLoad
 from charger_agent.power.planner import PlannedCar
 from charger_agent.power.site_power import SitePower
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.settings import ChargerSettings, SunSettings
 from charger_agent.visit import FLOWS_W
 from ledger_core import InputError
@@ -55,12 +55,12 @@ SLEEPER_NOTE = "sleeper/"
 
 
 def join_site(
-    settings: ChargerSettings, trade: ChargingTrade, runtime: Runtime
+    settings: ChargerSettings, seller: ChargingSeller, runtime: Runtime
 ) -> Coroutine[None, None, None]:
     """Give a site's planner the rule for the sun, and return the task that finds sleepers."""
     assert settings.sun is not None
     hours = SunHours(settings, settings.sun, runtime)
-    trade.planner.rule = sun = SunWaiting(trade.power, hours, runtime)
+    seller.planner.rule = sun = SunWaiting(seller.power, hours, runtime)
     return sun.watch_sleepers()
 
 

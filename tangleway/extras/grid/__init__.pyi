@@ -7,9 +7,13 @@ from .buyer import (
     CapacityBuyer as CapacityBuyer,
     granted as granted,
 )
+from .capacity_seller import (
+    CapacitySeller as CapacitySeller,
+)
 from .feeder import (
     Feeder as Feeder,
 )
+from .old_names import CapacityTrade as CapacityTrade
 from .policy import (
     CapacityPricing as CapacityPricing,
     booking_tariff as booking_tariff,
@@ -17,7 +21,4 @@ from .policy import (
 from .settings import (
     FeederSettings as FeederSettings,
     FeederSite as FeederSite,
-)
-from .trade import (
-    CapacityTrade as CapacityTrade,
 )

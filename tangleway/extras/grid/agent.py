@@ -5,8 +5,8 @@ from collections.abc import Callable
 from contextlib import AsyncExitStack
 
 from tangleway.capacity import CapacityInterval, CapacitySource, ConnectionSetup, OperatorLink
+from tangleway.extras.grid.capacity_seller import CapacitySeller
 from tangleway.extras.grid.settings import FeederSettings
-from tangleway.extras.grid.trade import CapacityTrade
 from tangleway.negotiation import Service
 from tangleway.runtime import JournalNotes, Runtime, right_clock, run_until_first_done, sell
 
@@ -30,7 +30,7 @@ class FeederAgent:
     def __init__(self, settings: FeederSettings, runtime: Runtime) -> None:
         self._settings = settings
         self._runtime = runtime
-        self.trade = CapacityTrade(
+        self.trade = CapacitySeller(
             settings,
             right_clock(runtime.clock, runtime.clock_offset),
             account=runtime.key_pair.public_key,

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from charger_agent.day_ahead.price_file import PriceFile
 from charger_agent.power.forecast import QUARTERS_AHEAD
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.settings import BookingSettings, ChargerSettings
 from tangleway.capacity import QUARTERS_A_DAY
 from tangleway.extras.grid.buyer import CapacityBuyer
@@ -13,23 +13,23 @@ from tangleway.runtime import Runtime
 
 
 def join_site(
-    settings: ChargerSettings, trade: ChargingTrade, runtime: Runtime
+    settings: ChargerSettings, seller: ChargingSeller, runtime: Runtime
 ) -> Coroutine[None, None, None]:
     """Become the supply of a site's planner, and return the task that books capacity."""
     assert settings.booking is not None
-    trade.planner.supply = booked = BookedSupply(settings.booking, trade, runtime)
+    seller.planner.supply = booked = BookedSupply(settings.booking, seller, runtime)
     return booked.buyer.run()
 
 
 class BookedSupply:
     """The planner's `SiteSupply` at a site that books its capacity."""
 
-    def __init__(self, booking: BookingSettings, trade: ChargingTrade, runtime: Runtime) -> None:
-        self._minimum_w, self._planner = booking.minimum_w, trade.planner
+    def __init__(self, booking: BookingSettings, seller: ChargingSeller, runtime: Runtime) -> None:
+        self._minimum_w, self._planner = booking.minimum_w, seller.planner
         file = booking.prices_file
-        self._prices = PriceFile(Path(file), trade.quarters, runtime.log) if file else None
+        self._prices = PriceFile(Path(file), seller.quarters, runtime.log) if file else None
         self.buyer = CapacityBuyer(
-            booking, runtime, capacity=trade.power.capacity, needs_w=self._needs_w
+            booking, runtime, capacity=seller.power.capacity, needs_w=self._needs_w
         )
 
     def prices(self) -> Sequence[float]:

@@ -7,4 +7,7 @@
 
 from tangleway.basics.lazy_package import attach_stub
 
-__getattr__, __dir__, __all__ = attach_stub(__name__, __file__, moved={"Deal": "tangleway.runtime"})
+__getattr__, __dir__, __all__ = attach_stub(
+    __name__, __file__, moved={"Deal": "tangleway.runtime"}, old=("trade",)
+)
+__path__.append(f"{__path__[0]}/old_names/modules")

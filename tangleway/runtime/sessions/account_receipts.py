@@ -29,7 +29,7 @@ from tangleway.runtime.accounts import (
 )
 from tangleway.runtime.journal.reader import JournalReader
 from tangleway.runtime.runtime import Runtime
-from tangleway.runtime.sessions.trade import BaseSeller
+from tangleway.runtime.sessions.base_seller import BaseSeller
 from tangleway.runtime.settings import BookSettings
 from tangleway.settings import load
 
@@ -50,9 +50,9 @@ class AccountReceipts:
         SettingsError: The file with the seller's data is invalid.
     """
 
-    def __init__(self, runtime: Runtime, trade: BaseSeller, settings: BookSettings) -> None:
+    def __init__(self, runtime: Runtime, seller: BaseSeller, settings: BookSettings) -> None:
         self._runtime = runtime
-        self._trade = trade
+        self._backend = seller
         self._kiosk = Path(settings.kiosk) if settings.kiosk else None
         self._book = ReceiptBook(settings.folder_or(runtime.settings.receipts))
         self._seller = load(settings.records, RecordSettings) if settings.records else None
@@ -80,13 +80,13 @@ class AccountReceipts:
 
     def add(self, sale: DialogueState) -> None:
         """Add a sale that has ended or was refunded."""
-        if sale.paid and not self._trade.is_own_kiosk(sale.partner):
+        if sale.paid and not self._backend.is_own_kiosk(sale.partner):
             self._due[sale.dialogue.hex()] = None
             self._is_due.set()
 
     async def for_buyer(self, sale: DialogueState) -> IssuedReceipt | None:
         """Issue the receipt for a payment that the ledger has just accepted, if it is due now."""
-        if self._trade.is_own_kiosk(sale.partner):
+        if self._backend.is_own_kiosk(sale.partner):
             return None
         if sale.service.on_hold:
             sale = replace(sale, paid=sale.vouched_amount)
@@ -127,7 +127,7 @@ class AccountReceipts:
 
         async with self._one_at_a_time:
             for key, parts in list(self._unissued.items()):
-                if not any(map(self._trade.is_parked, parts)):
+                if not any(map(self._backend.is_parked, parts)):
                     try:
                         await self._issue(key)
                     except TanglewayError as error:
@@ -152,7 +152,7 @@ class AccountReceipts:
         if (entry := await self._runtime.journal.session(dialogue)) is None:
             return
         sale = DialogueState.decode(entry.snapshot)
-        if not self._trade.is_own_kiosk(sale.partner):
+        if not self._backend.is_own_kiosk(sale.partner):
             receipt = await self._receipt_of(sale, ended_us=entry.changed_at_us)
             if receipt is not None and sale.credited > unearned(sale):
                 await self._store(receipt)

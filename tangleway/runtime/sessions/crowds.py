@@ -19,7 +19,7 @@ from tangleway.runtime.sessions.offers import is_inside
 from tangleway.runtime.sessions.sale import SellerSession
 
 CROWD = 32
-"""More frames than this never wait in ordinary trade."""
+"""More frames than this never wait in ordinary use."""
 
 DIALOGUES_MAX = SELLER_DIALOGUES.most
 """Maximum number of agreements of one seller. No seller has that many cars nearby."""
@@ -46,7 +46,7 @@ class WaitingFrames:
         self._lanes: Lanes[_Frame] = Lanes(WAITING_FRAMES.most)
         self._latest_of: dict[bytes, _Frame] = {}
         self.is_crowded = False
-        """Whether more frames wait than in ordinary trade."""
+        """Whether more frames wait than in ordinary use."""
         self.is_empty = True
 
     def put(self, peer: bytes, content: bytes, *, address: str = "") -> None:

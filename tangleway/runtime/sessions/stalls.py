@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 
 from tangleway.negotiation import Phase, SellerDialogue
 from tangleway.runtime.clock import Clock
-from tangleway.runtime.sessions.trade import BaseSeller
+from tangleway.runtime.sessions.base_seller import BaseSeller
 
 STALL_FREE_S = 600
 """How long buyers may stall the charges of one car in all, before that counts as blocking: garages
@@ -16,7 +16,7 @@ STALL_STEP_S = 30
 
 async def watch_stall(
     dialogue: SellerDialogue,
-    trade: BaseSeller,
+    seller: BaseSeller,
     *,
     clock: Clock,
     is_node_online: Callable[[], Awaitable[bool]],
@@ -31,11 +31,11 @@ async def watch_stall(
         before_wh = memory.bill.usage.energy_wh
         await clock.sleep(STALL_STEP_S)
         has_charged = memory.bill.usage.energy_wh > before_wh
-        if has_charged or not trade.delivery_state(terms).is_stalled_by_buyer:
+        if has_charged or not seller.delivery_state(terms).is_stalled_by_buyer:
             excused_s = 0
         elif not await is_node_online():
             excused_s = STALL_FREE_S
         elif excused_s > 0:
             excused_s -= STALL_STEP_S
-        elif await trade.add_stall(terms, STALL_STEP_S) > STALL_FREE_S:
-            await trade.add_blocking(terms, round(STALL_STEP_S * clock.speed))
+        elif await seller.add_stall(terms, STALL_STEP_S) > STALL_FREE_S:
+            await seller.add_blocking(terms, round(STALL_STEP_S * clock.speed))

@@ -21,7 +21,7 @@ from tangleway.negotiation import OFFER_S, Cause, Cfp, DialogueState, Refusal, T
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.links import Listener
 from tangleway.runtime.places.places import PlaceState, ServicePlace
-from tangleway.runtime.sessions.trade import BaseSeller
+from tangleway.runtime.sessions.base_seller import BaseSeller
 
 FULL = frozenset({Cause.IN_USE, Cause.FULL, Cause.OUT_OF_ORDER})
 """The causes of refusals after which a car stays on the list: no place is free and works."""
@@ -52,13 +52,13 @@ class _Waiter:
 class WaitingList:
     """The cars that wait for a place of one seller."""
 
-    def __init__(self, trade: BaseSeller, listener: Listener, clock: Clock) -> None:
-        self._trade = trade
+    def __init__(self, seller: BaseSeller, listener: Listener, clock: Clock) -> None:
+        self._backend = seller
         self._listener = listener
         self._clock = clock
         self._waiters: dict[bytes, _Waiter] = {}  # By account, the first car first.
         self._changed = asyncio.Event()
-        self._places = tuple(trade.queued_places)
+        self._places = tuple(seller.queued_places)
 
     def __len__(self) -> int:
         return len(self._waiters)
@@ -153,12 +153,12 @@ class WaitingList:
 
     def _has_offer_for(self, waiter: _Waiter) -> bool:
         with contextlib.suppress(ValueError, OverflowError):
-            terms = self._trade.offer_or_refuse(waiter.memory, waiter.call, None)
+            terms = self._backend.offer_or_refuse(waiter.memory, waiter.call, None)
             return isinstance(terms, Terms) and not self._has_car(terms)
         return False
 
     def _has_car(self, terms: Terms) -> bool:
-        return self._trade.seen_car(terms).plugged_in_s is not None
+        return self._backend.seen_car(terms).plugged_in_s is not None
 
 
 class QueuePlaces:

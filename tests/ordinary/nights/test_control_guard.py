@@ -121,8 +121,8 @@ def test_a_failure_lifts_the_pause_and_raises_an_alert_until_it_ends(error):
     async def check(garage):
         for hour, fails in ((22.2, False), (22.4, True), (22.6, False)):
             await garage.until(hour)
-            trade = garage.seller.trade
-            assert ("control" in trade.overview.faults) == bool(trade.power.limit_w("1")) == fails
+            seller = garage.seller.trade
+            assert ("control" in seller.overview.faults) == bool(seller.power.limit_w("1")) == fails
 
     controlled(Night([member()]), function, beside=check)
 

@@ -11,9 +11,9 @@ from tests.support.dashboard.heard import at, model_of, news
 from tests.support.dialogues.memories import call_of, memory_of
 
 
-def four_places(runtime, trade, service, needs, *, role="charger"):
+def four_places(runtime, seller, service, needs, *, role="charger"):
     """Return what each of the four places says of a site called `mill`."""
-    status = SellerStatus(runtime, trade, SalesBook(None, runtime.clock))
+    status = SellerStatus(runtime, seller, SalesBook(None, runtime.clock))
     model = model_of(news(0, "mill", "seller", topic=role, **status.news))
     advance(model, at(1))
     [places, faults, *_] = status.gather()
@@ -26,5 +26,5 @@ def four_places(runtime, trade, service, needs, *, role="charger"):
         "document": [alert.text for alert in status_of(model).alerts],
         "places": {each.labels["state"]: each.value for each in places.samples},
         "metrics": [each.labels["reason"] for each in faults.samples],
-        "refusal": trade.quote(memory, call_of(memory), None),
+        "refusal": seller.quote(memory, call_of(memory), None),
     }

@@ -13,7 +13,7 @@ import structlog
 
 from charger_agent import SharedParts
 from charger_agent.agent import ChargerAgent
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from ledger_core import remembered_signatures
 from scenarios.books.invariants import check_all
 from scenarios.schema.document import Scenario
@@ -92,7 +92,7 @@ class VirtualSite:
             clock=runtime.clock, random=runtime.random, log=log, journal=runtime.journal
         )
         shared = self.shared_parts(runtime.clock, log)
-        self.trade = ChargingTrade(
+        self.trade = ChargingSeller(
             settings, ports, account=runtime.key_pair.public_key, shared=shared
         )
         return ChargerAgent(settings, runtime, self.trade)

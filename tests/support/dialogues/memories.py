@@ -1,4 +1,4 @@
-"""Memories of dialogues as a desk would hand them to a trade."""
+"""Memories of dialogues as a desk would hand them to a seller."""
 
 from tangleway.negotiation import (
     Cfp,

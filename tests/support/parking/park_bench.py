@@ -1,9 +1,9 @@
-"""A car park's trade without an agent around it, with loops or cameras at its barriers."""
+"""A car park's seller without an agent around it, with loops or cameras at its barriers."""
 
 import random
 
 from parking_agent import BarrierSettings, DevicePorts, Position
-from parking_agent.trade import ParkingTrade
+from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import Cfp, DialogueState, Needs, Reading, Service, State, Terms, Usage
 from tangleway.runtime import ManualClock, MemoryJournal, settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
@@ -19,17 +19,17 @@ DAY_S = 86_400 / SPEED
 """A day of the scenario. [real s]"""
 
 
-def answer_of(trade: ParkingTrade, memory: DialogueState) -> Terms | str:
+def answer_of(seller: ParkingSeller, memory: DialogueState) -> Terms | str:
     """Return what a request gets: an opening, an offer or a refusal."""
-    return trade.serve_at_barrier(memory, memory.call) or trade.quote(memory, memory.call, None)
+    return seller.serve_at_barrier(memory, memory.call) or seller.quote(memory, memory.call, None)
 
 
 class Park:
-    """A trade, its clock, and dialogues with it."""
+    """A seller, its clock, and dialogues with it."""
 
     def __init__(self, *, journal: MemoryJournal | None = None, **changes: object) -> None:
         self.clock = ManualClock(speed=SPEED)
-        self.trade = ParkingTrade(
+        self.trade = ParkingSeller(
             car_park("square", **changes),
             DevicePorts(clock=self.clock, random=random.Random(1), journal=journal, secret=b"k"),
             account=bytes(32),

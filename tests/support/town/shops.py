@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from charger_agent import ChargerSettings, OutletSettings, Pricing
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from parking_agent import (
     DevicePorts as GatePorts,
     ParkingPricing,
@@ -15,8 +15,8 @@ from parking_agent import (
     TollPricing,
     TollSettings,
 )
-from parking_agent.toll_trade import TollTrade
-from parking_agent.trade import ParkingTrade
+from parking_agent.parking_seller import ParkingSeller
+from parking_agent.toll_seller import TollGateSeller
 from tangleway.negotiation import Element, ElementKind, Service, Tariff
 from tangleway.runtime import BaseSeller, DevicePorts, Runtime, SellerSessions
 from tests.support.patience import beside
@@ -97,20 +97,20 @@ class Shop:
 Settings = ChargerSettings | ParkingSettings | TollSettings
 
 
-def trade_of(settings: Settings, runtime: Runtime) -> tuple[str, Service, BaseSeller]:
+def seller_of(settings: Settings, runtime: Runtime) -> tuple[str, Service, BaseSeller]:
     """Return the role, the service and a new trade of a seller."""
     account = runtime.key_pair.public_key
     clock, chance = runtime.clock, runtime.random
     match settings:
         case ChargerSettings():
             ports = DevicePorts(clock=clock, random=chance, journal=runtime.journal)
-            trade: BaseSeller = ChargingTrade(settings, ports, account=account)
-            return "charger", Service.CHARGE, trade
+            seller: BaseSeller = ChargingSeller(settings, ports, account=account)
+            return "charger", Service.CHARGE, seller
         case ParkingSettings():
             return (
                 "car_park",
                 Service.PARK,
-                ParkingTrade(
+                ParkingSeller(
                     settings, GatePorts(clock=clock, random=chance, secret=b"k"), account=account
                 ),
             )
@@ -118,7 +118,7 @@ def trade_of(settings: Settings, runtime: Runtime) -> tuple[str, Service, BaseSe
             return (
                 "toll",
                 Service.TOLL,
-                TollTrade(settings, GatePorts(clock=clock, random=chance), account=account),
+                TollGateSeller(settings, GatePorts(clock=clock, random=chance), account=account),
             )
 
 
@@ -134,14 +134,14 @@ async def open_shop(town: Town, settings: Settings, *, port: int = 0) -> AsyncIt
     """
     port += 40_000 + int.from_bytes(key_of(settings.name).public_key[:2], "big") % 9_000
     async with town.runtime(settings, ROLES[type(settings)]) as runtime:
-        _, service, trade = trade_of(settings, runtime)
-        await trade.open()
-        desk = SellerSessions.open(runtime, trade, f"tcp://127.0.0.1:{port}")
+        _, service, seller = seller_of(settings, runtime)
+        await seller.open()
+        desk = SellerSessions.open(runtime, seller, f"tcp://127.0.0.1:{port}")
         await runtime.discovery.advertise(
             endpoint=desk.endpoint,
             services=(service,),
             position_m=settings.position_m,
-            details={"lost_tickets": True} if hasattr(trade, "has_exit_sensor") else {},
+            details={"lost_tickets": True} if hasattr(seller, "has_exit_sensor") else {},
         )
         async with beside(desk.run()) as serving:
-            yield Shop(runtime, trade, desk, serving)
+            yield Shop(runtime, seller, desk, serving)

@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from tangleway.extras.channels import DataTrade, Publisher, Subscriber
-from tangleway.extras.channels.trade import MESSAGES_PER_SLICE
+from tangleway.extras.channels import DataSeller, Publisher, Subscriber
+from tangleway.extras.channels.data_seller import MESSAGES_PER_SLICE
 from tangleway.negotiation import Service
 from tangleway.runtime import AgentSettings, MemoryLink, SellerSessions
 from tests.support.town.town import LEDGER, Town, key_of
@@ -17,16 +17,16 @@ PER_MESSAGE = PRICE // 1000
 
 
 @asynccontextmanager
-async def selling(town: Town) -> AsyncIterator[tuple[Publisher, DataTrade]]:
+async def selling(town: Town) -> AsyncIterator[tuple[Publisher, DataSeller]]:
     """Sell the channel `air`, ten messages a second."""
     settings = AgentSettings(name="sensor", network="town", key_file="unused", ledger=LEDGER)
     async with (
         town.runtime(settings, "publisher") as runtime,
         MemoryLink(town.broker) as link,
     ):
-        trade = DataTrade(price=PRICE, clock=town.clock, account=runtime.key_pair.public_key)
-        trade.channel = "air"
-        desk = SellerSessions.open(runtime, trade, "tcp://127.0.0.1:40001")
+        seller = DataSeller(price=PRICE, clock=town.clock, account=runtime.key_pair.public_key)
+        seller.channel = "air"
+        desk = SellerSessions.open(runtime, seller, "tcp://127.0.0.1:40001")
         await runtime.discovery.advertise(
             endpoint=desk.endpoint, services=(Service.DATA,), position_m=(0.0, 0.0), details={}
         )
@@ -36,21 +36,21 @@ async def selling(town: Town) -> AsyncIterator[tuple[Publisher, DataTrade]]:
             key_pair=runtime.key_pair,
             link=link,
             clock=town.clock,
-            readers=trade.readers,
+            readers=seller.readers,
             messages_max=MESSAGES_PER_SLICE,
         )
 
         async def measure() -> None:
             number = 0
             while True:
-                trade.publish(publisher, b"%d" % number)
+                seller.publish(publisher, b"%d" % number)
                 number += 1
                 await town.clock.sleep(0.1)
 
         tasks = [asyncio.create_task(work) for work in (desk.run(), measure())]
         try:
             async with publisher:
-                yield publisher, trade
+                yield publisher, seller
         finally:
             for task in tasks:
                 task.cancel()

@@ -14,7 +14,7 @@ from charger_agent import (
     Pricing,
 )
 from charger_agent.drivers import ChargerStatus, ConnectionState, DriverSetup, MeterValue
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from tangleway.negotiation import DialogueState, Needs, Reading, Service, State, Terms
 from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal, end_tasks
 from tests.support.dialogues.memories import call_of, memory_of
@@ -126,7 +126,7 @@ class Bench:
 
     async def __aenter__(self) -> Self:
         ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=self._journal)
-        self.trade = ChargingTrade(self._settings, ports, account=bytes(32))
+        self.trade = ChargingSeller(self._settings, ports, account=bytes(32))
         self.trade.report_debts_to(self._add_debt)
         await self.trade.open()
         self._watching = asyncio.create_task(self.trade.watch())

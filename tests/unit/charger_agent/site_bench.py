@@ -1,9 +1,9 @@
-"""A charging site's trade without an agent around it."""
+"""A charging site's seller without an agent around it."""
 
 import random
 
 from charger_agent import OutletSettings
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from tangleway.negotiation import DialogueState, Needs, Service, Terms, Usage
 from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal
 from tests.support.dialogues.memories import agreed, call_of, memory_of
@@ -16,12 +16,12 @@ TWO = (OutletSettings(name="left"), OutletSettings(name="right", power_w_max=11_
 
 
 class Site:
-    """A trade, its clock, and dialogues with it."""
+    """A seller, its clock, and dialogues with it."""
 
     def __init__(self, *, journal: MemoryJournal | None = None, **changes: object) -> None:
         self.clock = ManualClock(speed=SPEED)
         settings = charger("mill", **({"outlets": TWO, "site_power_w": 22_000} | changes))
-        self.trade = ChargingTrade(
+        self.trade = ChargingSeller(
             settings,
             DevicePorts(clock=self.clock, random=random.Random(1), journal=journal),
             account=bytes(32),

@@ -16,7 +16,7 @@ from parking_agent.barriers import (
     let_through,
 )
 from parking_agent.operator_console import ParkingByHand
-from parking_agent.trade import ParkingTrade
+from parking_agent.parking_seller import ParkingSeller
 from tangleway.negotiation import Needs, Service
 from tangleway.runtime import Capability, DriverFaultedError, DriverSilentError, ManualClock, settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
@@ -166,27 +166,27 @@ async def test_lanes_share_bays_and_books() -> None:
     }
     clock = ManualClock()
     ports = DevicePorts(clock=clock, random=random.Random(1))
-    trade = ParkingTrade(car_park("park", **lanes), ports, account=bytes(32))
-    await trade.open()
-    assert list(trade.gates) == ["north", "south", "street", "square"]
+    seller = ParkingSeller(car_park("park", **lanes), ports, account=bytes(32))
+    await seller.open()
+    assert list(seller.gates) == ["north", "south", "street", "square"]
     for dialogue, place in ((1, "bay-1 via south"), (2, "bay-2 via north")):
         memory = memory_of(Service.PARK, Needs(time_s=3_600), dialogue)
-        terms = agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
+        terms = agreed(memory, seller.offer_or_refuse(memory, call_of(memory), None))
         assert terms.place == place
-        assert trade.reserve_or_refuse(terms) is None
-        await trade.arrived(memory)
-        await trade.deliver(terms, 0)
-    opened = {name for name, gate in trade.gates.items() if await gate.position() is Position.OPEN}
+        assert seller.reserve_or_refuse(terms) is None
+        await seller.arrived(memory)
+        await seller.deliver(terms, 0)
+    opened = {name for name, gate in seller.gates.items() if await gate.position() is Position.OPEN}
     assert opened == {"north", "south"}
-    assert (trade.status["inside"], trade.car_park.occupancy) == (2, 1.0)
+    assert (seller.status["inside"], seller.car_park.occupancy) == (2, 1.0)
     memory = memory_of(Service.PARK, Needs(time_s=3_600), 3)
-    assert trade.offer_or_refuse(memory, call_of(memory), None).reason == "all bays are taken"
-    hand = ParkingByHand(trade)
+    assert seller.offer_or_refuse(memory, call_of(memory), None).reason == "all bays are taken"
+    hand = ParkingByHand(seller)
     assert await hand.pass_by_hand("street", "bay-1") == "bay-1 is free"
-    assert await trade.gates["street"].position() is Position.OPEN
-    assert await trade.gates["square"].position() is Position.CLOSED
-    assert (trade.status["inside"], trade.car_park.occupancy) == (1, 0.5)
-    await trade.close()
+    assert await seller.gates["street"].position() is Position.OPEN
+    assert await seller.gates["square"].position() is Position.CLOSED
+    assert (seller.status["inside"], seller.car_park.occupancy) == (1, 0.5)
+    await seller.close()
 
 
 class MuteRelay:

@@ -10,8 +10,8 @@ import pytest
 from parking_agent import DevicePorts, DriverSilentError, ParkingSettings
 from parking_agent.bay_sensors import POLL_INTERVAL_S
 from parking_agent.drivers import SensorSetup
+from parking_agent.parking_seller import ParkingSeller
 from parking_agent.settings import SensorSettings
-from parking_agent.trade import ParkingTrade
 from tangleway.negotiation import DialogueState, Needs, Service, State, Terms
 from tangleway.runtime import PRESENT_KEPT_S, ManualClock, MemoryJournal
 from tests.support.dialogues.memories import call_of, memory_of
@@ -55,7 +55,7 @@ class Street:
             "kerb", bays=2, bay_sensors={"bay-1": sensor, "bay-2": sensor}
         )
         ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=MemoryJournal())
-        self.trade = ParkingTrade(settings, ports, account=bytes(32))
+        self.trade = ParkingSeller(settings, ports, account=bytes(32))
         self._dialogues = 0
 
     async def stand(self, bay: str, has_car: bool | None = True) -> None:

@@ -6,10 +6,10 @@ import random
 import pytest
 
 from parking_agent import DevicePorts, ParkingPricing, TollPricing
+from parking_agent.parking_seller import ParkingSeller
 from parking_agent.policy import TollRate
 from parking_agent.stays import ParkedCar, debt_of
-from parking_agent.toll_trade import TollTrade
-from parking_agent.trade import ParkingTrade
+from parking_agent.toll_seller import TollGateSeller
 from tangleway.negotiation import (
     Cfp,
     Element,
@@ -48,13 +48,13 @@ def clock_at(hour: int) -> ManualClock:
 
 
 def ports(clock: ManualClock) -> DevicePorts:
-    """Return what a trade needs."""
+    """Return what a seller needs."""
     return DevicePorts(clock=clock, random=random.Random(1))
 
 
-def offered(trade: ParkingTrade | TollTrade, service: Service, needs: Needs) -> Terms:
+def offered(seller: ParkingSeller | TollGateSeller, service: Service, needs: Needs) -> Terms:
     memory = memory_of(service, needs, 1)
-    return agreed(memory, trade.offer_or_refuse(memory, call_of(memory), None))
+    return agreed(memory, seller.offer_or_refuse(memory, call_of(memory), None))
 
 
 @pytest.mark.parametrize(
@@ -66,15 +66,15 @@ async def test_a_stay_costs_what_its_hour_says(hour: int, cost: int) -> None:
     pricing = ParkingPricing(
         tariff=BANDS, published=True, rates=rates, time_zone="Europe/Berlin", longest_s=7_200
     )
-    trade = ParkingTrade(
+    seller = ParkingSeller(
         car_park("square", pricing=pricing), ports(clock_at(hour)), account=bytes(32)
     )
-    terms = offered(trade, Service.PARK, Needs(time_s=7_200))
+    terms = offered(seller, Service.PARK, Needs(time_s=7_200))
     assert terms.tariff.cost(Usage(time_s=7_200)) == cost
     with pytest.raises(
         ValueError, match="a parking session is limited to 120 minutes here: book less time"
     ):
-        offered(trade, Service.PARK, Needs(time_s=7_201))
+        offered(seller, Service.PARK, Needs(time_s=7_201))
 
 
 async def test_a_car_without_a_record_pays_for_the_hours_that_have_passed() -> None:
@@ -83,15 +83,15 @@ async def test_a_car_without_a_record_pays_for_the_hours_that_have_passed() -> N
     free = Rate(from_time="21:00", until_time="08:00", elements=nothing)
     pricing = ParkingPricing(tariff=tariff(time=1_000, parking_time=1_000), rates=(free,))
     clock = clock_at(9)
-    trade = ParkingTrade(car_park("square", pricing=pricing), ports(clock), account=bytes(32))
-    await trade.open()
+    seller = ParkingSeller(car_park("square", pricing=pricing), ports(clock), account=bytes(32))
+    await seller.open()
     owed = []
     for number in (1, 2, 3):
         await clock.advance(6 * 3_600)
         memory = memory_of(Service.PARK, Needs(), number)
         way_out = Cfp(service=Service.PARK, needs=Needs(), stay=b"")
         owed.append(
-            agreed(memory, trade.offer_or_refuse(memory, way_out, None)).tariff.cost(Usage())
+            agreed(memory, seller.offer_or_refuse(memory, way_out, None)).tariff.cost(Usage())
         )
     assert owed == [6_000, 12_000, 12_000]
 
@@ -101,17 +101,19 @@ async def test_a_toll_costs_what_its_hour_says(hour: int, toll: int) -> None:
     """By its own amount, not by a percentage of all."""
     rate = TollRate(from_time="06:00", until_time="09:00", classes={"car": 1_950})
     pricing = TollPricing(classes={"car": 1_650}, rates=(rate,))
-    trade = TollTrade(gate("bridge", pricing=pricing), ports(clock_at(hour)), account=bytes(32))
+    seller = TollGateSeller(
+        gate("bridge", pricing=pricing), ports(clock_at(hour)), account=bytes(32)
+    )
     needs = Needs(vehicle_class="car")
-    assert offered(trade, Service.TOLL, needs).limits.amount_max == toll
+    assert offered(seller, Service.TOLL, needs).limits.amount_max == toll
 
 
 async def test_the_price_of_an_hour_ends_soon_after_it() -> None:
     """A car that names the last cheap minute passes at that price within a quarter of an hour."""
     clock = clock_at(5)
-    trade = TollTrade(gate("bridge"), ports(clock), account=bytes(32))
+    seller = TollGateSeller(gate("bridge"), ports(clock), account=bytes(32))
     arrival_us = clock.now_us() + 3_599 * 1_000_000
-    terms = offered(trade, Service.TOLL, Needs(vehicle_class="car", arrival_us=arrival_us))
+    terms = offered(seller, Service.TOLL, Needs(vehicle_class="car", arrival_us=arrival_us))
     assert terms.start_by_us - arrival_us <= (900 + START_SLACK_S) * 1_000_000
 
 
@@ -178,20 +180,20 @@ async def test_who_switches_off_owes_what_others_pay(kind: str, hour: int) -> No
     """A minute is booked, and the car stays for five days: it owes what five booked days cost."""
     clock = clock_at(hour)
     settings = car_park("square", pricing=PRICES[kind])
-    trade = ParkingTrade(settings, ports(clock), account=bytes(32))
-    await trade.open()
+    seller = ParkingSeller(settings, ports(clock), account=bytes(32))
+    await seller.open()
     days = 5 * 86_400
-    others = offered(trade, Service.PARK, Needs(time_s=days)).tariff.cost(Usage(time_s=days))
-    terms = offered(trade, Service.PARK, Needs(time_s=60))
-    await trade.deliver(terms, 0)
-    await trade.read(terms)
-    await trade.free(terms, State.FAILED)
+    others = offered(seller, Service.PARK, Needs(time_s=days)).tariff.cost(Usage(time_s=days))
+    terms = offered(seller, Service.PARK, Needs(time_s=60))
+    await seller.deliver(terms, 0)
+    await seller.read(terms)
+    await seller.free(terms, State.FAILED)
     await clock.advance(days)
-    (parked,) = trade.cars
-    assert trade.owed(parked) == pytest.approx(others, abs=1), "two prices are rounded"
+    (parked,) = seller.cars
+    assert seller.owed(parked) == pytest.approx(others, abs=1), "two prices are rounded"
     memory = memory_of(Service.PARK, Needs(), 7)
     memory.partner = parked.car
     way_out = Cfp(service=Service.PARK, needs=Needs(), stay=parked.stay)
-    assert agreed(memory, trade.offer_or_refuse(memory, way_out, None)).tariff.cost(
+    assert agreed(memory, seller.offer_or_refuse(memory, way_out, None)).tariff.cost(
         Usage()
-    ) == trade.owed(parked)
+    ) == seller.owed(parked)

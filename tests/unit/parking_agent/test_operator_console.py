@@ -17,7 +17,7 @@ from parking_agent.operator_console import (
     SiteStanding,
     Verb,
 )
-from parking_agent.toll_trade import TollTrade
+from parking_agent.toll_seller import TollGateSeller
 from tangleway.negotiation import Needs, Service
 from tangleway.runtime import DriverSilentError, ManualClock, MemoryJournal, settle
 from tests.support.dialogues.memories import call_of, memory_of
@@ -36,7 +36,7 @@ class Site:
         self.clock = ManualClock()
         self.journal = journal or MemoryJournal()
         ports = DevicePorts(clock=self.clock, random=random.Random(1))
-        self.trade = TollTrade(gate(), ports, account=bytes(32))
+        self.trade = TollGateSeller(gate(), ports, account=bytes(32))
         self.hand = OperatorConsole(
             self.trade, clock=self.clock, journal=self.journal, log=structlog.get_logger()
         )

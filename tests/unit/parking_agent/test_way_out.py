@@ -7,10 +7,10 @@ import pytest
 from parking_agent import BarrierSettings, Position
 from parking_agent.exit_barrier import DRIVE_OFF_S, MISSED_MAX
 from parking_agent.operator_console import ParkingByHand
+from parking_agent.parking_seller import ParkingSeller
 from parking_agent.parking_site import QUEUE_FREE_S, QUEUE_REPORTED_S
 from parking_agent.pass_rules import NEXT_DRIVER_S
 from parking_agent.stays import ONLINE_EVERY_S
-from parking_agent.trade import ParkingTrade
 from parking_agent.way_out import TOO_SLOW_S
 from tangleway.negotiation import (
     PAID_LATER,
@@ -47,9 +47,9 @@ async def park() -> SensedPark:
     return park
 
 
-def bays(trade: ParkingTrade) -> int:
+def bays(seller: ParkingSeller) -> int:
     """Return the number of bays that are taken."""
-    return round(trade.car_park.occupancy * 5)
+    return round(seller.car_park.occupancy * 5)
 
 
 async def test_who_waits_at_the_exit_gets_out_at_once(park: SensedPark) -> None:

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from charger_agent import OutletSettings, OutletState
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from tangleway.negotiation import Instant, SellerDialogue, State
 from tangleway.runtime import BuyerSession
 from tangleway.wallet import decode_address
@@ -193,7 +193,7 @@ async def test_a_car_that_has_bought_nothing_says_why(
 ) -> None:
     """Its process ends with the error's exit code; who heard no seller need not pay more."""
     if "taken" in said:
-        monkeypatch.setattr(ChargingTrade, "quote", lambda *_: "all outlets are taken")
+        monkeypatch.setattr(ChargingSeller, "quote", lambda *_: "all outlets are taken")
     outcomes = []
     running = VehicleAgent.run
 

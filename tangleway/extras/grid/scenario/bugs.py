@@ -1,6 +1,6 @@
 """Deliberate bugs of feeders, for `scenarios.simulation.injected_bugs`."""
 
-from tangleway.extras.grid import CapacityTrade, Feeder
+from tangleway.extras.grid import CapacitySeller, Feeder
 from tangleway.negotiation import BOOKED_W_MAX
 
 
@@ -20,6 +20,6 @@ def _room_ignoring_bookings(self: Feeder, _room_w: object, quarter: int, **_othe
 
 MISTAKES = (
     ("ignores_limits", Feeder, Feeder.shares_w, _shares_ignoring_limit),
-    ("ignores_limits", CapacityTrade, CapacityTrade.free_w, _unlimited_free_w),
+    ("ignores_limits", CapacitySeller, CapacitySeller.free_w, _unlimited_free_w),
     ("books_twice", Feeder, Feeder.room_w, _room_ignoring_bookings),
 )

@@ -23,8 +23,8 @@ from charger_agent import (
 )
 from charger_agent.drivers import MeterValue, loading
 from charger_agent.drivers.simulated import SimulatedCharger
+from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import WATCH_S
-from charger_agent.sale.trade import ChargingTrade
 from charger_agent.visit import (
     BEGINS_S,
     BILLED_PAUSE_S,
@@ -342,7 +342,7 @@ class Rig:
     def __init__(self) -> None:
         self.clock = ManualClock(speed=60.0)
         outlet = OutletSettings(name="left", driver=f"{__name__}:Talker")
-        self.trade = ChargingTrade(
+        self.trade = ChargingSeller(
             charger("mill", outlets=(outlet,)),
             DevicePorts(clock=self.clock, random=random.Random(1)),
             account=bytes(32),

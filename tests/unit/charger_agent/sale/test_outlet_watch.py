@@ -14,6 +14,7 @@ from structlog.testing import capture_logs
 from charger_agent import ChargerSettings, CheckVerdict, DriverSilentError, OutletSettings, check_up
 from charger_agent.drivers import ConnectionState, FailSafe, LimitExpiry, shortest_limit_s
 from charger_agent.drivers.simulated import SimulatedCharger
+from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import (
     COOLDOWNS_S,
     WATCH_S,
@@ -21,7 +22,6 @@ from charger_agent.sale.outlet_watch import (
     loss_at_risk,
     unlimited_loss_warning,
 )
-from charger_agent.sale.trade import ChargingTrade
 from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
 from tangleway.runtime import DevicePorts, ManualClock, SystemClock, settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
@@ -46,7 +46,7 @@ class Site:
             outlets=tuple(OutletSettings(name=name, driver=driver) for name in names), **changes
         )
         ports = DevicePorts(clock=self.clock, random=random.Random(1))
-        self.trade = ChargingTrade(settings, ports, account=bytes(32))
+        self.trade = ChargingSeller(settings, ports, account=bytes(32))
         self.devices = Wallbox.made
         self.dialogues = 0
 

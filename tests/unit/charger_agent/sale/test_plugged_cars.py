@@ -8,8 +8,8 @@ import pytest
 
 from charger_agent import ChargerSettings, OutletSettings
 from charger_agent.drivers import ConnectionState
+from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import WATCH_S
-from charger_agent.sale.trade import ChargingTrade
 from charger_agent.visit import PLUG_IN_TIMEOUT_S
 from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
 from tangleway.runtime import (
@@ -35,7 +35,7 @@ ANNA, BEN, EVE = "anna", "ben", "eve"
 
 
 class Site:
-    """A site with real devices, as its trade sees them, and people who call it."""
+    """A site with real devices, as its seller sees them, and people who call it."""
 
     def __init__(self, *names: str, journal: MemoryJournal, **accounts: str) -> None:
         self.clock = ManualClock()
@@ -62,7 +62,7 @@ class Site:
     def start(self) -> None:
         """Start the site's agent, after a stop with the same journal."""
         ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=self.journal)
-        self.trade = ChargingTrade(self.settings, ports, account=bytes(32))
+        self.trade = ChargingSeller(self.settings, ports, account=bytes(32))
 
     async def plug(self, outlet: str, *, has_cable: bool = True) -> None:
         """Plug a car in, or pull its cable, and let the site see it."""
@@ -177,7 +177,7 @@ async def test_a_kiosks_visitor_keeps_no_agent_from_its_car(
 ) -> None:
     """He pays from far away. But an agreement from before the car came still does not start."""
     kiosk = key_of("kiosk").public_key
-    monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda _, account: account == kiosk)
+    monkeypatch.setattr(ChargingSeller, "is_own_kiosk", lambda _, account: account == kiosk)
     early, terms = site.ask(EVE, "2", in_s=600)
     assert isinstance(terms, Terms)
     assert site.trade.reserve_or_refuse(terms) is None

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from charger_agent.sale.between_bills import UNPLUG_S
-from charger_agent.sale.trade import TAKE_OVER_S, ChargingTrade
+from charger_agent.sale.charging_seller import TAKE_OVER_S, ChargingSeller
 from charger_agent.visit import PAUSED_MAX_S
 from tangleway.negotiation import DialogueState, Ending, StopReason
 from tangleway.negotiation.endings import ending_in, ending_to_send
@@ -23,7 +23,7 @@ ANNA = key_of("anna").public_key
 @pytest.fixture(autouse=True)
 def _with_kiosk(monkeypatch: pytest.MonkeyPatch) -> None:
     kiosk = key_of("kiosk").public_key
-    monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda _, account: account == kiosk)
+    monkeypatch.setattr(ChargingSeller, "is_own_kiosk", lambda _, account: account == kiosk)
 
 
 async def buy(bench: Bench, who: str, *, time_s: int) -> DialogueState:

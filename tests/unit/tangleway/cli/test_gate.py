@@ -13,7 +13,7 @@ import structlog
 from ledger_core import KeyPair
 from parking_agent import ParkingSettings, Position
 from parking_agent.agent import parking_household
-from parking_agent.trade import ParkingTrade
+from parking_agent.parking_seller import ParkingSeller
 from tangleway.cli.command import run_command
 from tangleway.devices import DeviceMessage
 from tangleway.runtime import EarlyPorts, MemoryJournal, SystemClock
@@ -37,8 +37,8 @@ elements = [{ kind = "time", price = "6" }, { kind = "parking_time", price = "12
 
 
 @asynccontextmanager
-async def running(config: Path, journal: MemoryJournal) -> AsyncIterator[ParkingTrade]:
-    """Let a car park live that has neither node nor broker; yield its trade, the barriers open."""
+async def running(config: Path, journal: MemoryJournal) -> AsyncIterator[ParkingSeller]:
+    """Let a car park live that has neither node nor broker; yield its seller, the barriers open."""
     settings = load(config, ParkingSettings)
     household = parking_household(settings)
     early = EarlyPorts(
@@ -49,11 +49,11 @@ async def running(config: Path, journal: MemoryJournal) -> AsyncIterator[Parking
         log=structlog.get_logger(),
     )
     async with household.open(early):
-        trade = household._trade
-        assert isinstance(trade, ParkingTrade)
+        seller = household._backend
+        assert isinstance(seller, ParkingSeller)
         async with asyncio.timeout(PATIENCE_S):
-            await trade.open()
-        yield trade
+            await seller.open()
+        yield seller
 
 
 @pytest.fixture
@@ -73,21 +73,21 @@ async def gate(config: Path, *words: str) -> int:
 async def test_orders_reach_the_barriers(config: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """In, out and a fire; the next start knows what was ordered, and who is inside."""
     journal = MemoryJournal()
-    async with running(config, journal) as trade:
+    async with running(config, journal) as seller:
         assert await gate(config, "open", "entry", "--reason", "no telephone") == 0
         assert "the car has bay-1" in capsys.readouterr().out
-        assert trade.status["inside"] == 1
+        assert seller.status["inside"] == 1
         assert await gate(config, "open", "all") == 0
-        positions = {await each.position() for each in trade.gates.values()}
+        positions = {await each.position() for each in seller.gates.values()}
         assert Position.CLOSED not in positions
-    async with running(config, journal) as trade:
+    async with running(config, journal) as seller:
         assert await gate(config, "show", "--json") == 0
         shown = json.loads(capsys.readouterr().out.splitlines()[-1])
         assert (shown["standing"], shown["inside"][0]["bay"]) == ("all open", "bay-1")
         assert [each["order"]["reason"] for each in shown["orders"]] == ["no telephone", ""]
         assert await gate(config, "resume", "--reason", "all clear") == 0
         assert await gate(config, "open", "exit", "--reason", "goes home") == 0
-        assert (trade.status["inside"], trade.turned_away) == (0, "")
+        assert (seller.status["inside"], seller.turned_away) == (0, "")
 
 
 @pytest.mark.parametrize(
@@ -108,12 +108,12 @@ async def test_what_can_not_be_is_one_sentence(
     config: Path, capsys: pytest.CaptureFixture[str], words: tuple[str, ...], code: int, why: str
 ) -> None:
     """With its exit code, and no barrier moves."""
-    async with running(config, MemoryJournal()) as trade:
+    async with running(config, MemoryJournal()) as seller:
         assert await gate(config, *words) == code
         told = capsys.readouterr().err.splitlines()[-1]
         assert told.startswith("tangleway: ")
         assert why in told
-        assert {await each.position() for each in trade.gates.values()} == {Position.CLOSED}
+        assert {await each.position() for each in seller.gates.values()} == {Position.CLOSED}
 
 
 def test_a_site_that_does_not_run_is_told(config: Path, capsys: pytest.CaptureFixture[str]) -> None:
@@ -128,8 +128,8 @@ async def test_an_owner_sees_what_a_sensor_has_sent(
 ) -> None:
     options = '{ broker = "mqtt://127.0.0.1:1", topic = "kerb" }'  # It is never opened.
     config.write_text(f'{SITE}[bay_sensors.bay-1]\ndriver = "mqtt"\noptions = {options}\n', "utf-8")
-    async with running(config, MemoryJournal()) as trade:
-        sensor = trade._bay_sensors._sensors["bay-1"]
+    async with running(config, MemoryJournal()) as seller:
+        sensor = seller._bay_sensors._sensors["bay-1"]
         sensor._handle_message(DeviceMessage("kerb", b"2.0", is_retained=False))
         assert await gate(config, "show") == 0
         assert "sensor    bay-1: 2.0, taken for a vehicle" in capsys.readouterr().out

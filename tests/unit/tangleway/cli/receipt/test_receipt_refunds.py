@@ -36,12 +36,12 @@ def test_a_stored_ledger_shows_the_refund(
 ) -> None:
     data, file, policy = (str(tmp_path / name) for name in ("data", "receipt", "policy.toml"))
 
-    async def trade() -> None:
+    async def seller() -> None:
         async with small_street(Path(data)) as street:
             await street.take([TOLL, pay(ANN, CLEO, sequence=1, amount=250), refund(payer, amount)])
             sign(street.notary)
 
-    asyncio.run(trade())
+    asyncio.run(seller())
     write_policy(Path(policy), ALONE)
     assert run_command(["receipt", "get", id_of(TOLL).hex(), "--data", data, "-o", file]) == 0
     assert run_command(["receipt", "verify", file, "--policy", policy]) == 0

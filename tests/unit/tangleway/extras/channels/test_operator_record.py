@@ -10,7 +10,7 @@ from unittest.mock import Mock
 import pytest
 import structlog
 
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from ledger_core import KeyPair
 from tangleway.capacity import OperatorLink, OperatorSettings
 from tangleway.extras.channels import Channel, Commitments, read_evidence, verify_evidence
@@ -47,15 +47,15 @@ def recording(
     options = {"orders": [{"at_s": 60, "limit_w": 10_000}]}
     operator = OperatorSettings(driver="simulated", options=options)
     settings = charger("mill", operator=operator)
-    trade = ChargingTrade(
+    seller = ChargingSeller(
         settings, DevicePorts(clock=clock, random=random.Random(1)), account=PAIR.public_key
     )
     log = structlog.get_logger()
     values = {"clock": clock, "settings": settings, "key_pair": PAIR, "boot": 1, "log": log}
     runtime = SimpleNamespace(**(values | {"ledger": None} | ports))
-    assert trade.operator is not None
-    record = OperatorRecord(trade, trade.operator, runtime, path=path)  # type: ignore[arg-type]
-    return trade.operator, record
+    assert seller.operator is not None
+    record = OperatorRecord(seller, seller.operator, runtime, path=path)  # type: ignore[arg-type]
+    return seller.operator, record
 
 
 async def test_a_curtailment_is_proved(tmp_path: Path) -> None:

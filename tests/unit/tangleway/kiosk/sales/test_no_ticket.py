@@ -99,17 +99,17 @@ async def test_a_known_car_pays_its_running_agreement_only_once(town: Town) -> N
     square = car_park(entry=BARRIER, exit=BARRIER)
     async with town.playing(10_000, step_s=0.5), town.runtime(square, "car_park") as runtime:
         agent = ParkingAgent(square, runtime)
-        trade = agent._trade
+        seller = agent._backend
         async with beside(agent.run()), town_kiosk(town, "square") as at:
             own, friends = await at.card(), await at.card()
-            trade._entry_cameras._lanes["entry"].camera.plate = ANNA
-            entering = asyncio.create_task(trade._entry.drive_through())
+            seller._entry_cameras._lanes["entry"].camera.plate = ANNA
+            entering = asyncio.create_task(seller._entry.drive_through())
             running = await at.park(own)
             await entering
             await town.clock.sleep(120)
 
-            trade._exit_cameras._lanes["exit"].camera.plate = ANNA
-            leaving = asyncio.create_task(trade._exit.drive_through())
+            seller._exit_cameras._lanes["exit"].camera.plate = ANNA
+            leaving = asyncio.create_task(seller._exit.drive_through())
             await town.clock.sleep(10)
             await at.kiosk.begin("out", friends, await at.kiosk.lost_ticket("square"))
             await leaving
@@ -118,7 +118,11 @@ async def test_a_known_car_pays_its_running_agreement_only_once(town: Town) -> N
 
             await town.clock.sleep(150)
             by_own, by_friend = [GRANT - await at.cards.balance(each) for each in (own, friends)]
-            assert (by_own <= 1, by_friend >= HOUR_PRICE / 30, trade.paid_twice) == (True, True, {})
+            assert (by_own <= 1, by_friend >= HOUR_PRICE / 30, seller.paid_twice) == (
+                True,
+                True,
+                {},
+            )
 
 
 async def test_a_ticket_that_costs_nothing_opens_the_exit(town: Town) -> None:

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 import pytest
 from msgspec.structs import replace
 
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from ledger_core import RefusedError
 from tangleway.kiosk.sales.running import LiveSale
 from tangleway.negotiation import Needs, Service
@@ -78,7 +78,7 @@ async def test_a_visitor_can_pay_while_an_account_holds_the_empty_outlet(
     await town.grant("stranger")
     async with town_kiosk(town, "mill") as at, shopper(town, "stranger") as stranger:
         other = stranger.runtime.key_pair.public_key
-        monkeypatch.setattr(ChargingTrade, "is_own_kiosk", lambda _, account: account != other)
+        monkeypatch.setattr(ChargingSeller, "is_own_kiosk", lambda _, account: account != other)
         session = await stranger.agree(Service.CHARGE, Needs(energy_wh=30, place="left"))
         assert await session.begin(11_000)
 

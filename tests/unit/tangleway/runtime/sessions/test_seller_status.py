@@ -31,10 +31,10 @@ def status_of(told: list[dict[str, Any]], **settings: object) -> SellerStatus:
             publish=lambda _kind, **fields: told.append(fields), repeats_status=True
         ),
     )
-    trade: Any = SimpleNamespace(
+    seller: Any = SimpleNamespace(
         status={"outlets": {"1": "faulted", "2": "free"}, "faults": {"1": "no call: see to it"}}
     )
-    return SellerStatus(runtime, trade, SalesBook(MemoryJournal(), clock))
+    return SellerStatus(runtime, seller, SalesBook(MemoryJournal(), clock))
 
 
 async def test_what_keeps_customers_away_is_told_with_the_faults() -> None:

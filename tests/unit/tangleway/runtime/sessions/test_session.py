@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator
 import msgspec
 import pytest
 
-from charger_agent.sale.trade import ChargingTrade
+from charger_agent.sale.charging_seller import ChargingSeller
 from tangleway.negotiation import (
     BuyerDialogue,
     Command,
@@ -321,8 +321,8 @@ async def test_commands_are_carried_out_in_order(town: Town, session: Recorder) 
     offer.dialogue, offer.partner = session.memory.dialogue, key_of("anna").public_key
     account = SELLER.public_key
     ports = DevicePorts(clock=town.clock, random=random.Random(1))
-    trade = ChargingTrade(charger(), ports, account=account)
-    terms = agreed(offer, trade.offer_or_refuse(offer, call_of(offer), None))
+    seller = ChargingSeller(charger(), ports, account=account)
+    terms = agreed(offer, seller.offer_or_refuse(offer, call_of(offer), None))
     envelope = Envelope(
         dialogue=session.memory.dialogue,
         number=0,

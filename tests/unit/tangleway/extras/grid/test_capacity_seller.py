@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from tangleway.extras.grid import FeederSettings
-from tangleway.extras.grid.trade import CapacityTrade
+from tangleway.extras.grid.capacity_seller import CapacitySeller
 from tangleway.negotiation import Booking, Needs, Service, Terms
 from tangleway.runtime import ManualClock
 from tests.support.dialogues.memories import memory_of
@@ -23,12 +23,12 @@ def test_a_site_counts_on_no_more_than_is_kept(counted_on_w: int, is_sold: bool)
     memory = memory_of(Service.CAPACITY, needs)
     sites = {"north": {"key": memory.partner.hex(), "minimum_w": 10_000}}
     settings = msgspec.convert({**WHOLE, "sites": sites}, FeederSettings)
-    trade = CapacityTrade(settings, clock, account=bytes(32))
-    wanted = Booking(first_quarter=trade.quarters.now(), powers_w=(5_000,))
+    seller = CapacitySeller(settings, clock, account=bytes(32))
+    wanted = Booking(first_quarter=seller.quarters.now(), powers_w=(5_000,))
     call = msgspec.structs.replace(
         memory.call, needs=msgspec.structs.replace(needs, capacity=wanted)
     )
-    answer = trade.quote(memory, call, None)
+    answer = seller.quote(memory, call, None)
     if is_sold:
         assert isinstance(answer, Terms)
     else:

@@ -1,6 +1,6 @@
 """The seller at a charging site: it offers an outlet, reserves it, and delivers energy there.
 
-The seller's session (`tangleway.runtime.sessions.sale`) calls `ChargingTrade` in this order:
+The seller's session (`tangleway.runtime.sessions.sale`) calls `ChargingSeller` in this order:
 
 1. `offer_or_refuse` chooses an outlet and a price (`ChargingOffers`, below);
 2. `reserve_or_refuse` keeps that outlet once the buyer has accepted (`OutletReservations`, below);
@@ -146,7 +146,7 @@ CABLE_TEXTS = RefusalTexts(
 
 
 @with_released_members
-class ChargingTrade(BaseSeller):
+class ChargingSeller(BaseSeller):
     """The seller of a charging site: makes its offers and controls its outlets.
 
     Args:

@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-import parking_agent.toll_trade
+import parking_agent.toll_seller
 from ledger_core import KeyPair, RefusedError, transfer
 from parking_agent import (
     BarrierSettings,
@@ -20,7 +20,7 @@ from parking_agent import (
     UnknownPassageError,
 )
 from parking_agent.settings import OfflineSettings
-from parking_agent.toll_trade import TollTrade
+from parking_agent.toll_seller import TollGateSeller
 from parking_agent.trust_book import RecentPayments, TrustBook
 from tangleway.negotiation import (
     DialogueState,
@@ -113,7 +113,7 @@ def test_a_car_must_have_been_seen(move: Callable[[TollGate], TollPassage]) -> N
 
 def test_memory_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     """The oldest passage is forgotten first."""
-    monkeypatch.setattr(parking_agent.toll_trade, "PASSAGES_KEPT", 2)
+    monkeypatch.setattr(parking_agent.toll_seller, "PASSAGES_KEPT", 2)
     gate = TollGate()
     for dialogue in (ADA, BOB, b"c" * 16):
         gate.saw(dialogue, vehicle_class="car", at_us=0)
@@ -244,11 +244,11 @@ def test_a_restart_forgets_nothing(state: State) -> None:
 
 
 class Gate:
-    """A trade, its clock, and dialogues with it."""
+    """A seller, its clock, and dialogues with it."""
 
     def __init__(self, **changes: object) -> None:
         self.clock = ManualClock()
-        self.trade = TollTrade(
+        self.trade = TollGateSeller(
             gate_settings("gate", **changes),
             DevicePorts(clock=self.clock, random=random.Random(1)),
             account=bytes(32),

@@ -98,7 +98,7 @@ class _Subscription:
         return self.messages >= (self.terms.limits.messages_max or math.inf)
 
 
-class DataTrade(BaseSeller):
+class DataSeller(BaseSeller):
     """The sales of a channel.
 
     It has two callers. The publishing side calls `publish` for each message, and `readers` at the

@@ -56,7 +56,7 @@ from tangleway.runtime import (
 )
 
 
-class ParkingTrade(BarrierRequests):
+class ParkingSeller(BarrierRequests):
     """The seller backend of a car park: makes its offers, and controls its bays and barriers.
 
     Args:

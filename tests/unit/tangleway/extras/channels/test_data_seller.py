@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from tangleway.extras.channels.trade import MESSAGES_PER_SLICE, SLICES_OPEN
+from tangleway.extras.channels.data_seller import MESSAGES_PER_SLICE, SLICES_OPEN
 from tangleway.negotiation import Needs, Service, State
 from tests.support.town.shopper import shopper
 from tests.support.town.sold_channel import PER_MESSAGE, reading, selling
@@ -80,7 +80,7 @@ async def test_a_publisher_that_stalls_risks_no_more(pays: bool) -> None:
     town, most = Town(speed=1), SLICES_OPEN * MESSAGES_PER_SLICE
     await town.grant("eve")
     async with (
-        selling(town) as (publisher, trade),
+        selling(town) as (publisher, seller),
         reading(town, publisher.channel, "eve") as heard,
     ):
 
@@ -88,7 +88,7 @@ async def test_a_publisher_that_stalls_risks_no_more(pays: bool) -> None:
             while not heard:
                 await town.clock.sleep(0.1)
             for _ in range(10 * most):
-                trade.publish(publisher, b"at once")
+                seller.publish(publisher, b"at once")
 
         stalling = asyncio.create_task(stall())
         state = await town.play(buy(town, heard, "eve", count=300, pays=pays))
@@ -140,7 +140,7 @@ async def test_who_buys_one_message_reads_one() -> None:
     """Its slice ends with the last message that was agreed: new keys read no more for it."""
     town = await Town.of("eve", speed=1)
     async with (
-        selling(town) as (publisher, trade),
+        selling(town) as (publisher, seller),
         reading(town, publisher.channel, "eve") as heard,
     ):
 
@@ -148,7 +148,7 @@ async def test_who_buys_one_message_reads_one() -> None:
             while not heard:
                 await town.clock.sleep(0.1)
             for _ in range(MESSAGES_PER_SLICE):
-                trade.publish(publisher, b"at once")
+                seller.publish(publisher, b"at once")
 
         bursting = asyncio.create_task(burst())
         await town.play(buy(town, heard, "eve", count=1))

@@ -3,7 +3,7 @@
 In free flow, a car is detected, then either let through because its payment is certain, or refused
 and recorded. Calling a method twice for one dialogue gives the same answer and changes nothing.
 
-The seller calls `TollTrade`: `offer_or_refuse`, `arrived`, `deliver` (which opens) and `free`.
+The seller calls `TollGateSeller`: `offer_or_refuse`, `arrived`, `deliver` (which opens) and `free`.
 `TollGate` only records the passages, and `TrustBook` the trusted payments. While a camera still
 sees the car that has paid last, `serve_at_barrier` opens again for free. It also serves a toll of
 0, for which there are no terms.
@@ -190,7 +190,7 @@ AHEAD_S_MAX = 43_200.0
 s]"""
 
 
-class TollTrade(TollSeller):
+class TollGateSeller(TollSeller):
     """The seller backend of a toll gate: makes its offers and controls its barrier.
 
     Args:

@@ -104,8 +104,8 @@ class _Customer:
         return max((power_w for power_w, _ in self.leases), default=0)
 
 
-class CapacityTrade(BaseSeller):
-    """The capacity trade of a feeder.
+class CapacitySeller(BaseSeller):
+    """The capacity seller of a feeder.
 
     Args:
         clock: Real time and simulated time (simulated time).
