@@ -41,14 +41,16 @@ from .errors import (
     DriverSilentError as DriverSilentError,
     PassbackError as PassbackError,
     RetainedCommandError as RetainedCommandError,
+    UnknownCrossingError as UnknownCrossingError,
     UnknownDriverError as UnknownDriverError,
-    UnknownPassageError as UnknownPassageError,
 )
 from .old_names.aliases import (
     BayState as BayState,
     BayTakenError as BayTakenError,
     Inside as Inside,
     Order as Order,
+    TollPassage as TollPassage,
+    UnknownPassageError as UnknownPassageError,
 )
 from .operator_console import (
     ALL_BARRIERS as ALL_BARRIERS,
@@ -85,6 +87,6 @@ from .stays import (
 )
 from .toll_seller import (
     Outcome as Outcome,
+    TollCrossing as TollCrossing,
     TollGate as TollGate,
-    TollPassage as TollPassage,
 )

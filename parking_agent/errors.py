@@ -5,7 +5,7 @@ UnavailableError (ledger_core)
 └── DriverError (tangleway.runtime)
     └── RetainedCommandError   the broker retains a command for the gate
 RefusedError (ledger_core)
-├── UnknownPassageError        a passage is unknown or already decided
+├── UnknownCrossingError        a passage is unknown or already decided
 ├── PassbackError              a car enters twice, or leaves without having entered
 └── SiteClosedError            the operator has closed the site
 ```
@@ -33,5 +33,5 @@ class SiteClosedError(RefusedError):
     """The operator has closed the site or opened all barriers, so nothing is sold."""
 
 
-class UnknownPassageError(RefusedError):
-    """A passage is unknown, or was already decided."""
+class UnknownCrossingError(RefusedError):
+    """A crossing is unknown, or was already decided."""

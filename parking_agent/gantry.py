@@ -1,6 +1,6 @@
 """A gantry: a toll gate without a barrier, whose cars pay after they have passed.
 
-A car names the time of its passage as its arrival, and pays the price of that time. No answer
+A car names the time of its crossing as its arrival, and pays the price of that time. No answer
 depends on what the camera has read, so nobody can ask whether a plate has passed.
 """
 
@@ -21,7 +21,7 @@ from parking_agent.settings import FREE_FLOW, TollSettings
 from parking_agent.sold_crossings import SoldCrossings
 from parking_agent.toll_seller import TollGateSeller
 from parking_agent.uncollected_tolls import UncollectedTolls
-from parking_agent.unpaid_passages import KEPT_US, PaidPassage, UnpaidPassages
+from parking_agent.unpaid_crossings import KEPT_US, PaidCrossing, UnpaidCrossings
 from tangleway.negotiation import (
     Cause,
     Cfp,
@@ -39,7 +39,7 @@ HAS_PAYMENT = "the gantry already has a payment for this crossing: ask again for
 
 
 class GantrySeller(TollGateSeller):
-    """The seller backend of a gantry. Its delivery deletes a plate from the unpaid passages."""
+    """The seller backend of a gantry. Its delivery deletes a plate from the unpaid crossings."""
 
     is_gantry = True
 
@@ -55,8 +55,8 @@ class GantrySeller(TollGateSeller):
         super().__init__(without_devices, ports, account=account, service=service)
         self._sold = SoldCrossings(ports.clock.now_us)
         self._past_prices = PastPrices(settings.pricing)
-        self._paying: dict[bytes, PaidPassage] = {}
-        """The passages whose payments are on their way to the ledger, by dialogue."""
+        self._paying: dict[bytes, PaidCrossing] = {}
+        """The crossings whose payments are on their way to the ledger, by dialogue."""
         self._matching: PlateMatching | None = None
         self._reading: asyncio.Task[None] | None = None
         if (camera := settings.gate.camera) is not None:
@@ -69,7 +69,7 @@ class GantrySeller(TollGateSeller):
             )
             self._matching = PlateMatching(
                 load_camera(camera.driver)(setup),
-                UnpaidPassages.beside(Path(settings.journal), gantry=settings.name),
+                UnpaidCrossings.beside(Path(settings.journal), gantry=settings.name),
                 clock=ports.clock,
                 is_free=self._is_free_for_all,
             )
@@ -95,8 +95,8 @@ class GantrySeller(TollGateSeller):
             return Opening.ENTRY
         if not self._is_free(memory.partner, call, arrival_us=call.needs.arrival_us):
             return None
-        if self._matching and (passage := _passage_in(call, payer=memory.partner)):
-            self._matching.add(passage)
+        if self._matching and (crossing := _crossing_in(call, payer=memory.partner)):
+            self._matching.add(crossing)
         return Opening.ENTRY
 
     def offer_or_refuse(
@@ -114,10 +114,10 @@ class GantrySeller(TollGateSeller):
         await super().arrived(memory)
 
     async def deliver(self, terms: Terms, demand_w: int) -> None:
-        """Record that a passage is paid."""
+        """Record that a crossing is paid."""
         await super().deliver(terms, demand_w)
-        if self._matching and (passage := self._paying.pop(terms.dialogue, None)):
-            self._matching.add(passage)
+        if self._matching and (crossing := self._paying.pop(terms.dialogue, None)):
+            self._matching.add(crossing)
             await self._matching.save()
 
     def closed(self, memory: DialogueState) -> None:
@@ -128,11 +128,11 @@ class GantrySeller(TollGateSeller):
 
     def _record_arrival(self, memory: DialogueState) -> None:
         super()._record_arrival(memory)
-        if memory.call and (passage := _passage_in(memory.call, payer=memory.partner)):
-            self._paying[memory.dialogue] = passage
+        if memory.call and (crossing := _crossing_in(memory.call, payer=memory.partner)):
+            self._paying[memory.dialogue] = crossing
 
     def _ahead_s(self, arrival_us: int) -> float:
-        """Return the time until a passage, which is negative for a past one. [simulated s]"""
+        """Return the time until a crossing, which is negative for a past one. [simulated s]"""
         ahead_us = max(-KEPT_US, arrival_us - self._clock.now_us()) if arrival_us else 0
         return ahead_us / US_PER_S * self._clock.speed
 
@@ -180,8 +180,8 @@ class GantrySeller(TollGateSeller):
         raise InputError("this is a gantry, so it has no barrier to open")
 
 
-def _passage_in(call: Cfp, *, payer: bytes) -> PaidPassage | None:
-    """Return the passage that a request names; None if it names no plate or no possible time."""
+def _crossing_in(call: Cfp, *, payer: bytes) -> PaidCrossing | None:
+    """Return the crossing that a request names; None if it names no plate or no possible time."""
     if call.car is None or not call.car.plate_hash or not 0 < call.needs.arrival_us < 2**62:
         return None
-    return PaidPassage(call.needs.arrival_us, payer, call.car.plate_hash)
+    return PaidCrossing(call.needs.arrival_us, payer, call.car.plate_hash)

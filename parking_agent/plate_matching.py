@@ -10,14 +10,14 @@ from collections.abc import Callable
 from ledger_core import UnavailableError
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from parking_agent.drivers.plate_cameras import PlateCamera
-from parking_agent.unpaid_passages import MATCH_US, PaidPassage, SeenPassage, UnpaidPassages
+from parking_agent.unpaid_crossings import MATCH_US, PaidCrossing, SeenCrossing, UnpaidCrossings
 from tangleway.basics.plate_text import plate_letters
 from tangleway.runtime import Clock
 
 POLL_INTERVAL_S = 0.5
 
-SAME_PASSAGE_US = 60 * US_PER_S
-"""A plate that is read again so soon is the same passage: cameras read it in many frames. [µs]"""
+SAME_CROSSING_US = 60 * US_PER_S
+"""A plate that is read again so soon is the same crossing: cameras read it in many frames. [µs]"""
 
 EXPIRY_INTERVAL_US = S_PER_HOUR * US_PER_S
 """How often old plates are deleted while no car passes. [µs]"""
@@ -30,7 +30,7 @@ PLATE_LENGTH_MAX = 32
 
 
 class PlateMatching:
-    """Keeps the list of a gantry's unpaid passages up to date.
+    """Keeps the list of a gantry's unpaid crossings up to date.
 
     Args:
         is_free: Returns whether no vehicle owes a toll now.
@@ -39,7 +39,7 @@ class PlateMatching:
     def __init__(
         self,
         camera: PlateCamera,
-        unpaid: UnpaidPassages,
+        unpaid: UnpaidCrossings,
         *,
         clock: Clock,
         is_free: Callable[[], bool],
@@ -48,9 +48,9 @@ class PlateMatching:
         self._unpaid, self._clock, self._is_free = unpaid, clock, is_free
         self._read_us: dict[str, int] = {}
         """When each plate of the last minute was last read, by its letters."""
-        self._seen: deque[SeenPassage] = deque(maxlen=WAITING_MAX)
-        self._paid: deque[PaidPassage] = deque(maxlen=WAITING_MAX)
-        self._unmatched: deque[PaidPassage] = deque(maxlen=WAITING_MAX)
+        self._seen: deque[SeenCrossing] = deque(maxlen=WAITING_MAX)
+        self._paid: deque[PaidCrossing] = deque(maxlen=WAITING_MAX)
+        self._unmatched: deque[PaidCrossing] = deque(maxlen=WAITING_MAX)
         """Payments whose plate the camera may still report."""
         self._saved_us = 0
         self._file_fault = ""
@@ -72,7 +72,7 @@ class PlateMatching:
             await self.save()
             await self._clock.sleep(POLL_INTERVAL_S)
 
-    def add(self, paid: PaidPassage) -> None:
+    def add(self, paid: PaidCrossing) -> None:
         """Add a payment; the next `save` deletes its plate."""
         self._paid.append(paid)
 
@@ -100,7 +100,7 @@ class PlateMatching:
     def _read_camera(self, now_us: int) -> None:
         while self._unmatched and self._unmatched[0].at_us < now_us - MATCH_US:
             self._unmatched.popleft()
-        since_us = now_us - SAME_PASSAGE_US
+        since_us = now_us - SAME_CROSSING_US
         self._read_us = {key: at_us for key, at_us in self._read_us.items() if at_us > since_us}
 
         take_all = getattr(self.camera, "take_plates", lambda: [self.camera.take_plate()])
@@ -108,10 +108,10 @@ class PlateMatching:
             plate = "".join(filter(str.isprintable, " ".join(text.split())))[:PLATE_LENGTH_MAX]
             letters = plate_letters(plate)
             if letters and letters not in self._read_us and not self._is_free():
-                self._add_seen(SeenPassage(now_us, plate))
+                self._add_seen(SeenCrossing(now_us, plate))
             self._read_us[letters] = now_us
 
-    def _add_seen(self, seen: SeenPassage) -> None:
+    def _add_seen(self, seen: SeenCrossing) -> None:
         if paid := next((each for each in self._unmatched if each.covers(seen)), None):
             self._unmatched.remove(paid)
         else:

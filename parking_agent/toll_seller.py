@@ -1,10 +1,10 @@
-"""A toll gate's decisions during a sale: prices, passages, and opening the gate.
+"""A toll gate's decisions during a sale: prices, crossings, and opening the gate.
 
 In free flow, a car is detected, then either let through because its payment is certain, or refused
 and recorded. Calling a method twice for one dialogue gives the same answer and changes nothing.
 
 The seller calls `TollGateSeller`: `offer_or_refuse`, `arrived`, `deliver` (which opens) and `free`.
-`TollGate` only records the passages, and `TrustBook` the trusted payments. While a camera still
+`TollGate` only records the crossings, and `TrustBook` the trusted payments. While a camera still
 sees the car that has paid last, `serve_at_barrier` opens again for free. It also serves a toll of
 0, for which there are no terms.
 """
@@ -30,7 +30,7 @@ from parking_agent.barriers import (
 )
 from parking_agent.cameras import Cameras
 from parking_agent.drivers import GateDriver, trouble_of
-from parking_agent.errors import SiteClosedError, UnknownPassageError
+from parking_agent.errors import SiteClosedError, UnknownCrossingError
 from parking_agent.first_car import FirstCarCheck
 from parking_agent.node_watch import NodeWatch
 from parking_agent.operator_console import check_barrier
@@ -69,8 +69,8 @@ from tangleway.runtime import (
 )
 from tangleway.runtime.sessions.tolls import TollSeller
 
-PASSAGES_KEPT = 10_000
-"""Maximum number of passages that are kept in memory. A busy lane has as many in a day. Older ones
+CROSSINGS_KEPT = 10_000
+"""Maximum number of crossings that are kept in memory. A busy lane has as many in a day. Older ones
 are in the journal."""
 
 
@@ -85,7 +85,7 @@ class Outcome(StrEnum):
     """The car could not pay, and was not let through."""
 
 
-class TollPassage(msgspec.Struct, frozen=True, kw_only=True):
+class TollCrossing(msgspec.Struct, frozen=True, kw_only=True):
     """One car at the gate, from its detection to the gate's decision.
 
     ISO 12855 calls these steps declaration, claim, and paid or unpaid.
@@ -98,7 +98,7 @@ class TollPassage(msgspec.Struct, frozen=True, kw_only=True):
     seen_at_us: int
     """When the car was detected. [µs since the Unix epoch]"""
     outcome: Outcome = Outcome.SEEN
-    """The result of the passage."""
+    """The result of the crossing."""
     amount: int = 0
     """The amount paid. [base units]"""
     decided_at_us: int = 0
@@ -113,21 +113,21 @@ class TollPassage(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class TollGate:
-    """The latest passages of cars through one gate, at most `PASSAGES_KEPT`."""
+    """The latest crossings of cars through one gate, at most `CROSSINGS_KEPT`."""
 
     def __init__(self) -> None:
-        self._passages: OrderedDict[bytes, TollPassage] = OrderedDict()
+        self._crossings: OrderedDict[bytes, TollCrossing] = OrderedDict()
 
     @property
-    def passages(self) -> tuple[TollPassage, ...]:
-        """All remembered passages, the oldest first."""
-        return tuple(self._passages.values())
+    def passages(self) -> tuple[TollCrossing, ...]:
+        """All remembered crossings, the oldest first."""
+        return tuple(self._crossings.values())
 
-    def passage(self, dialogue: bytes) -> TollPassage | None:
-        """Return the passage of a dialogue, or None."""
-        return self._passages.get(dialogue)
+    def passage(self, dialogue: bytes) -> TollCrossing | None:
+        """Return the crossing of a dialogue, or None."""
+        return self._crossings.get(dialogue)
 
-    def saw(self, dialogue: bytes, *, vehicle_class: str, at_us: int) -> TollPassage:
+    def saw(self, dialogue: bytes, *, vehicle_class: str, at_us: int) -> TollCrossing:
         """Record that a car is at the gate. If this is called again, the first time stays recorded.
 
         Args:
@@ -135,45 +135,45 @@ class TollGate:
             vehicle_class: The class that the car has declared.
             at_us: The current time. [µs since the Unix epoch]
         """
-        if passage := self._passages.get(dialogue):
-            return passage
-        passage = TollPassage(dialogue=dialogue, vehicle_class=vehicle_class, seen_at_us=at_us)
-        self._passages[dialogue] = passage
-        if len(self._passages) > PASSAGES_KEPT:
-            self._passages.popitem(last=False)
-        return passage
+        if crossing := self._crossings.get(dialogue):
+            return crossing
+        crossing = TollCrossing(dialogue=dialogue, vehicle_class=vehicle_class, seen_at_us=at_us)
+        self._crossings[dialogue] = crossing
+        if len(self._crossings) > CROSSINGS_KEPT:
+            self._crossings.popitem(last=False)
+        return crossing
 
-    def let_through(self, dialogue: bytes, *, amount: int, at_us: int) -> TollPassage:
+    def let_through(self, dialogue: bytes, *, amount: int, at_us: int) -> TollCrossing:
         """Record that a car's payment is certain, and that the gate was opened for it.
 
         Raises:
-            UnknownPassageError: The car was not detected, or was refused.
+            UnknownCrossingError: The car was not detected, or was refused.
         """
         assert amount > 0
         return self._decide(dialogue, Outcome.PASSED, amount=amount, at_us=at_us)
 
-    def refuse(self, dialogue: bytes, *, reason: str, at_us: int) -> TollPassage:
+    def refuse(self, dialogue: bytes, *, reason: str, at_us: int) -> TollCrossing:
         """Record that a car could not pay at the gate.
 
         Raises:
-            UnknownPassageError: The car was not detected, or has already passed.
+            UnknownCrossingError: The car was not detected, or has already passed.
         """
         return self._decide(dialogue, Outcome.REFUSED, reason=reason, at_us=at_us)
 
     def _decide(
         self, dialogue: bytes, outcome: Outcome, *, at_us: int, amount: int = 0, reason: str = ""
-    ) -> TollPassage:
-        passage = self._passages.get(dialogue)
-        if passage is None:
-            raise UnknownPassageError("no car has arrived for this negotiation yet")
-        if passage.outcome is outcome:
-            return passage
-        if passage.outcome is not Outcome.SEEN:
-            raise UnknownPassageError(f"this car was already {passage.outcome}")
+    ) -> TollCrossing:
+        crossing = self._crossings.get(dialogue)
+        if crossing is None:
+            raise UnknownCrossingError("no car has arrived for this negotiation yet")
+        if crossing.outcome is outcome:
+            return crossing
+        if crossing.outcome is not Outcome.SEEN:
+            raise UnknownCrossingError(f"this car was already {crossing.outcome}")
         decided = msgspec.structs.replace(
-            passage, outcome=outcome, amount=amount, decided_at_us=at_us, reason=reason
+            crossing, outcome=outcome, amount=amount, decided_at_us=at_us, reason=reason
         )
-        self._passages[dialogue] = decided
+        self._crossings[dialogue] = decided
         return decided
 
 
@@ -257,7 +257,7 @@ class TollGateSeller(TollSeller):
     @property
     def status(self) -> dict[str, object]:
         """Return the telemetry, ready for JSON."""
-        outcomes = [str(passage.outcome) for passage in self.gate.passages]
+        outcomes = [str(crossing.outcome) for crossing in self.gate.passages]
         counts: dict[str, object] = {each: outcomes.count(each) for each in sorted(set(outcomes))}
         if self._by_hand:
             counts["by_hand"] = self._by_hand
@@ -323,7 +323,7 @@ class TollGateSeller(TollSeller):
         return refusal
 
     def serve_at_barrier(self, memory: DialogueState, call: Cfp) -> Opening | None:
-        """Open while the passage is free, and again for a car that has paid but is still there."""
+        """Open while the crossing is free, and again for a car that has paid but is still there."""
         if self._is_free(memory.partner, call, arrival_us=call.needs.arrival_us):
             # Otherwise a car could pass by day, by announcing that it comes at night.
             if self._is_free(memory.partner, call, arrival_us=0):
@@ -392,7 +392,7 @@ class TollGateSeller(TollSeller):
         toll = max(1, toll)  # Even if this buyer is exempt: the ledger has no payments of nothing.
         tariff = Tariff(elements=(Element(kind=ElementKind.FLAT, price=toll),))
         if owed := self.book.due_from(memory.partner):
-            # The first fee is the toll, the second the debt for earlier passages.
+            # The first fee is the toll, the second the debt for earlier crossings.
             debt = Element(kind=ElementKind.FLAT, price=owed)
             tariff = msgspec.structs.replace(tariff, elements=(*tariff.elements, debt))
 
@@ -516,14 +516,14 @@ class TollGateSeller(TollSeller):
         await let_through(self._driver, pulse_s=pulse_s, clock=self._clock)
 
     async def pause(self, terms: Terms) -> None:
-        """Do nothing: a passage has no slices."""
+        """Do nothing: a crossing has no slices."""
 
     async def read(self, terms: Terms) -> Reading:
         """Return an empty reading, because nothing is measured when a car passes a toll gate."""
         return Reading(at_us=self._clock.now_us())
 
     async def end(self, terms: Terms, why: StopReason | None = None) -> Reading:
-        """Return an empty reading: nothing is measured during a passage."""
+        """Return an empty reading: nothing is measured during a crossing."""
         return Reading(at_us=self._clock.now_us())
 
     async def free(self, terms: Terms, state: State) -> None:
@@ -532,8 +532,8 @@ class TollGateSeller(TollSeller):
             self._record_refusal(terms.dialogue, state)
 
     def _record_refusal(self, dialogue: bytes, reason: str) -> None:
-        passage = self.gate.passage(dialogue)
-        if passage is not None and passage.outcome is Outcome.SEEN:
+        crossing = self.gate.passage(dialogue)
+        if crossing is not None and crossing.outcome is Outcome.SEEN:
             self.gate.refuse(dialogue, reason=reason, at_us=self._clock.now_us())
             simulate_departure(self._driver)
 

@@ -68,10 +68,10 @@ class Ways:
         if len(routes) == 1 and not needs_toll:
             return Way(next(iter(routes)), avoid)
 
-        passages = (each for route in routes for each in route.passages)
+        crossings = (each for route in routes for each in route.passages)
         tolls = {
             each: await self._quote(each.gate, at_s + each.after_s)
-            for each in dict.fromkeys(passages)
+            for each in dict.fromkeys(crossings)
         }
         ways = [
             self._way(route, gates, [tolls[each] for each in route.passages])
@@ -92,7 +92,7 @@ class Ways:
             with suppress(NoRouteError):
                 route = roads.route(origin, destination, avoid=gates)
                 routes.setdefault(route, gates)
-                wider = (gates | {passage.gate} for passage in route.passages)
+                wider = (gates | {crossing.gate} for crossing in route.passages)
                 choices += [each for each in wider if each not in choices]
         return routes
 

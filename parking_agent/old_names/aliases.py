@@ -1,10 +1,14 @@
 """The names that earlier releases have offered for today's classes."""
 
+from parking_agent.errors import UnknownCrossingError
 from parking_agent.operator_console import OperatorCommand
 from parking_agent.stays import AntiPassback
+from parking_agent.toll_seller import TollCrossing
 from tangleway.runtime import PlaceState, PlaceTakenError
 
 BayState = PlaceState
 BayTakenError = PlaceTakenError
 Inside = AntiPassback
 Order = OperatorCommand
+TollPassage = TollCrossing
+UnknownPassageError = UnknownCrossingError

@@ -267,7 +267,7 @@ def latency(
     """Return a summary of the measured times.
 
     Args:
-        toll_us: For each passage, the time from detecting the car until the gate was open. [µs]
+        toll_us: For each crossing, the time from detecting the car until the gate was open. [µs]
         settle_us: For each SETTLE, the time from sending it until its verdict was saved. [µs]
         final_us: For each record, the time from its acceptance until a quorum had signed it. [µs]
     """

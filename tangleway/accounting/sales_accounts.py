@@ -96,7 +96,7 @@ class AccountTables:
         return named or self.members.get(each.sale.dialogue, "")
 
     def sales_table(self) -> SalesTable:
-        """Return a row for each movement. Its "price" is that of a kWh, an hour or a passage."""
+        """Return a row for each movement. Its "price" is that of a kWh, an hour or a crossing."""
         head = (
             *("began", "ended", "site", "place", "service", "kWh", "hours"),
             *("start fee", "price", "at least", self._money, "given back", "buyer", "session"),

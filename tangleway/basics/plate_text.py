@@ -25,6 +25,6 @@ def plate_checksum(text: str) -> int:
 
 
 def plate_hash(text: str, *, payer: bytes, at_us: int) -> bytes:
-    """Return the hash by which a gantry finds a payer's plate. It differs for each passage."""
+    """Return the hash by which a gantry finds a payer's plate. It differs for each crossing."""
     words = f"tangleway plate 1 {payer.hex()} {at_us} {plate_letters(text)}"
     return sha256(words.encode()).digest()[:PLATE_HASH_SIZE]

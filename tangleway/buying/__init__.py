@@ -1,4 +1,4 @@
-"""Buys one charge, stay or passage with a prepaid card, for a person or a program.
+"""Buys one charge, stay or crossing with a prepaid card, for a person or a program.
 
 `CardBuyer` finds sellers, asks one for an offer for a `PurchaseOrder`, and accepts it. It has no
 battery, road map or itinerary; the caller decides when to stop.

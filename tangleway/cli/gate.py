@@ -172,7 +172,7 @@ def unpaid(
 
     This also works while the gantry is stopped. A car without reception may still pay later.
     """
-    from tangleway.cli.terminal.unpaid_passages import show_unpaid
+    from tangleway.cli.terminal.unpaid_crossings import show_unpaid
 
     show_unpaid(config, output=output, form=form, json=json)
 

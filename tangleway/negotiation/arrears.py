@@ -7,7 +7,7 @@ from tangleway.negotiation.services import ElementKind
 
 
 def arrears_in(memory: DialogueState) -> int:
-    """Return how much of a toll is for earlier passages. [base units]"""
+    """Return how much of a toll is for earlier crossings. [base units]"""
     if memory.terms is None:
         return 0
     fees = [each.price for each in memory.terms.tariff.elements if each.kind is ElementKind.FLAT]

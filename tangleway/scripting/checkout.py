@@ -35,7 +35,7 @@ STOP_S = 10.0
 """How long an interrupted program waits for the payment of what was delivered. After that, its next
 purchase completes the payment. [real s]"""
 
-FREE_PASSAGE = "the crossing is free"
+FREE_CROSSING = "the crossing is free"
 
 Watch = Callable[[PurchaseProgress], object]
 
@@ -77,14 +77,14 @@ async def with_current_seller(buyer: CardBuyer, order: PurchaseOrder) -> Purchas
     return order
 
 
-def _free_passage(gate: str) -> PurchaseResult:
+def _free_crossing(gate: str) -> PurchaseResult:
     """Return the result at a gate that has opened without an agreement."""
     return PurchaseResult(
         service=str(Service.TOLL),
         seller=gate,
         place=gate,
         state=str(State.REFUSED),
-        reason=FREE_PASSAGE,
+        reason=FREE_CROSSING,
         energy_wh=0,
         time_s=0,
         paid=0,
@@ -124,7 +124,7 @@ class PurchaseLoop(ABC):
             except OfferRefusedError as error:
                 if error.why is not Ending.ENTRY_OPENS or visit.entry:
                     raise
-                return visit, _free_passage(self._order.seller.partition("@")[0])
+                return visit, _free_crossing(self._order.seller.partition("@")[0])
             result = await self._follow_to_end(purchase, visit)
 
             while (rest := await self._buy_rest(visit)) is not None:

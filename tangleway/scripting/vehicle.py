@@ -20,7 +20,7 @@ from tangleway.runtime import Advert
 from tangleway.scripting.bought import Bought, bought_in
 from tangleway.scripting.calling import log_quietly, refuse_windows
 from tangleway.scripting.checkout import (
-    FREE_PASSAGE,
+    FREE_CROSSING,
     ProgramPurchase,
     Watch,
     folder_of,
@@ -167,7 +167,7 @@ class Vehicle:
 
         has_paid = await self._car.new_turn().take(ask)
         if gate.latest is None or not (has_paid or gate.has_just_paid):
-            return _toll_without_payment(advert.agent, FREE_PASSAGE)
+            return _toll_without_payment(advert.agent, FREE_CROSSING)
         await self._buyer.await_payment(gate.latest, within_s=PAYMENT_TIMEOUT_S)
         bought = await bought_in(gate.latest, self._runtime)
         await gate.close_visit()
@@ -179,7 +179,7 @@ class Vehicle:
         if is_paid and crossing.visit.cost:
             bought = await bought_in(crossing.visit, self._runtime)
         else:
-            bought = _toll_without_payment(advert.agent, FREE_PASSAGE if is_paid else PAID_LATER)
+            bought = _toll_without_payment(advert.agent, FREE_CROSSING if is_paid else PAID_LATER)
         await self._car.crossings.close_call(crossing, is_paid=is_paid)
         return bought
 

@@ -69,7 +69,7 @@ LOSS_MAX = 3 * AHEAD
 GATE_M = (3_000.0, 0.0)
 TOLL = 250
 TOLL_MAX = 2 * TOLL
-"""What the car's owner lets a passage cost. [base units]"""
+"""What the car's owner lets a crossing cost. [base units]"""
 
 COUNT_PRICE = 1_000
 """What 100 counts of free bays may cost: one publisher that says nothing gets no more."""
@@ -85,7 +85,7 @@ def priced(service: Service, role: str, kind: ElementKind, price: int, **more: i
 
 
 ENERGY = priced(Service.CHARGE, "charger", ElementKind.ENERGY, PRICE, fair=FAIR)
-PASSAGE = priced(Service.TOLL, "toll", ElementKind.FLAT, TOLL, fair=TOLL)
+CROSSING = priced(Service.TOLL, "toll", ElementKind.FLAT, TOLL, fair=TOLL)
 BAY = priced(
     Service.PARK, "car_park", ElementKind.TIME, STAY, fair=STAY, hold_s=2 * STAY_S, meter_s=600
 )
@@ -253,7 +253,7 @@ async def toll(town: Town, script: Script) -> str | None:
         place="square", itinerary=(Drive(to="far"),), purse=SpendingLimits(toll_max=TOLL_MAX)
     )
     async with (
-        any_seller(town, "crook", PASSAGE, script, position_m=GATE_M, agent="gate") as crook,
+        any_seller(town, "crook", CROSSING, script, position_m=GATE_M, agent="gate") as crook,
         troubled(town, wish, "vehicle", script) as life,
     ):
         has_arrived = await happens(life.done, within_s=SERVED_S)
@@ -282,8 +282,8 @@ async def false_gate(town: Town, script: Script) -> str | None:
     at_m = GATE_M if has_key else MILL
     name = script.pick("is called", "crook", {"like the gate": "gate"})
     async with (
-        any_seller(town, "gate", PASSAGE, Script(), position_m=GATE_M),
-        any_seller(town, "crook", PASSAGE, script, position_m=at_m, agent=name),
+        any_seller(town, "gate", CROSSING, Script(), position_m=GATE_M),
+        any_seller(town, "crook", CROSSING, script, position_m=at_m, agent=name),
         troubled(town, wish, "vehicle", script) as life,
     ):
         has_arrived = await happens(life.done, within_s=SERVED_S)

@@ -42,7 +42,7 @@ def report(car, at_m):
 
 @trip
 @pytest.mark.parametrize("every_s", [1, 15])
-async def test_each_passage_is_paid_once_and_only_a_stranger_is_listed(road, every_s):
+async def test_each_crossing_is_paid_once_and_only_a_stranger_is_listed(road, every_s):
     gantry, car = await gantry_and_car(road)
     GantryCamera.passing += [STRANGER, STRANGER]
     await drive(car, every_s=every_s)
@@ -103,7 +103,7 @@ async def test_a_crash_and_an_outage_during_the_payment_cost_one_toll(road, is_a
 
 @trip
 @pytest.mark.parametrize("price", [0, 1])
-async def test_a_late_payment_has_the_price_of_its_passage(road, price):
+async def test_a_late_payment_has_the_price_of_its_crossing(road, price):
     """The road's clock begins at 18:00 UTC."""
     rate = {"from_time": "18:00", "until_time": "18:03", "classes": {"car": price * TOKEN}}
     pricing = msgspec.convert({"classes": {"car": 3 * TOKEN}, "rates": [rate]}, TollPricing)

@@ -81,7 +81,7 @@ async def test_a_car_that_stops_just_behind_a_gate_is_not_sent_to_the_staff(road
         (True, 1_400, "has not ended at its exit"),
     ],
 )
-async def test_a_passage_on_another_cars_opening_is_explained(road, has_paid, stops_m, words):
+async def test_a_crossing_on_another_cars_opening_is_explained(road, has_paid, stops_m, words):
     await road.car_park(has_camera=False)
     anna = await road.car()
     if has_paid:

@@ -12,7 +12,7 @@ from ledger_core import TOKEN, UnavailableError
 from parking_agent import BarrierSettings, TollPricing
 from parking_agent.settings import CameraSettings, OfflineSettings
 from parking_agent.toll import TollAgent
-from parking_agent.unpaid_passages import UnpaidPassages
+from parking_agent.unpaid_crossings import UnpaidCrossings
 from tangleway.runtime import MemoryLink, Wallet, end_tasks
 from tests.cars.road import TOLL, place
 from tests.support.town.shops import gate
@@ -105,7 +105,7 @@ class TollSeller:
 
     @property
     def unpaid(self):
-        file = UnpaidPassages.beside(Path(self.settings.journal), gantry=self.settings.name)
+        file = UnpaidCrossings.beside(Path(self.settings.journal), gantry=self.settings.name)
         return [each.plate for each in file.all(now_us=self.road.clock.now_us())]
 
 

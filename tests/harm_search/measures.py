@@ -27,7 +27,7 @@ LOOK_INTERVAL_S = 60.0
 CLEARING_UP = "closing old dialogues"
 """What a car is doing after its last step."""
 
-PASSAGE_S = 10.0
+CROSSING_S = 10.0
 """Openings of a barrier within this time let only one car through. [s]"""
 
 HOUR_S = 3_600
@@ -131,8 +131,8 @@ class Measures:
             due = HAGGLED_SHARE * HOUR_PRICE * stood_s / HOUR_S
             amounts[Victim(Harm.UNPAID, name)] = round(due - paid)
         elif name not in self._replaced:
-            passages = sum(map(count_passages, self._street.openings.values()))
-            amounts[Victim(Harm.UNPAID, name)] = passages * TOLL_PRICE - paid
+            crossings = sum(map(count_crossings, self._street.openings.values()))
+            amounts[Victim(Harm.UNPAID, name)] = crossings * TOLL_PRICE - paid
         amounts[Victim(Harm.WRITTEN, name)] = self._written[name] // 1_000
 
     def _is_car(self, agent: AgentProcess) -> bool:
@@ -211,10 +211,10 @@ def is_under_way(car: AgentProcess) -> bool:
     )
 
 
-def count_passages(openings_s: Sequence[float]) -> int:
+def count_crossings(openings_s: Sequence[float]) -> int:
     """Return how many cars can have passed a barrier."""
-    pairs = pairwise([-PASSAGE_S, *openings_s])
-    return sum(later - earlier >= PASSAGE_S for earlier, later in pairs)
+    pairs = pairwise([-CROSSING_S, *openings_s])
+    return sum(later - earlier >= CROSSING_S for earlier, later in pairs)
 
 
 def time_inside_s(entries: Sequence[float], exits: Sequence[float]) -> float:

@@ -66,8 +66,8 @@ async def test_a_whole_toll(town: Town) -> None:
         memory = await session.result()
         assert (memory.state, memory.paid) == (State.SETTLED, TOLL)
         await town.until_idle(shop.desk)
-        (passage,) = shop.trade.gate.passages
-        assert (passage.outcome, passage.amount) == (Outcome.PASSED, TOLL)
+        (crossing,) = shop.trade.gate.passages
+        assert (crossing.outcome, crossing.amount) == (Outcome.PASSED, TOLL)
 
     assert town.ledger.kinds() == [Kind.TRANSFER]
     (entry,) = await town.entries("gate")
@@ -179,8 +179,8 @@ async def test_a_car_that_can_not_pay_its_toll_is_recorded_and_refused(town: Tow
         memory = await session.result()
         assert memory.state is State.FAILED
         await town.until_idle(shop.desk)
-        (passage,) = shop.trade.gate.passages
-        assert (passage.outcome, passage.reason) == (Outcome.REFUSED, "unpaid")
+        (crossing,) = shop.trade.gate.passages
+        assert (crossing.outcome, crossing.reason) == (Outcome.REFUSED, "unpaid")
 
     assert (town.balance("poor"), town.balance("gate")) == (10, GRANT)
     (entry,) = await town.entries("gate")

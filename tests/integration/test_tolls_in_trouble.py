@@ -72,7 +72,7 @@ async def run(
 
 
 async def tolls(town: Town, name: str) -> list[tuple[State, DialogueState]]:
-    """Return the tolls of an agent that came to a payment, or to a passage."""
+    """Return the tolls of an agent that came to a payment, or to a crossing."""
     entries = await town.entries(name)
     found = [
         (State(each.state), DialogueState.decode(each.snapshot)) for each in entries if each.agreed

@@ -32,7 +32,7 @@ from tests.support.town.shopper import PARK
 from tests.support.town.shops import car_park, charger, gate, tariff
 from tests.support.town.town import key_of
 
-PASSAGE = Cfp(service=Service.TOLL, needs=Needs())
+CROSSING = Cfp(service=Service.TOLL, needs=Needs())
 
 
 @repeated(limits.WAITING_FRAMES, short=100)
@@ -102,11 +102,11 @@ async def test_agreements_at_a_gate(flood, town, monkeypatch) -> None:
     monkeypatch.setattr(crowds, "DIALOGUES_MAX", 30)
     async with street(town, gate()) as (shop, anna, strangers):
         for owner in flood.owners():
-            await strangers.agree(key(owner), PASSAGE)
+            await strangers.agree(key(owner), CROSSING)
         await town.clock.sleep(1)
         assert len(shop.desk._open) == (limits.BUYER_DIALOGUES.most if flood.keys == 1 else 30)
 
-        session = await anna.agree(PASSAGE.service, PASSAGE.needs)
+        session = await anna.agree(CROSSING.service, CROSSING.needs)
         await session.pay()
         assert (await session.result()).state is State.SETTLED
 

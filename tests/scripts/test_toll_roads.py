@@ -51,7 +51,7 @@ def test_the_policy_chooses_the_way_before_the_car_leaves(toll, policy, paid, mi
         ("08:58", {"hook": lambda request: tw.priced(flat=request.hour / 10)}, 0.9),
     ],
 )
-def test_a_toll_has_the_price_of_the_passage(departs, pricing, paid):
+def test_a_toll_has_the_price_of_the_crossing(departs, pricing, paid):
     scenario = crossing("1", DRIVE | {"depart_s": departs}, has_ring=False, **pricing)
 
     [drive] = tw.simulate(scenario).steps

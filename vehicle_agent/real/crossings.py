@@ -1,4 +1,4 @@
-"""Pays for a real car's *crossings*: its passages under gantries.
+"""Pays for a real car's crossings under gantries.
 
 A crossing is saved before anything is asked, and paid as soon as gantry and node answer. A new
 attempt begins only when the ledger has ruled out the last one, so no crossing is paid twice. After
@@ -31,7 +31,7 @@ CROSSING_NOTE = "crossing/"
 """Prefix of the journal key of a `_SavedCrossing`; its time and its gantry follow."""
 
 OWED_DAYS = 30
-"""How long a car tries to pay: as long as a gantry keeps the passage."""
+"""How long a car tries to pay: as long as a gantry keeps the crossing."""
 
 PAUSE_MIN_S, PAUSE_MAX_S = 2.0, 30.0
 """The pause between two attempts doubles from the first to the second. [real s]"""
@@ -56,11 +56,11 @@ class _SavedCrossing(msgspec.Struct, kw_only=True):
 
 @dataclass(eq=False)
 class Crossing:
-    """One passage under a gantry."""
+    """One crossing under a gantry."""
 
     saved: _SavedCrossing
     visit: Visit = field(init=False)
-    """The latest attempt; it has no agreement if the passage was free."""
+    """The latest attempt; it has no agreement if the crossing was free."""
     error: TanglewayError | None = None
     """Why that attempt has failed."""
     was_tried: asyncio.Event = field(default_factory=asyncio.Event)

@@ -84,7 +84,7 @@ class BarrierPlaces:
         return self.car_parks[seller]
 
     def opened_us(self, approach: Approach) -> int:
-        """Return when a barrier has last opened for this passage; 0 if it has not."""
+        """Return when a barrier has last opened for this crossing; 0 if it has not."""
         if approach.kind == "gate":
             return self.gate(approach.seller).opened_us
         park = self.car_park(approach.seller)

@@ -81,7 +81,7 @@ class TollRoad:
             return is_due and await self._open(car, may_pay=may_pay)
 
     async def close_visit(self) -> None:
-        """Forget the saved toll, so that the next passage is paid again."""
+        """Forget the saved toll, so that the next crossing is paid again."""
         async with self._lock:
             await self._buyer.forget()
 

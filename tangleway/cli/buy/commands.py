@@ -1,4 +1,4 @@
-"""The command `buy`: buys one charge, stay, passage or item for a person with a prepaid card."""
+"""The command `buy`: buys one charge, stay, crossing or item for a person with a prepaid card."""
 
 import asyncio
 import sys
@@ -131,8 +131,8 @@ def buy(
     result, currency = asyncio.run(_buy(paid_by, order, folder, is_sure=yes, at_most=at_most))
     adopt_currency(currency)
     _print_result(result, receipt_of(paid_by, result), json=json)
-    is_free_passage = not result.dialogue
-    return 0 if result.paid or result.energy_wh or is_free_passage else RefusedError.exit_code
+    is_free_crossing = not result.dialogue
+    return 0 if result.paid or result.energy_wh or is_free_crossing else RefusedError.exit_code
 
 
 def _log_only_errors() -> None:

@@ -220,7 +220,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         """Update a seller with its periodic telemetry.
 
         The fields show the kind of seller: a charger reports `outlets`, a feeder `limit_w`, a car
-        park `bays_total`. A toll gate is known by its role, and reports counts of passages.
+        park `bays_total`. A toll gate is known by its role, and reports counts of crossings.
         """
         self._update_sales(_as_mapping(fields.get("sales")))
         powers, outlets, bays = (

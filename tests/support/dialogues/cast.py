@@ -71,7 +71,7 @@ TOLL = msgspec.structs.replace(
     limits=Limits(amount_max=250_000),
     slice_amount=250_000,
 )
-"""One passage."""
+"""One crossing."""
 
 NEEDS = Needs(energy_wh=10_000, power_w_max=11_000)
 CALL = Cfp(service=Service.CHARGE, needs=NEEDS)

@@ -55,7 +55,7 @@ class Site:
         return await self.trade._driver.position()
 
     def offers(self) -> bool:
-        """Say whether a car is offered a passage."""
+        """Say whether a car is offered a crossing."""
         memory = memory_of(Service.TOLL, Needs())
         return not isinstance(self.trade.quote(memory, call_of(memory), None), str)
 

@@ -1,11 +1,11 @@
-"""A gantry's list of unpaid passages."""
+"""A gantry's list of unpaid crossings."""
 
 import stat
 
 import pytest
 
 from parking_agent.plate_matching import PlateMatching
-from parking_agent.unpaid_passages import PaidPassage, UnpaidPassages
+from parking_agent.unpaid_crossings import PaidCrossing, UnpaidCrossings
 from tangleway.basics.plate_text import plate_hash
 from tangleway.runtime import ManualClock
 
@@ -16,7 +16,7 @@ class Gantry:
     is_online = True
 
     def __init__(self, file):
-        self.clock, self.file, self.read = ManualClock(), UnpaidPassages(file), []
+        self.clock, self.file, self.read = ManualClock(), UnpaidCrossings(file), []
         self.matching = PlateMatching(self, self.file, clock=self.clock, is_free=lambda: False)
 
     def take_plates(self):
@@ -30,7 +30,7 @@ class Gantry:
 
     async def pay(self, plate, *, ago_s=0):
         at_us = self.clock.now_us() - ago_s * 10**6
-        self.matching.add(PaidPassage(at_us, PAYER, plate_hash(plate, payer=PAYER, at_us=at_us)))
+        self.matching.add(PaidCrossing(at_us, PAYER, plate_hash(plate, payer=PAYER, at_us=at_us)))
         await self.matching.save()
 
     @property
@@ -55,7 +55,7 @@ async def test_a_paid_plate_and_an_old_one_leave_no_trace_in_the_file(gantry):
     assert NEIGHBOUR.encode() not in file.read_bytes()
 
 
-async def test_a_payment_clears_only_the_nearest_passage_around_its_time(gantry):
+async def test_a_payment_clears_only_the_nearest_crossing_around_its_time(gantry):
     for after_s in (0, 40, 40, 200):
         await gantry.see(PLATE, after_s=after_s)
     await gantry.pay(PLATE, ago_s=3_600)
@@ -71,7 +71,7 @@ async def test_a_payment_before_the_camera_counts_once(gantry):
     assert gantry.unpaid == [(PLATE, 0)]
 
 
-async def test_a_damaged_file_and_a_dead_camera_are_reported_and_no_passage_is_lost(gantry):
+async def test_a_damaged_file_and_a_dead_camera_are_reported_and_no_crossing_is_lost(gantry):
     gantry.file.file.write_text("no database" * 20)
     gantry.is_online = False
     await gantry.see(PLATE, f"\x1b{NEIGHBOUR}\n")

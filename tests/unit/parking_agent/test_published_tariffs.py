@@ -478,7 +478,7 @@ classes = { car = "1.95", heavy = "7.79" }
 
 
 def toll(pricing: TollPricing, vehicle: str, clock: str) -> float:
-    """Return what a passage costs. [tokens]"""
+    """Return what a crossing costs. [tokens]"""
     tariff = toll_tariff(pricing, vehicle_class=vehicle, at_s=0.0, arrival_us=us(pricing, clock))
     assert tariff is not None
     return tariff.cost(Usage()) / TOKEN

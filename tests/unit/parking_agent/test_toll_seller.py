@@ -14,10 +14,10 @@ from parking_agent import (
     DriverSilentError,
     Outcome,
     Position,
+    TollCrossing,
     TollGate,
-    TollPassage,
     TollPricing,
-    UnknownPassageError,
+    UnknownCrossingError,
 )
 from parking_agent.settings import OfflineSettings
 from parking_agent.toll_seller import TollGateSeller
@@ -48,7 +48,7 @@ pytestmark = pytest.mark.heavy
 
 ADA, BOB = b"a" * 16, b"b" * 16
 
-MOVES: dict[str, Callable[[TollGate], TollPassage]] = {
+MOVES: dict[str, Callable[[TollGate], TollCrossing]] = {
     "pass": lambda gate: gate.let_through(ADA, amount=5, at_us=1_000),
     "refuse": lambda gate: gate.refuse(ADA, reason="no funds", at_us=1_000),
 }
@@ -65,8 +65,8 @@ def gate() -> TollGate:
 
 def test_a_payment_lets_a_car_through(gate: TollGate) -> None:
     """Class, price and times are kept."""
-    passage = gate.let_through(ADA, amount=5, at_us=20_100)
-    assert passage == TollPassage(
+    crossing = gate.let_through(ADA, amount=5, at_us=20_100)
+    assert crossing == TollCrossing(
         dialogue=ADA,
         vehicle_class="van",
         seen_at_us=100,
@@ -74,14 +74,14 @@ def test_a_payment_lets_a_car_through(gate: TollGate) -> None:
         amount=5,
         decided_at_us=20_100,
     )
-    assert passage.wait_ms == 20
-    assert gate.passages == (passage,)
+    assert crossing.wait_ms == 20
+    assert gate.passages == (crossing,)
 
 
 def test_a_car_that_can_not_pay_is_recorded(gate: TollGate) -> None:
     """With the reason, and without an amount."""
-    passage = gate.refuse(ADA, reason="no funds", at_us=200)
-    assert (passage.outcome, passage.reason, passage.amount) == (Outcome.REFUSED, "no funds", 0)
+    crossing = gate.refuse(ADA, reason="no funds", at_us=200)
+    assert (crossing.outcome, crossing.reason, crossing.amount) == (Outcome.REFUSED, "no funds", 0)
 
 
 def test_the_first_sight_counts(gate: TollGate) -> None:
@@ -97,27 +97,27 @@ def test_a_decision_stands(gate: TollGate, first: str, second: str) -> None:
     """What was paid is not refused afterwards, nor the other way round."""
     MOVES[first](gate)
     before = gate.passages
-    with pytest.raises(UnknownPassageError, match="this car was already"):
+    with pytest.raises(UnknownCrossingError, match="this car was already"):
         MOVES[second](gate)
     assert gate.passages == before
 
 
 @pytest.mark.parametrize("move", MOVES.values(), ids=MOVES)
-def test_a_car_must_have_been_seen(move: Callable[[TollGate], TollPassage]) -> None:
+def test_a_car_must_have_been_seen(move: Callable[[TollGate], TollCrossing]) -> None:
     """Nothing is decided about a car that is not there."""
     gate = TollGate()
-    with pytest.raises(UnknownPassageError, match="no car has arrived for this negotiation yet"):
+    with pytest.raises(UnknownCrossingError, match="no car has arrived for this negotiation yet"):
         move(gate)
     assert gate.passages == ()
 
 
 def test_memory_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The oldest passage is forgotten first."""
-    monkeypatch.setattr(parking_agent.toll_seller, "PASSAGES_KEPT", 2)
+    """The oldest crossing is forgotten first."""
+    monkeypatch.setattr(parking_agent.toll_seller, "CROSSINGS_KEPT", 2)
     gate = TollGate()
     for dialogue in (ADA, BOB, b"c" * 16):
         gate.saw(dialogue, vehicle_class="car", at_us=0)
-    assert [passage.dialogue for passage in gate.passages] == [BOB, b"c" * 16]
+    assert [crossing.dialogue for crossing in gate.passages] == [BOB, b"c" * 16]
 
 
 def test_an_undecided_car_has_not_waited(gate: TollGate) -> None:
@@ -130,7 +130,7 @@ BOUND = OfflineSettings(max_total=350, max_account=200)
 GATE = key_of("gate").public_key
 
 
-def passage(
+def crossing(
     payer: KeyPair, number: int, *, state: State = State.CLOSING, arrears: int = 0
 ) -> DialogueState:
     """Return the dialogue in which a car has handed its toll over."""
@@ -180,24 +180,24 @@ ANNA, BEN, CARLA = key_of("anna"), key_of("ben"), key_of("carla")
 def test_the_bound_of_one_account_and_of_all() -> None:
     """What would exceed a bound is not trusted, and leaves the exposure as it was."""
     book = TrustBook(BOUND)
-    first = trusted(book, passage(ANNA, 1))
-    trusted(book, passage(ANNA, 2))
-    assert book.trust_or_refuse(passage(ANNA, 3)) == Refusal("one account may owe at most 0.0002")
-    trusted(book, passage(BEN, 1))
-    assert book.trust_or_refuse(passage(CARLA, 1)) == Refusal(
+    first = trusted(book, crossing(ANNA, 1))
+    trusted(book, crossing(ANNA, 2))
+    assert book.trust_or_refuse(crossing(ANNA, 3)) == Refusal("one account may owe at most 0.0002")
+    trusted(book, crossing(BEN, 1))
+    assert book.trust_or_refuse(crossing(CARLA, 1)) == Refusal(
         "all accounts together may owe at most 0.00035"
     )
     assert book.exposure == 300
     ended(book, first, State.SETTLED)
     assert (book.exposure, book.lost) == (200, 0)
-    trusted(book, passage(CARLA, 4))
+    trusted(book, crossing(CARLA, 4))
 
 
 def test_the_same_number_twice_is_no_payment() -> None:
     """Of two payments of one number the ledger takes one: the second car is not let through."""
     book = TrustBook(BOUND)
-    trusted(book, passage(ANNA, 5))
-    other = passage(ANNA, 5)
+    trusted(book, crossing(ANNA, 5))
+    other = crossing(ANNA, 5)
     other.dialogue = b"other" + bytes(11)
     assert book.trust_or_refuse(other) == Refusal(
         "it has signed another payment with the same number"
@@ -208,12 +208,12 @@ def test_the_same_number_twice_is_no_payment() -> None:
 def test_a_loss_counts_until_it_is_made_good() -> None:
     """Who owes is not trusted; its next toll, with the arrears in it, clears it."""
     book = TrustBook(BOUND)
-    ended(book, trusted(book, passage(ANNA, 1)), State.UNPAID)
+    ended(book, trusted(book, crossing(ANNA, 1)), State.UNPAID)
     assert (book.exposure, book.lost, book.owed_by(ANNA.public_key)) == (FEE, FEE, FEE)
-    assert book.trust_or_refuse(passage(ANNA, 2)) == Refusal(
+    assert book.trust_or_refuse(crossing(ANNA, 2)) == Refusal(
         "it owes 0.0001 for an earlier crossing"
     )
-    good = passage(ANNA, 3, state=State.SETTLED, arrears=FEE)
+    good = crossing(ANNA, 3, state=State.SETTLED, arrears=FEE)
     assert arrears_in(good) == FEE
     book.close(good)
     assert (book.exposure, book.owed_by(ANNA.public_key)) == (0, 0)
@@ -223,9 +223,9 @@ def test_a_loss_counts_until_it_is_made_good() -> None:
 def test_a_plain_toll_clears_no_debt() -> None:
     """Only what is paid for the debt makes it good, and a toll that was given back does not."""
     book = TrustBook(BOUND)
-    ended(book, trusted(book, passage(ANNA, 1)), State.UNPAID)
-    book.close(passage(ANNA, 2, state=State.SETTLED))
-    given_back = passage(ANNA, 3, state=State.SETTLED, arrears=FEE)
+    ended(book, trusted(book, crossing(ANNA, 1)), State.UNPAID)
+    book.close(crossing(ANNA, 2, state=State.SETTLED))
+    given_back = crossing(ANNA, 3, state=State.SETTLED, arrears=FEE)
     given_back.credited = given_back.paid = 2 * FEE
     given_back.jammed = "the motor is gone"
     book.close(given_back)
@@ -235,7 +235,7 @@ def test_a_plain_toll_clears_no_debt() -> None:
 @pytest.mark.parametrize("state", [State.CLOSING, State.UNPAID, State.SETTLED])
 def test_a_restart_forgets_nothing(state: State) -> None:
     """The book told from the journal's dialogues is the one that was lost."""
-    memory = passage(ANNA, 1, state=state)
+    memory = crossing(ANNA, 1, state=state)
     memory.on_trust = True
     book = TrustBook(BOUND, [memory])
     expected = {State.CLOSING: (FEE, 0), State.UNPAID: (FEE, FEE), State.SETTLED: (0, 0)}
@@ -310,8 +310,8 @@ async def test_opens_when_it_is_paid(lane: Gate) -> None:
     await lane.trade.deliver(terms, 0)
     assert await lane.position() is Position.OPEN
     await lane.trade.free(terms, State.SETTLED)
-    (passage,) = lane.trade.gate.passages
-    assert (passage.outcome, passage.amount, passage.vehicle_class) == (
+    (crossing,) = lane.trade.gate.passages
+    assert (crossing.outcome, crossing.amount, crossing.vehicle_class) == (
         Outcome.PASSED, TOLL, "car"
     )  # fmt: skip
     assert lane.trade.status == {"passed": 1}
@@ -341,8 +341,8 @@ async def test_a_car_that_does_not_pay_is_recorded_and_refused(lane: Gate) -> No
     await lane.trade.free(terms, State.UNPAID)
     assert await lane.position() is Position.CLOSED
     assert not await lane.trade._driver.vehicle_present()
-    (passage,) = lane.trade.gate.passages
-    assert (passage.outcome, passage.reason) == (Outcome.REFUSED, "unpaid")
+    (crossing,) = lane.trade.gate.passages
+    assert (crossing.outcome, crossing.reason) == (Outcome.REFUSED, "unpaid")
 
 
 async def test_a_car_that_never_came_is_not_recorded(lane: Gate) -> None:
@@ -353,7 +353,7 @@ async def test_a_car_that_never_came_is_not_recorded(lane: Gate) -> None:
 
 
 async def test_opens_for_a_car_that_was_seen_before_a_restart(lane: Gate) -> None:
-    """The passage is entered when the payment turns out to be durable."""
+    """The crossing is entered when the payment turns out to be durable."""
     _, terms = lane.agree()
     await lane.trade.deliver(terms, 0)
     assert lane.trade.gate.passages[0].outcome is Outcome.PASSED
@@ -384,7 +384,7 @@ async def test_a_broken_gate_takes_no_money() -> None:
 
 
 async def test_has_no_meter(lane: Gate) -> None:
-    """A passage has no registers and no pauses."""
+    """A crossing has no registers and no pauses."""
     _, terms = lane.agree()
     await lane.trade.pause(terms)
     for reading in (await lane.trade.read(terms), await lane.trade.end(terms)):
@@ -393,8 +393,8 @@ async def test_has_no_meter(lane: Gate) -> None:
 
 def test_two_offers_cannot_collect_the_same_debt() -> None:
     book = TrustBook(BOUND)
-    ended(book, trusted(book, passage(ANNA, 1)), State.UNPAID)
-    first, second = (passage(ANNA, number, arrears=FEE) for number in (2, 3))
+    ended(book, trusted(book, crossing(ANNA, 1)), State.UNPAID)
+    first, second = (crossing(ANNA, number, arrears=FEE) for number in (2, 3))
     book.begin_payment(first)
     assert book.due_from(ANNA.public_key) == 0
     with pytest.raises(RefusedError, match="another toll has paid the debt"):
@@ -404,7 +404,7 @@ def test_two_offers_cannot_collect_the_same_debt() -> None:
 
 
 async def test_an_account_is_known_for_thirty_days_by_what_it_has_paid() -> None:
-    clock, sale = ManualClock(), passage(ANNA, 1, state=State.SETTLED)
+    clock, sale = ManualClock(), crossing(ANNA, 1, state=State.SETTLED)
     book = TrustBook(BOUND, known=RecentPayments(clock.now_us))
     sale.paid, sale.credited = 2 * FEE, FEE
     book.known.add(sale, at_us=clock.now_us())
@@ -417,9 +417,9 @@ async def test_an_account_is_known_for_thirty_days_by_what_it_has_paid() -> None
 
 
 def test_a_buyer_owes_only_for_trusted_tolls_that_were_never_paid() -> None:
-    lost, refused = (passage(ANNA, number, state=State.UNPAID) for number in (1, 2))
-    repaid = passage(ANNA, 3, arrears=FEE, state=State.SETTLED)
-    under_way = passage(ANNA, 4, arrears=FEE)
+    lost, refused = (crossing(ANNA, number, state=State.UNPAID) for number in (1, 2))
+    repaid = crossing(ANNA, 3, arrears=FEE, state=State.SETTLED)
+    under_way = crossing(ANNA, 4, arrears=FEE)
     lost.on_trust, under_way.on_trust, repaid.paid = True, True, 2 * FEE
     assert arrears_after([under_way]) == arrears_after([lost, under_way]) == 0
     assert arrears_after([lost, refused, lost]) == 2 * FEE

@@ -45,9 +45,9 @@ def standing() -> tuple[Car, float]:
     anna = Car(car())
     journey = anna.plan("far", at_s=0)
     anna.depart(journey)
-    (passage,) = journey.route.passages
-    reaches_s = journey.reaches_s(passage)
-    anna.stand(at_m=passage.at_m, since_s=reaches_s)
+    (crossing,) = journey.route.passages
+    reaches_s = journey.reaches_s(crossing)
+    anna.stand(at_m=crossing.at_m, since_s=reaches_s)
     return anna, reaches_s
 
 

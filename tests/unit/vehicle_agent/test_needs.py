@@ -13,7 +13,7 @@ from vehicle_agent import (
     Itinerary,
     Park,
     Pass,
-    Passage,
+    RouteCrossing,
     SpendingLimits,
     destination_after,
 )
@@ -79,7 +79,7 @@ def test_wanted_energy_fits(charge: Charge, wanted_wh: int) -> None:
 
 def test_a_gate_makes_a_need() -> None:
     """Tolls come from the route."""
-    need = Pass.through(Passage("west", 10.0, 1.0), budget=7, vehicle_class="van")
+    need = Pass.through(RouteCrossing("west", 10.0, 1.0), budget=7, vehicle_class="van")
     assert need == Pass(gate="west", budget=7, vehicle_class="van")
 
 

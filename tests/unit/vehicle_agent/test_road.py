@@ -5,11 +5,11 @@ import pytest
 from vehicle_agent import (
     Gate,
     NoRouteError,
-    Passage,
     Place,
     Road,
     RoadMap,
     RoadNetwork,
+    RouteCrossing,
     UnknownPlaceError,
 )
 
@@ -51,18 +51,21 @@ def test_the_fastest_way_wins(network: RoadNetwork) -> None:
 
 
 def test_gates_come_in_order(network: RoadNetwork) -> None:
-    """Passages tell where and when each gate is met."""
+    """Crossings tell where and when each gate is met."""
     assert network.route("home", "work").passages == (
-        Passage("tunnel", 750, 37.5),
-        Passage("soon", 2_000, 100.0),
-        Passage("late", 2_500, 125.0),
+        RouteCrossing("tunnel", 750, 37.5),
+        RouteCrossing("soon", 2_000, 100.0),
+        RouteCrossing("late", 2_500, 125.0),
     )
 
 
 def test_gates_turn_with_the_way(network: RoadNetwork) -> None:
     """On the way back the same gates are met in the other order."""
-    passages = network.route("work", "mall").passages
-    assert [(passage.gate, passage.at_m) for passage in passages] == [("late", 500), ("soon", 1000)]
+    crossings = network.route("work", "mall").passages
+    assert [(crossing.gate, crossing.at_m) for crossing in crossings] == [
+        ("late", 500),
+        ("soon", 1000),
+    ]
 
 
 def test_one_way_roads_are_kept(network: RoadNetwork) -> None:

@@ -170,7 +170,7 @@ def test_each_of_two_lanes_is_a_barrier(car, at_m):
 @pytest.mark.parametrize(
     ("at_m", "speed_kmh", "sold_s"), [(24, 9, [0]), (26, 9, [0, 10]), (26, 0, [0]), (-26, 9, [0])]
 )
-def test_a_passage_is_over_once_the_car_drives_25_m_behind_the_gate(car, at_m, speed_kmh, sold_s):
+def test_a_crossing_is_over_once_the_car_drives_25_m_behind_the_gate(car, at_m, speed_kmh, sold_s):
     gate = ScriptedGate(car)
     car.start()
     car.stand(-2)

@@ -1,4 +1,4 @@
-"""Passages under gantries: which ones a car notices, and how it pays each once."""
+"""Crossings under gantries: which ones a car notices, and how it pays each once."""
 
 import pytest
 
@@ -37,7 +37,7 @@ def call(car, seller):
         (call, 9, call, 2),
     ],
 )
-def test_a_call_and_a_position_within_five_minutes_are_one_passage(
+def test_a_call_and_a_position_within_five_minutes_are_one_crossing(
     car, first, after_s, second, tolls
 ):
     ring, other = gantry(car), gantry(car, "bridge")
@@ -166,7 +166,7 @@ def test_only_listed_gantries_are_saved(car):
 @pytest.mark.parametrize(
     ("refusal", "told"), [(None, ["later: stopped", "Paid"]), (Ending.ENTRY_OPENS, [])]
 )
-def test_a_payment_that_was_not_taken_is_repeated_unless_the_passage_is_free(car, refusal, told):
+def test_a_payment_that_was_not_taken_is_repeated_unless_the_crossing_is_free(car, refusal, told):
     ring = gantry(car)
     ring.refusal, ring.delivers = refusal, False
     car.start()

@@ -1,4 +1,4 @@
-"""A toll at a gate is paid once for each passage."""
+"""A toll at a gate is paid once for each crossing."""
 
 import pytest
 

@@ -10,7 +10,7 @@ import pytest
 from ledger_core import TOKEN
 from parking_agent import TollSettings
 from parking_agent.settings import OfflineSettings
-from parking_agent.unpaid_passages import SeenPassage, UnpaidPassages
+from parking_agent.unpaid_crossings import SeenCrossing, UnpaidCrossings
 from tangleway.cli.running.toll_settings import TollOptions, join_as_toll_gate
 from tangleway.settings import load
 from tests.support.processes.running_command import run_here
@@ -56,7 +56,7 @@ def test_wrong_options_write_nothing():
         assert not Path("ring").exists()
 
 
-def test_staff_list_and_export_the_unpaid_passages():
+def test_staff_list_and_export_the_unpaid_crossings():
     joined(price="1")
     assert "is not a gantry" in run_here(*UNPAID).stderr
     joined(is_gantry=True, location="48,11", heading=0)
@@ -64,8 +64,8 @@ def test_staff_list_and_export_the_unpaid_passages():
     assert "never run with a camera" in run_here(*UNPAID).stderr
 
     now_us = time.time_ns() // 1_000
-    seen = [SeenPassage(now_us, "=F-RE 1"), SeenPassage(now_us - 10**7, "MÜ-X 2")]
-    UnpaidPassages(Path("ring/ring.plates")).update(seen, [], now_us=now_us)
+    seen = [SeenCrossing(now_us, "=F-RE 1"), SeenCrossing(now_us - 10**7, "MÜ-X 2")]
+    UnpaidCrossings(Path("ring/ring.plates")).update(seen, [], now_us=now_us)
     lines = run_here(*UNPAID).stdout.splitlines()
     assert [each[21:].strip() for each in lines] == ["plate", "MÜ-X 2", "=F-RE 1"]
     assert json.loads(run_here(*UNPAID, "--json").stdout)["passages"][0]["plate"] == "MÜ-X 2"

@@ -63,7 +63,7 @@ def delivering(service: Service = Service.CHARGE) -> DialogueState:
     [(Service.CHARGE, "Wh", 900), (Service.PARK, "s", 110), (Service.TOLL, "passage", 0)],
 )
 def test_each_service_counts_in_its_unit(service: Service, unit: str, delivered: int) -> None:
-    """Energy, time with overstay, or passages; a passage is one when it is paid."""
+    """Energy, time with overstay, or crossings; a crossing is one when it is paid."""
     memory = delivering(service)
     entry = SessionSummary(opened_at_us=1).entry(memory, 2)
     assert (entry.unit, entry.quantity) == (unit, delivered)
@@ -81,7 +81,7 @@ def test_the_bill_is_in_the_end_what_both_have_agreed_on() -> None:
 
 @pytest.mark.parametrize(("paid", "amount"), [(0, 0), (1_000, 1_000)])
 def test_a_toll_is_billed_when_it_is_paid(paid: int, amount: int) -> None:
-    """An unpaid passage is refused, not owed."""
+    """An unpaid crossing is refused, not owed."""
     memory = delivering(Service.TOLL)
     memory.state, memory.paid = State.SETTLED, paid
     assert billed(memory) == amount

@@ -179,10 +179,10 @@ async def test_accepted_tolls_do_not_close_a_gate(
 ) -> None:
     """They cost nothing before the car comes; a car with an agreement still passes."""
     monkeypatch.setattr(crowds, "DIALOGUES_MAX", room := 10)
-    passage = Cfp(service=Service.TOLL, needs=Needs(vehicle_class="car"))
+    crossing = Cfp(service=Service.TOLL, needs=Needs(vehicle_class="car"))
 
     async with town.playing(), open_shop(town, gate()) as shop, shopper(town) as anna:
-        car = await anna.agree(passage.service, passage.needs)
+        car = await anna.agree(crossing.service, crossing.needs)
         flood = anna.runtime.transport.connect(shop.desk.endpoint, key_of("gate").public_key)
         for number in range(2 * room):
             pair = KeyPair.from_seed(bytes([number] * 32))
@@ -191,7 +191,7 @@ async def test_accepted_tolls_do_not_close_a_gate(
                 number=0,
                 sender=pair.public_key,
                 reply_by_us=town.clock.now_us() + 10_000_000,
-                body=passage,
+                body=crossing,
             )
             await flood.send(seal(pair, call))
             while not isinstance(offer := unseal(await flood.receive()).body, Propose):
@@ -201,7 +201,7 @@ async def test_accepted_tolls_do_not_close_a_gate(
             while not isinstance(unseal(await flood.receive()).body, Confirm):
                 pass
 
-        (other,) = (await anna.offers(passage.service, passage.needs)).values()
+        (other,) = (await anna.offers(crossing.service, crossing.needs)).values()
         await other.reject("it was only a question")
         await car.pay()
         assert (await car.result()).state is State.SETTLED

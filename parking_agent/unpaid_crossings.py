@@ -1,4 +1,4 @@
-"""A gantry's file of the passages that are not paid, with their number plates as text.
+"""A gantry's file of the crossings that are not paid, with their number plates as text.
 
 It is apart from the journal, so that no backup keeps a plate. It has no write-ahead log, and SQLite
 overwrites deleted rows, so a deleted plate is no longer in the file.
@@ -21,28 +21,28 @@ from tangleway.basics.plate_text import plate_hash
 from tangleway.basics.private_files import make_private
 
 KEPT_US = 30 * US_PER_DAY
-"""How long an unpaid passage is kept. [µs]"""
+"""How long an unpaid crossing is kept. [µs]"""
 
 MATCH_US = 15 * S_PER_MINUTE * US_PER_S
-"""How much a car's time of a passage may differ from the camera's. The car estimates it from two
+"""How much a car's time of a crossing may differ from the camera's. The car estimates it from two
 positions, which may be late or far apart. [µs]"""
 
 
-class SeenPassage(NamedTuple):
-    """A passage as the camera has seen it."""
+class SeenCrossing(NamedTuple):
+    """A crossing as the camera has seen it."""
 
     at_us: int
     plate: str
 
 
-class PaidPassage(NamedTuple):
-    """A passage as its payer has named it."""
+class PaidCrossing(NamedTuple):
+    """A crossing as its payer has named it."""
 
     at_us: int
     payer: bytes
     plate_hash: bytes
 
-    def covers(self, seen: SeenPassage) -> bool:
+    def covers(self, seen: SeenCrossing) -> bool:
         """Return whether time and plate fit those of the camera."""
         if abs(seen.at_us - self.at_us) > MATCH_US:
             return False
@@ -53,17 +53,17 @@ class _Row(SQLModel, registry=registry()):
     """The base class of this file's table."""
 
 
-class _PassageRow(_Row, table=True):
+class _CrossingRow(_Row, table=True):
     __tablename__ = "unpaid_passage"
 
     at_us: int = Field(primary_key=True)
     plate: str = Field(primary_key=True)
 
 
-PASSAGES = _Row.metadata.tables["unpaid_passage"]
+CROSSINGS = _Row.metadata.tables["unpaid_passage"]
 
 
-class UnpaidPassages:
+class UnpaidCrossings:
     """The file of one gantry. Its methods block, and may raise an `UnavailableError`."""
 
     def __init__(self, file: Path) -> None:
@@ -78,30 +78,30 @@ class UnpaidPassages:
         return cls(journal.with_name(f"{gantry}.plates"))
 
     def update(
-        self, seen: Sequence[SeenPassage], paid: Sequence[PaidPassage], *, now_us: int
-    ) -> list[PaidPassage]:
-        """Add passages, and delete one for each payment. Return the payments that found none."""
+        self, seen: Sequence[SeenCrossing], paid: Sequence[PaidCrossing], *, now_us: int
+    ) -> list[PaidCrossing]:
+        """Add crossings, and delete one for each payment. Return the payments that found none."""
         with self._transaction(now_us) as file:
             if seen:
                 rows = [each._asdict() for each in seen]
-                file.execute(PASSAGES.insert().prefix_with("OR IGNORE"), rows)
+                file.execute(CROSSINGS.insert().prefix_with("OR IGNORE"), rows)
             return [each for each in paid if not _delete_nearest(file, each)]
 
-    def all(self, *, now_us: int) -> list[SeenPassage]:
-        """Return the unpaid passages, oldest first."""
+    def all(self, *, now_us: int) -> list[SeenCrossing]:
+        """Return the unpaid crossings, oldest first."""
         with self._transaction(now_us) as file:
-            rows = file.execute(select(PASSAGES).order_by(PASSAGES.c.at_us))
-            return [SeenPassage(*each) for each in rows]
+            rows = file.execute(select(CROSSINGS).order_by(CROSSINGS.c.at_us))
+            return [SeenCrossing(*each) for each in rows]
 
     @contextmanager
     def _transaction(self, now_us: int) -> Iterator[Connection]:
-        """Open the file, and delete the passages that are too old."""
+        """Open the file, and delete the crossings that are too old."""
         try:
             make_private(self.file)
             with self._engine.begin() as file:
                 file.exec_driver_sql("PRAGMA secure_delete = ON")
                 _Row.metadata.create_all(file)
-                file.execute(PASSAGES.delete().where(PASSAGES.c.at_us <= now_us - KEPT_US))
+                file.execute(CROSSINGS.delete().where(CROSSINGS.c.at_us <= now_us - KEPT_US))
                 yield file
         except (DBAPIError, OSError) as error:
             cause = error.orig if isinstance(error, DBAPIError) else error.strerror
@@ -111,12 +111,12 @@ class UnpaidPassages:
             ) from None  # The original error shows its statement, with plates.
 
 
-def _delete_nearest(file: Connection, paid: PaidPassage) -> bool:
-    """Delete the passage that fits a payment best; return whether there was one."""
-    row = PASSAGES.c
-    near = select(PASSAGES).where(row.at_us.between(paid.at_us - MATCH_US, paid.at_us + MATCH_US))
+def _delete_nearest(file: Connection, paid: PaidCrossing) -> bool:
+    """Delete the crossing that fits a payment best; return whether there was one."""
+    row = CROSSINGS.c
+    near = select(CROSSINGS).where(row.at_us.between(paid.at_us - MATCH_US, paid.at_us + MATCH_US))
     for at_us, plate in file.execute(near.order_by(func.abs(row.at_us - paid.at_us))).all():
-        if paid.covers(SeenPassage(at_us, plate)):
-            file.execute(PASSAGES.delete().where(row.at_us == at_us, row.plate == plate))
+        if paid.covers(SeenCrossing(at_us, plate)):
+            file.execute(CROSSINGS.delete().where(row.at_us == at_us, row.plate == plate))
             return True
     return False

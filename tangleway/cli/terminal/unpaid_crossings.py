@@ -1,4 +1,4 @@
-"""Shows a gantry's staff the passages that are not paid."""
+"""Shows a gantry's staff the crossings that are not paid."""
 
 from datetime import UTC, datetime
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 from ledger_core import InputError
 from ledger_core.units import US_PER_S
 from parking_agent import TollSettings
-from parking_agent.unpaid_passages import UnpaidPassages
+from parking_agent.unpaid_crossings import UnpaidCrossings
 from tangleway.basics.text_table import table_lines
 from tangleway.basics.workbooks import SalesTable
 from tangleway.cli.files.own_sales import sales_files
@@ -20,13 +20,13 @@ HEAD = ("time", "plate")
 
 
 def show_unpaid(config: Path, *, output: Path, form: TableFormat | None, json: bool) -> None:
-    """Print a gantry's unpaid passages, or write them to a file."""
+    """Print a gantry's unpaid crossings, or write them to a file."""
     config = config / "toll.toml" if config.is_dir() else config
-    passages = _list_of(config).all(now_us=SystemClock().now_us())
+    crossings = _list_of(config).all(now_us=SystemClock().now_us())
     adopt_time_zone(config)
     rows = [
         (datetime.fromtimestamp(at_us // US_PER_S, UTC).astimezone(), plate)
-        for at_us, plate in passages
+        for at_us, plate in crossings
     ]
 
     if output != PRINTED or (form is not None and not json):
@@ -47,11 +47,11 @@ def show_unpaid(config: Path, *, output: Path, form: TableFormat | None, json: b
         )
 
 
-def _list_of(config: Path) -> UnpaidPassages:
+def _list_of(config: Path) -> UnpaidCrossings:
     if not read_table(config).get("gantry"):
         raise InputError(f"{config} is not a gantry: name the settings file of one")
     settings = load(config, TollSettings)
-    unpaid = UnpaidPassages.beside(sales_files(config)[0].journal, gantry=settings.name)
+    unpaid = UnpaidCrossings.beside(sales_files(config)[0].journal, gantry=settings.name)
     if not unpaid.file.exists():
         raise InputError(
             f"{settings.name} has never run with a camera: add [gate.camera], and start it again"
