@@ -8,7 +8,7 @@ from itertools import islice
 
 from vehicle_agent.car import Car
 from vehicle_agent.errors import NoRouteError
-from vehicle_agent.policy import BuyingPolicy, Offer, Wish
+from vehicle_agent.policy import BuyingPolicy, Offer, OfferConditions
 from vehicle_agent.road import NO_GATES, Route
 
 ROUTES_MAX = 32
@@ -116,7 +116,7 @@ class Ways:
             detour_m=way.route.length_m - shortest_m,
         )
         try:
-            return float(self._policy.score(offer, Wish(budget=self._toll_max())))
+            return float(self._policy.score(offer, OfferConditions(budget=self._toll_max())))
         except Exception as error:  # noqa: BLE001 (a user's policy may expect only sellers)
             cause = error.__cause__ or error
             self._car.alerts["policy"] = (

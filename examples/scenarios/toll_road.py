@@ -8,7 +8,7 @@ import tangleway as tw
 def driver(hour_value):
     """Return a car whose driver would pay so much to save an hour."""
 
-    def score(offer, _wish):
+    def score(offer, _conditions):
         return offer.price / 1_000_000 + hour_value * offer.duration_s / 3600
 
     car = {"name": f"car-{hour_value}", "place": "west", "funds": "10", "policy": score}

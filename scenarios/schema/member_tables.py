@@ -29,7 +29,7 @@ from tangleway.extra_settings.grid import FeederSettings
 from tangleway.extra_settings.till import TillSettings
 from tangleway.runtime import AgentSettings, Name
 from tangleway.settings import MONEY
-from vehicle_agent import Charge, Drive, HomeWish, Itinerary, Park, VehicleSettings
+from vehicle_agent import Charge, Drive, HomeChargeRequest, Itinerary, Park, VehicleSettings
 from vehicle_agent.needs import StorySeconds
 
 FEEDER_FINDS = frozenset({"position_m", "limit_topic", "others_topic", "load_topic"})
@@ -164,7 +164,7 @@ class Buyer(Member, frozen=True, kw_only=True, forbid_unknown_fields=True):
     NAME-2 ..."""
     vary: Variety = Variety()
     """Random differences between the vehicles that this table creates."""
-    wish: HomeWish | None = None
+    wish: HomeChargeRequest | None = None
     """The departure time and requested energy of a real car that charges at home. It replaces the
     itinerary. The runner adds the broker's address."""
 

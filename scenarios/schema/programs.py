@@ -44,7 +44,7 @@ CHARGER = program_of("charger_agent.__main__")
 CAR_PARK = program_of("parking_agent.__main__")
 TOLL_GATE = program_of("parking_agent.toll")
 VEHICLE = program_of("vehicle_agent.__main__")
-CAR_WITH_WISH = replace(VEHICLE, ends_by_itself=False)
+HOME_CHARGING_CAR = replace(VEHICLE, ends_by_itself=False)
 """A car without an itinerary: it charges whenever it is plugged in."""
 STRANGER = program_of(BEHAVIOURS[MEDDLES].module)
 

@@ -26,8 +26,8 @@ from scenarios.schema.member_tables import (
 )
 from scenarios.schema.programs import (
     CAR_PARK,
-    CAR_WITH_WISH,
     CHARGER,
+    HOME_CHARGING_CAR,
     OTHER_SELLERS,
     STRANGER,
     TOLL_GATE,
@@ -209,8 +209,8 @@ def _vehicle_agents(scenario: Scenario, table: VehicleTable, roads: RoadMap) -> 
                 **_vehicle_settings(scenario, table, name),
             )
         else:
-            # The settings of a car with a wish must not name a place.
-            yield new_agent(scenario, CAR_WITH_WISH, table, name=name, place="")
+            # The settings of a car with a charge request must not name a place.
+            yield new_agent(scenario, HOME_CHARGING_CAR, table, name=name, place="")
 
 
 def _vehicle_settings(scenario: Scenario, table: VehicleTable, name: str) -> dict[str, Any]:

@@ -27,8 +27,8 @@ class PaysWith(StrEnum):
     CAR_ID = "car_id"
     """With a car that identifies itself when it is plugged in, and that the visitor has linked to a
     prepaid card."""
-    WISH = "wish"
-    """Through the car's own agent, which charges according to the wish in its settings. The visitor
+    CHARGE_REQUEST = "wish"
+    """Through the car's own agent, which charges according to the charge request in its settings. The visitor
     has the same name as that vehicle."""
 
 

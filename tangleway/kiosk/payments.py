@@ -131,7 +131,7 @@ class GroupedPayments(Payments, Protocol):
         """Return the name of a payer's price group; empty for the public price."""
 
 
-class ChargeWish(NamedTuple):
+class ChargeRequest(NamedTuple):
     """When a payer's car must be ready, and how much it usually needs."""
 
     ready_by: dt.time
@@ -143,13 +143,13 @@ class ChargeWish(NamedTuple):
 
 @runtime_checkable
 class WishingPayments(Payments, Protocol):
-    """A payment service whose payers can have the same wish for all their charges."""
+    """A payment service whose payers can have the same charge request for all their charges."""
 
     time_zone: str
-    """The zone of the wishes at sites that name none; empty for the machine's."""
+    """The zone of the charge requests at sites that name none; empty for the machine's."""
 
-    def wish_of(self, payer: str) -> ChargeWish | None:
-        """Return a payer's wish; None to charge at once."""
+    def wish_of(self, payer: str) -> ChargeRequest | None:
+        """Return a payer's charge request; None to charge at once."""
 
 
 @runtime_checkable

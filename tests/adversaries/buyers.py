@@ -94,12 +94,12 @@ COUNTS = priced(Service.DATA, "publisher", ElementKind.MESSAGES, 10 * COUNT_PRIC
 
 async def charge(town: Town, script: Script) -> str | None:
     """A car wants energy, and to drive home; an honest seller is there as well."""
-    wish = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH), Drive(to="home")))
-    wish = msgspec.structs.replace(wish, policy="cheapest")
+    charge_request = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH), Drive(to="home")))
+    charge_request = msgspec.structs.replace(charge_request, policy="cheapest")
     async with (
         any_seller(town, "honest", ENERGY, Script(), position_m=MILL) as honest,
         any_seller(town, "crook", ENERGY, script, position_m=MILL) as crook,
-        troubled(town, wish, "vehicle", script) as life,
+        troubled(town, charge_request, "vehicle", script) as life,
     ):
         is_served = await happens(
             lambda: honest.has_sold.is_set() or has_charged(town) or life.done(), within_s=SERVED_S
@@ -191,7 +191,7 @@ def most_due(seller: AnySeller) -> float:
 
 async def crowd(town: Town, script: Script) -> str | None:
     """One hand has more sellers near by than are asked at a time; an honest one is behind them."""
-    wish = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH),))
+    charge_request = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH),))
     async with AsyncExitStack() as stack:
         stack.enter_context(mock.patch.object(bargaining, "SELLERS_ASKED_MAX", ASKED))
         honest = await stack.enter_async_context(
@@ -203,7 +203,7 @@ async def crowd(town: Town, script: Script) -> str | None:
             )
             for number in range(ASKED + 1)
         ]
-        life = await stack.enter_async_context(troubled(town, wish, "vehicle", script))
+        life = await stack.enter_async_context(troubled(town, charge_request, "vehicle", script))
 
         def is_served() -> bool:
             return any(each.has_sold.is_set() for each in (honest, *crooks))
@@ -215,10 +215,10 @@ async def crowd(town: Town, script: Script) -> str | None:
 async def market(town: Town, script: Script) -> str | None:
     """A car charges four times among many sellers, each of which may cheat in a way of its own."""
     charges = (Charge(budget=BUDGET, energy_wh=NEED_WH),) * CHARGES
-    wish = car(
+    charge_request = car(
         itinerary=(*charges, Drive(to="home")), purse=SpendingLimits(daily_loss_max=LOSS_MAX)
     )
-    wish = msgspec.structs.replace(wish, policy="cheapest")
+    charge_request = msgspec.structs.replace(charge_request, policy="cheapest")
     async with AsyncExitStack() as stack:
         await stack.enter_async_context(
             any_seller(town, "honest", ENERGY, Script(), position_m=MILL)
@@ -229,7 +229,7 @@ async def market(town: Town, script: Script) -> str | None:
             )
             for name in (f"crook-{number:02}" for number in range(CROOKS))
         ]
-        life = await stack.enter_async_context(troubled(town, wish, "vehicle", script))
+        life = await stack.enter_async_context(troubled(town, charge_request, "vehicle", script))
         is_done, before_wh, until_s = False, -SLOW_WH, 0
         while not is_done and charged_wh(town) >= before_wh + SLOW_WH:  # However slowly.
             before_wh, until_s = charged_wh(town), until_s + SERVED_S
@@ -249,12 +249,12 @@ async def market(town: Town, script: Script) -> str | None:
 
 async def toll(town: Town, script: Script) -> str | None:
     """A car comes to a gate; there is a longer way without one."""
-    wish = car(
+    charge_request = car(
         place="square", itinerary=(Drive(to="far"),), purse=SpendingLimits(toll_max=TOLL_MAX)
     )
     async with (
         any_seller(town, "crook", CROSSING, script, position_m=GATE_M, agent="gate") as crook,
-        troubled(town, wish, "vehicle", script) as life,
+        troubled(town, charge_request, "vehicle", script) as life,
     ):
         has_arrived = await happens(life.done, within_s=SERVED_S)
         before = paid_to(town, "crook")
@@ -273,7 +273,7 @@ async def false_gate(town: Town, script: Script) -> str | None:
     (gate,) = ROADS.gates
     key = key_of("gate").public_key.hex() if has_key else ""
     roads = msgspec.structs.replace(ROADS, gates=(msgspec.structs.replace(gate, key=key),))
-    wish = car(
+    charge_request = car(
         place="square",
         itinerary=(Drive(to="far"),),
         purse=SpendingLimits(toll_max=TOLL_MAX),
@@ -284,7 +284,7 @@ async def false_gate(town: Town, script: Script) -> str | None:
     async with (
         any_seller(town, "gate", CROSSING, Script(), position_m=GATE_M),
         any_seller(town, "crook", CROSSING, script, position_m=at_m, agent=name),
-        troubled(town, wish, "vehicle", script) as life,
+        troubled(town, charge_request, "vehicle", script) as life,
     ):
         has_arrived = await happens(life.done, within_s=SERVED_S)
     if paid := paid_to(town, "crook"):
@@ -314,10 +314,10 @@ async def bay_data(town: Town, script: Script) -> str | None:
 
 async def park(town: Town, script: Script) -> str | None:
     """A car parks for an hour, and has to get out and pay, once."""
-    wish = car(itinerary=(Park(budget=2 * STAY, duration_s=STAY_S), Drive(to="home")))
+    charge_request = car(itinerary=(Park(budget=2 * STAY, duration_s=STAY_S), Drive(to="home")))
     async with (
         any_seller(town, "crook", BAY, script) as crook,
-        troubled(town, wish, "vehicle", script) as life,
+        troubled(town, charge_request, "vehicle", script) as life,
     ):
         is_out = await happens(lambda: has_gone_on(town) or life.done(), within_s=5 * STAY_S)
         await cash_all(town, crook)
@@ -343,11 +343,11 @@ async def promise(town: Town, script: Script) -> str | None:
 
 async def leave(town: Town, script: Script) -> str | None:
     """A car stands in a car park and knows of no stay there; another one is kilometres away."""
-    wish = car(place="square", itinerary=(Leave(budget=2 * STAY),))
+    charge_request = car(place="square", itinerary=(Leave(budget=2 * STAY),))
     async with (
         any_seller(town, "crook", BAY, script, agent="alpha"),
         any_seller(town, "honest", BAY, Script(), position_m=SQUARE, agent="square"),
-        troubled(town, wish, "vehicle", script) as life,
+        troubled(town, charge_request, "vehicle", script) as life,
     ):
         is_out = await happens(
             lambda: life.done() or paid_to(town, "honest") > 0, within_s=SERVED_S
@@ -359,10 +359,10 @@ async def leave(town: Town, script: Script) -> str | None:
 
 async def restart(town: Town, script: Script) -> str | None:
     """A car's program crashes: an honest seller loses a slice at most, and only in an outage."""
-    wish = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH),), policy="cheapest")
+    charge_request = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH),), policy="cheapest")
     async with (
         any_seller(town, "honest", ENERGY, Script(), position_m=MILL) as honest,
-        troubled(town, wish, "vehicle", script) as life,
+        troubled(town, charge_request, "vehicle", script) as life,
     ):
         await happens(life.done, within_s=SERVED_S)
         await cash_all(town, honest)

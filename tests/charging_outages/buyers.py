@@ -10,9 +10,9 @@ from tangleway.kiosk import Kiosk, PrepaidCards
 from tangleway.runtime import BuyerSessions
 from tests.support.patience import beside
 from tests.support.town.home_car import CarData
-from vehicle_agent import VehicleSettings, wish_agent
+from vehicle_agent import VehicleSettings, home_charging_agent
+from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions, CarValue
-from vehicle_agent.wish import HomeWish
 
 MONEY = 5_000_000
 """What each buyer may spend. [base units]"""
@@ -57,12 +57,18 @@ async def home_car(outlet, settings, runtime, *, misses_drive=False):
     """
     data = CarData(runtime.clock, plugged=1, charging=0)
     topics = CarDataOptions(plugged="p", charging="c", charge="s")
-    wish = HomeWish(seller="site", outlet="odd", at_most=MONEY, by="07:00", data=topics)
-    at_home = VehicleSettings(
-        name="car", network=settings.network, key_file="unused", ledger=settings.ledger, wish=wish
+    charge_request = HomeChargeRequest(
+        seller="site", outlet="odd", at_most=MONEY, by="07:00", data=topics
     )
-    with mock.patch.object(wish_agent, "MqttCar", return_value=data):
-        agent = wish_agent.WishAgent(at_home, runtime)
+    at_home = VehicleSettings(
+        name="car",
+        network=settings.network,
+        key_file="unused",
+        ledger=settings.ledger,
+        wish=charge_request,
+    )
+    with mock.patch.object(home_charging_agent, "MqttCar", return_value=data):
+        agent = home_charging_agent.HomeChargingAgent(at_home, runtime)
 
     async with beside(agent.run()):
         for _ in range(int(HOME_LIFE_S) // 2):

@@ -15,9 +15,9 @@ from tests.harm_search.limits import KWH_PRICE
 from tests.harm_search.outcome import Harm, Outcome, Victim
 from tests.harm_search.street import Visit
 from tests.support.town.home_car import CarData
-from vehicle_agent import VehicleSettings, wish_agent
+from vehicle_agent import VehicleSettings, home_charging_agent
+from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions
-from vehicle_agent.wish import HomeWish
 
 ARRIVES_S, LEAVES_S = 600.0, 4_200.0
 """The car's night: long enough to charge after the longest fault. [s]"""
@@ -25,7 +25,7 @@ ARRIVES_S, LEAVES_S = 600.0, 4_200.0
 WANTED_WH = 6_000
 """What the battery lacks until it has what its owner wishes. [Wh]"""
 
-WISH = HomeWish(
+CHARGE_REQUEST = HomeChargeRequest(
     seller="mill",
     outlet="0",
     at_most=25 * KWH_PRICE,
@@ -46,16 +46,21 @@ class HomeCharging(Extras):
     handles_cables = True
 
     def install(self, stack: ExitStack) -> None:
-        """Let anna's agent follow a wish, with data from the car at the cable."""
+        """Let anna's agent follow a charge request, with data from the car at the cable."""
         self._anna = self.world.process("anna")
         self._data = CarData(self._anna.clock, plugged=0, charging=0)
         self._is_morning = asyncio.Event()
-        stack.enter_context(mock.patch.object(wish_agent, "MqttCar", return_value=self._data))
+        stack.enter_context(
+            mock.patch.object(home_charging_agent, "MqttCar", return_value=self._data)
+        )
         self._anna.agent_type = lambda *where: SimpleNamespace(run=partial(self._run, *where))
 
     async def _run(self, settings: VehicleSettings, runtime: Runtime) -> None:
-        agent = wish_agent.WishAgent(
-            msgspec.structs.replace(settings, wish=WISH, itinerary=(), place="", road=None), runtime
+        agent = home_charging_agent.HomeChargingAgent(
+            msgspec.structs.replace(
+                settings, wish=CHARGE_REQUEST, itinerary=(), place="", road=None
+            ),
+            runtime,
         )
         await run_until_first_done(agent.run(), self._is_morning.wait())
 
@@ -81,7 +86,7 @@ class HomeCharging(Extras):
 
     @property
     def _outlet(self) -> Any:
-        return self.street.outlets[WISH.seller, WISH.outlet]
+        return self.street.outlets[CHARGE_REQUEST.seller, CHARGE_REQUEST.outlet]
 
     async def _let_guest_charge(self) -> None:
         self._outlet.plug_in("guest", GUEST, Visit())
@@ -100,7 +105,7 @@ class HomeCharging(Extras):
             if pick("anna data.reports charging", True, {"never": False}):
                 self._data.say(charging=outlet.power_w > 0)
             if pick("anna data.reports the charge", True, {"never": False}):
-                self._data.say(charge=WISH.to_percent - 100 * missing_wh / capacity_wh)
+                self._data.say(charge=CHARGE_REQUEST.to_percent - 100 * missing_wh / capacity_wh)
 
     async def measure(self, outcome: Outcome) -> None:
         """Record what anna's own car has got, and what she has paid."""

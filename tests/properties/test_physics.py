@@ -27,7 +27,7 @@ from vehicle_agent import (
     BatteryModel,
     CurvePoint,
     Offer,
-    Wish,
+    OfferConditions,
     choose,
     counter_offer,
     is_acceptable,
@@ -195,9 +195,9 @@ def test_a_site_shares_all_it_has(demands_w: dict[str, int], limit_w: int) -> No
     assert all(power_w <= min(cut_w) + 1 for power_w in shares_w.values() if cut_w)
 
 
-@given(energy=prices, load=st.floats(-1, 3), at_s=st.floats(0, 1e7), wish=prices)
+@given(energy=prices, load=st.floats(-1, 3), at_s=st.floats(0, 1e7), charge_request=prices)
 def test_charging_prices_stay_above_their_floor(
-    energy: int, load: float, at_s: float, wish: int
+    energy: int, load: float, at_s: float, charge_request: int
 ) -> None:
     """P5: never free, never above the dearest load, never below the floor of a concession."""
     base = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=energy),))
@@ -205,10 +205,10 @@ def test_charging_prices_stay_above_their_floor(
     offered = present_tariff(pricing, load=load, at_s=at_s)
     price = offered.price(ElementKind.ENERGY)
     assert energy <= price <= -(-energy * 3 // 2)
-    asked = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=wish),), maximum=1)
+    asked = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=charge_request),), maximum=1)
     conceded = conceded_tariff(offered, asked, floor_percent=90).price(ElementKind.ENERGY)
     assert price * 9 / 10 <= conceded <= price
-    assert conceded >= min(wish, price)
+    assert conceded >= min(charge_request, price)
 
 
 @given(time=prices, more=st.integers(0, 10**9), occupancy=st.floats(-1, 3), at_s=st.floats(0, 1e7))
@@ -232,31 +232,38 @@ offers = st.builds(
     detour_s=st.floats(0, 10_000),
     detour_m=st.floats(0, 100_000),
 )
-wishes = st.builds(Wish, budget=st.integers(1, 10**7), time_left_s=st.none() | st.floats(0, 10_000))
+charge_requests = st.builds(
+    OfferConditions, budget=st.integers(1, 10**7), time_left_s=st.none() | st.floats(0, 10_000)
+)
 
 
 @given(
     several=st.lists(offers, max_size=8, unique_by=lambda offer: offer.seller),
-    wish=wishes,
+    charge_request=charge_requests,
     name=st.sampled_from(sorted(POLICIES)),
     shuffle=st.randoms(use_true_random=False),
 )
 def test_a_choice_is_a_function_of_the_offers(
-    several: list[Offer], wish: Wish, name: str, shuffle: random.Random
+    several: list[Offer], charge_request: OfferConditions, name: str, shuffle: random.Random
 ) -> None:
     """P6: the order of offers does not matter, and no choice may exceed the budget."""
     policy = load_policy(name)
-    chosen = choose(several, policy, wish)
+    chosen = choose(several, policy, charge_request)
     mixed = several.copy()
     shuffle.shuffle(mixed)
-    assert choose(mixed, policy, wish) == chosen
-    assert (chosen is None) == (not any(is_acceptable(offer, wish) for offer in several))
-    assert chosen is None or max(chosen.price, chosen.amount_max) <= wish.budget
+    assert choose(mixed, policy, charge_request) == chosen
+    assert (chosen is None) == (not any(is_acceptable(offer, charge_request) for offer in several))
+    assert chosen is None or max(chosen.price, chosen.amount_max) <= charge_request.budget
 
 
-@given(energy=prices, minimum=st.integers(0, 10**6), wish=wishes, cap=st.none() | prices)
+@given(
+    energy=prices,
+    minimum=st.integers(0, 10**6),
+    charge_request=charge_requests,
+    cap=st.none() | prices,
+)
 def test_counter_offers_ask_for_less(
-    energy: int, minimum: int, wish: Wish, cap: int | None
+    energy: int, minimum: int, charge_request: OfferConditions, cap: int | None
 ) -> None:
     """P5, P6: a counter-offer is a tariff that is nowhere dearer and stays within the budget."""
     tariff = Tariff(
@@ -265,12 +272,12 @@ def test_counter_offers_ask_for_less(
         maximum=None if cap is None else max(cap, minimum),
     )
     for policy in POLICIES.values():
-        asked = counter_offer(tariff, policy, wish, counters_made=0)
+        asked = counter_offer(tariff, policy, charge_request, counters_made=0)
         if asked is not None:
             assert 0 < asked.price(ElementKind.ENERGY) <= energy
             assert asked.minimum <= minimum
             assert asked.maximum is not None
-            assert asked.minimum <= asked.maximum <= max(wish.budget, asked.minimum)
+            assert asked.minimum <= asked.maximum <= max(charge_request.budget, asked.minimum)
             assert msgspec.convert(msgspec.to_builtins(asked), Tariff) == asked
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from ledger_core import parse_records
 from tangleway.runtime import MemoryJournal
-from tests.released.wishes import Night, wish
+from tests.released.wishes import Night, charge_request
 from tests.support.town.home_car import HomeCar
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import GRANT, Town
@@ -30,8 +30,16 @@ async def test_a_charge_continues_after_the_upgrade_with_its_proof_and_limit(rel
         for entry in entries:
             await journal.save(entry)
 
-    async with town.playing(step_s=0.5), open_shop(town, charger()), car.living(wish=wish()):
+    async with (
+        town.playing(step_s=0.5),
+        open_shop(town, charger()),
+        car.living(wish=charge_request()),
+    ):
         await town.clock.sleep(240)
     (charge,) = await car.charges()
     assert charge.ended
-    assert GRANT - town.balance("anna") == charge.paid == pytest.approx(wish().at_most, abs=5)
+    assert (
+        GRANT - town.balance("anna")
+        == charge.paid
+        == pytest.approx(charge_request().at_most, abs=5)
+    )

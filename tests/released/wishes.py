@@ -16,9 +16,9 @@ from tangleway.settings import from_table
 from tests.support.town.home_car import HomeCar
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import Town
-from vehicle_agent import HomeWish
+from vehicle_agent import HomeChargeRequest
 
-WISH = """
+CHARGE_REQUEST = """
 seller = "mill"
 outlet = "left"
 to_percent = 80
@@ -39,15 +39,19 @@ class Night(msgspec.Struct):
     notes: dict[str, dict[str, bytes]]
 
 
-def wish():
-    return from_table(tomllib.loads(WISH), HomeWish, path="car.toml")
+def charge_request():
+    return from_table(tomllib.loads(CHARGE_REQUEST), HomeChargeRequest, path="car.toml")
 
 
 async def half_charged():
     town = await Town.of("anna", speed=1)
     known, began_us = len(town.ledger.records), town.clock.now_us()
     car = HomeCar(town, pytest.MonkeyPatch())
-    async with town.playing(step_s=0.5), open_shop(town, charger()), car.living(wish=wish()):
+    async with (
+        town.playing(step_s=0.5),
+        open_shop(town, charger()),
+        car.living(wish=charge_request()),
+    ):
         await car.until_charged(wh=400)
         return Night(
             (town.clock.now_us() - began_us) / 1e6,

@@ -153,8 +153,8 @@ def test_a_price_function_knows_hour_occupancy_and_needs():
     [
         (town(hook=lambda request: request.load), AttributeError),
         (town(hook=lambda request: [0.4]), TypeError),
-        (town(policy=lambda offer, wish: 1 / 0), ZeroDivisionError),
-        (town(policy=lambda offer, wish: None), TypeError),
+        (town(policy=lambda offer, charge_request: 1 / 0), ZeroDivisionError),
+        (town(policy=lambda offer, charge_request: None), TypeError),
     ],
 )
 def test_an_own_function_ends_the_simulation_with_its_error(scenario, error):

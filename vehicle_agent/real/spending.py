@@ -1,7 +1,7 @@
 """The money that a real car may spend, within its owner's limits.
 
-The limits of the car's purse apply, which `Budget` checks. A car with a `HomeWish` also has that
-wish's `at_most`, for a day that begins at its time `by`. After a restart, both are computed again
+The limits of the car's purse apply, which `Budget` checks. A car with a `HomeChargeRequest` also has that
+charge request's `at_most`, for a day that begins at its time `by`. After a restart, both are computed again
 from the purchases in the journal.
 """
 
@@ -17,7 +17,7 @@ from tangleway.negotiation import DialogueState, Role, Service, at_stake, needed
 from tangleway.negotiation.arrears import arrears_after
 from tangleway.runtime import BuyerSession, Entry, Runtime
 from vehicle_agent.budget import MONTH_S, SPEND_MAX, Budget, Expenses, SpendingLimits
-from vehicle_agent.wish import HomeWish
+from vehicle_agent.charge_request import HomeChargeRequest
 
 WEEK_DAYS = 7
 
@@ -36,7 +36,7 @@ class SpentMoney(msgspec.Struct, frozen=True, kw_only=True):
 class CarBudget:
     """The money for the purchases of one car.
 
-    A charge that runs when the day of a wish begins counts for both days, by the energy of each.
+    A charge that runs when the day of a charge request begins counts for both days, by the energy of each.
 
     Args:
         passes_barriers: Returns whether the car lists a toll gate or a car park.
@@ -47,13 +47,13 @@ class CarBudget:
         purse: SpendingLimits,
         runtime: Runtime,
         *,
-        wish: HomeWish | None = None,
+        charge_request: HomeChargeRequest | None = None,
         kwh_price_max: int | None = None,
         passes_barriers: Callable[[], bool] = lambda: False,
     ) -> None:
         self._passes_barriers = passes_barriers
         self.purse, self.kwh_price_max = purse, kwh_price_max
-        self._wish = wish
+        self._charge_request = charge_request
         self._clock = runtime.clock
         self._journal = runtime.journal
         self._dialogues: tuple[str, ...] = ()
@@ -100,26 +100,26 @@ class CarBudget:
         ]
 
     def latest_charge(self) -> tuple[str, ...]:
-        """Return the id of a wish's latest charge, hexadecimal; none if there is none."""
-        return self._dialogues[-1:] if self._wish else ()
+        """Return the id of a charge request's latest charge, hexadecimal; none if there is none."""
+        return self._dialogues[-1:] if self._charge_request else ()
 
     def left(self) -> int:
         """Return how much the car may spend now. [base units]"""
-        if self._wish is None:
+        if self._charge_request is None:
             return self._limits.allowed(SPEND_MAX)
         now_us = self._clock.now_us()
-        day_us = latest_time_us(self._wish.by, now_us)
+        day_us = latest_time_us(self._charge_request.by, now_us)
         spent_today = sum(
             cost_since(charge, day_us, began_us=began_us)
             for began_us, charge in self._charges
             if began_us <= now_us + US_PER_DAY  # Otherwise the clock was wrong.
         )
-        return self._limits.allowed(max(0, self._wish.at_most - spent_today))
+        return self._limits.allowed(max(0, self._charge_request.at_most - spent_today))
 
     @property
     def has_limit(self) -> bool:
         """Whether the owner has limited what the car may spend."""
-        return self._wish is not None or self.purse.room(spent=0, held=0) < SPEND_MAX
+        return self._charge_request is not None or self.purse.room(spent=0, held=0) < SPEND_MAX
 
     def daily_need(self) -> int:
         """Return the cost of the dearest of the last seven days, or of two tolls. [base units]"""

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 USUAL_ORDER = ("name", "badge", "group", "limit")
 """The columns of a file whose heading is missing, or is not understood."""
 
-WISH_FIELDS = ("ready by", "kwh", "minimum kwh", "own outlet")
+REQUEST_FIELDS = ("ready by", "kwh", "minimum kwh", "own outlet")
 """Further columns, which are only found by their headings."""
 
 ENERGY_WORDS = r"kwh|[eé]nerg(y|ie|[ií]a|i)"

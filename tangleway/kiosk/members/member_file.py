@@ -4,7 +4,7 @@ Each row has a name, a badge, a price group and a monthly limit; the last two ma
 with the same name are one member with several badges. The file is read as spreadsheets save it:
 with any usual separator and encoding, and with its columns in any order if it has a heading.
 
-With a heading, a row may also have a wish and an own outlet. If one of these cannot be used, the
+With a heading, a row may also have a charge request and an own outlet. If one of these cannot be used, the
 member still charges: at once, or with a tap.
 """
 
@@ -20,16 +20,16 @@ from structlog.typing import FilteringBoundLogger
 
 from ledger_core import Currency, InputError
 from tangleway.kiosk.members.badges import other_notations, plain_badge
+from tangleway.kiosk.members.charge_requests import read_charge_request
 from tangleway.kiosk.members.headings import (
     ENERGY_WORDS,
+    REQUEST_FIELDS,
     UNRELATED,
     USUAL_ORDER,
-    WISH_FIELDS,
     column_places,
     is_heading,
 )
-from tangleway.kiosk.members.wishes import read_wish
-from tangleway.kiosk.payments import ChargeWish
+from tangleway.kiosk.payments import ChargeRequest
 from tangleway.records.past import table_text
 
 SEPARATORS = ";\t,"
@@ -86,7 +86,7 @@ class MemberList(NamedTuple):
     """The first row of each member."""
     problems: tuple[str, ...] = ()
     """A sentence for each row or column that cannot be used."""
-    wishes: Mapping[str, ChargeWish] = {}
+    charge_requests: Mapping[str, ChargeRequest] = {}
     """By the member's name."""
     own_outlets: Mapping[str, str] = {}
     """The members' names, by their outlets in lower case."""
@@ -162,25 +162,35 @@ def read_members(text: str, currency: Currency) -> MemberList:
         rows.setdefault(member, number)
         by_badge[badge] = member
         usable[f"row {number} ({member.name})"] = cells
-    wishes, own_outlets = _wishes(usable, problems), _own_outlets(usable, problems)
-    return MemberList(by_badge, rows, tuple(problems), wishes, own_outlets)
+    charge_requests, own_outlets = (
+        _charge_requests(usable, problems),
+        _own_outlets(usable, problems),
+    )
+    return MemberList(by_badge, rows, tuple(problems), charge_requests, own_outlets)
 
 
-def _wishes(rows: Mapping[str, Mapping[str, str]], problems: list[str]) -> dict[str, ChargeWish]:
-    """Return each member's first wish, and add those that cannot be used to `problems`."""
-    wishes: dict[str, ChargeWish] = {}
+def _charge_requests(
+    rows: Mapping[str, Mapping[str, str]], problems: list[str]
+) -> dict[str, ChargeRequest]:
+    """Return each member's first charge request, and add those that cannot be used to `problems`."""
+    charge_requests: dict[str, ChargeRequest] = {}
     for row, cells in rows.items():
         try:
-            wish = read_wish(cells["ready by"], cells["kwh"], cells["minimum kwh"])
+            charge_request = read_charge_request(
+                cells["ready by"], cells["kwh"], cells["minimum kwh"]
+            )
         except InputError as error:
             problems.append(f"{row}: {error}")
             continue
-        if wish and wishes.setdefault(cells["name"], wish) != wish:
+        if (
+            charge_request
+            and charge_requests.setdefault(cells["name"], charge_request) != charge_request
+        ):
             problems.append(
                 f"{row}: the time and kWh of this member's earlier row apply: make them equal, or"
                 " tell the names apart"
             )
-    return wishes
+    return charge_requests
 
 
 def _own_outlets(rows: Mapping[str, Mapping[str, str]], problems: list[str]) -> dict[str, str]:
@@ -220,7 +230,9 @@ def _entries(
 ) -> Iterator[tuple[int, dict[str, str]]]:
     """Yield the number and the fields of each row, once for each of its badges."""
     for number, row in table.items():
-        cells = {field: _joined(row, places.get(field, [])) for field in USUAL_ORDER + WISH_FIELDS}
+        cells = {
+            field: _joined(row, places.get(field, [])) for field in USUAL_ORDER + REQUEST_FIELDS
+        }
         badges = [badge for each in places["badge"] if (badge := _joined(row, [each]))]
         for badge in badges or [""]:
             yield number, cells | {"badge": badge}

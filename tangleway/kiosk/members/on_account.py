@@ -17,7 +17,7 @@ from tangleway.kiosk.cards.prepaid import PrepaidCards
 from tangleway.kiosk.errors import NoBalanceError, ReservationDeclinedError
 from tangleway.kiosk.members.charge_table import MemberCharge, MemberCharges
 from tangleway.kiosk.members.member_file import ListedMember, MemberFile
-from tangleway.kiosk.payments import ChargeWish, ReportingPayments, TakenPayment
+from tangleway.kiosk.payments import ChargeRequest, ReportingPayments, TakenPayment
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.queries import SaleQueries
 from tangleway.kiosk.sales.running import LiveSale
@@ -108,11 +108,11 @@ class OnAccountPayments:
         member = self._member(payer)
         return "" if member is None else self.group_named(member.group) or member.group
 
-    def wish_of(self, payer: str) -> ChargeWish | None:
+    def wish_of(self, payer: str) -> ChargeRequest | None:
         """See `WishingPayments`."""
         if not payer.startswith(MEMBER_PAYER):
             return None
-        return self.members.content().wishes.get(payer.removeprefix(MEMBER_PAYER))
+        return self.members.content().charge_requests.get(payer.removeprefix(MEMBER_PAYER))
 
     def owns_outlet(self, payer: str, seller: str, outlet: str) -> bool:
         """See `OwnOutletPayments`."""

@@ -95,7 +95,7 @@ def energy_faults(visit: VisitResult, sales: list[Side]) -> Iterator[str]:
 
 def payment_faults(visit: VisitResult, sales: list[Side]) -> Iterator[str]:
     """Yield a sentence if an order was paid twice, or if card, receipts and ledger differ."""
-    if visit.pays_with is PaysWith.WISH:
+    if visit.pays_with is PaysWith.CHARGE_REQUEST:
         return  # The car's agent orders, and its own journal is checked.
 
     payments = sum(side.paid > 0 for side in sales)

@@ -5,7 +5,7 @@ people.
 
 A visitor pays in one of four ways (`PaysWith`). With the *phone*, it orders on the kiosk's page of
 the outlet. With an RFID *card* or a *car id*, it first links that id to its prepaid card, and then
-presents the id; if no sale follows, it orders by phone. With a *wish*, the car's own agent buys,
+presents the id; if no sale follows, it orders by phone. With a *charge request*, the car's own agent buys,
 and the visitor only publishes the car's state.
 """
 
@@ -115,7 +115,7 @@ class Visitor:
     async def come(self) -> VisitResult:
         """Charge, pay and leave."""
         visit, began_us = self._visit, self._clock.now_us()
-        if visit.pays_with is not PaysWith.WISH:
+        if visit.pays_with is not PaysWith.CHARGE_REQUEST:
             self._card_page = await self._buy_card()
         self._meter_start_wh, _ = await self._station.meter(visit.outlet)
         self._meter_wh = self._meter_start_wh
@@ -187,8 +187,8 @@ class Visitor:
         return is_full
 
     def _publish_car_state(self, *, is_plugged: bool, is_charging: bool) -> None:
-        """Publish the data of a car with a wish, as evcc does."""
-        if self._visit.pays_with is not PaysWith.WISH:
+        """Publish the data of a car with a charge request, as evcc does."""
+        if self._visit.pays_with is not PaysWith.CHARGE_REQUEST:
             return
         loadpoint = f"evcc/loadpoints/{self._visit.outlet}"
         left_wh = self._meter_start_wh + self._visit.energy_wh - self._meter_wh
@@ -242,7 +242,7 @@ class Visitor:
         """
         await self._clock.sleep(LOOK_S)
         is_full = await self._follow_charging()
-        if self._visit.pays_with is PaysWith.WISH:
+        if self._visit.pays_with is PaysWith.CHARGE_REQUEST:
             return is_full
 
         page = await self._handle_outlet_page()

@@ -82,7 +82,7 @@ def coming_day(quote: ShownPrice, words: Wording, *, now_us: int) -> ComingDay |
     )
 
 
-def with_chosen_wish(quote: ShownPrice, fields: Mapping[str, object]) -> ShownPrice:
+def with_chosen_request(quote: ShownPrice, fields: Mapping[str, object]) -> ShownPrice:
     """Return a price with the time and the energy that the visitor has chosen in its form, if any.
 
     Raises:

@@ -6,7 +6,7 @@ stay in a car park. A `CardCookie` is in one of three states:
 
 - just scanned: it pays for anything, but only for `ONCE_S`;
 - bound to a visit (`visit` is set): it pays only for that visit, for at most `VISIT_S`;
-- remembered at the visitor's wish: it pays for anything, for `REMEMBER_S`.
+- remembered at the visitor's request: it pays for anything, for `REMEMBER_S`.
 
 Payments by bank card are remembered in a separate cookie, `BankCookie`.
 """

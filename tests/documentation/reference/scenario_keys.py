@@ -22,7 +22,7 @@ from tests.documentation.reference.settings import AGENTS
 from tests.documentation.reference.texts import about, field_texts, page, prose, table
 from tests.support.manual_pages import ROOT, anchor
 from tests.support.project import folder_of
-from vehicle_agent.policy import POLICIES, BuyingPolicy, Offer, Wish
+from vehicle_agent.policy import POLICIES, BuyingPolicy, Offer, OfferConditions
 
 INTRODUCTION = """# Scenario files
 
@@ -109,7 +109,7 @@ def bidding() -> str:
     )
     arguments = (
         (f"`{shape.__name__.lower()}.{name}`", text)
-        for shape in (Offer, Wish)
+        for shape in (Offer, OfferConditions)
         for name, text in field_texts(shape).items()
     )
     return page(

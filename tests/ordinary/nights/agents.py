@@ -9,7 +9,7 @@ from ledger_core import TOKEN
 from tests.ordinary.nights.plan import time_of_day
 from tests.support.town.town import key_of
 from tests.visits.virtual_time import wait
-from vehicle_agent import HomeWish
+from vehicle_agent import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions, CarSignals
 from vehicle_agent.real import CarBuyer, RealCar
 
@@ -34,10 +34,10 @@ def _real_car(garage, settings, buyer, **more):
     for stay in garage.night.stays:
         if stay.has_wish and Path(settings.card).name == f"car{stay.outlet}":
             data = CarDataOptions(plugged="plugged", charging="charging")
-            wish = HomeWish(
+            charge_request = HomeChargeRequest(
                 seller=garage.site.name, outlet=str(stay.outlet), at_most=40 * TOKEN, data=data
             )
-            more |= {"wish": wish, "signals": CarSignals(buyer.runtime.clock)}
+            more |= {"wish": charge_request, "signals": CarSignals(buyer.runtime.clock)}
     return RealCar(settings, buyer, **more)
 
 

@@ -140,12 +140,14 @@ class Garage:
     async def _pay(self, stay, after_s):
         """Let a visitor try to pay on the outlet's page; return whether it takes the payment."""
         visitor = self.visitors[stay]
-        wish = {"ready_by": time_of_day(stay.ready), "kwh": stay.named_kwh} if stay.ready else {}
+        charge_request = (
+            {"ready_by": time_of_day(stay.ready), "kwh": stay.named_kwh} if stay.ready else {}
+        )
         await wait(after_s)
         try:
             await visitor.scan(f"/at/{self.site.name}/{stay.outlet}")
             if visitor.phone.button("charge for up to"):
-                await visitor.press("charge for up to", code=visitor.code, **wish)
+                await visitor.press("charge for up to", code=visitor.code, **charge_request)
         except ClientError:
             self.note(stay, "The page does not load.")
             return False
@@ -292,10 +294,10 @@ def _write_files(night, folder):
 
     rows = ["name,badge,ready by,kWh,minimum kWh,own outlet"]
     for stay in (each for each in night.stays if each.payer == "member"):
-        wish = f"{time_of_day(stay.ready) if stay.ready else ''},{stay.named_kwh or ''}"
+        charge_request = f"{time_of_day(stay.ready) if stay.ready else ''},{stay.named_kwh or ''}"
         minimum = "" if stay.minimum_kwh is None else stay.minimum_kwh
         own = stay.outlet if stay.has_own_outlet else ""
-        rows.append(f"Flat {stay.outlet},{badge_of(stay.outlet)},{wish},{minimum},{own}")
+        rows.append(f"Flat {stay.outlet},{badge_of(stay.outlet)},{charge_request},{minimum},{own}")
     (folder / "members.csv").write_text("\n".join(rows) + "\n")
 
     example = "ocpp201" if night.driver == "ocpp21" else night.driver  # One driver serves both.

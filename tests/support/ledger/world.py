@@ -108,7 +108,7 @@ def id_of(record: Records) -> bytes:
 
 
 @dataclass
-class Wish:
+class OfferConditions:
     """What a record under test shall say; as it stands, it would be accepted."""
 
     pair: KeyPair = PAYER
@@ -160,14 +160,16 @@ class Wish:
 def _history() -> dict[str, Records]:
     """Write what happens before the records under test come."""
     history = {
-        "payment": Wish(amount=10, valid_for=10).transfer(),
-        "open": Wish(amount=100, sequence=1).hold(),
-        "ended": Wish(amount=50, sequence=2, valid_for=10).hold(),
-        "closed": Wish(amount=20, sequence=3).hold(),
-        "forgotten": Wish(amount=30, sequence=4).hold(),
+        "payment": OfferConditions(amount=10, valid_for=10).transfer(),
+        "open": OfferConditions(amount=100, sequence=1).hold(),
+        "ended": OfferConditions(amount=50, sequence=2, valid_for=10).hold(),
+        "closed": OfferConditions(amount=20, sequence=3).hold(),
+        "forgotten": OfferConditions(amount=30, sequence=4).hold(),
     }
-    history["old_release"] = Wish(pair=PAYEE, target=id_of(history["forgotten"])).release()
-    history["release"] = Wish(pair=PAYEE, target=id_of(history["closed"])).release()
+    history["old_release"] = OfferConditions(
+        pair=PAYEE, target=id_of(history["forgotten"])
+    ).release()
+    history["release"] = OfferConditions(pair=PAYEE, target=id_of(history["closed"])).release()
     return history
 
 

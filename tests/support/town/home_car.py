@@ -10,10 +10,10 @@ import pytest
 from tangleway.runtime import Clock, Entry, SeenCars
 from tests.support.patience import beside
 from tests.support.town.town import GRANT, LEDGER, Town
-from vehicle_agent import VehicleSettings, wish_agent
+from vehicle_agent import VehicleSettings, home_charging_agent
 from vehicle_agent.battery import BatteryModel
+from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions, CarSignals, CarValue
-from vehicle_agent.wish import HomeWish
 
 SECOND_US = 1_000_000
 
@@ -56,7 +56,7 @@ class HomeCar:
         self.data = CarData(town.clock, **({"plugged": 1, "charging": 0} | values))
         self.plugged_us = town.clock.now_us()
         """When the cable was plugged in. [µs since the Unix epoch]"""
-        patch.setattr(wish_agent, "MqttCar", lambda *_: self.data)
+        patch.setattr(home_charging_agent, "MqttCar", lambda *_: self.data)
         patch.setattr(SeenCars, "present_s", lambda *_: self._present_s())
 
     def _present_s(self) -> int:
@@ -68,14 +68,19 @@ class HomeCar:
     ) -> AsyncIterator[None]:
         """Run the car's agent for the length of a block; at its end it vanishes as in a crash."""
         data = CarDataOptions(plugged="p", charging="c", charge="s", reports_every_s=poll_s)
-        wish = HomeWish(seller="mill", outlet="left", at_most=at_most, by=by, data=data)
-        values = {"battery": BatteryModel(capacity_wh=CAPACITY_WH), "wish": wish} | changes
+        charge_request = HomeChargeRequest(
+            seller="mill", outlet="left", at_most=at_most, by=by, data=data
+        )
+        values = {
+            "battery": BatteryModel(capacity_wh=CAPACITY_WH),
+            "wish": charge_request,
+        } | changes
         settings = VehicleSettings(
             name="anna", network="town", key_file="unused", ledger=LEDGER, **values
         )
         async with (
             self._town.runtime(settings, "vehicle") as runtime,
-            beside(wish_agent.WishAgent(settings, runtime).run()),
+            beside(home_charging_agent.HomeChargingAgent(settings, runtime).run()),
             beside(self._report(poll_s)),
         ):
             yield

@@ -27,7 +27,7 @@ from tests.support.ledger.world import (
     SMALL_ORDER,
     START_US,
     SUPPLY,
-    Wish,
+    OfferConditions,
 )
 
 
@@ -61,7 +61,7 @@ def test_largest_supply_is_allowed() -> None:
     ("record", "reason"),
     [
         (changed(version=2), "its version is not 1"),
-        (Wish().transfer(), "its kind is not GENESIS"),
+        (OfferConditions().transfer(), "its kind is not GENESIS"),
         (changed(parent_a=1), "it names parents"),
         (changed(parent_b=1), "it names parents"),
         (founded(amount=0), "its amount is not 1 to 1000000000000000"),
@@ -112,14 +112,18 @@ def test_one_record_at_a_time() -> None:
     """Two records at once are refused, and nothing happens."""
     state = PlainLedger(GENESIS)
     with pytest.raises(BatchError, match="one transaction, not 2"):
-        apply_one(state, np.stack([Wish().data(), Wish(sequence=1).data()]), START_US)
+        apply_one(
+            state,
+            np.stack([OfferConditions().data(), OfferConditions(sequence=1).data()]),
+            START_US,
+        )
     assert state.size == 1
 
 
 def test_record_of_an_array_is_applied() -> None:
     """A row of a batch is a record."""
     state = PlainLedger(GENESIS)
-    batch = np.stack([Wish().data(), Wish(sequence=1).data()])
+    batch = np.stack([OfferConditions().data(), OfferConditions(sequence=1).data()])
     assert [apply_one(state, record, START_US) for record in batch] == [0, 0]
 
 

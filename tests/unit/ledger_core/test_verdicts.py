@@ -21,9 +21,9 @@ from tests.support.ledger.world import (
     SMALL_ORDER,
     START_US,
     STRANGER,
+    OfferConditions,
     Snapshot,
     Subject,
-    Wish,
     id_of,
 )
 
@@ -35,11 +35,11 @@ DOOR = [
 ]
 """What only a node's door says."""
 
-PAY = Wish(sequence=NEXT, valid_for=1_000)
-OPEN = Wish(target=IDS["open"])
-ENDED = Wish(target=IDS["ended"])
-CLOSED = Wish(target=IDS["closed"])
-FORGOTTEN = Wish(target=IDS["forgotten"])
+PAY = OfferConditions(sequence=NEXT, valid_for=1_000)
+OPEN = OfferConditions(target=IDS["open"])
+ENDED = OfferConditions(target=IDS["ended"])
+CLOSED = OfferConditions(target=IDS["closed"])
+FORGOTTEN = OfferConditions(target=IDS["forgotten"])
 
 
 def changed(record: Records, **fields: int) -> Records:
@@ -124,8 +124,8 @@ ROWS: list[tuple[Verdict, str, Records]] = [
     (Verdict.BAD_SIGNATURE, "zeros", changed(PAY.transfer(), signature=0)),
     (Verdict.UNKNOWN_PARENT, "first", replace(PAY, parents=(bytes(32), GENESIS_ID)).transfer()),
     (Verdict.UNKNOWN_PARENT, "second", replace(PAY, parents=(GENESIS_ID, bytes(32))).transfer()),
-    (Verdict.UNKNOWN_ISSUER, "transfer", Wish(pair=STRANGER).transfer()),
-    (Verdict.UNKNOWN_ISSUER, "data", Wish(pair=STRANGER, sequence=9).data()),
+    (Verdict.UNKNOWN_ISSUER, "transfer", OfferConditions(pair=STRANGER).transfer()),
+    (Verdict.UNKNOWN_ISSUER, "data", OfferConditions(pair=STRANGER, sequence=9).data()),
     (Verdict.UNKNOWN_ISSUER, "release", replace(OPEN, pair=STRANGER).release()),
     (Verdict.SEQUENCE_USED, "by the one before", replace(PAY, sequence=NEXT - 1).transfer()),
     (Verdict.SEQUENCE_USED, "long ago", replace(PAY, sequence=0, amount=BALANCE + 1).hold()),
@@ -191,7 +191,7 @@ def test_numbers_are_fixed() -> None:
     assert list(Verdict)[-4:] == DOOR
 
 
-WORST = Wish(
+WORST = OfferConditions(
     pair=STRANGER,
     network=NETWORK + 1,
     parents=(bytes(32), GENESIS_ID),
@@ -220,10 +220,10 @@ REPAIRS: list[tuple[Verdict, dict[str, object]]] = [
 
 def test_first_broken_rule_decides(subject: Subject) -> None:
     """A record with many faults hears of them in order of precedence."""
-    wish, forging = WORST, True
+    charge_request, forging = WORST, True
     for verdict, repair in REPAIRS:
-        record = forged(wish.transfer(), 1) if forging else wish.transfer()
+        record = forged(charge_request.transfer(), 1) if forging else charge_request.transfer()
         assert subject.apply([record], NOW_US) == [verdict]
         forging = forging and verdict != Verdict.BAD_SIGNATURE
-        wish = replace(wish, **repair)  # type: ignore[arg-type]
-    assert subject.apply([wish.transfer()], NOW_US) == [Verdict.ACCEPTED]
+        charge_request = replace(charge_request, **repair)  # type: ignore[arg-type]
+    assert subject.apply([charge_request.transfer()], NOW_US) == [Verdict.ACCEPTED]

@@ -24,7 +24,7 @@ from tests.support.town.shops import (
     tariff,
 )
 from tests.support.town.town import Town, key_of
-from vehicle_agent import BALANCED, CHEAPEST, BuyingPolicy, Wish
+from vehicle_agent import BALANCED, CHEAPEST, BuyingPolicy, OfferConditions
 from vehicle_agent.bargaining import Bargaining, PurchaseRequest
 from vehicle_agent.car import Car
 from vehicle_agent.patience import ROUNDS_MAX, SEEK_AGAIN_MAX_S, SEEK_BUSY_MAX_S
@@ -39,7 +39,7 @@ CHARGE = PurchaseRequest(
     near="home",
     within_m=10_000,
     onward="square",
-    wish=Wish(budget=10_000),
+    wish=OfferConditions(budget=10_000),
 )
 
 PARK = PurchaseRequest(
@@ -48,7 +48,7 @@ PARK = PurchaseRequest(
     near="mill",
     within_m=10_000,
     onward="mill",
-    wish=Wish(budget=10_000),
+    wish=OfferConditions(budget=10_000),
 )
 
 WALKS = BuyingPolicy(name="walks", price_weight=0, km_value=1_000)
@@ -157,7 +157,7 @@ async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
 )
 async def test_goes_without_after_its_rounds(town: Town, within_m: float, budget: int) -> None:
     """Nobody is taken who is out of reach or above the budget, and nothing stays promised."""
-    errand = replace(CHARGE, within_m=within_m, wish=Wish(budget=budget))
+    errand = replace(CHARGE, within_m=within_m, wish=OfferConditions(budget=budget))
     assert await taken(town, errand, CHEAPEST, charger("mill", position_m=MILL)) is None
     entries = await town.entries("anna")
     assert {entry.state for entry in entries} <= {"rejected"}

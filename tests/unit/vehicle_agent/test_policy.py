@@ -14,8 +14,8 @@ from vehicle_agent import (
     POLICIES,
     BuyingPolicy,
     Offer,
+    OfferConditions,
     UnknownPolicyError,
-    Wish,
     choose,
     counter_offer,
     is_acceptable,
@@ -30,7 +30,7 @@ QUICK = Offer(seller="quick", price=6 * TOKEN, amount_max=7 * TOKEN, duration_s=
 MIDDLE = Offer(seller="middle", price=3 * TOKEN, amount_max=4 * TOKEN, duration_s=3_000)
 FAR = Offer(seller="far", price=2 * TOKEN, amount_max=3 * TOKEN, duration_s=3_000, detour_m=40_000)
 
-RICH = Wish(budget=10 * TOKEN)
+RICH = OfferConditions(budget=10 * TOKEN)
 
 
 @pytest.mark.parametrize(
@@ -65,28 +65,34 @@ def test_ties_fall_to_the_name() -> None:
 
 def test_the_budget_is_never_exceeded() -> None:
     """What may cost more than the budget is not taken, however cheap it looks."""
-    wish = Wish(budget=5 * TOKEN)
-    assert choose([QUICK, SLOW], FASTEST, wish) == SLOW
-    assert choose([QUICK], FASTEST, wish) is None
-    assert is_acceptable(SLOW, Wish(budget=3 * TOKEN))
-    assert not is_acceptable(SLOW, Wish(budget=3 * TOKEN - 1))
-    assert choose([], BALANCED, wish) is None
+    charge_request = OfferConditions(budget=5 * TOKEN)
+    assert choose([QUICK, SLOW], FASTEST, charge_request) == SLOW
+    assert choose([QUICK], FASTEST, charge_request) is None
+    assert is_acceptable(SLOW, OfferConditions(budget=3 * TOKEN))
+    assert not is_acceptable(SLOW, OfferConditions(budget=3 * TOKEN - 1))
+    assert choose([], BALANCED, charge_request) is None
 
 
 @pytest.mark.parametrize("policy", POLICIES.values(), ids=lambda policy: str(policy.name))
 def test_late_offers_come_last(policy: BuyingPolicy) -> None:
     """An offer in time beats any that is late; among late ones the policy decides."""
-    wish = Wish(budget=10 * TOKEN, time_left_s=2_000)
-    assert choose([SLOW, MIDDLE, QUICK], policy, wish) == QUICK
-    assert choose([SLOW, MIDDLE], policy, wish) is not None
+    charge_request = OfferConditions(budget=10 * TOKEN, time_left_s=2_000)
+    assert choose([SLOW, MIDDLE, QUICK], policy, charge_request) == QUICK
+    assert choose([SLOW, MIDDLE], policy, charge_request) is not None
 
 
 def test_hurry_makes_time_dearer() -> None:
     """When little time is left after it, an offer's own time counts twice."""
     cheap = Offer(seller="cheap", price=0, amount_max=1, duration_s=3_000)
     quick = Offer(seller="quick", price=4 * TOKEN, amount_max=4 * TOKEN, duration_s=600)
-    assert choose([cheap, quick], BALANCED, Wish(budget=9 * TOKEN, time_left_s=9_000)) == cheap
-    assert choose([cheap, quick], BALANCED, Wish(budget=9 * TOKEN, time_left_s=3_100)) == quick
+    assert (
+        choose([cheap, quick], BALANCED, OfferConditions(budget=9 * TOKEN, time_left_s=9_000))
+        == cheap
+    )
+    assert (
+        choose([cheap, quick], BALANCED, OfferConditions(budget=9 * TOKEN, time_left_s=3_100))
+        == quick
+    )
 
 
 ENERGY = Element(kind=ElementKind.ENERGY, price=400_001)
@@ -96,7 +102,7 @@ FEE = Element(kind=ElementKind.FLAT, price=100)
 def test_a_counter_offer_asks_for_less() -> None:
     """All prices fall by the discount, rounded up, and the budget caps the whole."""
     tariff = Tariff(elements=(ENERGY, FEE), minimum=1_000)
-    asked = counter_offer(tariff, CHEAPEST, Wish(budget=5 * TOKEN), counters_made=0)
+    asked = counter_offer(tariff, CHEAPEST, OfferConditions(budget=5 * TOKEN), counters_made=0)
     assert asked is not None
     assert [element.price for element in asked.elements] == [340_001, 85]
     assert (asked.minimum, asked.maximum) == (850, 5 * TOKEN)
@@ -106,7 +112,7 @@ def test_a_cap_is_kept() -> None:
     """The lower of budget and the seller's own cap stands."""
     tariff = Tariff(elements=(ENERGY,), minimum=90, maximum=200)
     for budget, bounds in ((1_000, (83, 200)), (150, (83, 150)), (50, (50, 50))):
-        asked = counter_offer(tariff, BALANCED, Wish(budget=budget), counters_made=0)
+        asked = counter_offer(tariff, BALANCED, OfferConditions(budget=budget), counters_made=0)
         assert asked is not None
         assert (asked.minimum, asked.maximum) == bounds
 

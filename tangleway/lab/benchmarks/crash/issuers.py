@@ -192,15 +192,15 @@ class Issuer:
     def _sign_mixed_batch(self) -> SignedBatch:
         batch = SignedBatch()
         for _ in range(self._chance.randint(1, BATCH_MAX)):
-            wish = self._chance.random()
+            draw = self._chance.random()
             closable = (
-                self._pop_closable_hold() if wish < 0.2 or len(self._holds) > HOLDS_MAX else None
+                self._pop_closable_hold() if draw < 0.2 or len(self._holds) > HOLDS_MAX else None
             )
             if closable is not None:
                 batch.records.append(self._sign_closing_record(closable))
-            elif wish < 0.4:
+            elif draw < 0.4:
                 self._add_hold(batch)
-            elif wish < 0.6:
+            elif draw < 0.6:
                 payload = self._chance.randbytes(self._chance.randint(1, PAYLOAD_SIZE_MAX))
                 batch.payloads[len(batch.records)] = payload
                 digest = sha256(payload).digest()

@@ -18,15 +18,15 @@ from tests.support.ledger.world import (
     PAYER,
     START_US,
     STRANGER,
+    OfferConditions,
     Subject,
-    Wish,
     id_of,
 )
 
 A, GAP, USED = Verdict.ACCEPTED, Verdict.SEQUENCE_GAP, Verdict.SEQUENCE_USED
-PAY = Wish(sequence=NEXT)
-BY_PAYEE = Wish(pair=PAYEE, target=PAYER.public_key)
-BY_STRANGER = Wish(pair=STRANGER)
+PAY = OfferConditions(sequence=NEXT)
+BY_PAYEE = OfferConditions(pair=PAYEE, target=PAYER.public_key)
+BY_STRANGER = OfferConditions(pair=STRANGER)
 
 
 def test_income_can_be_spent_at_once(subject: Subject) -> None:
@@ -128,8 +128,8 @@ def test_long_chain_after_a_refusal(subject: Subject) -> None:
     """Far more links than the fast path follows: each record names the one before it."""
     parent, batch = id_of(replace(PAY, amount=BALANCE + 1).transfer()), []
     for number in range(40):
-        wish = replace(PAY if number % 2 else BY_PAYEE, sequence=number // 2)
-        batch.append(replace(wish, parents=(parent, GENESIS_ID)).data())
+        charge_request = replace(PAY if number % 2 else BY_PAYEE, sequence=number // 2)
+        batch.append(replace(charge_request, parents=(parent, GENESIS_ID)).data())
         parent = id_of(batch[-1])
     assert subject.apply(batch, NOW_US) == [Verdict.UNKNOWN_PARENT] * 40
 
@@ -138,8 +138,8 @@ def test_long_chain_of_accepted_records(subject: Subject) -> None:
     """A batch that is one thread of parents is accepted whole."""
     parent, batch = GENESIS_ID, []
     for number in range(40):
-        wish = replace(PAY, sequence=NEXT + number, parents=(parent, IDS["open"]))
-        batch.append(wish.data())
+        charge_request = replace(PAY, sequence=NEXT + number, parents=(parent, IDS["open"]))
+        batch.append(charge_request.data())
         parent = id_of(batch[-1])
     assert subject.apply(batch, NOW_US) == [A] * 40
 
@@ -160,9 +160,9 @@ def test_hold_ends_at_one_instant(subject: Subject) -> None:
     """Until its end a hold can be settled and released, from then on it can be reclaimed."""
     hold = subject.view.hold(IDS["ended"])
     assert hold is not None
-    reclaim = Wish(target=IDS["ended"]).reclaim()
-    release = Wish(pair=PAYEE, target=IDS["ended"]).release()
-    over = Wish(target=IDS["ended"], amount=51).settle()
+    reclaim = OfferConditions(target=IDS["ended"]).reclaim()
+    release = OfferConditions(pair=PAYEE, target=IDS["ended"]).release()
+    over = OfferConditions(target=IDS["ended"], amount=51).settle()
     closings = [reclaim, over]
     assert subject.apply(closings, hold.ends_at - 1) == [
         Verdict.HOLD_NOT_EXPIRED,
@@ -177,9 +177,9 @@ def test_hold_ends_at_one_instant(subject: Subject) -> None:
 
 def test_first_of_two_closings_counts(subject: Subject) -> None:
     """Whoever comes first in the order closes the hold."""
-    settle = Wish(target=IDS["open"], amount=70).settle()
-    release = Wish(pair=PAYEE, target=IDS["open"]).release()
-    wrong = Wish(target=IDS["open"]).release()
+    settle = OfferConditions(target=IDS["open"], amount=70).settle()
+    release = OfferConditions(pair=PAYEE, target=IDS["open"]).release()
+    wrong = OfferConditions(target=IDS["open"]).release()
     assert subject.apply([wrong, release, settle, wrong], NOW_US) == [
         Verdict.WRONG_PARTY,
         A,
@@ -191,7 +191,7 @@ def test_first_of_two_closings_counts(subject: Subject) -> None:
 
 def test_settled_money_is_spent_at_once(subject: Subject) -> None:
     """Both sides can spend what a closing brings them."""
-    settle = Wish(target=IDS["open"], amount=40).settle()
+    settle = OfferConditions(target=IDS["open"], amount=40).settle()
     by_payee = replace(BY_PAYEE, amount=50).transfer()
     by_payer = replace(PAY, amount=BALANCE + 60 + 50).transfer()
     assert subject.apply([by_payee, settle, by_payee, by_payer], NOW_US) == [
@@ -206,16 +206,16 @@ def test_settled_money_is_spent_at_once(subject: Subject) -> None:
 @pytest.mark.heavy
 def test_contended_settlement_pays_who_waits(subject: Subject) -> None:
     """Money from a hold that two records want to close can be spent in the same batch, too."""
-    settle = Wish(target=IDS["open"], amount=40).settle()
-    late = Wish(target=IDS["open"], amount=50).settle()
+    settle = OfferConditions(target=IDS["open"], amount=40).settle()
+    late = OfferConditions(target=IDS["open"], amount=50).settle()
     spend = replace(BY_PAYEE, amount=50).transfer()
     assert subject.apply([settle, late, spend], NOW_US) == [A, Verdict.HOLD_CLOSED, A]
 
 
 def test_closed_holds_are_forgotten_on_the_way(subject: Subject) -> None:
     """With room for one, each closing makes the ledger forget the one before, at that place."""
-    again = Wish(target=IDS["closed"]).reclaim()
-    closing = Wish(target=IDS["ended"]).reclaim()
+    again = OfferConditions(target=IDS["closed"]).reclaim()
+    closing = OfferConditions(target=IDS["ended"]).reclaim()
     assert subject.apply([again, closing, again], NOW_US) == [
         Verdict.HOLD_CLOSED,
         A,
@@ -225,7 +225,7 @@ def test_closed_holds_are_forgotten_on_the_way(subject: Subject) -> None:
 
 def test_repetition_within_a_batch(subject: Subject) -> None:
     """The same bytes twice are accepted once; a record refused before gets another chance."""
-    payment, release = PAY.transfer(), Wish(pair=PAYEE, target=IDS["open"]).release()
+    payment, release = PAY.transfer(), OfferConditions(pair=PAYEE, target=IDS["open"]).release()
     batch = [payment, payment, release, release, payment]
     assert subject.apply(batch, NOW_US) == [
         A,
@@ -247,7 +247,7 @@ def test_bad_signatures_do_not_hold_others_up(subject: Subject) -> None:
 def test_vouchers_do_not_wait_for_sequences(subject: Subject) -> None:
     """Closing a hold uses no number, so a gap of its issuer does not stop it."""
     gap = replace(PAY, sequence=NEXT + 3).transfer()
-    settle = Wish(target=IDS["open"], amount=1, sequence=99).settle()
+    settle = OfferConditions(target=IDS["open"], amount=1, sequence=99).settle()
     assert subject.apply([gap, settle, PAY.transfer()], NOW_US) == [GAP, A, A]
     assert subject.view.next_sequence(PAYER.public_key) == NEXT + 1
 
@@ -265,7 +265,7 @@ def test_contended_hold_is_settled_in_its_batch(subject: Subject) -> None:
     """A hold that its payer could only just afford is open for the records behind it."""
     income = replace(PAY, amount=300).transfer()
     opening = replace(BY_PAYEE, target=PAYER.public_key, amount=310).hold()
-    settle = Wish(pair=PAYEE, target=id_of(opening), amount=300).settle()
+    settle = OfferConditions(pair=PAYEE, target=id_of(opening), amount=300).settle()
     back = replace(PAY, sequence=NEXT + 1, amount=BALANCE).transfer()
     assert subject.apply([settle, income, opening, settle, back], NOW_US) == [
         Verdict.UNKNOWN_HOLD,
@@ -288,7 +288,7 @@ def test_doubt_spreads_from_account_to_account(subject: Subject) -> None:
     doubtful = replace(BY_PAYEE, sequence=9).data()
     batch, parent = [doubtful], id_of(doubtful)
     for pair in pairs:
-        batch.append(Wish(pair=pair, parents=(parent, GENESIS_ID)).data())
+        batch.append(OfferConditions(pair=pair, parents=(parent, GENESIS_ID)).data())
         parent = id_of(batch[-1])
     assert subject.apply(batch, NOW_US) == [GAP, *[Verdict.UNKNOWN_PARENT] * len(pairs)]
     assert subject.apply(batch[1:2], NOW_US) == [Verdict.UNKNOWN_PARENT]
@@ -319,8 +319,10 @@ def test_evicted_parent_is_unknown_without_an_archive(fresh: type[Subject]) -> N
     subject = fresh(window=2)
     near = (GENESIS_ID, id_of(HISTORY["payment"]))
     assert subject.apply([HISTORY["payment"]], START_US) == [A]
-    wishes = [Wish(sequence=number + 1, parents=near) for number in range(2)]
-    assert subject.apply([wish.data() for wish in wishes], START_US) == [
+    charge_requests = [OfferConditions(sequence=number + 1, parents=near) for number in range(2)]
+    assert subject.apply(
+        [charge_request.data() for charge_request in charge_requests], START_US
+    ) == [
         A,
         Verdict.UNKNOWN_PARENT,
     ]
@@ -335,10 +337,10 @@ def test_window_moves_within_a_batch(fresh: type[Subject]) -> None:
     parent = GENESIS_ID
     for number in range(6):
         pair = (parent, GENESIS_ID if number else parent)
-        batch.append(Wish(sequence=number, parents=pair).data())
+        batch.append(OfferConditions(sequence=number, parents=pair).data())
         parent = id_of(batch[-1])
     assert subject.apply(batch, START_US) == [A, A, A, *[Verdict.UNKNOWN_PARENT] * 3]
-    orphan = Wish(sequence=3, parents=(id_of(batch[0]), id_of(batch[2])))
+    orphan = OfferConditions(sequence=3, parents=(id_of(batch[0]), id_of(batch[2])))
     assert subject.apply([orphan.data()], START_US) == [A]
     assert subject.apply([replace(orphan, sequence=4).data()], START_US) == [Verdict.UNKNOWN_PARENT]
 
@@ -347,9 +349,9 @@ def test_archive_knows_older_parents(fresh: type[Subject]) -> None:
     """What has left the window is asked from the archive, which decides."""
     archive = OneArchive(GENESIS_ID)
     subject = fresh(window=1, archive=archive)
-    first, second = Wish().data(), Wish(sequence=1).data()
+    first, second = OfferConditions().data(), OfferConditions(sequence=1).data()
     assert subject.apply([first, second], START_US) == [A, A]
-    third = Wish(sequence=2, parents=(GENESIS_ID, id_of(first)))
+    third = OfferConditions(sequence=2, parents=(GENESIS_ID, id_of(first)))
     assert subject.apply([third.data()], START_US) == [Verdict.UNKNOWN_PARENT]
     fourth = replace(third, parents=(GENESIS_ID, id_of(second)))
     assert subject.apply([fourth.data()], START_US) == [A]
@@ -358,12 +360,12 @@ def test_archive_knows_older_parents(fresh: type[Subject]) -> None:
 
 def test_archive_knows_repetitions(fresh: type[Subject]) -> None:
     """A record that has left the window hears from the archive that it was accepted."""
-    first = Wish(valid_for=5).data()
+    first = OfferConditions(valid_for=5).data()
     archive = OneArchive(id_of(first))
     subject = fresh(window=1, archive=archive)
-    unknown = Wish(sequence=1, parents=(id_of(first), GENESIS_ID)).data()
+    unknown = OfferConditions(sequence=1, parents=(id_of(first), GENESIS_ID)).data()
     assert subject.apply([first, unknown], START_US) == [A, Verdict.UNKNOWN_PARENT]
-    later = Wish(sequence=1, parents=(id_of(first), bytes([1]) * 32)).data()
+    later = OfferConditions(sequence=1, parents=(id_of(first), bytes([1]) * 32)).data()
     assert subject.apply([later], START_US) == [Verdict.UNKNOWN_PARENT]
     late = START_US + 5 * MICROSECONDS
     assert subject.apply([first], late) == [Verdict.ALREADY_ACCEPTED]
@@ -373,11 +375,11 @@ def test_archive_knows_repetitions(fresh: type[Subject]) -> None:
 
 def test_repeated_record_in_the_archive_is_still_a_parent(fresh: type[Subject]) -> None:
     """A batch may repeat an archived record and name it as a parent behind that."""
-    first, second = Wish().data(), Wish(sequence=1).data()
+    first, second = OfferConditions().data(), OfferConditions(sequence=1).data()
     archive = OneArchive(id_of(first))
     subject = fresh(window=2, archive=archive)
     assert subject.apply([first, second], START_US) == [A, A]
-    third = Wish(sequence=2, parents=(id_of(second), id_of(first)))
+    third = OfferConditions(sequence=2, parents=(id_of(second), id_of(first)))
     assert subject.apply([third.data()], START_US) == [A]
-    child = Wish(sequence=3, parents=(id_of(first), id_of(second))).data()
+    child = OfferConditions(sequence=3, parents=(id_of(first), id_of(second))).data()
     assert subject.apply([first, child], START_US) == [Verdict.ALREADY_ACCEPTED, A]

@@ -16,8 +16,8 @@ from tests.support.ledger.world import (
     PAYER,
     START_US,
     SUPPLY,
+    OfferConditions,
     Subject,
-    Wish,
 )
 
 HEADER_SIZE = 96
@@ -71,7 +71,7 @@ def test_ids_of_before_are_known_where_they_are_given(snapshot: Snapshot) -> Non
     assert ledger.position(IDS["release"]) == len(HISTORY)
     assert ledger.position(IDS["payment"]) is None
     assert ledger.positions(recent).tolist() == [len(HISTORY) - 1, len(HISTORY)]
-    one = Wish(parents=(IDS["old_release"], IDS["release"]), sequence=5).transfer()
+    one = OfferConditions(parents=(IDS["old_release"], IDS["release"]), sequence=5).transfer()
     assert ledger.apply(one.reshape(1), at=START_US).tolist() == [0]
 
 

@@ -257,10 +257,12 @@ def test_only_the_named_kinds_are_scaled() -> None:
     assert scaled == Tariff(elements=(*energy(76).elements, idle), maximum=9)
 
 
-@pytest.mark.parametrize(("wish", "price"), [(390, 390), (360, 360), (1, 360), (500, 400)])
-def test_a_price_yields_to_its_floor(wish: int, price: int) -> None:
-    """A price meets the wish between its floor and itself."""
-    assert conceded_tariff(energy(400), energy(wish), floor_percent=90) == energy(price)
+@pytest.mark.parametrize(
+    ("charge_request", "price"), [(390, 390), (360, 360), (1, 360), (500, 400)]
+)
+def test_a_price_yields_to_its_floor(charge_request: int, price: int) -> None:
+    """A price meets the charge request between its floor and itself."""
+    assert conceded_tariff(energy(400), energy(charge_request), floor_percent=90) == energy(price)
 
 
 def test_only_prices_yield() -> None:

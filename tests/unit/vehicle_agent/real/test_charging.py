@@ -1,4 +1,4 @@
-"""When a car orders energy by itself, for a wish or for a program, and how much."""
+"""When a car orders energy by itself, for a charge request or for a program, and how much."""
 
 import pytest
 
@@ -10,11 +10,11 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
     ScriptedSite,
     entry_of,
 )
+from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions
-from vehicle_agent.wish import HomeWish
 
 HOUR = 3_600
-WISH = HomeWish(
+CHARGE_REQUEST = HomeChargeRequest(
     seller=entry_of("mill"),
     outlet="1",
     at_most=60 * TOKEN,
@@ -41,17 +41,19 @@ def ordered_wh(site):
 
 
 @pytest.mark.parametrize(
-    ("wish", "percent", "age_s", "energy_wh"),
+    ("charge_request", "percent", "age_s", "energy_wh"),
     [
         (None, 60, 1_000, [12_000]),
         (None, 80, 0, []),
         (None, None, 0, [50_000]),
-        (WISH, 60, 0, [12_000]),
-        (WISH, 60, 1_000, [100_000]),
+        (CHARGE_REQUEST, 60, 0, [12_000]),
+        (CHARGE_REQUEST, 60, 1_000, [100_000]),
     ],
 )
-def test_a_car_orders_a_fifth_more_than_it_lacks(car, mill, wish, percent, age_s, energy_wh):
-    car.park(wish=wish)
+def test_a_car_orders_a_fifth_more_than_it_lacks(
+    car, mill, charge_request, percent, age_s, energy_wh
+):
+    car.park(wish=charge_request)
     if percent:
         car.say(charge=percent)
     car.wait(age_s)
@@ -61,10 +63,12 @@ def test_a_car_orders_a_fifth_more_than_it_lacks(car, mill, wish, percent, age_s
     assert all(each.options["may_rest"] and each.options["is_rest"] for each in mill.sales)
 
 
-@pytest.mark.parametrize("wish", [None, WISH])
+@pytest.mark.parametrize("charge_request", [None, CHARGE_REQUEST])
 @pytest.mark.parametrize(("ending", "sales"), [(Ending.INTERRUPTED, 2), (Ending.AT_DEVICE, 1)])
-def test_only_an_interrupted_charge_goes_on_at_the_same_cable(car, mill, wish, ending, sales):
-    car.park(wish=wish)
+def test_only_an_interrupted_charge_goes_on_at_the_same_cable(
+    car, mill, charge_request, ending, sales
+):
+    car.park(wish=charge_request)
     car.say(charge=60)
     car.plug(mill, "1")
     car.wait(35)
@@ -90,34 +94,36 @@ def test_a_charge_that_has_ended_during_a_restart_counts(car, mill):
 
 
 @pytest.mark.parametrize(
-    ("wish", "asked_s"),
+    ("charge_request", "asked_s"),
     [
         (None, [3, 15, 37, 79, 153, 315, 637, 1_239, 1_841]),
-        (WISH, [1, 11, 31, 71, 151, 311, 631, 1_231, 1_831]),
+        (CHARGE_REQUEST, [1, 11, 31, 71, 151, 311, 631, 1_231, 1_831]),
     ],
 )
-def test_pauses_double_up_to_ten_minutes_and_are_short_after_a_charge(car, mill, wish, asked_s):
+def test_pauses_double_up_to_ten_minutes_and_are_short_after_a_charge(
+    car, mill, charge_request, asked_s
+):
     mill.refusal = SILENT
-    charge(car, mill, 1_300, wish=wish)
+    charge(car, mill, 1_300, wish=charge_request)
     assert (len(car.lines), len(car.log), car.trouble) == (1, 1, "offline")
     mill.refusal = None
     car.wait(541)
     assert (mill.asked_s, car.trouble) == (asked_s, None)
 
-    car.wait(600 if wish else 30)
+    car.wait(600 if charge_request else 30)
     mill.running.end(Ending.INTERRUPTED)
     car.wait(13)
     assert mill.running
 
 
-@pytest.mark.parametrize("wish", [None, WISH])
-def test_a_move_ends_the_pause_of_a_car_that_may_be_anywhere(car, mill, wish):
+@pytest.mark.parametrize("charge_request", [None, CHARGE_REQUEST])
+def test_a_move_ends_the_pause_of_a_car_that_may_be_anywhere(car, mill, charge_request):
     mill.refusal = SILENT
-    charge(car, mill, 400, wish=wish)
+    charge(car, mill, 400, wish=charge_request)
     mill.requests.clear()
     car.report(30)
     car.wait(20)
-    assert mill.asked_s == ([] if wish else [403, 415])
+    assert mill.asked_s == ([] if charge_request else [403, 415])
 
 
 def test_a_car_that_is_unplugged_at_once_asks_nobody(car, mill):
@@ -241,14 +247,14 @@ def test_an_error_that_is_no_refusal_is_logged_and_ends_no_car(car, mill):
     assert [event for event, _ in car.log] == ["nothing can be bought"]
 
 
-# For a wish.
+# For a charge request.
 
 
 @pytest.mark.parametrize(
     ("outlet", "charging", "told"), [("2", 0, "sees no cable"), ("1", 1, "nothing flows here")]
 )
 def test_a_wish_buys_nothing_for_a_car_that_is_elsewhere(car, mill, outlet, charging, told):
-    car.park(wish=WISH)
+    car.park(wish=CHARGE_REQUEST)
     car.say(charging=charging)
     car.plug(mill, outlet)
     car.wait(5)
@@ -256,7 +262,7 @@ def test_a_wish_buys_nothing_for_a_car_that_is_elsewhere(car, mill, outlet, char
 
 
 def test_a_wish_pays_for_two_guests_in_six_hours(car, mill):
-    car.park(wish=WISH)
+    car.park(wish=CHARGE_REQUEST)
     car.say(plugged=1)
     for seconds, sales in ((HOUR, 1), (HOUR, 2), (4 * HOUR, 2), (2 * HOUR, 3)):
         mill.plug("1")
@@ -265,7 +271,7 @@ def test_a_wish_pays_for_two_guests_in_six_hours(car, mill):
 
 
 def test_a_wish_tries_its_cable_again_when_a_silent_source_is_back(car, mill):
-    charge(car, mill, 5, wish=WISH)
+    charge(car, mill, 5, wish=CHARGE_REQUEST)
     mill.own = None
     car.wait(1_560)
     assert (mill.sold, mill.running) == (["1"], None)
@@ -276,7 +282,7 @@ def test_a_wish_tries_its_cable_again_when_a_silent_source_is_back(car, mill):
 
 @pytest.mark.parametrize(("later_s", "sales"), [(2, 1), (3, 2)])
 def test_a_wish_notices_a_new_cable_that_its_data_has_missed(car, mill, later_s, sales):
-    charge(car, mill, 30, wish=WISH)
+    charge(car, mill, 30, wish=CHARGE_REQUEST)
     mill.running.end(Ending.FULL)
     car.wait(later_s)
     mill.plug("1")
@@ -286,7 +292,7 @@ def test_a_wish_notices_a_new_cable_that_its_data_has_missed(car, mill, later_s,
 
 @pytest.mark.parametrize(("back_s", "sales"), [(12, 1), (13, 2)])
 def test_an_end_in_the_future_blocks_no_charge(car, mill, back_s, sales):
-    charge(car, mill, 30, wish=WISH)
+    charge(car, mill, 30, wish=CHARGE_REQUEST)
     mill.running.end(Ending.AT_DEVICE)
     car.clock.offset_us = -back_s * 10**6
     car.wait(10)
@@ -294,7 +300,7 @@ def test_an_end_in_the_future_blocks_no_charge(car, mill, back_s, sales):
 
 
 def test_a_charge_of_its_own_gives_a_wish_its_tries_back(car, mill):
-    car.park(wish=WISH)
+    car.park(wish=CHARGE_REQUEST)
     car.say(plugged=1)
     for mill.own in (None, "1", None, "1"):
         mill.plug("1")
@@ -308,7 +314,7 @@ def test_a_charge_of_its_own_gives_a_wish_its_tries_back(car, mill):
 
 @pytest.mark.parametrize(("is_same_car", "sales"), [(True, 2), (False, 1)])
 def test_a_late_report_of_charging_fits_only_the_car_that_was_served(car, mill, is_same_car, sales):
-    charge(car, mill, wish=WISH)
+    charge(car, mill, wish=CHARGE_REQUEST)
     mill.served_in = mill.running.memory.dialogue if is_same_car else b"another"
     mill.running.end(Ending.INTERRUPTED)
     car.say(charging=1)
@@ -457,7 +463,7 @@ def test_an_order_takes_the_cable_that_the_car_has_reported_not_a_newer_one(car,
 
 
 def test_a_guest_gets_the_allowance_for_heating_only_once(car, mill):
-    charge(car, mill, 5, wish=WISH)
+    charge(car, mill, 5, wish=CHARGE_REQUEST)
     mill.own = None
     for _ in range(8):
         car.wait(400)

@@ -24,7 +24,7 @@ def booking(first: int, *powers_w: int, interruptible: bool = False) -> Booking:
     return Booking(first_quarter=first, powers_w=powers_w, interruptible=interruptible)
 
 
-WISHES = st.lists(
+REQUESTS = st.lists(
     st.tuples(
         st.sampled_from(SITES),
         st.integers(0, 6),
@@ -37,13 +37,13 @@ WISHES = st.lists(
 """Who wants how much from when on, interruptible or not, and which booking is given back then."""
 
 
-@given(wishes=WISHES, limit_w=st.integers(0, LIMIT_W))
-def test_capacity_is_sold_once(wishes, limit_w: int) -> None:
+@given(charge_requests=REQUESTS, limit_w=st.integers(0, LIMIT_W))
+def test_capacity_is_sold_once(charge_requests, limit_w: int) -> None:
     """Whatever is booked and given back, all of it was there; a lower limit is shared."""
     street = feeder()
-    for number, (site, first, powers_w, interruptible, given_back) in enumerate(wishes):
-        wish = booking(first, *powers_w, interruptible=interruptible)
-        possible = street.possible(wish, now=1, site=site)
+    for number, (site, first, powers_w, interruptible, given_back) in enumerate(charge_requests):
+        charge_request = booking(first, *powers_w, interruptible=interruptible)
+        possible = street.possible(charge_request, now=1, site=site)
         if possible is not None:
             assert street.book(bytes([number]), possible, now=1, site=site)
         street.release(bytes([given_back]))

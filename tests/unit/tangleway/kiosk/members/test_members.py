@@ -137,7 +137,7 @@ def test_badges_are_found_among_other_numbers(text):
 def test_a_wish_and_an_own_outlet_are_read(heading, cells):
     found = read_members(f"name;badge;{heading}\nAnna;04AABB01;{cells}\nAnna;04AABB02", EURO)
 
-    assert found.wishes == {"Anna": (dt.time(7), 20_500, 10_000)}
+    assert found.charge_requests == {"Anna": (dt.time(7), 20_500, 10_000)}
     assert (found.own_outlets, found.problems) == ({"left": "Anna"}, ())
 
 
@@ -154,7 +154,10 @@ def test_similar_headings_displace_neither_the_limit_nor_the_time(heading, alert
     found = read_members(f"{heading};Departure;Ready by;Energy\n{row}", EURO)
 
     assert list(found.rows) == [("Anna", "staff", 50 * TOKEN)]
-    assert (found.wishes, len(found.problems)) == ({"Anna": (dt.time(7), 20_000, 10_000)}, alerts)
+    assert (found.charge_requests, len(found.problems)) == (
+        {"Anna": (dt.time(7), 20_000, 10_000)},
+        alerts,
+    )
 
 
 def test_any_time_is_read_in_its_usual_notations():
@@ -162,7 +165,7 @@ def test_any_time_is_read_in_its_usual_notations():
         time = dt.time(*divmod(minute, 60))
         for notation in ("%H:%M", "%H:%M:%S", "%I:%M %p", "%H.%M", "%Hh%M"):
             found = read_members(f"name;badge;ready by\nAnna;04AABB01;{time:{notation}}", EURO)
-            assert found.wishes == {"Anna": (time, 0, 10_000)}
+            assert found.charge_requests == {"Anna": (time, 0, 10_000)}
 
 
 @pytest.mark.parametrize(
@@ -179,7 +182,10 @@ def test_a_member_with_a_bad_wish_or_outlet_still_charges(row, problem, outlets)
     found = read_members(f"name;badge;ready by;kWh;own outlet\nAnna;04AABB01;7;;1\n{row}", EURO)
 
     assert [each[: len(problem)] for each in found.problems] == [problem]
-    assert (found.wishes, found.own_outlets) == ({"Anna": (dt.time(7), 0, 10_000)}, outlets)
+    assert (found.charge_requests, found.own_outlets) == (
+        {"Anna": (dt.time(7), 0, 10_000)},
+        outlets,
+    )
     assert found.with_badge("04FFEE11")
 
 
@@ -268,5 +274,5 @@ def test_usual_headings_name_the_departure_time_and_the_energies(heading):
     rows = "Anna;04AABB01;07:00;20;\nTom;04AABB02;07:00;;0\nEva;04AABB03;07:00;;7,5"
     found = read_members(f"Name;Badge;{heading}\n{rows}", EURO)
 
-    energies_wh = [(each.energy_wh, each.minimum_wh) for each in found.wishes.values()]
+    energies_wh = [(each.energy_wh, each.minimum_wh) for each in found.charge_requests.values()]
     assert (energies_wh, found.problems) == ([(20_000, 10_000), (0, 0), (0, 7_500)], ())

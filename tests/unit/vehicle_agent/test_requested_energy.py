@@ -6,7 +6,7 @@ import pytest
 from tangleway.runtime import ManualClock
 from tests.support.dialogues.bought import bought
 from tests.support.town.home_car import CarData
-from vehicle_agent.wish_energy import CHARGE_AGE_S, WishedEnergy
+from vehicle_agent.requested_energy import CHARGE_AGE_S, RequestedEnergy
 
 pytestmark = pytest.mark.heavy
 
@@ -17,7 +17,7 @@ class Battery:
     def __init__(self, **values: float) -> None:
         self.clock = ManualClock()
         self.car = CarData(self.clock, **values)
-        self.energy = WishedEnergy(
+        self.energy = RequestedEnergy(
             self.car,
             self.clock,
             to_percent=80,

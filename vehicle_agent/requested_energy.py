@@ -25,7 +25,7 @@ TOP_UP_SHARE = 0.05
 a start may cost a fee."""
 
 
-class WishedEnergy:
+class RequestedEnergy:
     """The energy that one car still needs.
 
     Args:

@@ -1,4 +1,4 @@
-"""How much a car with a wish may spend, from seven o'clock to seven o'clock."""
+"""How much a car with a charge request may spend, from seven o'clock to seven o'clock."""
 
 import time
 from collections.abc import Iterator
@@ -14,16 +14,16 @@ from tangleway.runtime import Entry, ManualClock, MemoryJournal
 from tests.support.dialogues.bought import bought
 from tests.support.town.town import LEDGER
 from vehicle_agent import VehicleSettings
+from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions
 from vehicle_agent.real.spending import BUDGET_NOTE, CarBudget, latest_time_us
-from vehicle_agent.wish import HomeWish
 
 BERLIN = ZoneInfo("Europe/Berlin")
 
 AT_MOST = 6_000_000
 """What the owner allows for a day. [base units]"""
 
-WISH = HomeWish(
+CHARGE_REQUEST = HomeChargeRequest(
     seller="mill", outlet="2", at_most=AT_MOST, data=CarDataOptions(plugged="p", charging="c")
 )
 
@@ -66,12 +66,12 @@ async def left_at(
         await journal.save(entry)
     await journal.note(BUDGET_NOTE, note)
     settings = VehicleSettings(
-        name="anna", network="town", key_file="unused", ledger=LEDGER, wish=WISH
+        name="anna", network="town", key_file="unused", ledger=LEDGER, wish=CHARGE_REQUEST
     )
     runtime = SimpleNamespace(
         clock=clock, journal=journal, wallet=None, key_pair=KeyPair.from_seed(bytes(32))
     )
-    budget = CarBudget(settings.purse, runtime, wish=WISH)
+    budget = CarBudget(settings.purse, runtime, charge_request=CHARGE_REQUEST)
     await budget.load()
     return budget.left()
 

@@ -19,11 +19,11 @@ from tests.integration.charging_street import ENERGY_PRICE, _car_key
 from tests.integration.mill import Mill
 from tests.support.patience import PATIENCE_S, beside, until
 from tests.support.processes.servers import NETWORK
-from vehicle_agent import VehicleSettings, wish_agent
+from vehicle_agent import VehicleSettings, home_charging_agent
 from vehicle_agent.battery import BatteryModel
+from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions
 from vehicle_agent.real import cable_check
-from vehicle_agent.wish import HomeWish
 
 CAPACITY_WH = 1_000
 """A small battery, so that a charge takes seconds. [Wh]"""
@@ -66,7 +66,12 @@ async def living_car(mill, program, **changes):
         plugged="sensor.plugged",
         charging="sensor.charging",
     )
-    wish = {"seller": mill.name, "outlet": "2", "at_most": 6 * TOKEN, "data": data} | changes
+    charge_request = {
+        "seller": mill.name,
+        "outlet": "2",
+        "at_most": 6 * TOKEN,
+        "data": data,
+    } | changes
     node = mill.bank.node
     settings = VehicleSettings(
         name="anna",
@@ -80,11 +85,11 @@ async def living_car(mill, program, **changes):
         broker=BrokerSettings(url=mill.broker),
         clock=ClockSettings(speed=mill.speed),
         battery=BatteryModel(capacity_wh=CAPACITY_WH),
-        wish=HomeWish(**wish),
+        wish=HomeChargeRequest(**charge_request),
     )
     async with (
         open_runtime(settings, role="vehicle") as runtime,
-        beside(wish_agent.WishAgent(settings, runtime).run()),
+        beside(home_charging_agent.HomeChargingAgent(settings, runtime).run()),
     ):
         yield Car(mill, program, runtime)
 

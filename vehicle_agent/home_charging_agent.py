@@ -1,4 +1,4 @@
-"""The agent of a car with a `HomeWish`: a `RealCar` with one fixed outlet, and its own key file."""
+"""The agent of a car with a `HomeChargeRequest`: a `RealCar` with one fixed outlet, and its own key file."""
 
 import asyncio
 
@@ -8,16 +8,16 @@ from vehicle_agent.real import CarBuyer, CarSettings, OwnerReport, RealCar
 from vehicle_agent.settings import VehicleSettings
 
 
-class WishAgent:
-    """The agent of a real car that charges at home automatically, according to its owner's wish.
+class HomeChargingAgent:
+    """The agent of a real car that charges at home automatically, according to its owner's charge request.
 
     Args:
-        settings: The car's settings, with a wish.
+        settings: The car's settings, with a charge request.
     """
 
     def __init__(self, settings: VehicleSettings, runtime: Runtime) -> None:
         assert settings.wish is not None, "the settings have a wish"
-        self._wish, self._runtime = settings.wish, runtime
+        self._charge_request, self._runtime = settings.wish, runtime
         self._signals = MqttCar(settings.wish.data, runtime)
         self._settings = CarSettings(
             card="",
@@ -35,7 +35,7 @@ class WishAgent:
                 self._settings,
                 CarBuyer(self._runtime, sessions),
                 tell=self._runtime.log.info,
-                wish=self._wish,
+                charge_request=self._charge_request,
                 signals=self._signals,
             )
             name = self._runtime.settings.name

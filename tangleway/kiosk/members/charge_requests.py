@@ -5,7 +5,7 @@ import re
 from contextlib import suppress
 
 from ledger_core import InputError
-from tangleway.kiosk.payments import ChargeWish
+from tangleway.kiosk.payments import ChargeRequest
 
 TIME = re.compile(r"(\d\d?)(?:[:.h](\d\d)(?::\d\d)?)? ?(?:([ap])\.? ?m\.?|h|uhr|uur)?", re.ASCII)
 
@@ -14,7 +14,7 @@ ENERGY = re.compile(r"(\d{1,3}(?:[.,]\d+)?) ?(?:kwh)?", re.ASCII)
 HALF_DAY_H = 12
 
 
-def read_wish(ready_by: str, kwh: str, minimum_kwh: str = "") -> ChargeWish | None:
+def read_charge_request(ready_by: str, kwh: str, minimum_kwh: str = "") -> ChargeRequest | None:
     """Return a member's departure time and energies; None without a time.
 
     Raises:
@@ -22,8 +22,12 @@ def read_wish(ready_by: str, kwh: str, minimum_kwh: str = "") -> ChargeWish | No
     """
     if not ready_by:
         return None
-    wish = ChargeWish(_time(ready_by), _energy_wh(kwh) if kwh else 0)
-    return wish._replace(minimum_wh=_energy_wh(minimum_kwh)) if minimum_kwh else wish
+    charge_request = ChargeRequest(_time(ready_by), _energy_wh(kwh) if kwh else 0)
+    return (
+        charge_request._replace(minimum_wh=_energy_wh(minimum_kwh))
+        if minimum_kwh
+        else charge_request
+    )
 
 
 def _time(cell: str) -> dt.time:

@@ -17,7 +17,7 @@ from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import Town
 from vehicle_agent.budget import SpendingLimits
 from vehicle_agent.real import cable_check, spending
-from vehicle_agent.wish_energy import CHARGE_AGE_S
+from vehicle_agent.requested_energy import CHARGE_AGE_S
 
 pytestmark = pytest.mark.heavy
 

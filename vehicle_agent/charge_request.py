@@ -1,4 +1,4 @@
-"""The wish of a real car's owner, which replaces an itinerary."""
+"""The charge request of a real car's owner, which replaces an itinerary."""
 
 from typing import Annotated
 
@@ -9,7 +9,7 @@ from vehicle_agent.battery import Percent
 from vehicle_agent.drivers import CarDataOptions, CarValue
 
 
-class HomeWish(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+class HomeChargeRequest(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """A car's needs whenever it is plugged in at home."""
 
     seller: str
