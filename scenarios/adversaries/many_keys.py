@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Iterator
 
 from ledger_core import ZERO, KeyPair
 from scenarios.adversaries.stops_paying import TightWallet
-from tangleway.buying import trip_purse
+from tangleway.buying import trip_account_group
 from tangleway.runtime import MemoryJournal, Runtime
 
 KEYS = 3
@@ -25,7 +25,7 @@ def keys_of(key_pair: KeyPair) -> Iterator[KeyPair]:
     Args:
         key_pair: The agent's main key, from which the others are derived.
     """
-    accounts = trip_purse(key_pair)
+    accounts = trip_account_group(key_pair)
     return (accounts.fresh_account(number) for number in range(1, KEYS + 1))
 
 

@@ -19,6 +19,7 @@ from .errors import (
     SellerAwayError as SellerAwayError,
     SellerNameError as SellerNameError,
 )
+from .old_names import trip_purse as trip_purse
 from .orders import (
     InterruptedPurchase as InterruptedPurchase,
     PricedOffer as PricedOffer,
@@ -38,7 +39,7 @@ from .sellers import (
 )
 from .trip_accounts import (
     TripAccounts as TripAccounts,
-    trip_purse as trip_purse,
+    trip_account_group as trip_account_group,
 )
 from .visits import (
     BOOKING_MAX_S as BOOKING_MAX_S,

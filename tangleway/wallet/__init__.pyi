@@ -1,3 +1,7 @@
+from .account_group import (
+    AccountGroup as AccountGroup,
+    next_fresh_index as next_fresh_index,
+)
 from .account_statement import (
     Entry as Entry,
     Event as Event,
@@ -52,13 +56,10 @@ from .ledger_port import (
     LedgerPort as LedgerPort,
     WalletLedger as WalletLedger,
 )
+from .old_names import Purse as Purse
 from .passwords import (
     check_new_password as check_new_password,
     password_bytes as password_bytes,
-)
-from .purse import (
-    Purse as Purse,
-    next_fresh_index as next_fresh_index,
 )
 from .sealing import (
     MODERATE as MODERATE,

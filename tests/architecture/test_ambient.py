@@ -29,7 +29,7 @@ IN_AGENTS = [
 
 ALLOWED = {
     "ledger_core/engines/compiled_code.py": "the cache deletes compiled code by its age",
-    "tangleway/extras/till/purse.py": "`sleep(0)` only lets other tasks run",
+    "tangleway/extras/till/token_store.py": "`sleep(0)` only lets other tasks run",
     "tangleway/runtime/clock.py": "the clock itself",
     "tangleway/runtime/runtime.py": "secret ids are the default, and simulations pass their own",
 }

@@ -9,7 +9,7 @@ import pytest
 
 from ledger_core import TOKEN
 from tangleway.cli.command import run_command
-from tangleway.extras.till import TokenPurse
+from tangleway.extras.till import TokenStore
 from tangleway.node import LedgerClient
 from tangleway.runtime import SystemClock, embedded_broker, open_runtime
 from tangleway.settings import load
@@ -32,7 +32,7 @@ async def test_all_tokens_become_money(tmp_path: Path, capsys: pytest.CaptureFix
                     async with LedgerClient(node.endpoint, node_key=node.node_key) as client:
                         grants = [Grant(runtime.wallet.public_key, 10 * TOKEN)]
                         await fund(client, node.treasury, grants, now_us=SystemClock().now_us())
-                    await TokenPurse(runtime, "till").buy(runtime.wallet, 30)
+                    await TokenStore(runtime, "till").buy(runtime.wallet, 30)
                     assert await runtime.wallet.balance() == 10 * TOKEN - 30 * 50_000
                 capsys.readouterr()
                 verb = ["wallet", "cash-in", "--config", str(car), "--json"]

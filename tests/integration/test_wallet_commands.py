@@ -17,8 +17,8 @@ from tangleway.cli.wallet import commands as wallet_verbs
 from tangleway.node import LedgerClient
 from tangleway.settings import read_key, write_key
 from tangleway.wallet import (
+    AccountGroup,
     Cost,
-    Purse,
     Seed,
     Teller,
     check_words,
@@ -34,7 +34,7 @@ from tests.support.processes.running_command import COMMAND, run_here
 from tests.support.wallet.published import WORDS
 
 PASSWORD = "correct horse battery"
-PURSE = Purse(Seed.from_words(WORDS))
+ACCOUNT_GROUP = AccountGroup(Seed.from_words(WORDS))
 FUNDS = 500_000
 """What the wallet's main account begins with. [base units]"""
 
@@ -75,7 +75,7 @@ async def site(tmp_path: Path) -> AsyncIterator[NodeSite]:
 
 async def fund(client: LedgerClient) -> None:
     """Let Ann pay the wallet's main account."""
-    await Teller(client, network="street").pay(ANN, PURSE.main.public_key, FUNDS)
+    await Teller(client, network="street").pay(ANN, ACCOUNT_GROUP.main.public_key, FUNDS)
 
 
 class Script:
@@ -108,7 +108,7 @@ class Script:
     def check_secrets(self) -> None:
         """Make sure that nothing that was written holds a secret."""
         seed = Seed.from_words(WORDS)
-        keys = [PURSE.account(index).seed.hex() for index in range(4)]
+        keys = [ACCOUNT_GROUP.account(index).seed.hex() for index in range(4)]
         secrets = [PASSWORD, seed.secret.hex(), seed.secret.hex()[:64], *keys]
         assert not [secret for secret in secrets if secret in self.written]
         assert "sausage worth" not in self.written
@@ -117,7 +117,7 @@ class Script:
 
 def own(index: int) -> str:
     """Return the address of one of the wallet's accounts."""
-    return encode_address(PURSE.account(index).public_key, network="street")
+    return encode_address(ACCOUNT_GROUP.account(index).public_key, network="street")
 
 
 def reach(site: NodeSite) -> tuple[str, ...]:
@@ -189,7 +189,7 @@ async def test_refusals(script: Script, site: NodeSite, home: Path) -> None:
     wrong = ("--password-file", str(home / "wrong"))
     assert "Wrong password" in script.complaint("history", *at, *wrong, code=2)
     async with site.client() as client:
-        assert len(await statement(client, PURSE.main.public_key)) == 1
+        assert len(await statement(client, ACCOUNT_GROUP.main.public_key)) == 1
     assert "incorrect" not in script.written
     script.check_secrets()
 
@@ -218,16 +218,16 @@ async def test_a_trip_on_a_fresh_account(site: NodeSite) -> None:
     async with site.client() as client:
         teller = Teller(client, network="street")
         for trip in (1, 2):
-            index = await next_fresh_index(client, PURSE)
+            index = await next_fresh_index(client, ACCOUNT_GROUP)
             assert index == trip
-            fresh = PURSE.fresh_account(index)
-            await teller.pay(PURSE.main, fresh.public_key, 200_000)
+            fresh = ACCOUNT_GROUP.fresh_account(index)
+            await teller.pay(ACCOUNT_GROUP.main, fresh.public_key, 200_000)
             await teller.pay(fresh, BEN.public_key, 70_000)
-            swept = await teller.sweep(fresh, PURSE.main.public_key)
+            swept = await teller.sweep(fresh, ACCOUNT_GROUP.main.public_key)
             assert swept is not None
             assert swept.amount == 130_000
             assert (await client.account(fresh.public_key)).balance == 0
-        assert (await client.account(PURSE.main.public_key)).balance == FUNDS - 140_000
+        assert (await client.account(ACCOUNT_GROUP.main.public_key)).balance == FUNDS - 140_000
         assert (await client.account(BEN.public_key)).balance == 140_000
 
 

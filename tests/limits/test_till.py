@@ -14,10 +14,10 @@ from tangleway.extras.till.blind_signatures import SecretKey
 from tangleway.extras.till.errors import ForgedTokenError
 from tangleway.extras.till.key_epochs import change_for, issue_at
 from tangleway.extras.till.messages import Purchase, Redemption, digest_of
-from tangleway.extras.till.purse import _read_token
+from tangleway.extras.till.token_store import _read_token
 from tests.limits.repeating import key, repeated
 from tests.support.town.memory_ledger import NETWORK
-from tests.support.town.till import VALUE, bare_token, open_till, payment_for, purse, trip
+from tests.support.town.till import VALUE, bare_token, open_till, payment_for, token_store, trip
 from tests.support.town.town import key_of
 
 
@@ -28,7 +28,7 @@ async def test_purchases_that_cannot_be_paid(flood, town) -> None:
     fields = {"network": NETWORK, "amount": VALUE, "digest": digest_of((number,)), "valid_for": 300}
     await town.grant("till")
 
-    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.value()
         (advert,) = await anna.discovery.find(tills.TILL_ROLE, 10)
         fields |= {"parents": await town.ledger.tips(), "issued_at": town.clock.now_us()}
@@ -59,7 +59,7 @@ async def test_one_paid_purchase_in_new_spellings(flood, town) -> None:
     _, number = bare_token()
     sign = mock.patch.object(SecretKey, "sign", autospec=True, side_effect=SecretKey.sign)
 
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.value()
         (advert,) = await anna.discovery.find(tills.TILL_ROLE, 10)
         payment = await payment_for(town, number)
@@ -85,7 +85,7 @@ async def test_one_paid_purchase_in_new_spellings(flood, town) -> None:
 @repeated(limits.TILL_PURCHASES, short=100)
 async def test_returns_that_are_refused(flood, town, forged) -> None:
     """Each names another account, and costs no token. They arrive while the till is busy."""
-    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 3)
         shown = [_read_token(entry) for _, entry in await tokens._all_entries()]
         own = shown.pop()
@@ -119,7 +119,7 @@ async def test_returns_of_single_pieces_of_change(flood, town, monkeypatch, pays
     """Each is valid, and its money comes back. They arrive while the till is busy."""
     room = flood.times // 2
     monkeypatch.setattr(tills, "TILL_RETURNS", limits.TILL_RETURNS._replace(most=room))
-    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 1)
         for _ in range(flood.times // 50 + 1):
             await tokens._buy(anna.wallet, 0, change=50)
@@ -147,7 +147,7 @@ async def test_returns_of_single_pieces_of_change(flood, town, monkeypatch, pays
 
 
 async def test_a_token_that_keeps_a_place_is_not_paid_to_another_request(town) -> None:
-    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 1)
         shown = tuple(_read_token(entry) for _, entry in await tokens._all_entries())
         first, second = (msgspec.msgpack.encode(Redemption(shown, trip(each))) for each in (0, 1))
@@ -163,7 +163,7 @@ async def test_a_token_that_keeps_a_place_is_not_paid_to_another_request(town) -
 
 
 async def test_paid_and_refused_returns_get_no_place_before_others(town) -> None:
-    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 3)
         first, second, third = (_read_token(entry) for _, entry in await tokens._all_entries())
         forged = msgspec.structs.replace(third, signature=first.signature)

@@ -29,7 +29,7 @@ from tests.support.town.till import (
     live_again,
     open_till,
     payment_for,
-    purse,
+    token_store,
     trip,
 )
 from tests.support.town.town import GRANT, Town
@@ -83,7 +83,7 @@ class World:
         """Buy tokens, and pay a trip's account with some; whatever fails is finished later."""
 
         async def act(_: TillAgent) -> None:
-            async with purse(self.town) as (tokens, anna):
+            async with token_store(self.town) as (tokens, anna):
                 await tokens.buy(anna.wallet, self.chance.randint(1, 4))
                 self.trips += 1
                 await tokens.redeem(trip(self.trips), self.chance.randint(1, 3))
@@ -189,7 +189,7 @@ class World:
             await self.town.clock.sleep(10)
             noticed.append(bool(till.is_old_copy))
             if not noticed[0]:  # Only sales are missing: cars ask again before the ledger forgets.
-                async with purse(self.town) as (tokens, _):
+                async with token_store(self.town) as (tokens, _):
                     await tokens.finish()
 
         await self.play(act)
@@ -209,7 +209,7 @@ class World:
             await self.ask(till, question)
         for number, token in enumerate(self.tokens):
             await ask(till, Redemption((token,), trip(EVES_TRIP + number)))
-        async with purse(self.town) as (tokens, anna):
+        async with token_store(self.town) as (tokens, anna):
             await tokens.redeem_all(anna.wallet.public_key)
             assert not await anna.journal.notes("tokens/asked/")
 

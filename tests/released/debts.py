@@ -24,7 +24,7 @@ from tests.support.patience import beside
 from tests.support.town.cars import SQUARE, car
 from tests.support.town.shopper import shopper
 from tests.support.town.shops import car_park, charger, gate, open_shop
-from tests.support.town.till import open_till, purse, trip
+from tests.support.town.till import open_till, token_store, trip
 from tests.support.town.town import Town, key_of
 from vehicle_agent import Park
 from vehicle_agent.agent import VehicleAgent
@@ -121,13 +121,13 @@ async def jammed_gate(town, *, is_accepted):
 
 async def token_sale(town, *, is_accepted):
     fail_at_transfer(town, "anna", is_accepted=is_accepted)
-    async with open_till(town), purse(town) as (tokens, anna):
+    async with open_till(town), token_store(town) as (tokens, anna):
         await kill_when_offline(town, tokens.buy(anna.wallet, 2))
 
 
 async def payout(town, *, is_accepted):
     fail_at_transfer(town, "till", is_accepted=is_accepted)
-    async with open_till(town), purse(town) as (tokens, anna):
+    async with open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 2)
         await kill_when_offline(town, tokens.redeem(trip(1), 2))
 

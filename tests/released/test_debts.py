@@ -8,7 +8,7 @@ from tests.released.stored import recorded
 from tests.released.stored_town import town_of
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import gate, open_shop
-from tests.support.town.till import VALUE, open_till, purse
+from tests.support.town.till import VALUE, open_till, token_store
 from tests.support.town.town import GRANT, Town
 
 LEFT = recorded("debts")
@@ -61,7 +61,7 @@ async def test_a_purchase_of_tokens_is_completed(name: str, outage_s: float) -> 
     """The car asks again before its next purchase."""
     town = await town_after(name, outage_s)
     assert await has_notes(town, "till", "till/asked/")
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await town.clock.sleep(1)
         assert not await has_notes(town, "till", "till/asked/")
         await tokens.buy(anna.wallet, 1)

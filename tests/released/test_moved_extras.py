@@ -8,7 +8,7 @@ import pytest
 
 MOVED = {
     "tangleway.till": "tangleway.extras.till",
-    "tangleway.till.purse": "tangleway.extras.till.purse",
+    "tangleway.till.token_store": "tangleway.extras.till.token_store",
     "tangleway.channels.readers": "tangleway.extras.channels.readers",
     "tangleway.community.bills": "tangleway.extras.community.bills",
     "tangleway.grid.charging_plan": "vehicle_agent.charging_plan",

@@ -12,7 +12,7 @@ from charger_agent.drivers.ocpp.v16.transaction_book import StartedTransaction
 from charger_agent.power import power_sharing
 from parking_agent import stays
 from tangleway.extras.grid import agent as feeder
-from tangleway.extras.till import purse
+from tangleway.extras.till import token_store
 from tangleway.extras.till.messages import Token
 from tangleway.negotiation import Memory, SignedValue
 from tangleway.runtime.journal import journal
@@ -35,9 +35,9 @@ KINDS = {
     learned_quirks.NOTE: learned_quirks.LearnedQuirks,
     power_sharing.LIMIT_NOTE: power_sharing.SavedLimit,
     progress.NOTE: progress.Progress,
-    purse.ASKED_NOTE: purse._PendingRequest,
-    purse.HELD_NOTE: Token,
-    purse.TILL_NOTE: purse._KnownTill,
+    token_store.ASKED_NOTE: token_store._PendingRequest,
+    token_store.HELD_NOTE: Token,
+    token_store.TILL_NOTE: token_store._KnownTill,
     refunds.RELEASED_REFUND_NOTE: refunds.Refund,
     customers.BLOCKED_NOTE: customers.BlockedNote,
     released_notes.OWED_STAY_NOTE: released_notes.OwedStay,

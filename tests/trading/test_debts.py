@@ -15,9 +15,9 @@ from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
 from tangleway.extras.till.key_epochs import issue_at
 from tangleway.extras.till.messages import Purchase, Redemption, Signed, Token, request_id_of
-from tangleway.extras.till.purse import HELD_NOTE
 from tangleway.extras.till.sold_tokens import TokenSale, notes_of_sale
 from tangleway.extras.till.spent_tokens import SpentTokens
+from tangleway.extras.till.token_store import HELD_NOTE
 from tangleway.negotiation import Service
 from tangleway.node import Answer, RequestRefusedError
 from tangleway.runtime import (
@@ -46,7 +46,7 @@ from tests.support.town.till import (
     forget_all,
     open_till,
     payment_for,
-    purse,
+    token_store,
     trip,
 )
 from tests.support.town.town import GRANT, Town, key_of
@@ -198,7 +198,7 @@ async def test_a_released_refund_is_paid_once(town: Town, state: str) -> None:
 @pytest.mark.parametrize("away_s", [1, 1_000], ids=["valid", "expired"])
 async def test_a_released_tills_requests_are_completed(town: Town, away_s: int) -> None:
     """It has stopped after signing a payout, and before submitting a car's payment."""
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 2)
         held = (await anna.journal.notes(HELD_NOTE)).values()
     some = tuple(msgspec.msgpack.decode(each, type=Token) for each in held)
@@ -225,7 +225,11 @@ async def test_a_released_tills_requests_are_completed(town: Town, away_s: int) 
 
 
 async def test_a_till_pays_what_it_owes_if_the_car_never_asks_again(town: Town) -> None:
-    async with town.playing(limit_s=600), open_till(town) as till, purse(town) as (tokens, anna):
+    async with (
+        town.playing(limit_s=600),
+        open_till(town) as till,
+        token_store(town) as (tokens, anna),
+    ):
         await tokens.buy(anna.wallet, 1)
         (held,) = (await anna.journal.notes(HELD_NOTE)).values()
         town.ledger.away = 10**6

@@ -8,11 +8,11 @@ import msgspec
 import pytest
 
 from ledger_core import InputError, Kind, UnavailableError
-from tangleway.buying import TripAccounts, trip_purse
+from tangleway.buying import TripAccounts, trip_account_group
 from tangleway.extras.till.key_epochs import change_for
-from tangleway.extras.till.purse import HELD_NOTE, TokenPurse
 from tangleway.extras.till.reserves import till_reserves
 from tangleway.extras.till.till import TILL_ROLE, TillAgent
+from tangleway.extras.till.token_store import HELD_NOTE, TokenStore
 from tangleway.runtime import MemoryJournal
 from tests.support.patience import beside
 from tests.support.town.cars import car
@@ -26,7 +26,7 @@ from tests.support.town.till import (
     die_at,
     live_again,
     open_till,
-    purse,
+    token_store,
     trip,
     worth_of_tokens,
 )
@@ -37,7 +37,7 @@ from vehicle_agent.agent import VehicleAgent
 
 async def test_a_trip_is_paid_by_nobody(town: Town) -> None:
     """Money becomes tokens, tokens become money of another account, and the till is even."""
-    async with town.playing(), open_till(town) as till, purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town) as till, token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 10)
         assert (await tokens.count(), till.sold) == (10, 10)
         await tokens.redeem(trip(1), 4)
@@ -51,7 +51,7 @@ async def test_a_trip_is_paid_by_nobody(town: Town) -> None:
 async def test_anybody_sees_whether_the_till_can_pay(town: Town) -> None:
     """The ledger tells what is out, and an owner who spends what he has sold tokens for."""
     async with town.playing():
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 10)
             await tokens.redeem(trip(1), 4)
         till = key_of("till")
@@ -66,12 +66,12 @@ async def test_anybody_sees_whether_the_till_can_pay(town: Town) -> None:
 
 async def test_a_token_is_paid_out_once(town: Town) -> None:
     """Who hands it in again, for somebody else, gets nothing for it, and forgets it."""
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 1)
         kept = await anna.journal.notes(HELD_NOTE)
         await tokens.redeem(trip(1), 1)
         await anna.journal.note_all(kept)
-        again = TokenPurse(anna, "till")
+        again = TokenStore(anna, "till")
         await again.redeem(trip(2), 1)
         assert await again.count() == 0
 
@@ -106,7 +106,7 @@ async def test_a_purchase_whose_time_is_over_costs_nothing(town: Town) -> None:
     """The till was away for longer than the payment was valid: the car goes on with its money."""
 
     async def ask_nobody() -> None:
-        async with purse(town) as (tokens, anna):
+        async with token_store(town) as (tokens, anna):
             async with open_till(town):
                 await tokens.value()
             with pytest.raises(UnavailableError):
@@ -131,13 +131,13 @@ async def impostor(town: Town) -> AsyncIterator[None]:
 async def test_nobody_takes_the_name_of_a_till(town: Town) -> None:
     """A car goes on with the till that it knows, also while another one bears its name."""
     async with town.playing():
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 2)
-        async with impostor(town), purse(town) as (tokens, anna):
+        async with impostor(town), token_store(town) as (tokens, anna):
             with pytest.raises(UnavailableError, match="till 'till' is offline"):
                 await tokens.buy(anna.wallet, 2)
             assert await tokens.worth() == 2 * VALUE
-        async with impostor(town), open_till(town), purse(town) as (tokens, anna):
+        async with impostor(town), open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 2)
 
     assert town.balance("till") == 4 * VALUE
@@ -147,42 +147,42 @@ async def test_nobody_takes_the_name_of_a_till(town: Town) -> None:
 async def test_a_till_named_by_its_key(town: Town) -> None:
     """Whoever has another key is none, however early he is heard."""
     async with town.playing(), open_till(town), town.runtime(car("anna"), "vehicle") as runtime:
-        stranger = TokenPurse(runtime, "till", till_key="ab" * 32)
+        stranger = TokenStore(runtime, "till", till_key="ab" * 32)
         with pytest.raises(UnavailableError, match="no till 'till' is online"):
             await stranger.value()
-        named = TokenPurse(runtime, "till", till_key=key_of("till").public_key.hex())
+        named = TokenStore(runtime, "till", till_key=key_of("till").public_key.hex())
         assert await named.value() == VALUE
 
 
 async def test_tokens_of_another_till_are_not_forgotten(town: Town) -> None:
     """Who changes the till while he has tokens is told what to do before."""
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 2)
         with pytest.raises(InputError, match=r"has 2 trip tokens of till 'till', worth 0\.002"):
-            await TokenPurse(anna, "other").value()
+            await TokenStore(anna, "other").value()
         await tokens.redeem(trip(1), 2)
         with pytest.raises(UnavailableError, match="no till 'other' is online"):
-            await TokenPurse(anna, "other").value()
+            await TokenStore(anna, "other").value()
 
 
 async def test_change_of_another_till_is_not_forgotten(town: Town) -> None:
     """It is less than one token. Once it is money again, the car may change its till."""
     await town.grant("trip", VALUE // 2)
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         assert await tokens.take_back(anna.wallet_of(key_of("trip"))) == 0
         with pytest.raises(InputError, match=r"and change of till 'till', worth 0\.0005"):
             await TripAccounts(anna, till="other").load()
 
         assert await TripAccounts(anna, till="till").cash_in() == GRANT + VALUE // 2
         with pytest.raises(UnavailableError, match="no till 'other' is online"):
-            await TokenPurse(anna, "other").value()
+            await TokenStore(anna, "other").value()
 
 
 async def test_a_car_buys_nothing_at_the_till_that_it_has_left(town: Town) -> None:
     """Its new till is offline, also at the second attempt."""
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.value()
-        moved = TokenPurse(anna, "other")
+        moved = TokenStore(anna, "other")
         for _ in range(2):
             with pytest.raises(UnavailableError, match="no till 'other' is online"):
                 await moved.buy(anna.wallet, 2)
@@ -212,13 +212,13 @@ async def test_a_car_without_its_latest_journal_gets_new_tokens(
     """It pays for none that it has spent before, though its journal begins at old numbers."""
 
     async def trip_of(number: int) -> None:
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 5)
             await tokens.redeem(trip(number), 5)
 
     backup = MemoryJournal()
     if not is_lost:
-        async with open_till(town), purse(town) as (tokens, _):
+        async with open_till(town), token_store(town) as (tokens, _):
             await town.play(tokens.value())
         await backup.note_all(await town.journals["anna"].notes(""))
     await town.play(trip_of(1))
@@ -233,7 +233,7 @@ async def test_two_cars_with_one_key_have_their_own_tokens(town: Town) -> None:
     async def run(name: str, account: int) -> None:
         opening = town.runtime(car(name), "vehicle", key_pair=key_of("anna"))
         async with opening as anna:
-            tokens = TokenPurse(anna, "till")
+            tokens = TokenStore(anna, "till")
             await tokens.buy(anna.wallet, 3)
             await tokens.redeem(trip(account), 3)
 
@@ -249,7 +249,7 @@ async def test_an_account_is_emptied_whatever_it_has(town: Town) -> None:
     await town.grant("trip", 190 * VALUE)
 
     async def empty() -> None:
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             assert await tokens.take_back(anna.wallet_of(key_of("trip"))) == 0
 
     await town.play(empty())
@@ -275,7 +275,7 @@ async def test_tokens_keep_their_value(town: Town) -> None:
 
 async def _live_a_day(town: Town, name: str) -> None:
     """Buy tokens, pay a trip with some, and take back what is left of them."""
-    async with open_till(town), purse(town) as (tokens, anna):
+    async with open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 3)
         await tokens.redeem(key_of(name).public_key, 2)
         account = anna.wallet_of(key_of(name))
@@ -285,7 +285,7 @@ async def _live_a_day(town: Town, name: str) -> None:
 
 
 async def _finish(town: Town) -> None:
-    async with open_till(town), purse(town) as (tokens, _):
+    async with open_till(town), token_store(town) as (tokens, _):
         await tokens.finish()
 
 
@@ -320,7 +320,9 @@ async def test_the_ledger_links_no_trip_to_the_car(town: Town) -> None:
 
     await town.play(day(), limit_s=3_600)
     anna, till = (key_of(name).public_key.hex() for name in ("anna", "till"))
-    trips = [trip_purse(key_of("anna")).fresh_account(number).public_key for number in (1, 2)]
+    trips = [
+        trip_account_group(key_of("anna")).fresh_account(number).public_key for number in (1, 2)
+    ]
     pays = paid_by(town)
     assert pays[anna] == {till}
     assert {each.hex() for each in trips} <= pays[till]

@@ -16,7 +16,7 @@ from tests.support.town.till import (
     die_at,
     live_again,
     open_till,
-    purse,
+    token_store,
     trip,
 )
 from tests.support.town.town import Town, key_of
@@ -40,7 +40,7 @@ def first_payments_of(town: Town, tokens: int) -> Iterator[None]:
 
 async def test_a_payment_that_the_node_does_not_admit_costs_no_token(town: Town) -> None:
     """The car is told to return more at once, and its tokens are as good as before."""
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 8)
         with first_payments_of(town, 5):
             for number in (1, 2):
@@ -62,11 +62,11 @@ async def test_a_crash_while_a_payment_is_refused_costs_no_token(
     """Car or till dies at each step of it, and goes on."""
 
     async def buy() -> None:
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 5)
 
     async def spend(number: int, count: int) -> None:
-        async with open_till(town), purse(town) as (tokens, _):
+        async with open_till(town), token_store(town) as (tokens, _):
             await tokens.redeem(trip(number), count)
 
     await town.play(buy())
@@ -109,7 +109,7 @@ async def test_a_late_payment_that_takes_the_number_delays_nobody(town: Town) ->
             assert (await judge(late.reshape(1)))[0].is_accepted
         return await judge(records)
 
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 3)
         town.ledger.submit = submit
         await tokens.redeem(trip(1), 2)
@@ -122,13 +122,13 @@ async def test_a_busy_node_makes_no_journal_old(town: Town, place: int) -> None:
     """A till that starts then asks again, instead of paying nothing until its next start."""
 
     async def buy() -> None:
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 3)
             await tokens.redeem(trip(1), 1)
 
     await town.play(buy())
     refuse_once(town, place)
-    async with town.playing(), open_till(town) as till, purse(town) as (tokens, _):
+    async with town.playing(), open_till(town) as till, token_store(town) as (tokens, _):
         await tokens.redeem(trip(2), 2)
         assert till.is_old_copy is False
     assert town.balance("trip 2") == 2 * VALUE

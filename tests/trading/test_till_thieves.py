@@ -25,8 +25,8 @@ from tangleway.extras.till.messages import (
     Token,
     digest_of,
 )
-from tangleway.extras.till.purse import HELD_NOTE, TokenPurse
 from tangleway.extras.till.till import QUESTIONS_PER_CONNECTION, TILL_ROLE, TillAgent
+from tangleway.extras.till.token_store import HELD_NOTE, TokenStore
 from tangleway.node import Transaction
 from tangleway.runtime import MemoryJournal
 from tangleway.runtime.debts import DEBT_NOTE
@@ -42,7 +42,7 @@ from tests.support.town.till import (
     open_till,
     pay_somebody,
     payment_for,
-    purse,
+    token_store,
     trip,
 )
 from tests.support.town.town import GRANT, Town, key_of
@@ -53,7 +53,7 @@ async def test_one_payment_buys_tokens_of_one_epoch(town: Town, *, is_near: bool
     """Who asks for those of other epochs with the same payment gets none."""
 
     async def steal() -> None:
-        async with open_till(town) as till, purse(town) as (tokens, anna):
+        async with open_till(town) as till, token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 10)  # The till has money.
             message, number = bare_token()
             payment = await payment_for(town, number)
@@ -98,7 +98,7 @@ async def test_a_token_counts_once_however_its_epoch_is_spelled(town: Town) -> N
     """Epoch 0 is another name for the first one."""
 
     async def steal() -> tuple[Answer | str, Answer | str]:
-        async with open_till(town) as till, purse(town) as (tokens, anna):
+        async with open_till(town) as till, token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 2)
             (noted, _) = (await anna.journal.notes(HELD_NOTE)).values()
             token = msgspec.msgpack.decode(noted, type=Token)
@@ -117,7 +117,7 @@ async def test_what_the_ledger_has_pruned_is_not_paid_again(town: Town) -> None:
     """The till answers from its journal, also after a restart."""
 
     async def hand_in() -> bytes:
-        async with open_till(town) as till, purse(town) as (tokens, anna):
+        async with open_till(town) as till, token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 5)
             held = (await anna.journal.notes(HELD_NOTE)).values()
             some = tuple(msgspec.msgpack.decode(each, type=Token) for each in held)[:2]
@@ -140,7 +140,7 @@ async def test_a_purchase_outlives_the_ledgers_memory(town: Town) -> None:
     """A car that has missed the answer gets its tokens when it comes back, long after."""
 
     async def lose_the_answer() -> None:
-        async with purse(town) as (tokens, anna), open_till(town) as till:
+        async with token_store(town) as (tokens, anna), open_till(town) as till:
             await tokens.value()
             answer = till.answer
 
@@ -154,7 +154,7 @@ async def test_a_purchase_outlives_the_ledgers_memory(town: Town) -> None:
                 await tokens.buy(anna.wallet, 5)
 
     async def come_back() -> int:
-        async with open_till(town), purse(town) as (tokens, _):
+        async with open_till(town), token_store(town) as (tokens, _):
             await tokens.finish()
             return await tokens.count()
 
@@ -166,7 +166,7 @@ async def test_a_purchase_outlives_the_ledgers_memory(town: Town) -> None:
 
 async def test_no_question_ends_the_till(town: Town) -> None:
     """A short account is refused, and the next car is served."""
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 2)
         noted, _ = (await anna.journal.notes(HELD_NOTE)).values()
         token = msgspec.msgpack.decode(noted, type=Token)
@@ -193,7 +193,7 @@ async def test_no_mistake_of_the_program_ends_the_till(
         return await sell(till, *asked)
 
     monkeypatch.setattr(TillAgent, "_sell", fails_once)
-    async with town.playing(), open_till(town), purse(town) as (tokens, anna):
+    async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 2)
         assert await tokens.count() == 2
     assert not errors
@@ -203,7 +203,7 @@ async def test_an_unsigned_payment_does_not_reach_the_node(town: Town) -> None:
     """Else a stranger could let the till's own connection count as one that sends forgeries."""
 
     async def scenario() -> Answer | str:
-        async with open_till(town) as till, purse(town) as (tokens, _):
+        async with open_till(town) as till, token_store(town) as (tokens, _):
             await tokens.value()
             _, number = bare_token()
             payment = await payment_for(town, number)
@@ -220,7 +220,7 @@ async def test_a_number_that_was_used_long_ago_keeps_nobody_waiting(town: Town) 
     """Else each such question would stay in the till's journal for as long as it says."""
 
     async def scenario() -> Answer | str:
-        async with open_till(town) as till, purse(town) as (tokens, _):
+        async with open_till(town) as till, token_store(town) as (tokens, _):
             await tokens.value()
             _, number = bare_token()
             payment = await payment_for(town, number, sequence=first, valid_for=10**9)
@@ -249,7 +249,7 @@ async def test_a_connection_cannot_fill_the_queue(town: Town) -> None:
     """While one stranger asks a thousand things, a car gets its tokens."""
 
     async def scenario() -> int:
-        async with open_till(town) as till, purse(town) as (tokens, anna):
+        async with open_till(town) as till, token_store(town) as (tokens, anna):
             await tokens.value()
             (advert,) = await anna.discovery.find(TILL_ROLE, 10)
             connection = anna.transport.connect(advert.endpoint, advert.public_key)
@@ -277,7 +277,7 @@ async def test_a_purchase_is_signed_once(town: Town) -> None:
         fields = msgspec.msgpack.decode(msgspec.msgpack.encode(purchase))
         with sign as signing:
             for _ in range(2):
-                async with open_till(town) as till, purse(town) as (tokens, _):
+                async with open_till(town) as till, token_store(town) as (tokens, _):
                     await tokens.value()
                     frames = [msgspec.msgpack.encode(fields | {"x": each}) for each in range(10)]
                     signed = await asyncio.gather(*map(till.answer, frames))
@@ -293,7 +293,7 @@ async def test_a_car_overtakes_purchases_that_cannot_be_paid(town: Town, keys: i
     _, number = bare_token()
     fields = {"network": NETWORK, "amount": VALUE, "digest": digest_of((number,)), "valid_for": 300}
 
-    async with town.playing(), open_till(town) as till, purse(town) as (tokens, _):
+    async with town.playing(), open_till(town) as till, token_store(town) as (tokens, _):
         await tokens.value()
         fields |= {"parents": await town.ledger.tips(), "issued_at": town.clock.now_us()}
         payments = [
@@ -325,7 +325,7 @@ async def test_a_till_with_an_old_journal_pays_nothing_out(town: Town, *, has_so
     """It does not know what was spent since the backup; with the latest journal it pays again."""
 
     async def day() -> dict[str, bytes]:
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 5)
             if has_sold:
                 await tokens.redeem(trip(1), 1)
@@ -338,10 +338,10 @@ async def test_a_till_with_an_old_journal_pays_nothing_out(town: Town, *, has_so
         async with open_till(town), town.runtime(car("anna"), "vehicle") as anna:
             await anna.journal.note_all(kept)
             with pytest.raises(RefusedError, match="pays nothing out at the moment"):
-                await TokenPurse(anna, "till").redeem(trip(2), 1)
+                await TokenStore(anna, "till").redeem(trip(2), 1)
 
     async def spend_the_rest() -> None:
-        async with open_till(town), purse(town) as (tokens, _):
+        async with open_till(town), token_store(town) as (tokens, _):
             await tokens.redeem(trip(2), 1)
 
     backups: list[MemoryJournal] = []
@@ -358,14 +358,14 @@ async def test_a_till_whose_owner_has_taken_money_out_goes_on(town: Town) -> Non
     """Also after its next start, when the node has pruned that payment."""
 
     async def start(count: int) -> None:
-        async with open_till(town) as till, purse(town) as (tokens, anna):
+        async with open_till(town) as till, token_store(town) as (tokens, anna):
             await town.clock.sleep(10)
             assert till.is_old_copy is False
             await tokens.buy(anna.wallet, count)
             await tokens.redeem(trip(count), 1)
 
     async def take_out() -> None:
-        async with purse(town) as (_, anna):
+        async with token_store(town) as (_, anna):
             owner, until_us = anna.wallet_of(key_of("till")), town.clock.now_us() + 10_000_000
             await owner.pay(trip(9), 1, digest=bytes(32), deadline_us=until_us)
 

@@ -6,9 +6,9 @@ from tangleway.buying import TripAccounts
 from tangleway.extras.till.blind_signatures import Draft, SecretKey
 from tangleway.extras.till.key_epochs import DAYS, GOOD_FOR, RENEWED_AFTER
 from tangleway.extras.till.messages import TEXT, Purchase, digest_of, request_id_of
-from tangleway.extras.till.purse import ASKED_NOTE, HELD_NOTE, TILL_NOTE, TokenPurse
 from tangleway.extras.till.spent_tokens import VALUE_NOTE
-from tests.support.town.till import VALUE, open_till, purse, trip
+from tangleway.extras.till.token_store import ASKED_NOTE, HELD_NOTE, TILL_NOTE, TokenStore
+from tests.support.town.till import VALUE, open_till, token_store, trip
 from tests.support.town.town import GRANT, Town, key_of
 
 
@@ -21,19 +21,19 @@ async def test_a_token_that_has_ended_stays_refused(town: Town) -> None:
     """Whoever kept one that he has handed in gets nothing for it when the till has forgotten it."""
 
     async def spend() -> dict[str, bytes]:
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 1)
             kept = await anna.journal.notes(HELD_NOTE)
             await tokens.redeem(trip(1), 1)
             return kept
 
     async def spend_again(kept: dict[str, bytes]) -> None:
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.buy(anna.wallet, 1)
             await tokens.redeem(trip(2), 1)  # By this the till knows that time has passed.
             await anna.journal.note_all(kept)
             await tokens.buy(anna.wallet, 1)
-            again = TokenPurse(anna, "till")
+            again = TokenStore(anna, "till")
             await again.redeem(trip(3), 1)
             assert await again.count() == 0
 
@@ -47,7 +47,7 @@ async def test_a_car_renews_its_tokens_in_time(town: Town) -> None:
     """One that runs twice a year loses nothing, and the ledger sees no payment to its account."""
 
     async def start() -> None:
-        async with open_till(town), purse(town) as (_, anna):
+        async with open_till(town), token_store(town) as (_, anna):
             accounts = TripAccounts(anna, till="till")
             await accounts.load()
             await accounts.begin()  # Earlier accounts are emptied while it waits for money.
@@ -58,7 +58,7 @@ async def test_a_car_renews_its_tokens_in_time(town: Town) -> None:
         await let_issues_pass(town, RENEWED_AFTER)
 
     async def cash_in() -> int:
-        async with open_till(town), purse(town) as (_, anna):
+        async with open_till(town), token_store(town) as (_, anna):
             return await TripAccounts(anna, till="till").cash_in()
 
     assert await town.play(cash_in()) == GRANT
@@ -72,7 +72,7 @@ async def test_what_earlier_versions_stored_is_good(town: Town) -> None:
     till = "till", key_of("till").public_key, VALUE, secret.public.encode()
 
     async with town.playing():
-        async with purse(town) as (_, anna), purse(town, "till") as (_, before):
+        async with token_store(town) as (_, anna), token_store(town, "till") as (_, before):
             await before.journal.note(VALUE_NOTE, str(VALUE).encode())
             await anna.journal.note(TILL_NOTE, msgspec.msgpack.encode(till))
             await anna.journal.note(f"{HELD_NOTE}{1:012}", msgspec.msgpack.encode(old))
@@ -80,12 +80,12 @@ async def test_what_earlier_versions_stored_is_good(town: Town) -> None:
             await anna.wallet.pay(
                 till[1], VALUE, digest=bytes(32), deadline_us=town.clock.now_us() + 10_000_000
             )
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             assert await tokens.worth() == VALUE
             await tokens.buy(anna.wallet, 2)
             await tokens.redeem(trip(1), 3)
             await anna.journal.note(f"{HELD_NOTE}{1:012}", msgspec.msgpack.encode(old))
-            await TokenPurse(anna, "till").redeem(trip(2), 1)
+            await TokenStore(anna, "till").redeem(trip(2), 1)
 
     assert (town.balance("trip 1"), town.balance("till")) == (3 * VALUE, 0)
     assert town.balance("trip 2") == 0
@@ -95,7 +95,7 @@ async def test_a_purchase_of_an_earlier_version_is_finished(town: Town) -> None:
     """Its tokens derive from their numbers alone, and its note has no field for anything else."""
 
     async def scenario() -> int:
-        async with open_till(town), purse(town) as (tokens, anna):
+        async with open_till(town), token_store(town) as (tokens, anna):
             await tokens.value()
             till = await tokens._current_till()
             key = till.key(till.issue, is_change=False)
@@ -110,7 +110,7 @@ async def test_a_purchase_of_an_earlier_version_is_finished(town: Town) -> None:
             question = msgspec.msgpack.encode(Purchase(payment.tobytes(), hidden, till.issue))
             noted = msgspec.msgpack.encode((question, (7, 8)))
             await anna.journal.note(f"{ASKED_NOTE}{request_id_of(question).hex()}", noted)
-            again = TokenPurse(anna, "till")
+            again = TokenStore(anna, "till")
             await again.redeem(trip(1), 2)
             return await again.count()
 

@@ -1,6 +1,6 @@
 """The money that a real car may spend, within its owner's limits.
 
-The limits of the car's purse apply, which `Budget` checks. A car with a `HomeChargeRequest` also has that
+The car's spending limits apply, which `Budget` checks. A car with a `HomeChargeRequest` also has that
 charge request's `at_most`, for a day that begins at its time `by`. After a restart, both are computed again
 from the purchases in the journal.
 """
@@ -44,7 +44,7 @@ class CarBudget:
 
     def __init__(
         self,
-        purse: SpendingLimits,
+        limits: SpendingLimits,
         runtime: Runtime,
         *,
         charge_request: HomeChargeRequest | None = None,
@@ -52,15 +52,15 @@ class CarBudget:
         passes_barriers: Callable[[], bool] = lambda: False,
     ) -> None:
         self._passes_barriers = passes_barriers
-        self.purse, self.kwh_price_max = purse, kwh_price_max
+        self.purse, self.kwh_price_max = limits, kwh_price_max
         self._charge_request = charge_request
         self._clock = runtime.clock
         self._journal = runtime.journal
         self._dialogues: tuple[str, ...] = ()
         self._charges: list[tuple[int, DialogueState]] = []  # Each with its start. [µs since 1970]
-        self._expenses = Expenses(runtime.clock, daily_loss_max=purse.daily_loss_max)
+        self._expenses = Expenses(runtime.clock, daily_loss_max=limits.daily_loss_max)
         self._limits = Budget(
-            purse,
+            limits,
             runtime.wallet,
             accounts=TripAccounts(runtime),
             expenses=self._expenses,

@@ -27,9 +27,9 @@ from tangleway.cli.wallet.node import node_of_card, pay_written, run_with_node
 from tangleway.node import Account, LedgerClient
 from tangleway.settings import SettingsError, read_key, write_key
 from tangleway.wallet import (
+    AccountGroup,
     OpenWallet,
     Payment,
-    Purse,
     Seed,
     StatementLine,
     Teller,
@@ -77,7 +77,7 @@ Network = Annotated[
     str | None, Option(metavar="NAME", help="Network to use instead of the wallet's own.")
 ]
 NewNetwork = Annotated[str, Option(metavar="NAME", help="Network of the wallet's addresses.")]
-PurseNumber = Annotated[
+AccountGroupNumber = Annotated[
     int, Option(metavar="N", min=0, help="Number of the vehicle's group of accounts in the wallet.")
 ]
 Index = Annotated[int, Option(metavar="N", min=0, help="Account in that group; 0 is the main one.")]
@@ -212,7 +212,7 @@ def password(
 @verbs.command(epilog="Example: tangleway wallet show --index 3 --key-file vehicle.key")
 def show(
     *,
-    purse: PurseNumber = 0,
+    purse: AccountGroupNumber = 0,
     index: Index = 0,
     count: Annotated[
         int, Option(metavar="N", min=1, max=1000, help="Number of accounts to show.")
@@ -246,7 +246,7 @@ def show(
         _show_key_file(key_file, network, server, json=json)
         return
 
-    network, opened = _open_network_and_purse(wallet, password_file, network=network, purse=purse)
+    network, opened = _open_network_and_group(wallet, password_file, network=network, group=purse)
     indexes = range(index, index + count)
     keys = [opened.account(each).public_key for each in indexes]
     states: Sequence[Account | None] = [None] * count
@@ -273,7 +273,7 @@ def show(
 @verbs.command(epilog="Example: tangleway wallet address --index 3")
 def address(
     *,
-    purse: PurseNumber = 0,
+    purse: AccountGroupNumber = 0,
     index: Index = 0,
     public_key: Annotated[
         str | None, Option(metavar="HEX", help="Convert this address to another network.")
@@ -297,8 +297,8 @@ def address(
     elif key_file is not None:
         network, key = _network_name(network, wallet, key_file), read_key(key_file).public_key
     else:
-        network, opened = _open_network_and_purse(
-            wallet, password_file, network=network, purse=purse
+        network, opened = _open_network_and_group(
+            wallet, password_file, network=network, group=purse
         )
         key = opened.account(index).public_key
     text = encode_address(key, network=network)
@@ -315,7 +315,7 @@ def send(
     *,
     node: NodeEndpoint = "",
     node_key: NodeKey = "",
-    purse: PurseNumber = 0,
+    purse: AccountGroupNumber = 0,
     index: Index = 0,
     key_file: Annotated[
         Path | None,
@@ -343,7 +343,7 @@ def send(
     elif key_file is not None:
         payer = read_key(key_file)
     else:
-        _, opened = _open_network_and_purse(wallet, password_file, network=network, purse=purse)
+        _, opened = _open_network_and_group(wallet, password_file, network=network, group=purse)
         payer = opened.account(index)
     pay_and_report(
         KnownNetwork(network, server), payer, target, amount=amount, no_wait=no_wait, json=json
@@ -383,7 +383,7 @@ def history(
     after: Annotated[
         int, Option(metavar="POSITION", min=-1, help="Only payments after this position.")
     ] = -1,
-    purse: PurseNumber = 0,
+    purse: AccountGroupNumber = 0,
     index: Index = 0,
     key_file: Annotated[
         Path | None,
@@ -408,8 +408,8 @@ def history(
     elif key_file is not None:
         network, key = _network_name(network, wallet, key_file), read_key(key_file).public_key
     else:
-        network, opened = _open_network_and_purse(
-            wallet, password_file, network=network, purse=purse
+        network, opened = _open_network_and_group(
+            wallet, password_file, network=network, group=purse
         )
         key = opened.account(index).public_key
 
@@ -532,14 +532,14 @@ def _network_name(network: str | None, wallet: Path | None, key_file: Path | Non
     return network or keystore_network(wallet or usual_keystore())
 
 
-def _open_network_and_purse(
-    wallet: Path | None, password_file: Path | None, *, network: str | None, purse: int
-) -> tuple[str, Purse]:
-    """Ask for the password; return the network's name and the purse."""
+def _open_network_and_group(
+    wallet: Path | None, password_file: Path | None, *, network: str | None, group: int
+) -> tuple[str, AccountGroup]:
+    """Ask for the password; return the network's name and the group."""
     path = wallet or usual_keystore()
     own = keystore_network(path)  # report a damaged file before asking for the password
     opened = open_keystore(path, secrets.read_password(password_file))
-    return network or own, Purse(opened.seed, number=purse)
+    return network or own, AccountGroup(opened.seed, number=group)
 
 
 async def _fetch_accounts(
@@ -553,7 +553,7 @@ async def _fetch_accounts(
 def _print_new_wallet(
     verb: str, keystore: Path, made: OpenWallet, *, words_file: Path | None = None, json: bool
 ) -> None:
-    row = report.account_row(Purse(made.seed), 0, network=made.network, state=None)
+    row = report.account_row(AccountGroup(made.seed), 0, network=made.network, state=None)
     facts = {"wallet": str(keystore), "network": made.network, **row}
     lines = [f"wallet   {keystore}", f"address  {row['address']}"]
     if words_file is not None:

@@ -11,25 +11,27 @@ from ledger_core import currency_in_use, format_money
 from ledger_core.units import US_PER_S
 from tangleway.basics.text_table import table_lines
 from tangleway.node import Account
-from tangleway.wallet import Payment, Purse, StatementLine, encode_address
+from tangleway.wallet import AccountGroup, Payment, StatementLine, encode_address
 
 ID_SHOWN = 16
 """Number of digits that are shown for an id: enough to distinguish it from others."""
 
 
-def account_row(purse: Purse, index: int, *, network: str, state: Account | None) -> dict[str, Any]:
+def account_row(
+    group: AccountGroup, index: int, *, network: str, state: Account | None
+) -> dict[str, Any]:
     """Return an account's facts as JSON values.
 
     Args:
-        purse: The account's purse.
-        index: The account's index in the purse.
+        group: The account's group.
+        index: The account's index in the group.
         network: Name of the network.
         state: The node's answer about the account; None if no node was asked.
     """
-    public_key = purse.account(index).public_key
+    public_key = group.account(index).public_key
     return {
         "index": index,
-        "path": purse.path(index),
+        "path": group.path(index),
         "address": encode_address(public_key, network=network),
         "public_key": public_key.hex(),
         "balance": state.balance if state else None,

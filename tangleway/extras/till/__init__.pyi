@@ -2,9 +2,7 @@ from .errors import (
     ForgedTokenError as ForgedTokenError,
     SpentTokenError as SpentTokenError,
 )
-from .purse import (
-    TokenPurse as TokenPurse,
-)
+from .old_names import TokenPurse as TokenPurse
 from .reserves import (
     Cover as Cover,
     TillReserves as TillReserves,
@@ -18,4 +16,7 @@ from .till import (
     TILL_ROLE as TILL_ROLE,
     TillAgent as TillAgent,
     TillSettings as TillSettings,
+)
+from .token_store import (
+    TokenStore as TokenStore,
 )

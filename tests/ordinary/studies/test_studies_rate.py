@@ -116,8 +116,8 @@ def test_the_judge_notices_a_planted_error_in_selling(selling_study, key, factor
 
 def test_the_judge_rejects_a_charge_that_is_cut_below_its_daily_limit(tmp_path):
     scenario = UniformStudy(11245).write(tmp_path).story
-    run, purse = play(scenario)[0], scenario["vehicle"][0]["purse"]
-    purse["daily_spend_max"] = 1.15 * float(purse["daily_spend_max"])
+    run, group = play(scenario)[0], scenario["vehicle"][0]["purse"]
+    group["daily_spend_max"] = 1.15 * float(group["daily_spend_max"])
 
     assert "limit: cuts only when reached" in Judge(scenario, run).faults
 

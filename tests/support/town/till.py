@@ -12,8 +12,8 @@ from ledger_core.units import US_PER_DAY
 from tangleway.extras.till.blind_signatures import SALT_SIZE, _encode
 from tangleway.extras.till.key_epochs import DAYS, change_for
 from tangleway.extras.till.messages import TEXT, Answer, Purchase, Redemption, digest_of
-from tangleway.extras.till.purse import CHANGE_NOTE, HELD_NOTE, TokenPurse
 from tangleway.extras.till.till import TILL_ROLE, TillAgent, TillSettings
+from tangleway.extras.till.token_store import CHANGE_NOTE, HELD_NOTE, TokenStore
 from tangleway.runtime import MemoryJournal, Runtime
 from tests.support.patience import beside
 from tests.support.town.cars import car
@@ -42,10 +42,10 @@ async def open_till(town: Town) -> AsyncIterator[TillAgent]:
 
 
 @asynccontextmanager
-async def purse(town: Town, name: str = "anna") -> AsyncIterator[tuple[TokenPurse, Runtime]]:
+async def token_store(town: Town, name: str = "anna") -> AsyncIterator[tuple[TokenStore, Runtime]]:
     """Return a car's tokens, as it has them after a start."""
     async with town.runtime(car(name), "vehicle") as runtime:
-        yield TokenPurse(runtime, "till"), runtime
+        yield TokenStore(runtime, "till"), runtime
 
 
 def trip(number: int) -> bytes:

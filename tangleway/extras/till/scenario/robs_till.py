@@ -8,8 +8,8 @@ import sys
 
 import msgspec
 
-from tangleway.buying import trip_purse
-from tangleway.extras.till import TILL_ROLE, TokenPurse
+from tangleway.buying import trip_account_group
+from tangleway.extras.till import TILL_ROLE, TokenStore
 from tangleway.runtime import AgentKind, Connection, Runtime
 from vehicle_agent import VehicleSettings
 
@@ -36,7 +36,7 @@ class RobsTill:
         assert settings.till is not None, "it needs a till to rob"
         self._till = settings.till
         self._runtime = runtime
-        self._accounts = trip_purse(runtime.key_pair)
+        self._accounts = trip_account_group(runtime.key_pair)
         self._asked: list[bytes] = []
 
     async def run(self) -> None:
@@ -44,7 +44,7 @@ class RobsTill:
         runtime = self._runtime
         # The time is negative until the scenario begins.
         await runtime.clock.sleep_story(-runtime.clock.story_s())
-        await TokenPurse(runtime, self._till).buy(runtime.wallet, TOKENS)
+        await TokenStore(runtime, self._till).buy(runtime.wallet, TOKENS)
         saved = await runtime.journal.notes(HELD)
         tokens = [msgspec.msgpack.decode(token) for token in saved.values()]
         for number in range(QUESTIONS + len(tokens)):  # The last attempts use the remaining tokens.

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 import pytest
 
 from ledger_core import ZERO, Kind, Records
-from tangleway.buying import TripAccounts, trip_accounts, trip_purse
+from tangleway.buying import TripAccounts, trip_account_group, trip_accounts
 from tangleway.buying.trip_accounts import NOTE
 from tangleway.runtime import MemoryJournal, Runtime
 from tests.support.shares import one_in
@@ -92,7 +92,7 @@ async def run(town: Town, itinerary: Itinerary = DAY) -> None:
 
 def fresh(number: int) -> bytes:
     """Return the account of one of the car's trips."""
-    return trip_purse(key_of("anna")).fresh_account(number).public_key
+    return trip_account_group(key_of("anna")).fresh_account(number).public_key
 
 
 async def check_all_is_back(town: Town) -> None:

@@ -23,7 +23,7 @@ USUAL = {
 }
 
 
-def purse(**tokens):
+def token_store(**tokens):
     return SpendingLimits(**{name: round(each * TOKEN) for name, each in tokens.items()})
 
 

@@ -15,7 +15,7 @@ from ledger_core import KeyPair
 from tangleway.cli.command import run_command
 from tangleway.cli.wallet import commands as wallet_verbs, secrets as wallet_secrets
 from tangleway.settings import read_key
-from tangleway.wallet import Cost, Purse, Seed, create_keystore, encode_address, write_secret
+from tangleway.wallet import AccountGroup, Cost, Seed, create_keystore, encode_address, write_secret
 from tests.support.wallet.published import WORDS
 
 PASSWORD = "correct horse battery"
@@ -109,7 +109,7 @@ def test_new_for_scripts(home: Path, capsys: Output) -> None:
     assert stat.S_IMODE(words.stat().st_mode) == stat.S_IMODE(made.stat().st_mode) == 0o600
     assert stat.S_IMODE(made.parent.stat().st_mode) == 0o700
     seed = Seed.from_words(words.read_text())
-    expected = encode_address(Purse(seed).main.public_key, network="commute")
+    expected = encode_address(AccountGroup(seed).main.public_key, network="commute")
     assert (facts["schema"], facts["address"]) == ("tangleway.wallet.new/1", expected)
     assert (facts["wallet"], facts["words_file"]) == (str(made), str(words))
     assert run("address", *key) == 0
@@ -126,7 +126,9 @@ def test_new_on_a_terminal(home: Path, monkeypatch: pytest.MonkeyPatch, capsys: 
     assert shown.startswith(wallet_secrets.OTHER_SCREEN)
     listed = shown.partition("order:")[2].partition("Type")[0].split()
     words = " ".join(part for part in listed if part.isalpha())
-    address = encode_address(Purse(Seed.from_words(words)).main.public_key, network="tangleway")
+    address = encode_address(
+        AccountGroup(Seed.from_words(words)).main.public_key, network="tangleway"
+    )
     assert out == f"wallet   {home / 'tangleway' / 'wallet.json'}\naddress  {address}\n"
     assert after == ""
     assert prompts == ["new password of the wallet: ", "again: "]
@@ -179,7 +181,7 @@ def test_restore_on_a_terminal(home: Path, monkeypatch: pytest.MonkeyPatch, caps
     prompts = typing(monkeypatch, WORDS, "beside", PASSWORD, PASSWORD)
     assert run("restore", "--ask-passphrase") == 0
     seed = Seed.from_words(WORDS, passphrase="beside")
-    address = encode_address(Purse(seed).main.public_key, network="tangleway")
+    address = encode_address(AccountGroup(seed).main.public_key, network="tangleway")
     assert address in capsys.readouterr().out
     assert [prompt.split()[0] for prompt in prompts] == ["12", "passphrase", "new", "again:"]
 
@@ -190,7 +192,7 @@ def test_passphrase_file(home: Path, capsys: Output) -> None:
     files = [f"--{name}-file={home / name}" for name in ("words", "passphrase", "password")]
     assert run("restore", "--json", *files) == 0
     seed = Seed.from_words(WORDS, passphrase="beside")
-    key = Purse(seed).main.public_key.hex()
+    key = AccountGroup(seed).main.public_key.hex()
     assert json.loads(capsys.readouterr().out)["public_key"] == key
 
 
@@ -225,7 +227,7 @@ def test_show(wallet: Path, capsys: Output) -> None:
     assert run("show", "--purse", "1", "--index", "3", "--json") == 0
     facts = json.loads(capsys.readouterr().out)
     [row] = facts["accounts"]
-    pair = Purse(Seed.from_words(WORDS), number=1).account(3)
+    pair = AccountGroup(Seed.from_words(WORDS), number=1).account(3)
     assert (row["public_key"], row["balance"]) == (pair.public_key.hex(), None)
     assert row["address"] in shown
 
@@ -234,7 +236,7 @@ def test_key_for_an_agent(wallet: Path, home: Path, capsys: Output) -> None:
     """The exported key file is one that agents read, and is never written over another."""
     target = home / "vehicle.key"
     assert run("show", "--index", "4", "--key-file", str(target)) == 0
-    pair = Purse(Seed.from_words(WORDS)).account(4)
+    pair = AccountGroup(Seed.from_words(WORDS)).account(4)
     assert read_key(target) == pair
     out = capsys.readouterr().out
     assert f"The key of account 4 is in {target}" in out
@@ -327,5 +329,5 @@ def test_words_from_a_file_as_an_editor_saves_it(
     assert run("restore", "--network", "commute", "--words-file", str(home / "words")) == 0
     capsys.readouterr()
     assert run("address") == 0
-    main = Purse(Seed.from_words(" ".join(plain))).main.public_key
+    main = AccountGroup(Seed.from_words(" ".join(plain))).main.public_key
     assert capsys.readouterr().out == f"{encode_address(main, network='commute')}\n"

@@ -16,8 +16,8 @@ from tangleway.cli.wallet import commands as wallet, node as wallet_node, secret
 from tangleway.cli.wallet.report import entry_lines
 from tangleway.settings import write_key
 from tangleway.wallet import (
+    AccountGroup,
     Cost,
-    Purse,
     Seed,
     Teller,
     create_keystore,
@@ -28,7 +28,7 @@ from tests.support.patience import PATIENCE_S
 from tests.support.wallet.published import WORDS
 from tests.support.wallet.wallet_ledger import NETWORK, TREASURY, MemoryLedger
 
-PURSE = Purse(Seed.from_words(WORDS))
+ACCOUNT_GROUP = AccountGroup(Seed.from_words(WORDS))
 STRANGER = KeyPair.from_seed(bytes(32))
 NODE = ("--node", "tcp://127.0.0.1:9", "--node-key", STRANGER.public_key.hex())
 
@@ -61,7 +61,7 @@ def ledger(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> MemoryClient:
     words = str(tmp_path / "words")
     assert run_command(["wallet", "restore", "--network", NETWORK, "--words-file", words]) == 0
     made = MemoryClient()
-    made.pay(TREASURY, PURSE.main.public_key, 20)
+    made.pay(TREASURY, ACCOUNT_GROUP.main.public_key, 20)
     monkeypatch.setattr(wallet_node, "LedgerClient", lambda *_, **__: made)
     monkeypatch.setattr(wallet_node, "Teller", partial(Teller, now_us=made.clock.now_us))
     return made
@@ -74,7 +74,7 @@ def run(*arguments: str) -> int:
 
 def own(index: int) -> str:
     """Return the address of one of the wallet's accounts."""
-    return encode_address(PURSE.account(index).public_key, network=NETWORK)
+    return encode_address(ACCOUNT_GROUP.account(index).public_key, network=NETWORK)
 
 
 def test_send(ledger: MemoryClient, capsys: Output) -> None:
@@ -88,7 +88,7 @@ def test_send(ledger: MemoryClient, capsys: Output) -> None:
         f"id        {latest.id.hex()}",
         f"position  {latest.position}",
     ]
-    assert ledger.ledger.balance(PURSE.account(1).public_key) == 5
+    assert ledger.ledger.balance(ACCOUNT_GROUP.account(1).public_key) == 5
 
 
 def test_send_all(ledger: MemoryClient, capsys: Output) -> None:
@@ -128,7 +128,7 @@ def test_history(ledger: MemoryClient, capsys: Output) -> None:
 def test_the_history_of_a_key(ledger: MemoryClient, tmp_path: Path, capsys: Output) -> None:
     """The account of a car needs no wallet: its key file and the network's name will do."""
     key_file = tmp_path / "car.key"
-    write_key(key_file, PURSE.main)
+    write_key(key_file, ACCOUNT_GROUP.main)
     capsys.readouterr()
     assert run("history", "--key-file", str(key_file), "--network", NETWORK, "--json") == 0
     facts = json.loads(capsys.readouterr().out)

@@ -45,8 +45,8 @@ from tangleway.extras.till.messages import (
     read_question,
     request_id_of,
 )
-from tangleway.extras.till.purse_notes import PurseNotes
 from tangleway.extras.till.till import TILL_ROLE
+from tangleway.extras.till.token_notes import TokenNotes
 from tangleway.runtime import NO_NOTES, Advert, Connection, Runtime, Wallet
 
 NEXT_NOTE = "tokens/next"
@@ -120,7 +120,7 @@ class _KnownTill(msgspec.Struct, frozen=True, array_like=True):
         return PublicKey.decode(change_key if is_change else token_key)
 
 
-class TokenPurse:
+class TokenStore:
     """The tokens of one car.
 
     Args:
@@ -132,7 +132,7 @@ class TokenPurse:
 
     def __init__(self, runtime: Runtime, till: str, *, till_key: str | None = None) -> None:
         self._runtime = runtime
-        self._notes = PurseNotes(runtime.journal)
+        self._notes = TokenNotes(runtime.journal)
         self._name = till
         self._key = till_key
         self._secret = sha512(b"tangleway tokens 1\n" + runtime.key_pair.seed).digest()

@@ -8,7 +8,7 @@ NOTES = "tokens/"
 """Prefix of all journal keys for tokens."""
 
 
-class PurseNotes:
+class TokenNotes:
     """The journal entries about one car's tokens. No other code writes these entries.
 
     Args:

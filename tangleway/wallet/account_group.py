@@ -1,4 +1,4 @@
-"""A purse: a main account, and any number of accounts for trips, all from one seed.
+"""An account group: a main account, and any number of accounts for trips, all from one seed.
 
 If each trip is paid from its own account, nobody can follow a car from charger to charger. The main
 account (index 0) holds the money. It funds a new account before each trip, and gets the rest back
@@ -25,7 +25,7 @@ class AccountBook(Protocol):
         ...
 
 
-class Purse:
+class AccountGroup:
     """Derives the accounts of one part of a wallet; its only state is the seed.
 
     Args:
@@ -43,7 +43,7 @@ class Purse:
         """The main account.
 
         Raises:
-            PathError: The purse's number is out of range.
+            PathError: The group's number is out of range.
         """
         return self.account(MAIN)
 
@@ -51,10 +51,10 @@ class Purse:
         """Return any account, the main one included.
 
         Args:
-            index: The account's number in this purse.
+            index: The account's number in this group.
 
         Raises:
-            PathError: The index or the purse's number is out of range.
+            PathError: The index or the group's number is out of range.
         """
         return derive(self._seed, account_path(self._number, index))
 
@@ -81,7 +81,7 @@ class Purse:
         return f"Purse({self._number})"
 
 
-async def next_fresh_index(ledger: AccountBook, purse: Purse, *, start: int = 1) -> int:
+async def next_fresh_index(ledger: AccountBook, purse: AccountGroup, *, start: int = 1) -> int:
     """Return the first index whose account has never received money.
 
     Args:
