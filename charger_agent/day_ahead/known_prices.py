@@ -36,7 +36,7 @@ class KnownPrices:
         """By number: since when each version is known, and its prices. [simulated s]"""
         self._secondary: set[int] = set()  # The times with prices of a secondary auction.
         self._notes: tuple[str, ...] = ()
-        self._problem = self._doubt = ""
+        self._problem = self._warning = ""
         self._is_outdated = False  # Whether the latest delivery had only past prices.
         self.changed = asyncio.Event()
         """Set with each new version."""
@@ -92,7 +92,7 @@ class KnownPrices:
                 f"{self._name} has only a secondary auction for this hour, so that is billed:"
                 " compare them with your supplier's"
             )
-        return self._doubt and f"{self._name} {self._doubt}"
+        return self._warning and f"{self._name} {self._warning}"
 
     def start_with(self, saved: Mapping[int, float]) -> None:
         """Fill gaps with the prices from before a restart, and make that the oldest version."""
@@ -110,7 +110,7 @@ class KnownPrices:
             if note not in self._notes:
                 message = "the energy prices may have been misread: check them"
                 self._log.warning(message, file=self._name, reason=note)
-        self._notes, self._doubt = delivery.notes, delivery.doubt
+        self._notes, self._warning = delivery.notes, delivery.warning
         self._is_outdated = max(delivery.by_start_s, default=0) < self._now().timestamp()
 
         new, since_s = delivery.by_start_s, self._now().timestamp() - PAST_KEPT_S

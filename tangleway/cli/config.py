@@ -20,7 +20,7 @@ from tangleway.cli.wallet.commands import usual_keystore
 from tangleway.dashboard import state_folder
 from tangleway.negotiation import Element, ElementKind
 from tangleway.records import Money, RecordSettings
-from tangleway.settings import Setting, doubts, load, read_table, settings_with_origins
+from tangleway.settings import Setting, load, read_table, settings_warnings, settings_with_origins
 
 SCHEMA = "tangleway.config/1"
 """Name of the document that `config show --json` prints."""
@@ -93,8 +93,8 @@ def show(
     found = _with_price_units(settings_with_origins(config, shape))
     if records is not None:
         found = _with_currency(found, load(records, RecordSettings))
-    for doubt in doubts(load(config, shape)):
-        remark(f"tangleway: WARNING: {doubt}")
+    for warning in settings_warnings(load(config, shape)):
+        remark(f"tangleway: WARNING: {warning}")
     if json:
         rows = [msgspec.to_builtins(each) for each in found]
         document = {"schema": SCHEMA, "process": process, "file": str(config), "settings": rows}

@@ -24,7 +24,7 @@ from tangleway.records import (
     sales_receipt,
 )
 from tangleway.runtime.accounts import ON_ACCOUNT, ReceiptBook, SaleDocument, joined_receipt
-from tangleway.settings import doubts
+from tangleway.settings import settings_warnings
 
 ISSUE_INTERVAL_S = 2.0
 """The interval at which sales get their documents, unless a visitor asks first. [real s]"""
@@ -60,8 +60,8 @@ class ReceiptIssuer:
 
     async def run(self) -> None:
         """Warn of doubtful seller's data, and then issue documents until this is cancelled."""
-        for doubt in doubts(self._records) if self._records else ():
-            self._log.warning("receipts may be wrong: check the file in records", reason=doubt)
+        for warning in settings_warnings(self._records) if self._records else ():
+            self._log.warning("receipts may be wrong: check the file in records", reason=warning)
 
         credited: dict[str, int] = {}
         try:

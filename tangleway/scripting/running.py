@@ -11,8 +11,8 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from ledger_core import CheckFailedError, InputError, UnavailableError
-from scenarios.schema.doubts import save_warnings
 from scenarios.schema.loading import check_live
+from scenarios.schema.probable_mistakes import save_warnings
 from tangleway.basics.own_code import lent_name, name_in_messages
 from tangleway.scripting.calling import refuse_windows
 from tangleway.scripting.copying import pickled_with_code
@@ -62,17 +62,17 @@ def run(
             return name
 
         try:
-            played, name, doubts = checked_scenario(story, seed=seed, name_of=name_of)
+            played, name, warning_texts = checked_scenario(story, seed=seed, name_of=name_of)
             check_live(played)
             if functions:
                 Path(folder, f"{FUNCTIONS_MODULE}.py").write_text(_module_with(functions), "ascii")
         except InputError as error:
             raise error.with_traceback(None) from None
-        warn_script(doubts)
+        warn_script(warning_texts)
 
         file = Path(folder, f"{name}.toml")
         file.write_text(dump(played), "utf-8")
-        save_warnings(file, doubts)
+        save_warnings(file, warning_texts)
         options = ["--headless"] if headless or not sys.stdout.isatty() else []
         options += [] if data is None else [f"--data={os.fspath(data)}"]
         exit_code = _run_command(str(file), *options)

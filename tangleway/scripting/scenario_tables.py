@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import scenarios
-from scenarios.schema.doubts import scenario_doubts
+from scenarios.schema.probable_mistakes import scenario_warnings
 from tangleway.pricing import Seller
 from tangleway.scripting.seeding import FileSeed, default_seed
 from tangleway.settings import read_table
@@ -26,7 +26,7 @@ NAMED_FUNCTIONS: set[str] = set()
 class CheckedScenario(NamedTuple):
     story: "scenarios.Scenario"
     name: str
-    doubts: tuple[str, ...]
+    settings_warnings: tuple[str, ...]
 
 
 def file_table(path: Path) -> dict[str, Any]:
@@ -68,7 +68,7 @@ def checked_scenario(
     chosen = default_seed(scenario.get("seed")) if seed is None else seed
     table = {"title": "A town", **scenario} | ({} if chosen is None else {"seed": chosen})
     played = scenarios.scenario_from(plain_values(table, as_in_file), path)
-    return CheckedScenario(played, path.stem, scenario_doubts(played, table))
+    return CheckedScenario(played, path.stem, scenario_warnings(played, table))
 
 
 def warn_script(sentences: Iterable[str]) -> None:

@@ -23,6 +23,7 @@ from .loading import (
 from .log_lines import (
     log_renderer as log_renderer,
 )
+from .old_names import doubts as doubts
 from .origins import (
     DEFAULT as DEFAULT,
     Setting as Setting,
@@ -36,8 +37,8 @@ from .quantities import (
     MONEY as MONEY,
     UNITS as UNITS,
     CurrencyCode as CurrencyCode,
-    doubts as doubts,
     quantity as quantity,
+    settings_warnings as settings_warnings,
 )
 from .shapes import (
     FilePath as FilePath,

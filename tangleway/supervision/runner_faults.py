@@ -4,7 +4,7 @@ import time
 from collections import defaultdict, deque
 from pathlib import Path
 
-from tangleway.node.process import clock_doubt
+from tangleway.node.process import clock_warning
 from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.supervision.events import ProcessDied, ProcessEvent
 from tangleway.supervision.keeper import is_hopeless
@@ -40,7 +40,7 @@ class RunnerFaults:
         """Return the present problems by subject."""
         problems = {
             "disk space": unusable_disk(self._data),
-            "date": clock_doubt(self._ledger) if self._ledger else "",
+            "date": clock_warning(self._ledger) if self._ledger else "",
             **{f"{name} process": self._process_problem(name) for name in self._deaths},
         }
         return {name: text for name, text in problems.items() if text}

@@ -12,7 +12,7 @@ from parking_agent.stays import PARKED_NOTE, ParkedCar, StayBook
 from tangleway.negotiation import Element, ElementKind, Tariff
 from tangleway.runtime import MemoryJournal
 
-WITH_DOUBTS = [
+WITH_WARNINGS = [
     json.loads(line)
     for line in Path(__file__).with_name("stays_816b0e4a.jsonl").read_text("utf-8").splitlines()
 ]
@@ -42,7 +42,7 @@ async def opened_twice(value: bytes) -> ParkedCar:
     return book.find(stay)
 
 
-@pytest.mark.parametrize("text", [text for text, _ in WITH_DOUBTS], ids=range(len(WITH_DOUBTS)))
+@pytest.mark.parametrize("text", [text for text, _ in WITH_WARNINGS], ids=range(len(WITH_WARNINGS)))
 async def test_an_uncertain_parking_session_stays_uncertain(text: str) -> None:
     saved = msgspec.msgpack.decode(value := base64.b64decode(text))
     parked = await opened_twice(value)

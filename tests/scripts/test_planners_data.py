@@ -117,7 +117,7 @@ def with_road(length_m, *, east_m=9_000, toll=None):
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_a_probable_mistake_gives_one_warning(table, words):
-    [warning] = read(table).doubts
+    [warning] = read(table).settings_warnings
 
     assert re.search(words, warning)
 
@@ -138,7 +138,7 @@ def test_a_probable_mistake_gives_one_warning(table, words):
     ],
 )
 def test_plausible_data_gives_no_warning(table):
-    assert read(table).doubts == ()
+    assert read(table).settings_warnings == ()
 
 
 def test_a_load_in_quarter_hours_limits_the_charge():

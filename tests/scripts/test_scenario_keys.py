@@ -130,8 +130,8 @@ def test_the_command_shows_doubts_and_alerts(tmp_path):
 
     done = run_process([COMMAND, "simulate", str(file), "--json", "-"])
 
-    doubt, alert = json.loads(done.stdout)["warnings"]
-    assert f"warning: {doubt}" in done.stderr
+    warning, alert = json.loads(done.stdout)["warnings"]
+    assert f"warning: {warning}" in done.stderr
     assert alert.startswith("car: its funds")
 
 

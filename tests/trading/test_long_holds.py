@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from ledger_core import RefusedError
-from tangleway.settings import doubts
+from tangleway.settings import settings_warnings
 from tests.support.town.errands import town_of
 from tests.support.town.shops import car_park, charger, open_shop
 from tests.support.town.visits import ORDER, anna
@@ -26,7 +26,7 @@ def with_outage(settings, hours, **pricing):
 async def test_a_charger_warns_of_what_buyers_refuse(outage_h, idle_h, is_refused):
     town = await town_of("anna", speed=1)
     mill = with_outage(charger(), outage_h, idle_grace_s=idle_h * HOUR)
-    assert any("outage_s" in each for each in doubts(mill)) is is_refused
+    assert any("outage_s" in each for each in settings_warnings(mill)) is is_refused
 
     async with town.playing(limit_s=600), open_shop(town, mill), anna(town) as buyer:
         with pytest.raises(RefusedError, match="much longer") if is_refused else nullcontext():
@@ -34,5 +34,5 @@ async def test_a_charger_warns_of_what_buyers_refuse(outage_h, idle_h, is_refuse
 
 
 def test_a_car_park_names_a_value_that_works():
-    assert '"71 h" or less' in "".join(doubts(with_outage(car_park(), 72)))
-    assert "outage_s" not in "".join(doubts(with_outage(car_park(), 71)))
+    assert '"71 h" or less' in "".join(settings_warnings(with_outage(car_park(), 72)))
+    assert "outage_s" not in "".join(settings_warnings(with_outage(car_park(), 71)))

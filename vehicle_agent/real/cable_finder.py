@@ -154,6 +154,6 @@ class CableFinder:
         raise OfferRefusedError("this site runs an earlier release: name the outlet")
 
 
-def _wait(search: CableSearch, doubt: str) -> OthersGoFirstError:
+def _wait(search: CableSearch, warning: str) -> OthersGoFirstError:
     search.waits_until_us = search.plugged_us + OTHERS_PAY_S * US_PER_S
-    return OthersGoFirstError(doubt)
+    return OthersGoFirstError(warning)

@@ -18,7 +18,7 @@ from tangleway.cli.arguments.lazy_verbs import lazy_group
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.doctor import environment_checks as place_checks, machine_checks
 from tangleway.cli.doctor.machine_checks import CheckStatus, MachineFinding
-from tangleway.cli.doctor.settings_checks import settings_warnings
+from tangleway.cli.doctor.settings_checks import settings_file_warnings
 from tangleway.cli.terminal.lines import say, say_json
 from tangleway.cli.wallet.commands import usual_keystore
 from tangleway.dashboard import state_folder
@@ -88,7 +88,7 @@ def machine(
 
 
 def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
-    """Yield the mistakes and doubts in a site's file and data, without starting anything."""
+    """Yield the mistakes and warnings in a site's file and data, without starting anything."""
     if path is None:
         return
     from tangleway.cli.site.preparing import checked_site
@@ -102,11 +102,13 @@ def _site_findings(path: Path | None) -> Iterator[MachineFinding]:
         return
     yield MachineFinding(name="site", standing=CheckStatus.OK, text=f"{site.layout.file} is valid")
     sellers = (
-        doubt for seller in site.sellers for doubt in settings_warnings(seller, site.layout.file)
+        warning
+        for seller in site.sellers
+        for warning in settings_file_warnings(seller, site.layout.file)
     )
     page = reach_problem(site.kiosk) if site.kiosk else ""
-    for doubt in filter(None, [*sellers, *site.doubts(), page]):
-        yield MachineFinding(name="site", standing=CheckStatus.WARNING, text=doubt)
+    for warning in filter(None, [*sellers, *site.settings_warnings(), page]):
+        yield MachineFinding(name="site", standing=CheckStatus.WARNING, text=warning)
 
 
 def findings(broker: str | None) -> Iterator[MachineFinding]:

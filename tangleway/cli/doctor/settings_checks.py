@@ -4,12 +4,12 @@ from pathlib import Path
 
 import msgspec
 
-from tangleway.settings import UNITS, doubts, read_table
+from tangleway.settings import UNITS, read_table, settings_warnings
 from tangleway.settings.bare_numbers import leaves
 from tangleway.settings.quantities import CENT, money_in, small_number_warning
 
 
-def settings_warnings(settings: msgspec.Struct, file: Path) -> tuple[str, ...]:
+def settings_file_warnings(settings: msgspec.Struct, file: Path) -> tuple[str, ...]:
     """Return the seller's own warnings, and one for each integer amount below a cent."""
     integers = {
         (key.rpartition(".")[2], value)
@@ -21,4 +21,4 @@ def settings_warnings(settings: msgspec.Struct, file: Path) -> tuple[str, ...]:
         for key, amount in money_in(settings).items()
         if (key.rpartition(".")[2], amount) in integers
     )
-    return tuple(dict.fromkeys((*doubts(settings), *small)))
+    return tuple(dict.fromkeys((*settings_warnings(settings), *small)))

@@ -42,5 +42,5 @@ def confirm_clock(
 def _is_data(folder: Path) -> bool:
     """Return whether a folder is a data directory; with PostgreSQL, it has no ledger."""
     return has_ledger(folder) or any(
-        (folder / each).is_file() for each in (process.NOTE_FILE, process.DOUBT_FILE)
+        (folder / each).is_file() for each in (process.NOTE_FILE, process.CLOCK_WARNING_FILE)
     )

@@ -54,7 +54,7 @@ from tangleway.cli.ledger.new import OWN_LEDGER_NUMBER, first_record
 from tangleway.negotiation import SELLERS
 from tangleway.node import FollowedNode, LedgerClient, NodeSettings, write_genesis, write_policy
 from tangleway.node.client import successions
-from tangleway.node.process import clock_doubt
+from tangleway.node.process import clock_warning
 from tangleway.node.store import has_ledger
 from tangleway.pricing import CustomerPricing
 from tangleway.runtime import (
@@ -370,8 +370,8 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], key_file: Path) ->
     _write_node_files(settings, folder, node_key)
     own = _prepare_site_settings(settings, key_file, node_key)
     async with running_node(folder):
-        if doubt := clock_doubt(folder / LEDGER):
-            structlog.get_logger().warning(doubt)
+        if suspicion := clock_warning(folder / LEDGER):
+            structlog.get_logger().warning(suspicion)
         await check_against_ledger(own, folder=folder)
         if warning := broker_limit():
             structlog.get_logger().info("broker", message=warning)
@@ -392,7 +392,7 @@ async def _run(settings: AgentSettings, kind: AgentKind[Any], key_file: Path) ->
 async def check_against_ledger(site: AgentSettings, *, folder: Path) -> None:
     """Check that a site's key, journal and receipts belong to the present state of its ledger.
 
-    While the node doubts its clock, this waits.
+    While the node distrusts its clock, this waits.
 
     Raises:
         MissingFileError: The latest key, the journal or the latest ledger is missing.
@@ -400,7 +400,7 @@ async def check_against_ledger(site: AgentSettings, *, folder: Path) -> None:
     journal, node_key = Path(site.journal), bytes.fromhex(site.ledger.node_key)
     ledger = folder / LEDGER
     async with LedgerClient(site.ledger.endpoint, node_key=node_key) as client:
-        if clock_doubt(ledger):
+        if clock_warning(ledger):
             await _until_node_answers(client, read_key(site.key_file).public_key)
         size = (await client.info()).size
         is_replaced = await successions(client, read_key(site.key_file).public_key)

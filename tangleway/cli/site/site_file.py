@@ -17,7 +17,7 @@ from tangleway.kiosk import KioskSettings
 from tangleway.records import RecordSettings
 from tangleway.runtime import SystemClock
 from tangleway.runtime.accounts import zone_named
-from tangleway.settings import CurrencyCode, doubts, from_table
+from tangleway.settings import CurrencyCode, from_table, settings_warnings
 
 
 class SiteKeys(msgspec.Struct, frozen=True, kw_only=True):
@@ -68,10 +68,10 @@ class PartSettings:
             if outlet.driver in OCPP_PORTS and (options := self.charger.options_of(outlet))
         }
 
-    def doubts(self) -> Iterator[str]:
+    def settings_warnings(self) -> Iterator[str]:
         """Yield a sentence for each probable mistake that no seller reports itself."""
         for settings in filter(None, [self.kiosk, self.records]):
-            yield from doubts(settings)
+            yield from settings_warnings(settings)
         if self.kiosk and not self.records:
             yield "the table [records] is missing, so receipts have neither your address nor VAT"
 

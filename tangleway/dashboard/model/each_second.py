@@ -28,9 +28,9 @@ def end_second(model: Model) -> None:
         seller = model.agents.get(session.seller)
         session.has_power = seller is None or session.place not in seller.powerless_outlets
         session.selling_w = seller.fed_w.get(session.place, 0) if seller else 0
-        if not session.is_doubted and (doubt := _doubt_about(session, model.now_us)):
+        if not session.is_doubted and (warning := _warning_about(session, model.now_us)):
             session.is_doubted = True
-            model.add_log_line(session.buyer or session.seller, doubt, Level.WARN)
+            model.add_log_line(session.buyer or session.seller, warning, Level.WARN)
     update_alerts(model)
 
 
@@ -65,7 +65,7 @@ def _check_supply(model: Model) -> None:
             model.add_log_line(LEDGER, problem, Level.ERROR)
 
 
-def _doubt_about(session: ShownSession, now_us: int) -> str:
+def _warning_about(session: ShownSession, now_us: int) -> str:
     """Return a log line if a session is stuck, or if its payments do not match its delivery."""
     seller = session.seller or "the seller"
     waits_s = (now_us - max(session.since_us, session.heard_us)) / US_PER_S

@@ -41,7 +41,7 @@ from tangleway.extras.community.settings import (
 )
 from tangleway.extras.community.texts import accounts_table, bill_name, bill_text, sums_table
 from tangleway.extras.community.usual_surplus import UsualSurplus
-from tangleway.settings import doubts, load
+from tangleway.settings import load, settings_warnings
 
 SETTINGS_FILE = "community.toml"
 SUN_FILE = "sun.csv"
@@ -123,7 +123,7 @@ class MonthFolder:
             for pattern in self.settings.file_patterns
             if not any(file_matches(each.name, pattern) for each in tables)
         ]
-        result.notes += doubts(self.settings)
+        result.notes += settings_warnings(self.settings)
         return result
 
     def issue(self, result: MonthBills) -> Path:

@@ -13,7 +13,7 @@ running total, whose differences are the energies. In all arrays, NaN means that
 `quarter_tables` finds a table's rows, times and numbers, `layouts` its columns, and
 `value_columns` chooses among those.
 
-Every guess is shown: each series has its `Source`, and doubts become notes.
+Every guess is shown: each series has its `Source`, and warnings become notes.
 """
 
 import re
@@ -125,7 +125,7 @@ class MeterFile:
     unknown: list[str] = field(default_factory=list)
     """Meters in the file that are not in the settings."""
     notes: list[str] = field(default_factory=list)
-    """Doubts that the user should know."""
+    """Warnings that the user should know."""
 
 
 def read_meter_file(

@@ -1,11 +1,11 @@
 from .clock import (
-    DOUBT_FILE as DOUBT_FILE,
+    CLOCK_WARNING_FILE as CLOCK_WARNING_FILE,
     NOTE_FILE as NOTE_FILE,
     ClockNote as ClockNote,
     LedgerClock as LedgerClock,
     LongGap as LongGap,
     check_time as check_time,
-    clock_doubt as clock_doubt,
+    clock_warning as clock_warning,
     confirm_clock as confirm_clock,
     is_synchronised as is_synchronised,
     local_time_text as local_time_text,

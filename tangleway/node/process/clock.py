@@ -43,7 +43,7 @@ PATIENCE_US = 60 * US_PER_S
 LOOK_EVERY_S = 1.0
 """Interval for checking whether a wrong clock was corrected. [s]"""
 
-NOTE_FILE, DOUBT_FILE = "clock", "clock.unsure"
+NOTE_FILE, CLOCK_WARNING_FILE = "clock", "clock.unsure"
 """Files in a data directory: that of the `ClockNote`, and one that exists while `LongGap` waits."""
 
 _Result = TypeVar("_Result")
@@ -293,12 +293,12 @@ class LongGap:
         if self._is_doubted and self._is_synchronised():
             self.confirm()
         if self._is_doubted:
-            self._create_doubt_file()
-            structlog.get_logger().critical("clock", message=clock_doubt(file.parent))
+            self._create_warning_file()
+            structlog.get_logger().critical("clock", message=clock_warning(file.parent))
         else:
             file.unlink(missing_ok=True)  # An earlier run may have ended while it waited.
 
-    def _create_doubt_file(self) -> None:
+    def _create_warning_file(self) -> None:
         try:
             self._file.touch()
         except OSError as error:
@@ -333,9 +333,9 @@ class LongGap:
             raise WrongClockError("This machine's clock has been set: start the node again.")
 
 
-def clock_doubt(directory: Path) -> str:
+def clock_warning(directory: Path) -> str:
     """Return what to tell the operator while the node of a data directory waits; otherwise ""."""
-    if not (directory / DOUBT_FILE).exists():
+    if not (directory / CLOCK_WARNING_FILE).exists():
         return ""
     return (
         "after more than a day without payments, the ledger waits until this machine's clock is"
@@ -350,7 +350,7 @@ def confirm_clock(directory: Path) -> None:
     ClockNote(note).save(LedgerClock())
     with suppress(OSError):  # After sudo, the node must still be able to use its note.
         os.chown(note, owner.st_uid, owner.st_gid)
-    (directory / DOUBT_FILE).unlink(missing_ok=True)
+    (directory / CLOCK_WARNING_FILE).unlink(missing_ok=True)
 
 
 def local_time_text() -> str:

@@ -231,7 +231,7 @@ def energy_fault(start_s: int | None, end_s: int | None, energy_wh: float) -> Ro
     return RowFault.TOO_MUCH_POWER if energy_wh / hours > POWER_W_MAX else None
 
 
-def counter_doubt(series_wh: Collection[Sequence[float]]) -> str:
+def counter_warning(series_wh: Collection[Sequence[float]]) -> str:
     """Return why energies may be the readings of a meter; empty if they look like sessions.
 
     Args:

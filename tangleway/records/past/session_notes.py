@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 from statistics import median
 
 from ledger_core.units import S_PER_DAY, S_PER_HOUR
-from tangleway.records.past.energies import ENERGY_WH_MAX, counter_doubt
+from tangleway.records.past.energies import ENERGY_WH_MAX, counter_warning
 from tangleway.records.past.past_session import PastSession
 
 SAME_MIN = 5
@@ -26,7 +26,7 @@ def export_notes(sessions: Sequence[PastSession]) -> Iterator[str]:
     by_outlet: dict[str, list[float]] = {}
     for session in sessions:
         by_outlet.setdefault(session.outlet, []).append(session.energy_wh)
-    if reason := counter_doubt(by_outlet.values()):
+    if reason := counter_warning(by_outlet.values()):
         yield f"{reason}: please check whether these are the readings of a meter"
 
 

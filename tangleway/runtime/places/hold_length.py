@@ -8,7 +8,7 @@ from tangleway.runtime.places.places import CLOSE_S, START_SLACK_S
 from tangleway.runtime.settings import AgentSettings
 
 
-def hold_doubts(settings: AgentSettings, *, extra_s: float, setting: str) -> Iterator[str]:
+def hold_warnings(settings: AgentSettings, *, extra_s: float, setting: str) -> Iterator[str]:
     """Yield a sentence if a buyer with default settings would refuse the seller's holds.
 
     Args:

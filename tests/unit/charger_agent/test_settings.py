@@ -8,7 +8,7 @@ import pytest
 
 from charger_agent import ChargerSettings, SharedLimit
 from tangleway.negotiation import Limits
-from tangleway.settings import SettingsError, doubts, load
+from tangleway.settings import SettingsError, load, settings_warnings
 
 FILE = """
 name = "harbour"
@@ -179,5 +179,5 @@ def test_a_price_typed_in_tokens_is_told(tmp_path: Path) -> None:
     """`price = 3` gives energy away, and so does a session that costs 5 at most: both are named."""
     for wrong, key in (("price = 3", "price"), ("price = 400_000 }]\ntariff.maximum = 5 #", "max")):
         settings = read(tmp_path, FILE.replace("price = 400_000", wrong))
-        [doubt] = doubts(settings)
-        assert re.search(rf"tariff\..*{key}.* tokens: write", doubt)
+        [warning] = settings_warnings(settings)
+        assert re.search(rf"tariff\..*{key}.* tokens: write", warning)

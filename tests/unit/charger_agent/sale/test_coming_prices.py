@@ -13,7 +13,7 @@ from tangleway.kiosk.offers.quotes import is_dearer
 from tangleway.negotiation import Element, ElementKind, HourPrice, Tariff
 from tangleway.pricing import priced
 from tangleway.runtime import DevicePorts, ManualClock
-from tangleway.settings import doubts
+from tangleway.settings import settings_warnings
 from tests.support.town.shops import charger
 
 pytestmark = pytest.mark.heavy
@@ -107,9 +107,9 @@ async def test_settings_refuse_a_schedule_and_wholesale_prices():
 def test_settings_warn_of_what_keeps_prices_from_following_the_clock():
     in_steps = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=400_000, step=100),))
     for word, change in {"step": {"tariff": in_steps}, "first_hour": {"first_hour": 8}}.items():
-        (warning,) = doubts(charger(pricing=replace(pricing(**NIGHT), **change)))
+        (warning,) = settings_warnings(charger(pricing=replace(pricing(**NIGHT), **change)))
         assert word in warning
-    assert not doubts(charger(pricing=pricing(**NIGHT)))
+    assert not settings_warnings(charger(pricing=pricing(**NIGHT)))
 
 
 @pytest.mark.parametrize("price", [-0.05, "-0.05"])

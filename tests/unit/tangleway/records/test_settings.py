@@ -6,7 +6,7 @@ import pytest
 
 from tangleway.extras.community.settings import CommunitySettings
 from tangleway.records import RecordSettings
-from tangleway.settings import SettingsError, doubts, load
+from tangleway.settings import SettingsError, load, settings_warnings
 
 SELLER = 'operator = "Bakery"\naddress = "Oven Lane 3, 4711 Crumb"\n'
 
@@ -34,7 +34,7 @@ def with_price(folder: Path, typed: str) -> CommunitySettings:
 )
 def test_a_rate_as_people_type_it(tmp_path: Path, typed: str, meant: str) -> None:
     settings = with_rate(tmp_path, typed)
-    assert (settings.taxes[0].percentage, doubts(settings)) == (meant, ())
+    assert (settings.taxes[0].percentage, settings_warnings(settings)) == (meant, ())
 
 
 @pytest.mark.parametrize(
@@ -42,8 +42,8 @@ def test_a_rate_as_people_type_it(tmp_path: Path, typed: str, meant: str) -> Non
     [("0.21", "write 21 for 21 %"), ('"0,081"', "write 8.1 for 8.1 %"), ("121", "is very high")],
 )
 def test_an_unlikely_rate_gets_a_warning(tmp_path: Path, typed: str, advice: str) -> None:
-    (doubt,) = doubts(with_rate(tmp_path, typed))
-    assert advice in doubt
+    (warning,) = settings_warnings(with_rate(tmp_path, typed))
+    assert advice in warning
 
 
 @pytest.mark.parametrize("typed", ['"some"', "-7", "nan", '"1,2,3"', '"%"', "true", "1e300"])
@@ -53,9 +53,9 @@ def test_anything_else_is_no_rate(tmp_path: Path, typed: str) -> None:
 
 
 def test_vat_without_an_address_gets_a_warning(tmp_path: Path) -> None:
-    (doubt,) = doubts(with_rate(tmp_path, "21", seller='operator = "Bakery"\n'))
-    assert doubt.startswith("address is missing")
-    assert doubts(RecordSettings(operator="Bakery")) == ()
+    (warning,) = settings_warnings(with_rate(tmp_path, "21", seller='operator = "Bakery"\n'))
+    assert warning.startswith("address is missing")
+    assert settings_warnings(RecordSettings(operator="Bakery")) == ()
 
 
 @pytest.mark.parametrize(
@@ -78,10 +78,10 @@ def test_a_house_number_stays_with_its_street(lines: tuple[str, ...]) -> None:
 )
 def test_a_communitys_price_needs_no_quotes(tmp_path: Path, typed: str, meant: int) -> None:
     settings = with_price(tmp_path, typed)
-    assert (settings.price, doubts(settings)) == (meant, ())
+    assert (settings.price, settings_warnings(settings)) == (meant, ())
 
 
 def test_a_communitys_price_in_cents_gets_a_warning(tmp_path: Path) -> None:
-    assert doubts(with_price(tmp_path, "15")) == (
+    assert settings_warnings(with_price(tmp_path, "15")) == (
         "price: 15 without a decimal point means 0.000015: write 0.15 for 15 cents",
     )

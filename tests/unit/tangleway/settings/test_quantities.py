@@ -6,7 +6,7 @@ from typing import Annotated, Any
 import msgspec
 import pytest
 
-from tangleway.settings import MONEY, SettingsError, doubts, load
+from tangleway.settings import MONEY, SettingsError, load, settings_warnings
 
 PRICE = msgspec.Meta(extra={"unit": "token", "doubted_below": 1_000})
 
@@ -146,9 +146,9 @@ def test_a_price_typed_in_tokens_is_told(tmp_path: Path) -> None:
     """It is read as it always was, with a sentence that names both ways to write what is meant."""
     site = read(tmp_path, "price = 3")
     assert site.price == 3
-    [doubt] = doubts(site)
-    assert doubt.startswith("price: 3 base units are only 0.000003 tokens: write")
-    assert doubts(read(tmp_path, "price = 0")) == ()
+    [warning] = settings_warnings(site)
+    assert warning.startswith("price: 3 base units are only 0.000003 tokens: write")
+    assert settings_warnings(read(tmp_path, "price = 0")) == ()
 
 
 def test_what_can_hardly_be_meant_is_told() -> None:
@@ -159,9 +159,9 @@ def test_what_can_hardly_be_meant_is_told() -> None:
         classes={"car": 0, "van": 2},
         outlets=(Outlet(power_w_max=22), Outlet()),
     )
-    assert doubts(site) == (
+    assert settings_warnings(site) == (
         ('budget: 6 base units are only 0.000006 tokens: write "6" in quotes for 6 tokens'),
         ('classes.van: 2 base units are only 0.000002 tokens: write "2" in quotes for 2 tokens'),
         'outlets[0].power_w_max: 22 W is probably a mistake: write "22 kW", or 22_000',
     )
-    assert doubts(Site()) == ()
+    assert settings_warnings(Site()) == ()

@@ -12,7 +12,7 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
 
 
 @pytest.mark.parametrize(
-    ("ago_s", "looks_rarely", "neighbours", "after_s", "doubt"),
+    ("ago_s", "looks_rarely", "neighbours", "after_s", "warning"),
     [
         (0, False, "", 2, None),
         (13, False, "", 4, None),
@@ -22,7 +22,7 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
     ],
 )
 def test_a_car_goes_last_unless_its_cable_is_sure(
-    car, mill, ago_s, looks_rarely, neighbours, after_s, doubt
+    car, mill, ago_s, looks_rarely, neighbours, after_s, warning
 ):
     car.park()
     car.signals.looks_rarely = looks_rarely
@@ -31,7 +31,7 @@ def test_a_car_goes_last_unless_its_cable_is_sure(
     car.wait(160)
     assert (mill.sold, mill.sold_s) == (["2"], [1 + after_s])
     assert len(mill.requests) <= 3
-    assert [doubt in each for each in car.lines[:-1]] == [True] * bool(doubt)
+    assert [warning in each for each in car.lines[:-1]] == [True] * bool(warning)
     assert car.lines[-1] == "Charging at mill, outlet 2."
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from charger_agent.policy import Pricing
-from tangleway.cli.doctor.settings_checks import settings_warnings
+from tangleway.cli.doctor.settings_checks import settings_file_warnings
 from tangleway.settings import load
 
 
@@ -12,6 +12,6 @@ def test_an_integer_price_below_a_cent_is_reported_once(tmp_path, price, count):
     file = tmp_path / "pricing.toml"
     file.write_text(f'tariff.elements = [{{ kind = "energy", price = {price} }}]')
 
-    warnings = settings_warnings(load(file, Pricing), file)
+    warnings = settings_file_warnings(load(file, Pricing), file)
 
     assert [each.partition(":")[0] for each in warnings] == ["tariff.elements[0].price"] * count

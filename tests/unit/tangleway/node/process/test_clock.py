@@ -12,7 +12,7 @@ from tangleway.node.process import (
     LedgerClock,
     LongGap,
     check_time,
-    clock_doubt,
+    clock_warning,
     confirm_clock,
     is_synchronised,
     now_us,
@@ -180,12 +180,12 @@ def test_a_time_server_that_answers_late_ends_the_wait(tmp_path):
     machine = SimpleNamespace(now_us=2 * LONG_GAP_US, is_synchronised=False)
     gap = gap_on(machine, tmp_path)
     gap.check()
-    assert f"confirm-clock {tmp_path}" in clock_doubt(tmp_path)
+    assert f"confirm-clock {tmp_path}" in clock_warning(tmp_path)
 
     machine.is_synchronised = True
     gap.check()
 
-    assert not clock_doubt(tmp_path)
+    assert not clock_warning(tmp_path)
     assert gap.is_over()
 
 
@@ -199,7 +199,7 @@ def test_a_time_server_does_not_confirm_the_time_that_it_has_corrected(tmp_path)
     with pytest.raises(WrongClockError, match="has been set"):
         gap.check()
     assert gap_on(machine, tmp_path).is_over()
-    assert not clock_doubt(tmp_path)
+    assert not clock_warning(tmp_path)
 
 
 @pytest.mark.skipif(not Path("/proc/uptime").exists(), reason="only Linux numbers its starts")

@@ -17,14 +17,14 @@ FOREIGN_TOLL_FACTOR = 2
 """A toll that is so many times the default limit is probably in a currency with larger numbers."""
 
 
-def default_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
+def default_warnings(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
     """Yield a sentence for each default that probably distorts the result."""
-    yield from _phase_doubts(scenario)
-    yield from _curve_doubts(scenario)
-    yield from _toll_doubts(scenario, written)
+    yield from _phase_warnings(scenario)
+    yield from _curve_warnings(scenario)
+    yield from _toll_warnings(scenario, written)
 
 
-def _phase_doubts(scenario: Scenario) -> Iterator[str]:
+def _phase_warnings(scenario: Scenario) -> Iterator[str]:
     sites: tuple[Any, ...] = scenario.charger
     vehicles: tuple[Any, ...] = scenario.vehicle
     has_one_phase_cars = any(each.phases == 1 for each in vehicles)
@@ -48,7 +48,7 @@ def _phase_doubts(scenario: Scenario) -> Iterator[str]:
                 break
 
 
-def _curve_doubts(scenario: Scenario) -> Iterator[str]:
+def _curve_warnings(scenario: Scenario) -> Iterator[str]:
     sites: tuple[Any, ...] = scenario.charger
     vehicles: tuple[Any, ...] = scenario.vehicle
     ratings_w = {site.name: max(each.power_w_max for each in site.outlets) for site in sites}
@@ -73,7 +73,7 @@ def _curve_doubts(scenario: Scenario) -> Iterator[str]:
             return
 
 
-def _toll_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
+def _toll_warnings(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
     gates: tuple[Any, ...] = scenario.toll_gate
     vehicles: tuple[Any, ...] = scenario.vehicle
     usual = SpendingLimits().toll_max

@@ -9,14 +9,14 @@ import msgspec
 
 from charger_agent import ChargerSettings
 from ledger_core import Currency, InputError, using_currency
-from scenarios.schema.default_doubts import default_doubts
+from scenarios.schema.default_warnings import default_warnings
 from scenarios.schema.document import Scenario
 from scenarios.schema.member_tables import Member
 from scenarios.schema.roster import seller_settings
-from scenarios.schema.series_doubts import series_doubts
+from scenarios.schema.series_warnings import series_warnings
 from scenarios.schema.sites import SIMULATED, sun_w
 from scenarios.schema.timeline import clock_zone
-from scenarios.schema.unit_doubts import unit_doubts
+from scenarios.schema.unit_warnings import scenario_unit_warnings
 from tangleway.runtime import place_time
 from tangleway.settings import read_table
 from tangleway.settings.bare_numbers import leaves
@@ -29,27 +29,27 @@ MAP_KEYS = ("place", "road")
 WARNINGS_SUFFIX = ".script-warnings"
 
 
-def scenario_doubts(scenario: Scenario, table: Mapping[str, Any]) -> tuple[str, ...]:
+def scenario_warnings(scenario: Scenario, table: Mapping[str, Any]) -> tuple[str, ...]:
     """Return a sentence for each probable mistake in a scenario, which was read from `table`."""
     agents = {key: each for key, each in table.items() if key not in MAP_KEYS}
     plain = plain_values(agents, rounds=False)
     written = dict(leaves(plain))
     with using_currency(Currency(scenario.network.currency)):
         return (
-            *unit_doubts(scenario, written),
-            *series_doubts(scenario, table, clock_zone(plain)),
-            *default_doubts(scenario, written),
-            *_zone_doubts(scenario, written),
-            *_device_doubts(scenario, written),
-            *_grid_doubts(scenario, written),
-            *_floor_doubts(written),
-            *_owner_doubts(scenario),
-            *_class_doubts(scenario),
-            *_seller_doubts(scenario),
+            *scenario_unit_warnings(scenario, written),
+            *series_warnings(scenario, table, clock_zone(plain)),
+            *default_warnings(scenario, written),
+            *_zone_warnings(scenario, written),
+            *_device_warnings(scenario, written),
+            *_grid_warnings(scenario, written),
+            *_floor_warnings(written),
+            *_owner_warnings(scenario),
+            *_class_warnings(scenario),
+            *_seller_warnings(scenario),
             *(
-                f"{vehicle.name}: {doubt}"
+                f"{vehicle.name}: {warning}"
                 for vehicle in scenario.vehicle
-                for doubt in _vehicle_doubts(vehicle)
+                for warning in _vehicle_warnings(vehicle)
             ),
         )
 
@@ -68,10 +68,10 @@ def warnings_of_file(scenario: Scenario, file: Path) -> tuple[str, ...]:
         saved = file.with_suffix(WARNINGS_SUFFIX).read_bytes()
         return msgspec.json.decode(saved, type=tuple[str, ...])
     except (OSError, msgspec.DecodeError):
-        return scenario_doubts(scenario, read_table(file))
+        return scenario_warnings(scenario, read_table(file))
 
 
-def _zone_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
+def _zone_warnings(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
     begins = dated(written.get("begins_at"))
     if not isinstance(begins, dt.datetime) or begins.tzinfo is None:
         return
@@ -85,7 +85,7 @@ def _zone_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str
                 )
 
 
-def _device_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
+def _device_warnings(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
     for key, value in written.items():
         if key.endswith((".move_s", ".pulse_s")) and value:
             yield f"{key} delays no car, because queues at barriers are not modelled: delete it"
@@ -93,7 +93,7 @@ def _device_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[s
             yield f"{key} has no effect, because begins_at sets the scenario's clock: delete it"
 
 
-def _grid_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
+def _grid_warnings(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
     times = [
         (at_s, key)
         for key, at_s in written.items()
@@ -108,20 +108,20 @@ def _grid_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str
         )
 
 
-def _floor_doubts(written: Mapping[str, Any]) -> Iterator[str]:
+def _floor_warnings(written: Mapping[str, Any]) -> Iterator[str]:
     for key in written:
         floor = key.removesuffix("negotiate") + "floor_percent"
         if key.endswith(".pricing.negotiate") and floor not in written:
             yield f"{key} can give at most 10 % off: set {floor} to its lowest price"
 
 
-def _owner_doubts(scenario: Scenario) -> Iterator[str]:
+def _owner_warnings(scenario: Scenario) -> Iterator[str]:
     for shop in getattr(scenario, "shop", ()):
         if shop.owner and shop.funds != Member(name=shop.name).funds:
             yield f"{shop.name}: funds has no effect, because it uses its owner's account"
 
 
-def _class_doubts(scenario: Scenario) -> Iterator[str]:
+def _class_warnings(scenario: Scenario) -> Iterator[str]:
     vehicles: tuple[Any, ...] = scenario.vehicle
     gates: tuple[Any, ...] = scenario.toll_gate
     classes = {each.vehicle_class for each in vehicles}
@@ -133,7 +133,7 @@ def _class_doubts(scenario: Scenario) -> Iterator[str]:
             )
 
 
-def _seller_doubts(scenario: Scenario) -> Iterator[str]:
+def _seller_warnings(scenario: Scenario) -> Iterator[str]:
     for seller in seller_settings(scenario):
         found = [*getattr(seller, "own_doubts", tuple)()]
         pricing = seller.pricing
@@ -144,11 +144,11 @@ def _seller_doubts(scenario: Scenario) -> Iterator[str]:
                 if not group.accounts
             ]
         if isinstance(seller, ChargerSettings):
-            found += [*_sun_doubts(seller), *_outlet_doubts(seller, scenario)]
-        yield from (f"{seller.name}: {doubt}" for doubt in dict.fromkeys(found))
+            found += [*_sun_warnings(seller), *_outlet_warnings(seller, scenario)]
+        yield from (f"{seller.name}: {warning}" for warning in dict.fromkeys(found))
 
 
-def _sun_doubts(site: ChargerSettings) -> Iterator[str]:
+def _sun_warnings(site: ChargerSettings) -> Iterator[str]:
     if site.sun is None:
         if site.pricing.waits_percent != 100:
             yield "pricing.waits_percent has no effect: add sun"
@@ -162,7 +162,7 @@ def _sun_doubts(site: ChargerSettings) -> Iterator[str]:
         yield 'sun adds no power beside this meter: set meter.driver = "simulated"'
 
 
-def _outlet_doubts(site: ChargerSettings, scenario: Scenario) -> Iterator[str]:
+def _outlet_warnings(site: ChargerSettings, scenario: Scenario) -> Iterator[str]:
     for options in (site.options_of(each) for each in site.outlets if each.driver == SIMULATED):
         if options.get("car_phases", 3) != 3 and not options.get("phases"):
             yield "car_phases has no effect at an outlet with direct current: set its phases"
@@ -178,7 +178,7 @@ def _outlet_doubts(site: ChargerSettings, scenario: Scenario) -> Iterator[str]:
                 )
 
 
-def _vehicle_doubts(vehicle: Any) -> Iterator[str]:  # noqa: ANN401 (its class is made at run time)
+def _vehicle_warnings(vehicle: Any) -> Iterator[str]:  # noqa: ANN401 (its class is made at run time)
     charges = [step for step in vehicle.steps if isinstance(step, Charge)]
     if vehicle.again:
         yield "again has no effect, because a scenario starts each car once: repeat the steps"

@@ -14,8 +14,8 @@ from tangleway.settings.quantities import (
     CENT,
     THOUSAND,
     money_in,
-    small_number_doubts,
     small_number_warning,
+    small_number_warnings,
 )
 
 TOWN_M_MIN, ROADS_M_MIN = 5.0, 50.0
@@ -28,7 +28,7 @@ KILOWATTS_MAX = 5_000
 """The largest number of watts that is ever taken for kilowatts."""
 
 
-def unit_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
+def scenario_unit_warnings(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]:
     """Yield a sentence for each such number among the `written` leaves, and on the map."""
     agents = replace(scenario, place=(), road=())
     sums = money_in(agents)
@@ -38,10 +38,10 @@ def unit_doubts(scenario: Scenario, written: Mapping[str, Any]) -> Iterator[str]
     others = {key: value for key, value in written.items() if key not in sums}
     yield from unit_warnings(others, dict(_least_plausible(scenario)))
     # A few values are implausible even with their unit, such as a connection of "22 W".
-    small = small_number_doubts(agents)
-    yield from (doubt for key, doubt in small.items() if isinstance(others.get(key), str))
-    yield from _billing_step_doubts(written)
-    yield from _map_doubts(scenario)
+    small = small_number_warnings(agents)
+    yield from (warning for key, warning in small.items() if isinstance(others.get(key), str))
+    yield from _billing_step_warnings(written)
+    yield from _map_warnings(scenario)
 
 
 def _least_plausible(scenario: Scenario) -> Iterator[tuple[str, float]]:
@@ -59,7 +59,7 @@ def _least_plausible(scenario: Scenario) -> Iterator[tuple[str, float]]:
             yield f"vehicle[{number}].{key}.energy_wh", vehicle.battery.capacity_wh / THOUSAND + 1
 
 
-def _billing_step_doubts(written: Mapping[str, Any]) -> Iterator[str]:
+def _billing_step_warnings(written: Mapping[str, Any]) -> Iterator[str]:
     for key, kind in written.items():
         if key.endswith("].kind") and kind in {"time", "parking_time", "reservation"}:
             step_key = key.removesuffix("kind") + "step"
@@ -70,7 +70,7 @@ def _billing_step_doubts(written: Mapping[str, Any]) -> Iterator[str]:
                 )
 
 
-def _map_doubts(scenario: Scenario) -> Iterator[str]:
+def _map_warnings(scenario: Scenario) -> Iterator[str]:
     positions = {place.name: place.position_m for place in scenario.place}
     size_m = max(math.dist(scenario.place[0].position_m, each) for each in positions.values())
     has_real_lengths = all((road.length_m or 0) >= ROADS_M_MIN for road in scenario.road)

@@ -19,7 +19,7 @@ USUAL_STEPS_MIN = (15, 30, 10, 5, 1, 60)
 """The steps of load profiles, in the order in which one is suggested."""
 
 
-def series_doubts(
+def series_warnings(
     scenario: Scenario, table: Mapping[str, Any], zone: dt.tzinfo | None
 ) -> Iterator[str]:
     """Yield a sentence for each list that does not fit.
@@ -34,17 +34,17 @@ def series_doubts(
             options, count = written["meter"]["options"], len(building.building_w)
             times, step_s = _index_of(options["building_w"], zone), building.step_s
             has_step = bool(times) or options.get("step_s") is not None
-            doubt = _index_doubt(scenario, times, step_s)
-            if not doubt and len({*building.building_w}) > 1:
-                doubt = _length_doubt(scenario, count, step_s, has_step=has_step)
-                doubt = doubt or ("" if times else _start_doubt(scenario, count, step_s))
-            if doubt:
-                yield f"charger[{number}].meter.options.building_w {doubt}"
+            warning = _index_warning(scenario, times, step_s)
+            if not warning and len({*building.building_w}) > 1:
+                warning = _length_warning(scenario, count, step_s, has_step=has_step)
+                warning = warning or ("" if times else _start_warning(scenario, count, step_s))
+            if warning:
+                yield f"charger[{number}].meter.options.building_w {warning}"
 
         if site.sun is not None and (powers_w := site.sun.surplus_w):
             times, count = _index_of(written["sun"]["surplus_w"], zone), len(powers_w)
             shines_at_night = max(powers_w[: count // 6]) > 0 >= powers_w[count // 2]
-            if shines_at_night or _index_doubt(scenario, times, S_PER_DAY // count):
+            if shines_at_night or _index_warning(scenario, times, S_PER_DAY // count):
                 yield (
                     f"charger[{number}].sun.surplus_w does not look like one day from midnight:"
                     " give it the 24 hours or 96 quarter hours of a single day, in local time"
@@ -66,7 +66,7 @@ def _index_of(series: object, zone: dt.tzinfo | None) -> list[dt.datetime]:
     return [each.astimezone(zone) if each.tzinfo and zone else each for each in times]
 
 
-def _index_doubt(scenario: Scenario, times: list[dt.datetime], step_s: int) -> str:
+def _index_warning(scenario: Scenario, times: list[dt.datetime], step_s: int) -> str:
     if len(times) < 2:
         return ""
     first, is_one_day = times[0], len(times) * step_s == S_PER_DAY
@@ -85,7 +85,7 @@ def _index_doubt(scenario: Scenario, times: list[dt.datetime], step_s: int) -> s
     return ""
 
 
-def _length_doubt(scenario: Scenario, count: int, step_s: int, *, has_step: bool) -> str:
+def _length_warning(scenario: Scenario, count: int, step_s: int, *, has_step: bool) -> str:
     span_s, end_s = count * step_s, _end_s(scenario)
     days = span_s / S_PER_DAY
     if days in {1, *WEEK, *YEAR}:
@@ -107,7 +107,7 @@ def _length_doubt(scenario: Scenario, count: int, step_s: int, *, has_step: bool
     )
 
 
-def _start_doubt(scenario: Scenario, count: int, step_s: int) -> str:
+def _start_warning(scenario: Scenario, count: int, step_s: int) -> str:
     """Return a warning if a whole week, month or year is read from another day than its first."""
     day, days = place_time(UTC, first_day=scenario.first_day), round(count * step_s / S_PER_DAY)
     if days == math.ceil(_end_s(scenario) / S_PER_DAY) and all(it.steps for it in scenario.vehicle):
