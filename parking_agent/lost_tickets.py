@@ -4,7 +4,7 @@ The car has slipped in behind another, staff have let it in, a stranger has paid
 driver has lost phone and card or switched accounts. A *lost ticket* is a record of its own
 (`ParkedCar.ticket`), which is paid like any other debt. It has no bay, and counts as no car inside.
 
-It costs the posted price, that of `owed_s_max`; or what the car owes, if the camera knows it. Only
+It costs the list price, that of `owed_s_max`; or what the car owes, if the camera knows it. Only
 a vehicle that goes through the exit on it changes stays: it ends the stay of the car that the
 camera knows, and is an unknown exit otherwise (`parking_agent.staff_list`).
 """

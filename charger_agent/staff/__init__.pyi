@@ -20,7 +20,7 @@ from .messages import (
     runner_socket as runner_socket,
     site_socket as site_socket,
 )
-from .posts import posts_in as posts_in, site_notifier as site_notifier
+from .notifications import notifications_in as notifications_in, site_notifier as site_notifier
 from .releasing import release_without_site as release_without_site
 from .report import (
     OutletReport as OutletReport,

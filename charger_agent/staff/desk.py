@@ -75,7 +75,7 @@ class StaffDesk:
 
         chores = [monitor.run, site.kiosk.run, monitor.follow_runner, site.closures.run]
         if settings.notify:
-            chores.append(monitor.post_alerts)
+            chores.append(monitor.send_alerts)
         tasks = [asyncio.create_task(self._keep_running(each)) for each in chores]
 
         path = site_socket(Path(settings.journal), settings.name)

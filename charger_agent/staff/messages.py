@@ -140,7 +140,7 @@ class SiteEventKind(StrEnum):
     COMMAND = "command"
     """Staff have given a command, with its verb."""
     ALERT = "alert"
-    """An alert was posted to `notify`: `open` or `ended`; `unsent` if its post has failed."""
+    """An alert was sent to `notify`: `open` or `ended`; `unsent` if its notification has failed."""
     RUN = "run"
     """The site's process has run, from `at_us` to `until_us`."""
 

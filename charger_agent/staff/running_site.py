@@ -9,7 +9,7 @@ from charger_agent.site import Outlet
 from charger_agent.staff.closures import Closures
 from charger_agent.staff.events import EventLog
 from charger_agent.staff.kiosk_watch import KioskWatch
-from charger_agent.staff.posts import site_notifier
+from charger_agent.staff.notifications import site_notifier
 from charger_agent.staff.station_controls import stations_of
 from ledger_core import InputError, UnavailableError
 from tangleway.negotiation import DialogueState

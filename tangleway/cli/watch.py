@@ -131,12 +131,14 @@ def watch(
         source.check_nothing_named()
         count_printed = relate(_opened(replay, first), wanted, heard=new_printer())
     elif notify or prometheus:
-        from tangleway.cli.watching.watch_posts import (
-            listen_and_post,  # It loads a database's libraries.
+        from tangleway.cli.watching.watch_notifications import (
+            listen_and_notify,  # It loads a database's libraries.
         )
 
         networks = [_targets_of(each, first) for each in source.by_network()]
-        post = partial(listen_and_post, notify=notify, after_s=notify_after, prometheus=prometheus)
+        post = partial(
+            listen_and_notify, notify=notify, after_s=notify_after, prometheus=prometheus
+        )
         count_printed = asyncio.run(post(networks, wanted, new_printer))
     else:
         targets, clock = _targets_of(source.resolved, first), SystemClock()

@@ -7,14 +7,14 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 @contextmanager
 def alert_phone():
-    """Yield the address of a server like ntfy, and the list of its posts."""
-    posts = []
+    """Yield the address of a server like ntfy, and the list of its notifications."""
+    notifications = []
 
     class Receiver(BaseHTTPRequestHandler):
         def do_POST(self):
             body = self.rfile.read(int(self.headers["Content-Length"])).decode()
             assert "Python" not in self.headers["User-Agent"], "bot filters refuse that"
-            posts.append(f"{self.headers['Title']}\n{body}")
+            notifications.append(f"{self.headers['Title']}\n{body}")
             self.send_response(200)
             self.end_headers()
 
@@ -24,6 +24,6 @@ def alert_phone():
     with ThreadingHTTPServer(("127.0.0.1", 0), Receiver) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
-            yield f"http://127.0.0.1:{server.server_port}/secret-topic", posts
+            yield f"http://127.0.0.1:{server.server_port}/secret-topic", notifications
         finally:
             server.shutdown()

@@ -136,16 +136,18 @@ def outlet_out_of_service(site):
         site.until_outlet(outlet, state="free")
 
 
-def alerts_on_the_phone(site, posts):
+def alerts_on_the_phone(site, notifications):
     site.until_all_work()
-    posts.clear()
+    notifications.clear()
     site.do("tangleway status --config kiosk.toml --check")
 
     site.kill("kiosk")
     site.disconnect("CP1")
 
-    site.until(lambda: "kiosk: it is down" in "".join(posts), "an alert about the kiosk")
-    site.until(lambda: "outlet 1, 2: station 'CP1' is offline since" in "".join(posts), "an alert")
+    site.until(lambda: "kiosk: it is down" in "".join(notifications), "an alert about the kiosk")
+    site.until(
+        lambda: "outlet 1, 2: station 'CP1' is offline since" in "".join(notifications), "an alert"
+    )
     assert site.outlet("1")["state"] == "offline"
     assert "nothing was done" in site.attempt("tangleway site unlock 1 --reason stuck").stderr
     assert site.attempt("tangleway status --config site.toml --check").returncode == 6
@@ -156,7 +158,7 @@ def alerts_on_the_phone(site, posts):
 
     site.start(START_KIOSK)
     site.connect("CP1")
-    site.until(lambda: "Ended: kiosk" in "".join(posts), "the end of an alert")
+    site.until(lambda: "Ended: kiosk" in "".join(notifications), "the end of an alert")
     site.until_all_work()
     assert "secret-topic" not in site.log("charger")
 
@@ -174,7 +176,10 @@ def uptime_and_failed_starts(site):
 
 @pytest.mark.timeout(900)
 def test_staff_get_through_an_ordinary_week(tmp_path):
-    with alert_phone() as (address, posts), staffed_site(tmp_path / "mill", notify=address) as site:
+    with (
+        alert_phone() as (address, notifications),
+        staffed_site(tmp_path / "mill", notify=address) as site,
+    ):
         assert stat.S_IMODE((site.folder / "data/mill.sock").stat().st_mode) == 0o600
         code = site.new_card(20)
         assert "no outlet '99'" in site.attempt("tangleway kiosk code kiosk.toml mill 99").stderr
@@ -189,5 +194,5 @@ def test_staff_get_through_an_ordinary_week(tmp_path):
         ocpp_messages(site)
         reset_the_stations(site)
         outlet_out_of_service(site)
-        alerts_on_the_phone(site, posts)
+        alerts_on_the_phone(site, notifications)
         uptime_and_failed_starts(site)

@@ -41,10 +41,10 @@ file is its free space."""
 
 @pytest.fixture
 def owner(tmp_path):
-    with alert_phone() as (address, posts), owner_in(tmp_path) as owner:
+    with alert_phone() as (address, notifications), owner_in(tmp_path) as owner:
         owner.create()
         owner.edit(r"^# notify = .*", f'notify = "{address}"\nnotify_after_s = 1')
-        owner.posts = posts
+        owner.posts = notifications
         yield owner
 
 
@@ -55,17 +55,17 @@ def machine(tmp_path):
     return os.environ | {"PYTHONPATH": str(tmp_path), MAY_CUSTOMIZE_LATE: "1"}
 
 
-def until_posted(owner, text):
+def until_notified(owner, text):
     wait_for(lambda: text in "".join(owner.posts), f"a post with {text!r}")
 
 
 def the_disk_fills_up(owner, free_mb):
     os.truncate(free_mb, 300)
-    until_posted(owner, "disk: only 300 MB are left")
+    until_notified(owner, "disk: only 300 MB are left")
     os.truncate(free_mb, 0)
-    until_posted(owner, "is full")
+    until_notified(owner, "is full")
     os.truncate(free_mb, 9_000)
-    until_posted(owner, "Ended: disk space")
+    until_notified(owner, "Ended: disk space")
 
 
 def the_charger_keeps_dying(owner):
@@ -74,7 +74,7 @@ def the_charger_keeps_dying(owner):
         owner.until_said(rf"(?s)(charger runs again.*){{{restarts}}}")
 
     alert = "charger process: it keeps dying (signal SIGKILL)"
-    until_posted(owner, alert)
+    until_notified(owner, alert)
     wait_for(lambda: alert in owner.do("site show"), "the alert in site show")
     assert "keeps dying" in owner.attempt("status . --check").stdout
     assert "".join(owner.posts).count(alert) == 1
@@ -87,7 +87,7 @@ def a_reboot_after_quiet_days(owner, machine):
 
     owner.until_said(r"it shows \w+, \d{4}-\d\d-\d\d")
     (command,) = re.findall(r"run `tangleway (.*)`", owner.said)
-    until_posted(owner, command)
+    until_notified(owner, command)
     assert command in owner.attempt("site show").stderr
     assert command in owner.attempt("status . --timeout 0.5").stdout
     assert "is open" not in owner.said
@@ -95,7 +95,7 @@ def a_reboot_after_quiet_days(owner, machine):
     owner.do(command)
 
     owner.until_said("is open")
-    until_posted(owner, "Ended: date")
+    until_notified(owner, "Ended: date")
 
 
 def test_trouble_of_the_machine_reaches_the_phone(owner, machine, tmp_path):

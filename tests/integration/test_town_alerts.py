@@ -34,10 +34,10 @@ def alerts_of(folder):
 
 
 def test_a_gate_that_cars_cannot_reach_and_that_then_dies(town):
-    with alert_phone() as (address, posts), socket.socket() as closed:
+    with alert_phone() as (address, notifications), socket.socket() as closed:
 
-        def until_posted(start):
-            wait_for(lambda: start in "".join(posts), f"a post with {start!r}")
+        def until_notified(start):
+            wait_for(lambda: start in "".join(notifications), f"a post with {start!r}")
 
         closed.bind(("127.0.0.1", 0))
         nowhere = f"tcp://127.0.0.1:{closed.getsockname()[1]}"
@@ -51,18 +51,18 @@ def test_a_gate_that_cars_cannot_reach_and_that_then_dies(town):
         file.write_text(top + file.read_text().replace("0.1:*", f"0.1:{four_ports()}"))
         town.type("toll --config bridge/toll.toml &")
 
-        until_posted(f"street: needs attention\nbridge: address: no car can reach {nowhere}")
-        until_posted(f"bridge: needs attention\naddress: no car can reach {nowhere}")
+        until_notified(f"street: needs attention\nbridge: address: no car can reach {nowhere}")
+        until_notified(f"bridge: needs attention\naddress: no car can reach {nowhere}")
         assert nowhere in alerts_of("bridge")
 
         town.stop("bridge", number=signal.SIGKILL)
-        until_posted("\nbridge: is silent")
+        until_notified("\nbridge: is silent")
         town.stop("street")
         town.type(run_town)
         wait_for(lambda: "bridge: is silent" in alerts_of("street"), "the remembered gate")
 
         town.type("ledger forget street --silent")
         wait_for(lambda: not alerts_of("street"), "a town without alerts")
-        until_posted("Ended: bridge: is silent")
-        assert "".join(posts).count("\nbridge: is silent") == 1
+        until_notified("Ended: bridge: is silent")
+        assert "".join(notifications).count("\nbridge: is silent") == 1
         assert "secret-topic" not in Path("street.log").read_text()

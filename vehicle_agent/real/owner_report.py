@@ -15,7 +15,7 @@ from tangleway.basics.local_reports import CAR, LocalReport, report_file, write_
 from tangleway.runtime import end_tasks
 from tangleway.runtime.own_checks import OwnChecks
 from tangleway.supervision.notifier import Recipient
-from tangleway.supervision.own_posts import posting
+from tangleway.supervision.own_notifications import posting
 from vehicle_agent.drivers import CarValue
 from vehicle_agent.real.car import RealCar
 from vehicle_agent.real.owner_lines import seller_name

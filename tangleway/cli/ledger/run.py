@@ -44,8 +44,8 @@ from tangleway.runtime import (
     set_up_logging,
 )
 from tangleway.settings import load
+from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import Recipient
-from tangleway.supervision.post_book import PostBook
 from tangleway.supervision.runner_faults import RunnerFaults
 
 verbs = typer.Typer(rich_markup_mode=None)
@@ -97,7 +97,7 @@ async def _run_alone(folder: Path, inner: Path, recipient: Recipient, *, prometh
     data = Path(load(inner / NODE_SETTINGS, NodeSettings).data)
     faults = RunnerFaults(inner, ledger=data, notify_after_s=recipient.after_s)
     runner = PartRunner(inner, logs=inner / "logs", observe=faults.observe)
-    service = AlertService(recipient, PostBook(folder, "town"), SystemClock())
+    service = AlertService(recipient, NotificationBook(folder, "town"), SystemClock())
     is_open = asyncio.Event()
 
     async def serve(running: AsyncExitStack) -> None:

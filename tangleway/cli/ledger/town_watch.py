@@ -115,7 +115,9 @@ class TownWatch:
             elif each.code is AlertCode.SILENT or each.key in own:
                 about_sellers[each.subject] = (each,)
 
-        town = TownFindings(alerts=tuple(about_town[:FINDINGS_MAX]), posts=self._service.posts_text)
+        town = TownFindings(
+            alerts=tuple(about_town[:FINDINGS_MAX]), posts=self._service.notifications_text
+        )
         self._publish(self._own_address, town)
         for seller in self._memory.sellers:
             self._publish(

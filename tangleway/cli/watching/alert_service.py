@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from tangleway.basics.alerts import Alert
 from tangleway.dashboard.model import Model, advance, may_last
 from tangleway.runtime import Clock, run_until_first_done
+from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import NOTIFY, Notifier, Recipient
-from tangleway.supervision.post_book import PostBook
 
 if TYPE_CHECKING:
     from prometheus_client.core import Metric
@@ -23,7 +23,7 @@ TICK_S = 1.0
 class AlertService:
     """Keeps the time of a model going, and posts its alerts."""
 
-    def __init__(self, recipient: Recipient, book: PostBook, clock: Clock) -> None:
+    def __init__(self, recipient: Recipient, book: NotificationBook, clock: Clock) -> None:
         self._is_posting, self._book, self._clock = bool(recipient.url), book, clock
         self.notifier = Notifier(recipient, clock=clock, log=structlog.get_logger(), save=book.save)
         self._model = Model()
@@ -33,7 +33,7 @@ class AlertService:
         return list(self._model.alerts.present.values())
 
     @property
-    def posts_text(self) -> str:
+    def notifications_text(self) -> str:
         """Whether the present alerts have been posted, in a few words."""
         if not self._is_posting:
             return "no notifications are sent: see --notify"

@@ -132,7 +132,7 @@ def cut_client(client):
 
 def delayed(link, clock, late_s):
     """Return a `publish` whose messages are on their way for a while, in order. [s]"""
-    publish, posted = link.publish, set()
+    publish, notified = link.publish, set()
 
     async def later(topic, payload, options):
         await clock.sleep(late_s)
@@ -141,7 +141,7 @@ def delayed(link, clock, late_s):
 
     async def post(topic, payload, **options):
         task = asyncio.create_task(later(topic, payload, options))
-        posted.add(task)
-        task.add_done_callback(posted.discard)
+        notified.add(task)
+        task.add_done_callback(notified.discard)
 
     return post

@@ -37,8 +37,8 @@ from tangleway.runtime import SystemClock, end_tasks, is_loopback, run_until_fir
 from tangleway.runtime.disk_watch import unusable_disk
 from tangleway.runtime.links import shakes_hands
 from tangleway.settings import load
+from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import Recipient
-from tangleway.supervision.post_book import PostBook
 from tangleway.supervision.runner_faults import RunnerFaults
 
 POLL_INTERVAL_S = 0.1
@@ -205,7 +205,7 @@ class MachineRunner:
         await run_until_first_done(update(), self._services[0].run(model))
 
     def _alert_service(self, name: str) -> AlertService:
-        return AlertService(self._recipient, PostBook(self._folder, name), SystemClock())
+        return AlertService(self._recipient, NotificationBook(self._folder, name), SystemClock())
 
 
 async def _until(holds: Callable[[], bool]) -> None:

@@ -22,7 +22,7 @@ def market(*, step_s=900, factor=1, plus=0):
     return lambda at_s: eur_mwh(at_s - at_s % step_s) / 1000 * factor + plus + 0.18
 
 
-def posted(_at_s):
+def notified(_at_s):
     return 0.49
 
 

@@ -17,7 +17,13 @@ from charger_agent.day_ahead.feed_address import FeedAddress
 from tangleway.runtime import ManualClock, SqlJournal
 from tests.support.project import ROOT
 from tests.unit.charger_agent.day_ahead import layouts
-from tests.unit.charger_agent.day_ahead.priced_site import DAY, NEXT_DAY, PricedSite, market, posted
+from tests.unit.charger_agent.day_ahead.priced_site import (
+    DAY,
+    NEXT_DAY,
+    PricedSite,
+    market,
+    notified,
+)
 
 pytestmark = pytest.mark.heavy
 
@@ -174,7 +180,7 @@ def test_any_error_page_gives_one_line():
 
 
 async def test_prices_survive_a_restart_but_no_change_of_their_unit(server, tmp_path):
-    for unit, true in (("", market()), ("", market()), ("ct/kWh", posted)):
+    for unit, true in (("", market()), ("", market()), ("ct/kWh", notified)):
         journal = await SqlJournal.open(tmp_path / "journal.db")
         site = FedSite(prices_url=server.url + PATH, prices_unit=unit, journal=journal)
         async with site.running():

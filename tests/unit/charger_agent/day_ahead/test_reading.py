@@ -6,7 +6,13 @@ import json
 import pytest
 
 from tests.unit.charger_agent.day_ahead import layouts
-from tests.unit.charger_agent.day_ahead.priced_site import DAY, NEXT_DAY, PricedSite, market, posted
+from tests.unit.charger_agent.day_ahead.priced_site import (
+    DAY,
+    NEXT_DAY,
+    PricedSite,
+    market,
+    notified,
+)
 
 pytestmark = pytest.mark.heavy
 
@@ -67,7 +73,7 @@ async def test_a_spike_changes_no_unit(site_with, peak, unit):
 )
 async def test_a_doubt_is_not_billed_until_a_setting_settles_it(site_with, layout, keys, step_s):
     in_doubt = site_with(layout(DAY))
-    in_doubt.check(posted)
+    in_doubt.check(notified)
     assert [*keys][-1] in in_doubt.alert
     assert "--" not in in_doubt.alert
 
@@ -200,6 +206,6 @@ async def test_a_rate_lasts_until_its_stated_end(site_with, rates, written):
 
     def true(at_s):
         found = (cents for a, b, cents in rates if a <= at_s and (b is None or at_s < b))
-        return next((cents / 100 + 0.18 for cents in found), posted(at_s))
+        return next((cents / 100 + 0.18 for cents in found), notified(at_s))
 
     site_with(json.dumps({"results": rows}), day=AUTUMN, prices_unit="ct/kWh").check(true)

@@ -7,7 +7,7 @@ import pytest
 import structlog
 from structlog.testing import capture_logs
 
-from charger_agent.staff import posts_in, site_notifier
+from charger_agent.staff import notifications_in, site_notifier
 from tangleway.basics.alerts import Alert
 from tangleway.basics.http_requests import HttpAnswer, HttpRequester
 
@@ -28,7 +28,9 @@ class Bench:
         clock = SimpleNamespace(now_us=lambda: self.now_s * 10**6)
         log = structlog.get_logger()
         self.notifier = site_notifier(settings, clock=clock, log=log, record=self.events.append)
-        self.notifier.restore(posts_in({each.target: each for each in self.events}.values()))
+        self.notifier.restore(
+            notifications_in({each.target: each for each in self.events}.values())
+        )
         self.faults.clear()
 
     def receive(self, url, *, headers, body):
@@ -108,14 +110,14 @@ async def test_a_receiver_that_fails_gets_its_posts_later(bench):
 
 async def test_an_unsent_alert_and_an_unsent_end_survive_restarts(bench):
     bench.fail("kiosk", "it is down")
-    for posts in (["kiosk: it is down"], ["kiosk: it is down", "Ended: kiosk: it is down"]):
+    for notifications in (["kiosk: it is down"], ["kiosk: it is down", "Ended: kiosk: it is down"]):
         bench.is_failing = True
         await bench.wait(300)
         bench.restart()
         bench.is_failing = False
-        await bench.wait(15 * len(posts))
+        await bench.wait(15 * len(notifications))
 
-        assert bench.posts == posts
+        assert bench.posts == notifications
 
 
 async def test_a_restart_neither_ends_nor_repeats_an_alert(bench):

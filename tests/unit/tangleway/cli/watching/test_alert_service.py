@@ -10,8 +10,8 @@ import pytest
 from tangleway.basics.alerts import Alert, AlertCode
 from tangleway.cli.watching.alert_service import serving_metrics
 from tangleway.supervision.events import ProcessDied
-from tangleway.supervision.notifier import ENDED, OPEN, UNSENT, Post
-from tangleway.supervision.post_book import PostBook
+from tangleway.supervision.notification_book import NotificationBook
+from tangleway.supervision.notifier import ENDED, OPEN, UNSENT, Notification
 from tangleway.supervision.runner_faults import RunnerFaults
 from tests.support.patience import PATIENCE_S
 from tests.support.processes.running_command import run_here
@@ -22,10 +22,10 @@ HOT = Alert(subject="mill", about="1", problem="hot: wait")
 
 
 def test_posts_are_remembered_until_their_end(tmp_path):
-    PostBook(tmp_path, "town").save([Post(SILENT, UNSENT), Post(HOT, OPEN)])
-    PostBook(tmp_path, "town").save([Post(SILENT, OPEN), Post(HOT, ENDED)])
+    NotificationBook(tmp_path, "town").save([Notification(SILENT, UNSENT), Notification(HOT, OPEN)])
+    NotificationBook(tmp_path, "town").save([Notification(SILENT, OPEN), Notification(HOT, ENDED)])
 
-    assert PostBook(tmp_path, "town").load() == [Post(SILENT, OPEN)]
+    assert NotificationBook(tmp_path, "town").load() == [Notification(SILENT, OPEN)]
 
 
 @pytest.mark.heavy

@@ -14,7 +14,7 @@ def posting_alerts(
     if not settings.notify:
         return nullcontext()
     from tangleway.supervision.notifier import Recipient  # Scenarios start sooner without these.
-    from tangleway.supervision.own_posts import posting
+    from tangleway.supervision.own_notifications import posting
 
     recipient = Recipient(settings.name, settings.notify, settings.notify_after_s)
     return posting(runtime, recipient, SellerStatus(runtime, seller, runtime.sales).faults)

@@ -9,11 +9,11 @@ from tangleway.cli.watching.alert_service import AlertService, serving_metrics
 from tangleway.dashboard import state_folder
 from tangleway.dashboard.headless import Heard, Targets, Wanted, listen
 from tangleway.runtime import SystemClock, set_up_logging
+from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import Recipient
-from tangleway.supervision.post_book import PostBook
 
 
-async def listen_and_post(
+async def listen_and_notify(
     networks: Sequence[Targets],
     wanted: Wanted,
     new_printer: Callable[[], Heard],
@@ -29,7 +29,7 @@ async def listen_and_post(
         first, *others = names = _names_in(targets)
         title = f"watch of {first}" + (f" and {len(others)} more" if others else "")
         identity = sha256(repr((notify, sorted(names), targets.places)).encode()).hexdigest()[:16]
-        book = PostBook(state_folder(os.environ) / "watches", identity)
+        book = NotificationBook(state_folder(os.environ) / "watches", identity)
         services.append(AlertService(Recipient(title, notify, after_s), book, clock))
 
     with serving_metrics(prometheus, services):

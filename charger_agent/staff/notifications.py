@@ -1,4 +1,4 @@
-"""A charging site's notifier, whose posts are recorded as the site's events."""
+"""A charging site's notifier, whose notifications are recorded as the site's events."""
 
 from collections.abc import Callable, Iterable, Sequence
 
@@ -8,7 +8,7 @@ from charger_agent.settings import ChargerSettings
 from charger_agent.staff.messages import SiteEvent, SiteEventKind
 from tangleway.basics.alerts import Alert
 from tangleway.runtime import Clock
-from tangleway.supervision.notifier import Notifier, Post, Recipient
+from tangleway.supervision.notifier import Notification, Notifier, Recipient
 
 
 def site_notifier(
@@ -18,11 +18,11 @@ def site_notifier(
     log: FilteringBoundLogger,
     record: Callable[[SiteEvent], None],
 ) -> Notifier:
-    """Return a notifier that passes an event for each posted alert to `record`."""
+    """Return a notifier that passes an event for each sent alert to `record`."""
 
-    def save(posts: Sequence[Post]) -> None:
+    def save(notifications: Sequence[Notification]) -> None:
         now_us, kind = clock.now_us(), SiteEventKind.ALERT
-        for alert, state in posts:
+        for alert, state in notifications:
             about, text = alert.about, alert.problem
             record(SiteEvent(at_us=now_us, kind=kind, code=state, target=about, text=text))
 
@@ -31,6 +31,6 @@ def site_notifier(
     return Notifier(recipient, clock=clock, log=log, save=save, outlets=outlets)
 
 
-def posts_in(events: Iterable[SiteEvent]) -> list[Post]:
-    """Return the posts that some events have recorded."""
-    return [Post(Alert(about=each.target, problem=each.text), each.code) for each in events]
+def notifications_in(events: Iterable[SiteEvent]) -> list[Notification]:
+    """Return the notifications that some events have recorded."""
+    return [Notification(Alert(about=each.target, problem=each.text), each.code) for each in events]

@@ -6,8 +6,8 @@ from contextlib import asynccontextmanager
 
 from tangleway.basics.alerts import fault_alerts
 from tangleway.runtime import Runtime, end_tasks
+from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import NOTIFY, Notifier, Recipient
-from tangleway.supervision.post_book import PostBook
 
 
 @asynccontextmanager
@@ -18,7 +18,7 @@ async def posting(
     if not recipient.url or runtime.folder is None:
         yield
         return
-    book = PostBook(runtime.folder, runtime.settings.name)
+    book = NotificationBook(runtime.folder, runtime.settings.name)
     notifier = Notifier(recipient, clock=runtime.clock, log=runtime.log, save=book.save)
     notifier.restore(book.load())
 

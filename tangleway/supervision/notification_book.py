@@ -1,0 +1,63 @@
+"""Remembers sent alerts, so that a restart neither repeats them nor loses their end."""
+
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from sqlalchemy.orm import registry
+from sqlmodel import Field, SQLModel, select
+
+from ledger_core import UnavailableError
+from tangleway.basics.alerts import Alert, AlertCode
+from tangleway.supervision.notifier import ENDED, Notification
+from tangleway.supervision.small_database import transaction
+
+
+class _NotificationTables(SQLModel, registry=registry()):
+    """The base class of this module's table."""
+
+
+class NotificationRow(_NotificationTables, table=True):
+    """An alert whose end was not posted yet."""
+
+    __tablename__ = "post"
+
+    subject: str = Field(primary_key=True)
+    code: str = Field(primary_key=True)
+    about: str = Field(primary_key=True)
+    problem: str
+    state: str
+
+
+class NotificationBook:
+    """The notifications of one notifier. Errors are ignored, because a bad disk must still be posted."""
+
+    def __init__(self, folder: Path, name: str) -> None:
+        self._file = folder / f"{name}.posts"
+
+    def load(self) -> list[Notification]:
+        """Return the alerts that were open when the last run ended."""
+        rows: Sequence[NotificationRow] = ()
+        if self._file.exists():
+            with (
+                suppress(UnavailableError),
+                transaction(self._file, NotificationRow.metadata) as file,
+            ):
+                rows = file.exec(select(NotificationRow)).all()
+        return [Notification(_alert_of(each), each.state) for each in rows]
+
+    def save(self, notifications: Sequence[Notification]) -> None:
+        """Record the new state of some alerts."""
+        with suppress(UnavailableError), transaction(self._file, NotificationRow.metadata) as file:
+            for alert, state in notifications:
+                key = {"subject": alert.subject, "code": str(alert.code), "about": alert.about}
+                if state != ENDED:
+                    file.merge(NotificationRow(**key, problem=alert.problem, state=state))
+                elif row := file.get(NotificationRow, key):
+                    file.delete(row)
+
+
+def _alert_of(row: NotificationRow) -> Alert:
+    return Alert(
+        subject=row.subject, code=AlertCode(row.code), about=row.about, problem=row.problem
+    )
