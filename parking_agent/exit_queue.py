@@ -23,7 +23,7 @@ class ExitStage(Enum):
     """The exit has opened for it, and the sensor still detects a vehicle."""
     STUCK = auto()
     """It has lost its pass while it was waiting. That wait is free."""
-    BLOCKING = auto()
+    OBSTRUCTING = auto()
     """It has lost its pass while it was passing."""
 
 
@@ -61,14 +61,14 @@ MOVES = {
         ExitEvent.GOES_THROUGH: ExitStage.AWAY,
         ExitEvent.BACKS_OFF: ExitStage.HAS_PASS,
         ExitEvent.PASS_EXPIRES: ExitStage.AWAY,
-        ExitEvent.PASS_IS_REVOKED: ExitStage.BLOCKING,
+        ExitEvent.PASS_IS_REVOKED: ExitStage.OBSTRUCTING,
     },
     ExitStage.STUCK: {
         ExitEvent.GETS_PASS: ExitStage.WAITING,
         ExitEvent.BACKS_OFF: ExitStage.AWAY,
         ExitEvent.FREE_WAIT_ENDS: ExitStage.AWAY,
     },
-    ExitStage.BLOCKING: {
+    ExitStage.OBSTRUCTING: {
         ExitEvent.GETS_PASS: ExitStage.PASSING,
         ExitEvent.GOES_THROUGH: ExitStage.AWAY,
         ExitEvent.BACKS_OFF: ExitStage.AWAY,
@@ -79,13 +79,13 @@ MOVES = {
 of the first four rows is the usual way out."""
 
 WITH_PASS = frozenset({ExitStage.HAS_PASS, ExitStage.WAITING, ExitStage.PASSING})
-AT_EXIT = frozenset({ExitStage.WAITING, ExitStage.PASSING, ExitStage.STUCK, ExitStage.BLOCKING})
+AT_EXIT = frozenset({ExitStage.WAITING, ExitStage.PASSING, ExitStage.STUCK, ExitStage.OBSTRUCTING})
 
 
 def stage_of(parked: ParkedCar) -> ExitStage:
     """Return the stage that a car's record shows."""
     if parked.is_passing:
-        return ExitStage.PASSING if parked.exit_by_us else ExitStage.BLOCKING
+        return ExitStage.PASSING if parked.exit_by_us else ExitStage.OBSTRUCTING
     if parked.waits_at_exit:
         return ExitStage.WAITING if parked.exit_by_us else ExitStage.STUCK
     return ExitStage.HAS_PASS if parked.exit_by_us else ExitStage.AWAY

@@ -616,7 +616,7 @@ class ChargingSeller(BaseSeller):
         return stalled_s
 
     async def add_blocking(self, terms: Terms, time_s: int) -> None:
-        """Count time that is on no bill as blocking time of a sale's car. [simulated s]"""
+        """Count time that is on no bill as idle time of a sale's car. [simulated s]"""
         if (delivery := self._deliveries.get(terms.dialogue)) is not None:
             await self._parts.between_bills.add_blocking(terms.place, time_s, during=delivery.visit)
 

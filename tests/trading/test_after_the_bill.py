@@ -1,4 +1,4 @@
-"""An outlet's record lasts until the cable is out: blocking fees, and energy after a bill."""
+"""An outlet's record lasts until the cable is out: idle fees, and energy after a bill."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -18,7 +18,7 @@ from tests.support.town.town import GRANT, Town, key_of
 
 POWER_W = 22_000
 
-BLOCKING_PRICE = 3_600
+IDLE_FEE_PRICE = 3_600
 """An hour of blocking, so that a second costs 1. [base units]"""
 
 
@@ -81,7 +81,7 @@ async def debt_of(buyer: Shopper) -> int:
 
 async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
     async with (
-        site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
+        site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
     ):
         anna.desk.goes_on = True
@@ -104,7 +104,7 @@ async def test_a_blocking_fee_runs_until_the_cable_is_out(town: Town) -> None:
 async def test_blocking_after_the_bill_becomes_a_debt(town: Town, stays_s: float) -> None:
     """A buyer that ends its agreement, or is of an earlier release, does not avoid the fee."""
     async with (
-        site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
+        site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
     ):
         assert (await charge(town, shop, anna, energy_wh=1_000)).paid == ENERGY_PRICE
@@ -116,7 +116,7 @@ async def test_blocking_after_the_bill_becomes_a_debt(town: Town, stays_s: float
 
 async def test_a_full_car_cannot_avoid_the_fee_by_asking_for_power(town: Town) -> None:
     async with (
-        site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
+        site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
     ):
         anna.desk.goes_on = True
@@ -136,7 +136,7 @@ async def test_a_full_car_cannot_avoid_the_fee_by_asking_for_power(town: Town) -
 
 async def test_an_empty_order_does_not_end_the_blocking_fee(town: Town) -> None:
     async with (
-        site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
+        site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
     ):
         await charge(town, shop, anna, energy_wh=1_000)
@@ -224,7 +224,7 @@ async def test_nobody_pays_for_blocking_by_a_car_that_came_unseen(
         raise DriverSilentError("it does not answer")
 
     async with (
-        site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
+        site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
     ):
         await charge(town, shop, anna, energy_wh=1_000)
@@ -240,7 +240,7 @@ async def test_a_car_cannot_avoid_the_fee_by_asking_for_one_watt(
 ) -> None:
     monkeypatch.setattr("tangleway.runtime.sessions.stalls.STALL_FREE_S", 30)
     async with (
-        site_with_car(town, parking_time=BLOCKING_PRICE) as (shop, outlet),
+        site_with_car(town, parking_time=IDLE_FEE_PRICE) as (shop, outlet),
         shopper(town) as anna,
     ):
         anna.desk.goes_on = True

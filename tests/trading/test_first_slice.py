@@ -327,7 +327,7 @@ async def test_a_payment_that_is_refunded_pays_no_debt(
 
 
 async def test_a_new_buyer_can_have_a_debt_before_its_sale_has_ended(town: Town) -> None:
-    """A blocking fee begins while the site still waits for the last voucher."""
+    """An idle fee begins while the site still waits for the last voucher."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         await shop.desk._customers.add_debt(key_of("anna").public_key, 100)
         session = await anna.agree(Service.CHARGE, CHARGE)

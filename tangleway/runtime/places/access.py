@@ -531,7 +531,7 @@ class Occupancy(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def main_payer(self) -> str:
-        """The account that has bought most, and owes the blocking fee; empty if none has."""
+        """The account that has bought most, and owes the idle fee; empty if none has."""
         return max(self.purchases, key=lambda key: self.purchases[key].usage.energy_wh, default="")
 
     def purchases_with(self, account: str, sale: CarPurchases) -> dict[str, CarPurchases]:

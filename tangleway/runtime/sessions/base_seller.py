@@ -50,9 +50,9 @@ class DeliveryState(NamedTuple):
     is_empty: bool = False
     """Whether the device works, and has seen no car yet."""
     bills_idle: bool = False
-    """Whether the sale goes on for a blocking fee, although its car has the agreed energy."""
+    """Whether the sale goes on for an idle fee, although its car has the agreed energy."""
     is_stalled_by_buyer: bool = False
-    """Whether the buyer keeps the power from its car, and so the blocking fee from its bill."""
+    """Whether the buyer keeps the power from its car, and so the idle fee from its bill."""
     waits_for_turn: bool = False
     """Whether the car gets nothing because the site has too little power for all."""
     waits_until_us: int = 0
@@ -229,7 +229,7 @@ class BaseSeller(ABC):
         return 0
 
     async def add_blocking(self, terms: Terms, time_s: int) -> None:
-        """Count time that is on no bill as blocking time of a sale's car. [simulated s]"""
+        """Count time that is on no bill as idle time of a sale's car. [simulated s]"""
 
     def report_debts_to(self, add_debt: Callable[[bytes, int], Awaitable[None]]) -> None:
         """Set where to record fees that arise after a sale, by account and amount."""

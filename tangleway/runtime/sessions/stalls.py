@@ -1,4 +1,4 @@
-"""Counts a blocking fee while a buyer stalls its charge for long, for example by silence."""
+"""Counts an idle fee while a buyer stalls its charge for long, for example by silence."""
 
 from collections.abc import Awaitable, Callable
 

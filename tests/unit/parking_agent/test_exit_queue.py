@@ -14,7 +14,7 @@ RECORDS = {
     ExitStage.WAITING: {"exit_by_us": 900, "out_since_us": 100},
     ExitStage.PASSING: {"exit_by_us": 900, "out_since_us": 100, "is_passing": True},
     ExitStage.STUCK: {"out_since_us": 100},
-    ExitStage.BLOCKING: {"out_since_us": 100, "is_passing": True},
+    ExitStage.OBSTRUCTING: {"out_since_us": 100, "is_passing": True},
 }
 
 

@@ -50,8 +50,8 @@ async def test_a_tiny_sale_does_not_end_the_blocking_fee(other: str, time_s: int
     async with Bench(has_blocking_fee=True) as bench:
         await buy(bench, "anna", time_s=10)
         await buy(bench, other, time_s=time_s)
-        blocking_s = 101 + 10 * time_s + UNPLUG_S
-        assert await debt_after(bench, UNPLUG_S) == pytest.approx(blocking_s - UNPLUG_S, abs=5)
+        idle_s = 101 + 10 * time_s + UNPLUG_S
+        assert await debt_after(bench, UNPLUG_S) == pytest.approx(idle_s - UNPLUG_S, abs=5)
         assert bench.debtors == {ANNA}
 
 

@@ -1,4 +1,4 @@
-"""A car that stays plugged in owes the blocking fee, whatever its agent does meanwhile."""
+"""A car that stays plugged in owes the idle fee, whatever its agent does meanwhile."""
 
 import msgspec
 import pytest
@@ -12,7 +12,7 @@ SECOND_PRICE = 1_000
 """Of a second of blocking. [base units]"""
 
 HELD_S = 120
-"""The blocking time that the hold covers. [s]"""
+"""The idle time that the hold covers. [s]"""
 
 FREE_S = 30
 """Replaces `STALL_FREE_S`, to save processor time. [s]"""
@@ -27,13 +27,13 @@ WITH_FEE = PRICING | {
 
 
 async def owed_s(outlet):
-    """Return the car's debt as blocking time. [s]"""
+    """Return the car's debt as idle time. [s]"""
     notes = (await outlet.runtime.journal.notes(CUSTOMER_NOTE)).values()
     return sum(msgspec.json.decode(each, type=CustomerNote).owed for each in notes) / SECOND_PRICE
 
 
 def paid_s(outlet):
-    """Return what was paid beyond the energy and the start fee, as blocking time. [s]"""
+    """Return what was paid beyond the energy and the start fee, as idle time. [s]"""
     return (outlet.sold.paid - price_of(outlet.sold.wh)) / SECOND_PRICE
 
 
