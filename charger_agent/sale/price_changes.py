@@ -90,7 +90,7 @@ class PriceChanges:
         if has_risen:
             self._arrived_us = now_us
         if not self._visit.meter.has_delivered or now_us > self._arrived_us + AGE_MAX_S * US_PER_S:
-            return reading  # The car rests, so no late energy is expected.
+            return reading  # The car is idle, so no late energy is expected.
 
         if has_risen and len(crossed := schedule.periods(before_us, measured_us)) > 1:
             return replace(reading, at_us=schedule.starts_us[crossed[-1]] + 1)

@@ -75,7 +75,7 @@ class OutletCondition(StrEnum):
     WAITING = "waiting"
     """A driver has paid, and the car gets no power."""
     CHARGING = "charging"
-    RESTING = "resting"
+    CAR_IDLE = "resting"
     """The car has charged and could go on, but takes no power."""
     FAULTED = "faulted"
     OFFLINE = "offline"

@@ -111,7 +111,7 @@ def _unsold_state(
 
     has_cable = site.trade.overview.has_cable(outlet.name)
     if purchase is not None and purchase.has_charged and not purchase.why:
-        return OutletCondition.RESTING, SALE_ENDS  # The kiosk has yet to report why.
+        return OutletCondition.CAR_IDLE, SALE_ENDS  # The kiosk has yet to report why.
     if purchase is not None:
         usual = "paid; the charge is starting" if has_cable else "paid; no cable is in"
         return OutletCondition.WAITING, staff_text(purchase.why) or usual
@@ -126,7 +126,7 @@ def _guest_state(site: RunningSite, outlet: Outlet, *, power_w: int) -> tuple[Ou
         return OutletCondition.WAITING, NO_TURN
     if power_w or site.trade.power.stations[outlet.name].load is None:
         return OutletCondition.CHARGING, ""
-    return OutletCondition.RESTING, "the car takes no power"
+    return OutletCondition.CAR_IDLE, "the car takes no power"
 
 
 def _why_no_share(site: RunningSite, name: str) -> str:
@@ -163,7 +163,7 @@ def _sold_state(
     if visit is not None and visit.trouble is not None:
         return _down_state(site, outlet), visit.trouble.sentence
     if sale.final or sale.stopped is not None:
-        return OutletCondition.RESTING, SALE_ENDS
+        return OutletCondition.CAR_IDLE, SALE_ENDS
     if power_w > 0:
         return OutletCondition.CHARGING, "closes after this sale" if outlet.is_closed else ""
 
@@ -180,7 +180,7 @@ def _sold_state(
     elif site.trade.power.waits_for_turn(visit):
         why = _why_no_share(site, outlet.name)
     elif delivered_wh(sale) and (visit.is_on or not visit.obstacle):
-        return OutletCondition.RESTING, visit.obstacle or "the car takes no power"
+        return OutletCondition.CAR_IDLE, visit.obstacle or "the car takes no power"
     else:
         why = visit.obstacle or "the car has taken no power yet"
     return OutletCondition.WAITING, why

@@ -130,7 +130,7 @@ class Reason(StrEnum):
     NO_CABLE = translatable("no cable was plugged in")
     CABLE_PULLED = translatable("the cable was pulled")
     CHARGED = translatable("the charge is complete")
-    RESTING = translatable("your car takes no power now: it gets power again when it asks")
+    CAR_IDLE = translatable("your car takes no power now: it gets power again when it asks")
     CHARGER_OFFLINE = translatable(
         "the charger does not answer, so these figures may be old: leave the cable in"
     )
@@ -195,7 +195,7 @@ _CAUSES = {
 
 _WHILE_CHARGING: dict[Cause, Reason] = {
     Cause.DEVICE_SILENT: Reason.CHARGER_OFFLINE,
-    Cause.CAR_RESTS: Reason.RESTING,
+    Cause.CAR_RESTS: Reason.CAR_IDLE,
 }
 """The causes that read differently while a charge only waits."""
 

@@ -8,7 +8,7 @@ import pytest
 from parking_agent.drivers import outage_of, relay_gate, trouble_of
 from tangleway.lab.driver_suite.gate_suite import GateDriverSuite, GateRig
 from tangleway.lab.fakes import obey
-from tests.support.drivers.relay_rig import RESTS_CLOSED, RelayRig, on_bench
+from tests.support.drivers.relay_rig import NORMALLY_CLOSED, RelayRig, on_bench
 from tests.support.patience import until
 
 
@@ -45,7 +45,7 @@ class RelaySuite(GateDriverSuite):
     ) -> AsyncIterator[GateRig]:
         """Return an open driver."""
         opens_on_fault, sensor = request.param
-        device = (RESTS_CLOSED[self.kind] if opens_on_fault else {}) | self.device
+        device = (NORMALLY_CLOSED[self.kind] if opens_on_fault else {}) | self.device
         rig = RelayRig(
             self.kind, mosquitto_url, opens_on_fault=opens_on_fault, sensor=sensor, device=device
         )

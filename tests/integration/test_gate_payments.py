@@ -25,7 +25,7 @@ from tangleway.negotiation import State
 from tangleway.runtime import SystemClock
 from tests.integration.charging_street import FUNDS, SPEED, Bank, Site, Street, street_with
 from tests.support.drivers.mqtt_rig import LiveFake
-from tests.support.drivers.relay_rig import OPTION, RESTS_CLOSED
+from tests.support.drivers.relay_rig import NORMALLY_CLOSED, OPTION
 from tests.support.patience import until
 from tests.support.processes.mosquitto_server import MosquittoServer
 from tests.support.town.shops import tariff
@@ -55,7 +55,7 @@ async def relay(
         name=name,
         url=url,
         clock=SystemClock(speed=SPEED),
-        options=RESTS_CLOSED[kind] if opens_on_fault else {},
+        options=NORMALLY_CLOSED[kind] if opens_on_fault else {},
     )
     live.be_impatient()
     options = {"broker": url, OPTION[kind]: name}

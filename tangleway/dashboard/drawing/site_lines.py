@@ -24,7 +24,7 @@ TONES = {
     OutletCondition.OFFLINE: Tone.ERROR,
     OutletCondition.CHARGING: Tone.OK,
     OutletCondition.WAITING: Tone.INFO,
-    OutletCondition.RESTING: Tone.INFO,
+    OutletCondition.CAR_IDLE: Tone.INFO,
     OutletCondition.CLOSED: Tone.MARK,
     OutletCondition.RESERVED: Tone.INFO,
     OutletCondition.PLUGGED: Tone.PLAIN,

@@ -21,8 +21,8 @@ from tests.visits.virtual_time import wait
 SAMPLE_S = 30
 """How often a station reports its meters."""
 
-PARKED_S, RESTING_S = 140, 100
-"""How often the bill of a parked or a resting car is read."""
+PARKED_S, IDLE_S = 140, 100
+"""How often the bill of a parked or an idle car is read."""
 
 
 @contextmanager
@@ -82,7 +82,7 @@ def cheap_day(road):
         await wait_until_due(dialogue, news, pace, **more)
         rests = dialogue.memory.obstacle and not road.outlet(int(dialogue.terms.place)).power_w
         if rests:
-            await _wait_for(news, min(RESTING_S, pace.steady_s / 2 - 15))
+            await _wait_for(news, min(IDLE_S, pace.steady_s / 2 - 15))
 
     with (
         shortcuts(),

@@ -17,7 +17,7 @@ from tangleway.runtime.sessions.meter_polling import wait_until_due
 from tests.harm_search.shortcuts import shortcuts
 from tests.visits.virtual_time import wait
 
-CHANGING_S, STEADY_S, RESTING_S = 60, 300, 900
+CHANGING_S, STEADY_S, IDLE_S = 60, 300, 900
 """The intervals of meter values."""
 
 SLICE_WH = 4_000
@@ -38,14 +38,14 @@ RARER = {
     "tangleway.runtime.sessions.meter_polling.POLL_MAX_S": 5,
     "tangleway.runtime.sessions.sale.PAUSED_LOOK_S": 120,
     "charger_agent.power.planner.PLAN_EVERY_S": 900,
-    "charger_agent.power.planner.RESTING_TRIAL_EVERY_S": 300,
+    "charger_agent.power.planner.IDLE_TRIAL_EVERY_S": 300,
     "charger_agent.power.planner.TRIAL_EVERY_S": 15,
     "vehicle_agent.real.gantry_watch.ADVERTS_INTERVAL_S": 3_600,
     "vehicle_agent.real.barrier_watch.RETRY_S": 3_600,
     "tangleway.runtime.sessions.stalls.STALL_STEP_S": 300,
     "tangleway.runtime.sessions.buying.FOLLOW_S": 900,
-    "tangleway.negotiation.buyer.SILENCE_US": (RESTING_S + 30) * 10**6,
-    "tangleway.kiosk.sales.buying.SILENT_US": 2 * RESTING_S * 10**6,
+    "tangleway.negotiation.buyer.SILENCE_US": (IDLE_S + 30) * 10**6,
+    "tangleway.kiosk.sales.buying.SILENT_US": 2 * IDLE_S * 10**6,
     "tangleway.kiosk.sales.charges.SILENCE_CHECK_INTERVAL_S": 600,
     "tangleway.kiosk.sales.charges.PAUSE_CHECK_INTERVAL_S": 600,
     "tangleway.runtime.sessions.buying.SILENCE_CHECK_S": 600,
@@ -67,7 +67,7 @@ def cheap_night(garage):
         terms = dialogue.terms
         if not dialogue.has_waited or news.is_set() or not dialogue.memory.call.may_rest:
             return
-        wait_s = min(_interval_s(garage, garage.bays[int(terms.place)]) + 1, RESTING_S)
+        wait_s = min(_interval_s(garage, garage.bays[int(terms.place)]) + 1, IDLE_S)
         if fee := terms.tariff.price(ElementKind.PARKING_TIME):
             wait_s = min(wait_s, terms.slice_amount / fee * 3600 / 2)
         with suppress(TimeoutError):
@@ -116,7 +116,7 @@ def _interval_s(garage, bay):
     steady_s = (hour - min(each.hour for each in same)) * 3600
     if not latest.drawn_a:
         if not latest.offered_a or steady_s >= TRY_S:
-            return RESTING_S
+            return IDLE_S
         has_stopped = any(each.drawn_a for each in bay.values[-3:])
         return CHANGING_S if has_stopped else TRY_S + 15 - steady_s
     if steady_s < CHANGING_S / 2 and bay.kwh < 1:

@@ -58,7 +58,7 @@ class FakeGate(FakeDevice, Protocol):
 OPTION = {"tasmota": "topic", "shelly": "prefix"}
 """How each driver's option for the device's name is called."""
 
-RESTS_CLOSED = {"tasmota": {"power_on_state": "5"}, "shelly": {"initial_state": "on"}}
+NORMALLY_CLOSED = {"tasmota": {"power_on_state": "5"}, "shelly": {"initial_state": "on"}}
 """What a device is set to whose energised relay holds the barrier down."""
 
 
@@ -100,7 +100,7 @@ class RelayRig(GateRig):
                 tell=self._receive,
                 options={
                     "again_s": "0.1",
-                    **(RESTS_CLOSED[kind] if opens_on_fault and device is None else {}),
+                    **(NORMALLY_CLOSED[kind] if opens_on_fault and device is None else {}),
                     **(device or {}),
                 },
             )

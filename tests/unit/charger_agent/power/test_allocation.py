@@ -41,19 +41,19 @@ def test_with_enough_power_even_resting_and_slow_cars_keep_their_ratings():
     assert amperes(64, [car(is_resting=True), car(enough_w=AMPERE_W)]) == [32, 32]
 
 
-def resting(limit_a=0, **known):
+def idle(limit_a=0, **known):
     return car(is_resting=True, has_charged=True, limit_w=limit_a * AMPERE_W, **known)
 
 
 @pytest.mark.parametrize(
     ("site_a", "cars", "now_s", "expected"),
     [
-        (32, [car(), resting()], 3_599, [32, 0]),
-        (32, [car(), resting()], 3_600, [22, 10]),
-        (14, [car(), resting()], 3_600, [6, 8]),
-        (32, [car(), resting(10, raised_s=3_600)], 3_869, [22, 10]),
-        (32, [car(), resting(10, raised_s=3_600)], 3_870, [32, 0]),
-        (18, [resting(6, tried_s=3_600), resting(6), resting(6)], 3_900, [6, 10, 0]),
+        (32, [car(), idle()], 3_599, [32, 0]),
+        (32, [car(), idle()], 3_600, [22, 10]),
+        (14, [car(), idle()], 3_600, [6, 8]),
+        (32, [car(), idle(10, raised_s=3_600)], 3_869, [22, 10]),
+        (32, [car(), idle(10, raised_s=3_600)], 3_870, [32, 0]),
+        (18, [idle(6, tried_s=3_600), idle(6), idle(6)], 3_900, [6, 10, 0]),
     ],
 )
 def test_a_try_has_10_a_where_that_fits_and_lasts_270_s(site_a, cars, now_s, expected):
@@ -62,7 +62,7 @@ def test_a_try_has_10_a_where_that_fits_and_lasts_270_s(site_a, cars, now_s, exp
 
 @pytest.mark.parametrize("expected", [[10, 10, 10], [10, 10, 6, 6], [6, 6, 6, 6, 6, 0]])
 def test_as_many_full_cars_as_possible_can_preheat(expected):
-    assert amperes(32, [resting() for _ in expected], 1_000) == expected
+    assert amperes(32, [idle() for _ in expected], 1_000) == expected
 
 
 @pytest.mark.parametrize(("site_a", "expected"), [(20, [8, 6, 6]), (7, [7, 0, 0])])

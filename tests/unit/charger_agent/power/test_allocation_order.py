@@ -20,7 +20,7 @@ def switched(*, is_on):
     return car(most_w=160, least_w=160, is_switched_on=is_on)
 
 
-def resting(limit_a=0, since_s=1_000, **known):
+def idle(limit_a=0, since_s=1_000, **known):
     return car(limit_a, since_s, is_resting=True, **known)
 
 
@@ -53,15 +53,15 @@ CASES = {
         [switched(is_on=False), switched(is_on=False), car()],
         [16, 0, 24],
     ),
-    "a try ends a long turn": (10, [car(10, 4_000), resting()], [0, 10]),
+    "a try ends a long turn": (10, [car(10, 4_000), idle()], [0, 10]),
     "a timer is tried first": (
         10,
-        [car(10, 4_000), resting(), resting(has_charged=False)],
+        [car(10, 4_000), idle(), idle(has_charged=False)],
         [0, 0, 10],
     ),
-    "one try at a time": (12, [car(6, 4_000), resting(6, raised_s=NOW_S), resting()], [6, 6, 0]),
-    "a full try is enough": (32, [car(), resting(10, raised_s=NOW_S), resting()], [22, 10, 0]),
-    "a rest stays where it is": (6, [resting(0, 10), resting(6, 10)], [0, 6]),
+    "one try at a time": (12, [car(6, 4_000), idle(6, raised_s=NOW_S), idle()], [6, 6, 0]),
+    "a full try is enough": (32, [car(), idle(10, raised_s=NOW_S), idle()], [22, 10, 0]),
+    "a rest stays where it is": (6, [idle(0, 10), idle(6, 10)], [0, 6]),
 }
 
 
@@ -85,7 +85,7 @@ def test_two_cars_share_what_is_not_reserved_of_32_a(reserved, expected):
     assert amperes(32, [car(), car()], **reserved) == expected
 
 
-@pytest.mark.parametrize(("is_resting", "usable_w"), [(True, [0, 4_140]), (False, [4_139, 4_140])])
-def test_where_any_power_is_possible_a_try_still_needs_4140_w(is_resting, usable_w):
-    claim = PowerClaim(most_w=50_000, is_resting=is_resting)
+@pytest.mark.parametrize(("is_idle", "usable_w"), [(True, [0, 4_140]), (False, [4_139, 4_140])])
+def test_where_any_power_is_possible_a_try_still_needs_4140_w(is_idle, usable_w):
+    claim = PowerClaim(most_w=50_000, is_resting=is_idle)
     assert [claim.usable_w(power_w) for power_w in (4_139, 4_140)] == usable_w

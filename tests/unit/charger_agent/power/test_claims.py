@@ -7,7 +7,7 @@ from charger_agent.visit import SitePause
 
 
 @pytest.mark.parametrize(
-    ("amperes_by_second", "is_resting", "demand_a"),
+    ("amperes_by_second", "is_idle", "demand_a"),
     [
         ({0: 0, 269: 0}, False, 32),
         ({0: 0, 270: 0}, True, 10),
@@ -25,12 +25,12 @@ from charger_agent.visit import SitePause
         ({150: 8, 160: 10}, False, 13),
     ],
 )
-def test_the_wish_of_a_car_that_is_offered_16_a(amperes_by_second, is_resting, demand_a):
+def test_the_wish_of_a_car_that_is_offered_16_a(amperes_by_second, is_idle, demand_a):
     claim = PowerClaim(most_w=32, least_w=6)
     claim.grant(16, 1_000)
     for second, amperes in amperes_by_second.items():
         claim.observe(amperes, 1_000 + second, ampere_w=1)
-    assert (claim.is_resting, claim.demand_w) == (is_resting, demand_a)
+    assert (claim.is_resting, claim.demand_w) == (is_idle, demand_a)
 
 
 @pytest.mark.parametrize(

@@ -110,7 +110,7 @@ def test_a_car_starts_in_time_for_its_energy_power_and_phases(site_w, car, start
 
 
 @pytest.mark.parametrize(
-    ("got_wh", "is_resting", "is_paused", "waits"),
+    ("got_wh", "is_idle", "is_paused", "waits"),
     [
         pytest.param(0, True, False, False, id="has a timer"),
         pytest.param(2_000, True, False, True, id="is full"),
@@ -119,12 +119,12 @@ def test_a_car_starts_in_time_for_its_energy_power_and_phases(site_w, car, start
         pytest.param(60_000, False, False, False, id="takes more than it has named"),
     ],
 )
-def test_a_car_waits_only_if_its_neighbour_leaves_room(got_wh, is_resting, is_paused, waits):
+def test_a_car_waits_only_if_its_neighbour_leaves_room(got_wh, is_idle, is_paused, waits):
     garage = Garage(11_000)
     neighbour, claim = garage.come("2", ready_h=0, kwh=60), garage.site.claims["2"]
     neighbour.meter.add(got_wh)
     neighbour.site_pause.is_running = is_paused
-    claim.is_resting, claim.has_charged = is_resting, got_wh > 0
+    claim.is_resting, claim.has_charged = is_idle, got_wh > 0
     garage.come(ready_h=6)
     assert bool(garage.site.waiting) is waits
 
@@ -154,15 +154,15 @@ def test_a_car_waits_once_its_cable_is_proved_and_until_its_sale_ends():
 
 
 @pytest.mark.parametrize(
-    ("hour", "got_wh", "is_resting", "alerts"),
+    ("hour", "got_wh", "is_idle", "alerts"),
     [(11, 100, True, ["1"]), (11, 101, True, []), (11, 0, False, []), (10, 0, True, [])],
 )
-def test_a_planned_start_that_takes_nothing_is_an_alert(hour, got_wh, is_resting, alerts):
+def test_a_planned_start_that_takes_nothing_is_an_alert(hour, got_wh, is_idle, alerts):
     garage = Garage()
     visit = garage.come()
     garage.come("2", ready_h=0)
     garage.now_s = hour * 3_600
     garage.planner.decide()
     visit.meter.add(got_wh)
-    garage.site.resting = {"1", "2"} if is_resting else set()
+    garage.site.resting = {"1", "2"} if is_idle else set()
     assert list(garage.planner.alerts) == alerts

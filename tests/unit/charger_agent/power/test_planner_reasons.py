@@ -103,10 +103,10 @@ async def test_a_rule_comes_before_prices_but_pauses_no_car(terms):
     await end_tasks(running)
 
 
-@pytest.mark.parametrize(("resting", "within_s"), [("", 3), ("a", 60)])
-async def test_a_trial_ends_soon_after_its_proof(resting, within_s):
+@pytest.mark.parametrize(("idle", "within_s"), [("", 3), ("a", 60)])
+async def test_a_trial_ends_soon_after_its_proof(idle, within_s):
     site = PlannedSite()
-    site.site.resting = resting
+    site.site.resting = idle
     visit = site.plan(site.visit("a", terms=SCHEDULED), proves=True)
     running = asyncio.create_task(site.planner.run())
     await pass_turns()

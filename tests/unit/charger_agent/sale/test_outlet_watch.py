@@ -137,7 +137,7 @@ async def test_a_charger_that_gives_nothing_is_not_sold_again_and_again(
     """One line says why; the next car is served at once, the same one waits longer each time."""
     device = site.devices["000"]
     device.is_stuck = True
-    rests_s = []
+    idle_s = []
     for _ in range(4):
         terms = await site.charge()
         opening = await site.trade.read(terms)
@@ -150,8 +150,8 @@ async def test_a_charger_that_gives_nothing_is_not_sold_again_and_again(
         began_s = site.clock.story_s()
         while isinstance(site.offer(), str):
             await site.clock.advance(WATCH_S)
-        rests_s.append(site.clock.story_s() - began_s)
-    assert rests_s == [pytest.approx(each, abs=2 * WATCH_S) for each in COOLDOWNS_S[1:]]
+        idle_s.append(site.clock.story_s() - began_s)
+    assert idle_s == [pytest.approx(each, abs=2 * WATCH_S) for each in COOLDOWNS_S[1:]]
     terms = await site.charge()
     await site.until_ended(terms)
     await site.end(terms, StopReason.FAULT)

@@ -5,7 +5,7 @@ import pytest
 from tests.visits.stage import visit
 from tests.visits.virtual_time import HOUR, MINUTE, rest, wait
 
-RESTS = "Your car takes no power now"
+IDLE = "Your car takes no power now"
 
 
 @visit(usual=4)
@@ -15,7 +15,7 @@ async def test_a_pause_of_some_minutes(site):
     await driver.start()
     await driver.draw(11, MINUTE)
     await driver.draw(0, 12 * MINUTE)
-    assert RESTS in driver.phone.text
+    assert IDLE in driver.phone.text
     await driver.draw(11, 5 * MINUTE, needed_for="after the pause")
     await driver.leave()
 
@@ -27,18 +27,18 @@ async def test_a_timer_draws_nothing_at_first(site, waits_s):
     driver = await site.driver(kw=0)
     await driver.start()
     await driver.draw(0, waits_s)
-    assert RESTS in driver.phone.text
+    assert IDLE in driver.phone.text
     await driver.draw(11, 5 * MINUTE, needed_for="after the timer")
     await driver.leave()
 
 
 @visit(usual=4)
-@pytest.mark.parametrize("rests_s", [61 * MINUTE, pytest.param(7 * HOUR, marks=pytest.mark.slow)])
-async def test_a_full_car_preheats_in_the_morning(site, rests_s):
+@pytest.mark.parametrize("idle_s", [61 * MINUTE, pytest.param(7 * HOUR, marks=pytest.mark.slow)])
+async def test_a_full_car_preheats_in_the_morning(site, idle_s):
     await site.charger()
     driver = await site.driver()
     await driver.start()
-    await driver.draw(11, rests_s, kwh=1)
+    await driver.draw(11, idle_s, kwh=1)
     await driver.draw(5, 10 * MINUTE, needed_for="for preheating")
     await driver.leave()
 
