@@ -37,7 +37,7 @@ AGE_MAX_US = 30 * US_PER_S
 connected to recent ones, and a client that is slow or offline for some time still finds its parents
 among every node's latest ids. [µs]"""
 
-_TRIES = 8
+_ATTEMPTS = 8
 """Number of random draws to find a tip from a different issuer. After that, all tips are
 searched."""
 
@@ -217,7 +217,7 @@ class TipPool:
 
     def _second_tip(self, random: Chance, first: _Tip) -> _Tip | None:
         """Return a random tip except `first`, if possible from a different issuer."""
-        for _ in range(_TRIES):
+        for _ in range(_ATTEMPTS):
             drawn = self._draw(random, self._tips)
             if drawn is not None and drawn.issuer != first.issuer:
                 return drawn

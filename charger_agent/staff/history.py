@@ -18,7 +18,7 @@ from charger_agent.staff.messages import (
     SiteReply,
 )
 from charger_agent.staff.quarters import QuarterLog
-from charger_agent.staff.report import first_tries_of
+from charger_agent.staff.report import first_attempts_of
 from charger_agent.staff.running_site import RunningSite
 from ledger_core.units import S_PER_HOUR, US_PER_DAY, US_PER_S
 from tangleway.capacity import QUARTER_S
@@ -50,7 +50,7 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
     todays = [each for each in quarters if each.start_us >= midnight_us]
     read, since_midnight = site.events.read, partial(events_since, since_us=midnight_us)
     sales = await read(partial(since_midnight, kind=SiteEventKind.SALE, count=SALES_LISTED_MAX))
-    first_tries = first_tries_of(
+    first_attempts = first_attempts_of(
         await read(partial(since_midnight, kind=SiteEventKind.ATTEMPT, count=ATTEMPTS_COUNTED_MAX))
     )
 
@@ -62,8 +62,8 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
         planned_w=tuple(_planned_powers_w(site, now_us)),
         energy_today_wh=round(sum(each.cars_wh for each in todays)),
         peak_today_w=round(max((it.cars_w + (it.building_w or 0) for it in todays), default=0)),
-        first_tries=len(first_tries),
-        started_at_first_try=sum(each.code == STARTED for each in first_tries),
+        first_tries=len(first_attempts),
+        started_at_first_try=sum(each.code == STARTED for each in first_attempts),
         revenue=await read(daily_revenue),
         sales=tuple(sales),
     )

@@ -120,27 +120,27 @@ def _outlet_report(
     )
 
     attempts = [each for each in events if each.kind is SiteEventKind.ATTEMPT]
-    first_tries = first_tries_of(attempts)
+    first_attempts = first_attempts_of(attempts)
     return OutletReport(
         outlet=name,
         known_s=round((until_us - times_us[0]) / US_PER_S),
         up_s=round(up_us / US_PER_S),
         attempts=len(attempts),
         started=sum(each.code == STARTED for each in attempts),
-        first_tries=len(first_tries),
-        started_at_first_try=sum(each.code == STARTED for each in first_tries),
+        first_tries=len(first_attempts),
+        started_at_first_try=sum(each.code == STARTED for each in first_attempts),
     )
 
 
-def first_tries_of(attempts: Iterable[SiteEvent]) -> list[SiteEvent]:
+def first_attempts_of(attempts: Iterable[SiteEvent]) -> list[SiteEvent]:
     """Return the attempts that do not repeat a failed one at the same outlet."""
     previous: dict[str, SiteEvent] = {}
-    first_tries = []
+    first_attempts = []
     for each in attempts:
         before, previous[each.outlet] = previous.get(each.outlet), each
         if before is None or before.code == STARTED or each.at_us > before.at_us + RETRY_WITHIN_US:
-            first_tries.append(each)
-    return first_tries
+            first_attempts.append(each)
+    return first_attempts
 
 
 def _reasons(attempts: Iterable[SiteEvent]) -> tuple[FailureReason, ...]:

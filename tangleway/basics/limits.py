@@ -473,7 +473,7 @@ DAILY_LOSS = _row(
     why="A false seller can use a new key each time.",
     beyond="The car buys only from sellers that it knows.",
 )
-FAILED_TRIES = _row(
+FAILED_ATTEMPTS = _row(
     "car",
     3,
     "{count} failed tries",
@@ -482,7 +482,7 @@ FAILED_TRIES = _row(
     why="Each costs time and a drive.",
     beyond="One last try at a seller that has delivered before.",
 )
-FREE_TRIES = _row(
+FREE_ATTEMPTS = _row(
     "car",
     16,
     "{count} further chargers that agree, but deliver nothing",

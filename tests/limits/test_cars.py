@@ -64,12 +64,12 @@ HONEST = {
 @pytest.mark.parametrize(
     ("role", "loss_max"), [("charger", 4_000), ("charger", 10**7), ("car_park", 10**7)]
 )
-@repeated(limits.DAILY_LOSS, limits.FAILED_TRIES, limits.FREE_TRIES, short=20)
+@repeated(limits.DAILY_LOSS, limits.FAILED_ATTEMPTS, limits.FREE_ATTEMPTS, short=20)
 async def test_sellers_that_keep_the_money_on_hold(
     flood, town, monkeypatch, role, loss_max
 ) -> None:
     """They are the cheapest, and agree as often as they are asked. Twenty fill a whole round."""
-    monkeypatch.setattr("vehicle_agent.tries.FREE_TRIES_MAX", 1)
+    monkeypatch.setattr("vehicle_agent.attempts.FREE_ATTEMPTS_MAX", 1)
     honest, step, false = HONEST[role]
     trip = {"itinerary": (step,), "purse": SpendingLimits(daily_loss_max=loss_max), "again": True}
     await town.grant(honest.name)
@@ -84,7 +84,7 @@ async def test_sellers_that_keep_the_money_on_hold(
             await stack.enter_async_context(thief)
         assert await lived(town, stack, **trip) is None
 
-    assert 1 <= holds_of(town).count(3_000) <= limits.FAILED_TRIES.most + 1
+    assert 1 <= holds_of(town).count(3_000) <= limits.FAILED_ATTEMPTS.most + 1
     assert town.balance(honest.name) > earned
 
 
@@ -110,7 +110,7 @@ async def test_false_chargers_around_a_car_that_knows_none(flood, town) -> None:
 
 async def test_a_car_reports_that_no_car_park_has_let_it_in(town) -> None:
     async with town.playing(limit_s=7_200, step_s=1), AsyncExitStack() as stack:
-        for number in range(limits.FAILED_TRIES.most):
+        for number in range(limits.FAILED_ATTEMPTS.most):
             thief = scripted_seller(town, KeepsHoldsForBays, f"false{number}", port=30_000 + number)
             await stack.enter_async_context(thief)
         error = await lived(town, stack, itinerary=(Park(budget=20_000, duration_s=300),))

@@ -295,7 +295,7 @@ class Driver:
             await scenario.clock.sleep(2)
 
     async def _charge(self) -> None:
-        scenario, failed_tries = self._scenario, 0
+        scenario, failed_attempts = self._scenario, 0
         wanted_wh = WANTED_WH if self.limit == LIMIT else SMALL_LIMIT
         while scenario.energy_wh(self.name) < wanted_wh:
             began_s = scenario.now_s
@@ -303,8 +303,8 @@ class Driver:
                 self._note("walks away")
                 await self._stay_away(wanted_wh, since_s=began_s)
             elif scenario.failed_s < began_s and self._was_clear:
-                failed_tries += 1
-                is_excused = failed_tries < 2 or self._may_have_other_payer
+                failed_attempts += 1
+                is_excused = failed_attempts < 2 or self._may_have_other_payer
                 assert is_excused, f"{self.name} gets no charge"
             if self.limit == SMALL_LIMIT and scenario.now_s > TROUBLE_S:
                 return

@@ -36,7 +36,7 @@ STOP_AGAIN_S = 60.0
 BATTERY_WH_MAX = 500_000
 """More than a register can grow in one transaction. [Wh]"""
 
-START_TRIES = 3
+START_ATTEMPTS = 3
 """How often a start is requested. The station may start by itself again in between."""
 
 END_S = 4.0
@@ -261,7 +261,7 @@ async def start_instead_of_unpaid(station: _Station, connector: Connector) -> No
         DriverSilentError: The station does not answer.
     """
     had_unpaid = False
-    for tries_left in reversed(range(START_TRIES)):
+    for attempts_left in reversed(range(START_ATTEMPTS)):
         try:
             return await station.request_session(connector)
         except DriverRefusedError as error:
@@ -273,9 +273,9 @@ async def start_instead_of_unpaid(station: _Station, connector: Connector) -> No
                 raise
             # End what is in the way. If nothing is known, or on the last try, wait instead: the
             # station's next own start counts as the session's.
-            if unpaid and tries_left:
+            if unpaid and attempts_left:
                 await _end(station, unpaid)
-            elif not await _starts_by_itself(connector) and not tries_left:
+            elif not await _starts_by_itself(connector) and not attempts_left:
                 raise DriverRefusedError(
                     f"station {station.identity!r} starts no paid transaction beside its own:"
                     f" {SWITCH_OFF}"

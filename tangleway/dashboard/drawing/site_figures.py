@@ -154,10 +154,10 @@ def state_counts(view: SiteView, *, columns: int) -> Line:
 
 
 def _success(history: SiteHistory) -> tuple[str, str]:
-    started, tries = history.started_at_first_try, history.first_tries
-    if not tries:
+    started, attempts = history.started_at_first_try, history.first_tries
+    if not attempts:
         return "-", "no attempts yet"
-    return str(100 * started // tries), f"{started} of {tries} started"
+    return str(100 * started // attempts), f"{started} of {attempts} started"
 
 
 def _figure(name: str, value: str, unit: str) -> Line:

@@ -412,11 +412,11 @@ async def test_a_gate_that_is_away_at_the_start_is_out_of_service() -> None:
     """After a power cut a relay's Wi-Fi may come later than the agent; the site says so."""
     park = Park()
     gate = park.trade._entry
-    tries: list[str] = []
+    attempts: list[str] = []
 
     async def away() -> None:
-        tries.append("entry")
-        if len(tries) < 4:
+        attempts.append("entry")
+        if len(attempts) < 4:
             raise DriverSilentError("the relay is away: see to its power")
 
     memory = memory_of(Service.PARK, NEEDS, 2)
@@ -428,7 +428,7 @@ async def test_a_gate_that_is_away_at_the_start_is_out_of_service() -> None:
         refusal = park.trade.quote(memory, call_of(memory), None)
         assert refusal == "the entry is out of service: the relay is away"
         await park.clock.advance(RETRY_DELAY_S)
-        assert len(tries) == 3
+        assert len(attempts) == 3
         await park.clock.advance(RETRY_DELAY_S)
     assert not park.trade.status["faults"]
     assert isinstance(park.trade.offer_or_refuse(memory, call_of(memory), None), Terms)

@@ -19,7 +19,7 @@ class Bench:
 
     def __init__(self):
         self.now_s, self.faults, self.posts, self.is_failing = 1, {}, [], False
-        self.events, self.tries_s, self.failure = [], [], HttpAnswer(503)
+        self.events, self.attempts_s, self.failure = [], [], HttpAnswer(503)
         self.restart()
 
     def restart(self):
@@ -34,7 +34,7 @@ class Bench:
         self.faults.clear()
 
     def receive(self, url, *, headers, body):
-        self.tries_s.append(self.now_s)
+        self.attempts_s.append(self.now_s)
         if self.is_failing:
             if isinstance(self.failure, OSError):
                 raise self.failure
@@ -164,10 +164,10 @@ async def test_a_post_that_is_too_long_counts_the_rest(bench):
 async def test_pauses_grow_after_failed_posts_until_one_succeeds(bench, failure, pauses_s):
     bench.failure = failure
     for name in "12":
-        bench.is_failing, bench.tries_s = True, []
+        bench.is_failing, bench.attempts_s = True, []
         bench.fail(name, "too hot")
         await bench.wait(6000)
-        assert [later - earlier for earlier, later in pairwise(bench.tries_s)][:8] == pauses_s
+        assert [later - earlier for earlier, later in pairwise(bench.attempts_s)][:8] == pauses_s
 
         bench.is_failing = False
         await bench.wait(pauses_s[-1])

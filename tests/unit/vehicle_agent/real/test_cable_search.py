@@ -41,10 +41,13 @@ async def test_the_span_begins_at_the_last_look_without_a_cable(
     )
 
 
-@pytest.mark.parametrize(("reported", "tries"), [({}, 1), ({"charging": 0}, 2)])
-def test_only_a_car_that_reports_its_charging_has_two_tries(reported, tries):
+@pytest.mark.parametrize(("reported", "attempts"), [({}, 1), ({"charging": 0}, 2)])
+def test_only_a_car_that_reports_its_charging_has_two_tries(reported, attempts):
     car = CarData(ManualClock(), **reported)
-    assert [CableSearch(found=each).is_used_up(car) for each in (tries - 1, tries)] == [False, True]
+    assert [CableSearch(found=each).is_used_up(car) for each in (attempts - 1, attempts)] == [
+        False,
+        True,
+    ]
 
 
 async def test_a_silence_ends_once():

@@ -86,11 +86,11 @@ async def test_a_service_without_refunds_leaves_them_to_the_operator(
         town_kiosk(town, "square") as at,
     ):
         card, paid = await parked_and_left(at)
-        collect, tries = at.kiosk._accounts.collect, []
+        collect, attempts = at.kiosk._accounts.collect, []
 
         async def collect_later(account: bytes) -> None:
-            tries.append(account)
-            if len(tries) < 3:
+            attempts.append(account)
+            if len(attempts) < 3:
                 raise UnavailableError("the node is away")
             await collect(account)
 

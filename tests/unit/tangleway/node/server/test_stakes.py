@@ -11,7 +11,7 @@ from tangleway.node.server.stakes import PERIOD_US, SMALL_HOLD
 from tests.support.node.metered_node import DAY_US, EVE, Door, held, metered
 from tests.support.node.street import ANN, BEN, id_of, pay, signed, submit
 
-TRIES = 1_000
+ATTEMPTS = 1_000
 
 
 def key(number: int) -> KeyPair:
@@ -28,7 +28,7 @@ async def open_without_stakes(door: Door, account: KeyPair) -> None:
 async def test_one_key_opens_only_the_accounts_of_its_stake(tmp_path: Path) -> None:
     async with metered(tmp_path, accounts_per_day=5) as door:
         opened_count = 0
-        for number in range(TRIES):
+        for number in range(ATTEMPTS):
             verdict = await door.send(pay(EVE, key(number), sequence=opened_count))
             assert verdict in (Verdict.ACCEPTED, Verdict.BUSY)
             opened_count += verdict is Verdict.ACCEPTED
@@ -81,11 +81,13 @@ async def test_each_day_has_its_free_accounts(tmp_path: Path) -> None:
 @pytest.mark.heavy
 async def test_a_thousand_keys_get_only_the_holds_of_their_money(tmp_path: Path) -> None:
     """A fleet's real holds need no stake, and a small hold of an account with money gets one."""
-    keys = [key(number) for number in range(TRIES)]
+    keys = [key(number) for number in range(ATTEMPTS)]
     async with metered(tmp_path, open_holds=10) as door:
         await submit(door.node, [pay(EVE, each, sequence=at) for at, each in enumerate(keys)])
         verdicts = [await door.send(held(each, 0)) for each in keys]
-        assert verdicts == [Verdict.ACCEPTED] * 11 + [Verdict.BUSY] * (TRIES - 11), "Eve lends one"
+        assert verdicts == [Verdict.ACCEPTED] * 11 + [Verdict.BUSY] * (ATTEMPTS - 11), (
+            "Eve lends one"
+        )
 
         fleet = [held(ANN, 2 + number, amount=SMALL_HOLD) for number in range(50)]
         assert set((await submit(door.node, fleet)).verdicts) == {Verdict.ACCEPTED}
@@ -122,8 +124,8 @@ async def test_nobody_uses_up_the_stake_of_another(tmp_path: Path) -> None:
 
 async def test_payloads_beyond_the_free_ones_need_a_stake(tmp_path: Path) -> None:
     async with metered(tmp_path, payload_bytes_per_day=3_000) as door:
-        verdicts = [await door.store(EVE, min(number, 5)) for number in range(TRIES)]
-        assert verdicts == [Verdict.ACCEPTED] * 5 + [Verdict.BUSY] * (TRIES - 5)
+        verdicts = [await door.store(EVE, min(number, 5)) for number in range(ATTEMPTS)]
+        assert verdicts == [Verdict.ACCEPTED] * 5 + [Verdict.BUSY] * (ATTEMPTS - 5)
         assert await door.store(BEN, 0) is Verdict.ACCEPTED
 
 

@@ -175,14 +175,14 @@ async def test_a_lost_answer_pays_once(town: Town) -> None:
 async def test_a_journal_from_a_backup_gives_back_once(town: Town) -> None:
     """The ledger shows the first refund, and the books have it again."""
 
-    async def tries(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
+    async def attempts(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         with pytest.raises(RefusedError, match="which is possible only once"):
             await refunds.give_back(entry, None, within_s=WITHIN_S)
 
     backup = deepcopy(town.journals["square"])
     await refunding(town, gives_back)
     town.journals["square"] = backup
-    await refunding(town, tries)
+    await refunding(town, attempts)
     (entry,) = await town.entries("square")
     assert (await credited(town), town.balance("anna")) == (10, GRANT - entry.paid + 10)
 
@@ -197,7 +197,7 @@ async def test_a_pruned_payment_is_given_back_by_the_latest_journal(
         while not await runtime.journal.notes(ACCOUNT_NOTE):
             await runtime.clock.sleep(0.1)
 
-    async def tries(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
+    async def attempts(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         with pytest.raises(RefusedError, match="the journal may come from a backup"):
             await refunds.give_back(entry, 10, within_s=WITHIN_S)
         assert not await runtime.journal.notes(DEBT_NOTE)
@@ -208,7 +208,7 @@ async def test_a_pruned_payment_is_given_back_by_the_latest_journal(
         await refunding(town, gives_back)
         town.journals["square"] = backup
     town.ledger.pruned = set(town.ledger.records)
-    await refunding(town, tries if is_old_copy else gives_back)
+    await refunding(town, attempts if is_old_copy else gives_back)
     (entry,) = await town.entries("square")
     assert town.balance("anna") == GRANT - entry.paid + 10
 
@@ -238,7 +238,7 @@ async def test_another_refund_does_not_hide_what_an_old_journal_lacks(town: Town
         await credit_notes.earlier_credit_note(bytes(32), key_of("anna").public_key, runtime)
         await runtime.wallet.pay(key_of("anna").public_key, 1, digest=bytes(32), deadline_us=2**62)
 
-    async def tries(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
+    async def attempts(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         with pytest.raises(RefusedError, match="the journal may come from a backup"):
             await refunds.give_back(entry, 10, within_s=WITHIN_S)
 
@@ -251,7 +251,7 @@ async def test_another_refund_does_not_hide_what_an_old_journal_lacks(town: Town
     town.journals["square"] = backup
     await refunding(town, refunds_another)
     town.ledger.pruned = set(town.ledger.records)
-    await refunding(town, tries)
+    await refunding(town, attempts)
 
 
 async def test_a_refund_that_the_node_has_forgotten_is_not_repeated(town: Town) -> None:

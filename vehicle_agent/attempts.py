@@ -1,6 +1,6 @@
 """Which sellers a car tries for one need, and how many, if sellers fail it.
 
-The number of tries is limited (`ChargeTries`). So is the money that sellers may keep on *hold*,
+The number of attempts is limited (`ChargeAttempts`). So is the money that sellers may keep on *hold*,
 reserved on the ledger, without delivering: after that, strangers only get a *trial*.
 """
 
@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from msgspec import structs
 
-from tangleway.basics.limits import FAILED_TRIES, FREE_TRIES, LARGE_HOLDS, OPEN_TRIALS
+from tangleway.basics.limits import FAILED_ATTEMPTS, FREE_ATTEMPTS, LARGE_HOLDS, OPEN_TRIALS
 from tangleway.buying import Ending, Visit
 from tangleway.negotiation import SERVICES, DialogueState, Service, StopReason
 from tangleway.runtime import BuyerSession, Runtime
@@ -20,17 +20,17 @@ from vehicle_agent.car import Car
 from vehicle_agent.errors import HoldLimitError, LossLimitError, NoOfferError, TrialLimitError
 from vehicle_agent.node_outage import is_node_offline
 
-SELLERS_MAX = FAILED_TRIES.most
+SELLERS_MAX = FAILED_ATTEMPTS.most
 """Maximum number of sellers that are tried for one need. One last try follows, which is kept for a
 seller that has delivered before."""
 
-FREE_TRIES_MAX = FREE_TRIES.most
+FREE_ATTEMPTS_MAX = FREE_ATTEMPTS.most
 """Maximum number of further sellers that are tried because earlier ones agreed, but then
 delivered nothing. False adverts are free, so a few must not keep a car from charging. What such
 sellers take is limited by the budget and by `daily_loss_max`."""
 
 WORTH_ANOTHER_TRY_WH = 1_000
-"""An interrupted charge that has delivered this much does not count as a failed try: a connection
+"""An interrupted charge that has delivered this much does not count as a failed attempt: a connection
 may break often in one night. Sellers earn their start fee with the same energy. [Wh]"""
 
 SLOW_SHARE = 10
@@ -141,8 +141,8 @@ class SellerSearch:
             raise HoldLimitError(len(locking), trial_budget=trial.wish.budget) from error
 
 
-class ChargeTries:
-    """The tries of one charge. When they are used up, a last one goes to a known seller."""
+class ChargeAttempts:
+    """The attempts of one charge. When they are used up, a last one goes to a known seller."""
 
     def __init__(self, visit: Visit, search: SellerSearch, runtime: Runtime) -> None:
         self._visit = visit
@@ -167,7 +167,7 @@ class ChargeTries:
     ) -> BuyerSession | None:
         """Agree on the missing energy, and add that to the visit; None if no try is left."""
         search, tried, bargain = self._search, sellers_of(self._visit), None
-        if self._used < SELLERS_MAX and len(tried) < SELLERS_MAX + FREE_TRIES_MAX:
+        if self._used < SELLERS_MAX and len(tried) < SELLERS_MAX + FREE_ATTEMPTS_MAX:
             latest = self._visit.latest
             kept = {latest.partner} if latest is not None and was_only_slow(latest) else set()
             bargain = await search.agree_within_hold_limit(await new_request(), tried - kept)
@@ -181,11 +181,11 @@ class ChargeTries:
         return bargain.deal
 
     async def count(self, session: BuyerSession) -> None:
-        """Count the tries that an ended agreement has used."""
+        """Count the attempts that an ended agreement has used."""
         if not session.memory.bill.usage.energy_wh and await is_node_offline(self._runtime):
             self._excused.add(session.memory.dialogue)
         elif not was_only_slow(session.memory):
-            self._used += _tries_used(self._visit, session, self._excused)
+            self._used += _attempts_used(self._visit, session, self._excused)
 
 
 def was_only_slow(charge: DialogueState) -> bool:
@@ -203,7 +203,7 @@ def sellers_of(visit: Visit) -> frozenset[bytes]:
     return NO_SELLERS.union(memory.partner for memory in visit.agreements)
 
 
-def _tries_used(visit: Visit, session: BuyerSession, excused: set[bytes]) -> int:
+def _attempts_used(visit: Visit, session: BuyerSession, excused: set[bytes]) -> int:
     """Return how many of `SELLERS_MAX` tries a charge that has ended uses up.
 
     Args:
