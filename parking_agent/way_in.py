@@ -93,7 +93,7 @@ class WayIn:
         A stranger remains one until its stay begins, because the purchase may fail.
 
         Args:
-            lane: The lane that the car was told to use, if there are several.
+            lane: The lane that the car was directed to use, if there are several.
             others: The cars for which other buyers are starting a stay.
 
         Raises:

@@ -34,7 +34,7 @@ class HomeChargingAgent:
             car = RealCar(
                 self._settings,
                 CarBuyer(self._runtime, sessions),
-                tell=self._runtime.log.info,
+                report=self._runtime.log.info,
                 charge_request=self._charge_request,
                 signals=self._signals,
             )

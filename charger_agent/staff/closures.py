@@ -1,7 +1,7 @@
 """The outlets that staff have taken out of service, which stay so after a restart.
 
-The site sells nothing at a closed outlet, whatever its device does. An OCPP station is told too, so
-that its display shows it; a station that is offline is told when it is back.
+The site sells nothing at a closed outlet, whatever its device does. An OCPP station is notified too, so
+that its display shows it; a station that is offline is notified when it is back.
 """
 
 import asyncio
@@ -70,7 +70,7 @@ class Closures:
                 async with self._locks[name]:
                     is_closed = self._backend.site.outlets[name].is_closed
                     with contextlib.suppress(TanglewayError):
-                        await self._tell_station(name, is_closed=is_closed)
+                        await self._notify_station(name, is_closed=is_closed)
 
     def note_of(self, name: str) -> str:
         """Return who has closed an outlet, and why."""
@@ -81,7 +81,7 @@ class Closures:
         async with self._locks[name]:
             await self._save(name, is_closed=True, note=note)
             self._apply(name, is_closed=True, note=note)
-            return await self._tell_station(name, is_closed=True)
+            return await self._notify_station(name, is_closed=True)
 
     async def resume(self, name: str) -> str:
         """Open an outlet; return what its station has answered, or else an empty text."""
@@ -90,7 +90,7 @@ class Closures:
             was_closed = outlet.is_closed
             await self._save(name, is_closed=False, note="")
             self._untold.add(name)
-            answer = await self._tell_station(name, is_closed=False)
+            answer = await self._notify_station(name, is_closed=False)
             outlet.set_closed(False)
         if was_closed and answer.startswith("Accepted"):
             outlet.repair()  # Its fault was the station's report that it is out of service.
@@ -101,7 +101,7 @@ class Closures:
         self._notes[name] = note
         self._untold.add(name)
 
-    async def _tell_station(self, name: str, *, is_closed: bool) -> str:
+    async def _notify_station(self, name: str, *, is_closed: bool) -> str:
         answer = ""
         if (station := self._stations.get(name)) is not None:
             if is_closed and self._backend.site.outlets[name].dialogue:

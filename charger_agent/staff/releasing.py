@@ -47,14 +47,14 @@ async def release_without_site(
     *,
     journal_file: Path | None,
     clock: Clock,
-    tell: Callable[[str], None],
+    report: Callable[[str], None],
 ) -> SiteReply:
     """Wait for a station of a stopped site, and give it back.
 
     Args:
         station: The station's identity, or the name of one of its outlets.
         journal_file: The site's journal; None if it has none yet.
-        tell: Called with a message about the wait.
+        report: Called with a message about the wait.
 
     Raises:
         InputError: The site has no such station.
@@ -77,7 +77,7 @@ async def release_without_site(
             assert isinstance(driver, Releasable), "it is a station"
             driver.configure_nothing()
             await driver.open()
-        tell(f"waiting for station {identity} to connect")
+        report(f"waiting for station {identity} to connect")
         if isinstance(own[0], Arriving):
             await own[0].arrive()
         for name in closed & stations.keys():

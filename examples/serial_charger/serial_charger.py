@@ -83,7 +83,7 @@ class SerialCharger:
         self._limit_w, self._until_s = setup.fallback_w, float("inf")
         self._enabled = False
         # The charger's start for which it has all orders; empty if that is uncertain.
-        self._told = ""
+        self._last_command = ""
         self._counted = ""  # the charger's start at the latest meter reading
         self._turn = asyncio.Lock()
         self._reader: asyncio.StreamReader | None = None
@@ -104,7 +104,7 @@ class SerialCharger:
             )
         except (OSError, termios.error) as error:
             raise self._silent(str(error)) from error
-        self._told = ""
+        self._last_command = ""
         await self._state()
 
     async def close(self) -> None:
@@ -112,7 +112,7 @@ class SerialCharger:
         if self._transport is None:
             return
         with contextlib.suppress(DriverSilentError):
-            await self._tell("OFF")
+            await self._send_command("OFF")
         self._transport.close()
         os.close(self._line)
         self._transport, self._enabled = None, False
@@ -134,7 +134,7 @@ class SerialCharger:
         if on:
             await self._check_works()
         self._enabled = False  # if the answer is lost, the order is repeated
-        await self._tell("ON" if on else "OFF")
+        await self._send_command("ON" if on else "OFF")
         self._enabled = on
 
     async def set_limit(self, power_w: int, *, valid_for_s: float) -> None:
@@ -146,7 +146,7 @@ class SerialCharger:
         await self._check_works()
         self._limit_w = min(power_w, self._setup.power_w_max)
         self._until_s = self._setup.clock.story_s() + valid_for_s
-        await self._tell_limit()
+        await self._send_limit()
 
     async def meter(self) -> MeterValue:
         """Return the meter's current value; a register that falls or jumps raises an error."""
@@ -168,15 +168,15 @@ class SerialCharger:
         If the charger has restarted, all settings are first sent to it again.
         """
         letter, start = await self._ask("STATE?", "STATE")
-        if start != self._told:
-            await self._tell(f"SAFE {self._setup.fallback_w}")
-            await self._tell_limit()
-            await self._tell("ON" if self._enabled and letter != "F" else "OFF")
-            self._told = start
+        if start != self._last_command:
+            await self._send_command(f"SAFE {self._setup.fallback_w}")
+            await self._send_limit()
+            await self._send_command("ON" if self._enabled and letter != "F" else "OFF")
+            self._last_command = start
             return await self._ask("STATE?", "STATE")
         return [letter, start]
 
-    async def _tell_limit(self) -> None:
+    async def _send_limit(self) -> None:
         """Send the current limit with its remaining time.
 
         If no limit is valid, send the fallback limit.
@@ -184,13 +184,13 @@ class SerialCharger:
         life_s = max(0.0, self._until_s - self._setup.clock.story_s())
         is_alive = 0 < life_s < float("inf")
         real_s = life_s / self._setup.clock.speed if is_alive else 0
-        await self._tell(f"LIMIT {self._limit_now_w} {real_s:.3f}")
+        await self._send_command(f"LIMIT {self._limit_now_w} {real_s:.3f}")
 
     async def _check_works(self) -> None:
         if (status := await self.status()).fault:
             raise DriverFaultedError(f"outlet {self._setup.outlet!r}: {status.fault}: repair it")
 
-    async def _tell(self, command: str) -> None:
+    async def _send_command(self, command: str) -> None:
         await self._ask(command, "OK")
 
     async def _ask(self, question: str, word: str) -> list[str]:
@@ -209,7 +209,7 @@ class SerialCharger:
                     os.write(self._line, f"{question}\n".encode())
                     first, *words = (await self._reader.readline()).decode("ascii").split()
             except (TimeoutError, OSError, ValueError) as error:
-                self._told = ""  # it may have missed an order
+                self._last_command = ""  # it may have missed an order
                 raise self._silent(f"no answer to {question}") from error
         if first != word:
             raise self._silent(f"{question} was answered by {first[:20]}")

@@ -2,7 +2,7 @@
 
 from scenarios.errors import ScenarioError
 from scenarios.old_names.moved import ScenarioPortError
-from scenarios.run.events import ScenarioBegan, ScenarioStepBegan
+from scenarios.run.events import Reporter, ScenarioBegan, ScenarioStepBegan
 from scenarios.run.runner import run_scenario
 from scenarios.schema.document import Scenario
 from scenarios.schema.loading import (
@@ -24,3 +24,4 @@ load_story = load_scenario
 run_story = run_scenario
 story_files = scenario_files
 story_from = scenario_from
+Tell = Reporter

@@ -129,5 +129,5 @@ RunEvent: TypeAlias = (
     | TimeIsUp
 )
 
-Tell: TypeAlias = Callable[[RunEvent], None]
+Reporter: TypeAlias = Callable[[RunEvent], None]
 """Receives each event; must return at once."""

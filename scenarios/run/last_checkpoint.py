@@ -17,7 +17,7 @@ POLL_INTERVAL_S = 0.1
 """How often to check what the validators have signed: as often as checkpoints are created. [s]"""
 
 
-LIE_TOLD_S = 5 * HEARTBEAT_EVERY_S
+LIE_DETECTED_S = 5 * HEARTBEAT_EVERY_S
 """How long it may take until a lie is detected. The validator lies about the next checkpoint, so
 this includes the wait for it. A few messages may be lost, but each heartbeat repeats the
 checkpoint. [s]"""
@@ -29,7 +29,7 @@ async def wait_for_lies(unheard: Callable[[], Collection[str]]) -> None:
     Args:
         unheard: Returns the lying validators that were not detected yet.
     """
-    for _ in range(round(LIE_TOLD_S / POLL_INTERVAL_S)):
+    for _ in range(round(LIE_DETECTED_S / POLL_INTERVAL_S)):
         if not unheard():
             return
         await asyncio.sleep(POLL_INTERVAL_S)

@@ -12,7 +12,7 @@ from ledger_core import UnavailableError, record_ids
 from ledger_core.units import US_PER_MS
 from scenarios.books.finality import FinalityWatch
 from scenarios.run.cast import Cast
-from scenarios.run.events import AgentSaid, FinalityMoved, LedgerMoved, Tell
+from scenarios.run.events import AgentSaid, FinalityMoved, LedgerMoved, Reporter
 from scenarios.schema.node_names import NODE
 from tangleway.node import (
     AcceptedEvent,
@@ -36,10 +36,10 @@ class Listening:
     Args:
         cast: The run's agents.
         client: The node's client.
-        tell: Receives the events.
+        report: Receives the events.
     """
 
-    def __init__(self, cast: Cast, client: LedgerClient, tell: Tell) -> None:
+    def __init__(self, cast: Cast, client: LedgerClient, report: Reporter) -> None:
         self.accepted: dict[str, int] = {}
         """The position of each announced record, by its id."""
         self._follower = NetworkFollower(cast.policy_file)
@@ -47,7 +47,7 @@ class Listening:
         self.finality = FinalityWatch(self._follower.policy) if cast.operators else None
         self._cast = cast
         self._client = client
-        self._report = tell
+        self._report = report
         self._size = 0
         self._refused = 0
         self._tasks: list[asyncio.Task[None]] = []

@@ -8,7 +8,7 @@ from functools import partial
 from ledger_core.units import US_PER_S
 from scenarios.run.cast import Cast
 from scenarios.run.database_pair import DatabasePair
-from scenarios.run.events import DatabaseFollowed, DatabaseStruck, LieBegan, ProcessStruck, Tell
+from scenarios.run.events import DatabaseFollowed, DatabaseStruck, LieBegan, ProcessStruck, Reporter
 from scenarios.run.operators import Operator
 from scenarios.run.supervisor import Supervisor
 from scenarios.run.takeover import ScenarioTakeover
@@ -23,7 +23,7 @@ class ScheduledFaults:
     Args:
         cast: The run's agents.
         supervisor: Controls their processes.
-        tell: Receives an event for each fault.
+        report: Receives an event for each fault.
         database: The database that two nodes share.
         takeover: Replaces a lost operator.
     """
@@ -32,7 +32,7 @@ class ScheduledFaults:
         self,
         cast: Cast,
         supervisor: Supervisor,
-        tell: Tell,
+        report: Reporter,
         *,
         database: DatabasePair | None = None,
         takeover: ScenarioTakeover | None = None,
@@ -44,7 +44,7 @@ class ScheduledFaults:
         self._database = database
         self._replacing: set[asyncio.Task[None]] = set()
         self._supervisor = supervisor
-        self._report = tell
+        self._report = report
 
     async def strike(self, epoch_us: int) -> None:
         """Carry out all faults in order, each at its time.

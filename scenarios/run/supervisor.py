@@ -8,7 +8,7 @@ from pathlib import Path
 import msgspec
 
 from scenarios.books.result import ProcessRow
-from scenarios.run.events import Tell
+from scenarios.run.events import Reporter
 from tangleway.supervision.child import (
     Part,
 )
@@ -35,14 +35,14 @@ class Supervisor:
 
     Args:
         folder: The run's folder.
-        tell: Called with each event about the processes.
+        report: Called with each event about the processes.
         server: The server that forks the processes. Without it, they are started normally.
     """
 
-    def __init__(self, *, folder: Path, tell: Tell, server: ForkServer | None = None) -> None:
+    def __init__(self, *, folder: Path, report: Reporter, server: ForkServer | None = None) -> None:
         self._server = server
         self._folder = folder
-        self._report = tell
+        self._report = report
         self._keepers: dict[str, Keeper] = {}
         self._starting = asyncio.Semaphore(STARTING_AT_ONCE)
         self._failed = False

@@ -10,7 +10,7 @@ import msgspec
 
 from ledger_core import log_key
 from scenarios.run.cast import GENESIS_FILE, KEY_FILE, POLICY_FILE, SETTINGS_FILE, Cast
-from scenarios.run.events import ScenarioStepBegan, Tell
+from scenarios.run.events import Reporter, ScenarioStepBegan
 from scenarios.run.operators import Operator
 from scenarios.run.supervisor import Supervisor
 from scenarios.schema.demo_keys import demo_key
@@ -39,12 +39,12 @@ class ScenarioTakeover:
         self,
         cast: Cast,
         supervisor: Supervisor,
-        tell: Tell,
+        report: Reporter,
         *,
         broker: AsyncExitStack,
         ports: ExitStack,
     ) -> None:
-        self._cast, self._supervisor, self._report, self._broker = cast, supervisor, tell, broker
+        self._cast, self._supervisor, self._report, self._broker = cast, supervisor, report, broker
         self._folder = cast.ledger_data.parent
         node, self._broker_port, changes = choose_ports(0, 0, 0, kept_until=ports)
         self._address = OperatorAddress(

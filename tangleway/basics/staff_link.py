@@ -14,7 +14,7 @@ class _Request(msgspec.Struct, frozen=True, kw_only=True, tag_field="do"):
     """The site's name."""
     until_us: int = 0
     """When the site stops waiting, by the machine's clock; 0 for never. A kiosk that was frozen
-    must not act after staff were told that it did not answer. [µs since 1970]"""
+    must not act after staff have learned that it did not answer. [µs since 1970]"""
 
 
 class AskForReport(_Request, frozen=True, kw_only=True, tag="report"):

@@ -36,12 +36,12 @@ from tangleway.cli.watching.watch_targets import (
     SourceOptions,
 )
 from tangleway.dashboard.headless import (
+    ChangeLines,
     Heard,
     Model,
     Observation,
     Recording,
     Targets,
-    ToldLines,
     Wanted,
     collect,
     is_live,
@@ -218,7 +218,7 @@ def _new_printer(*, as_json: bool, shows_all: bool) -> Heard:
     """Return a function that prints observations; by default, those about sales and problems."""
     if as_json or shows_all:
         return _print_json if as_json else _print_line
-    sales_lines = ToldLines()
+    sales_lines = ChangeLines()
 
     def print_sales(observation: Observation, model: Model) -> bool:
         lines = list(sales_lines.take(observation, model))

@@ -3,7 +3,7 @@
 Textual is not loaded.
 """
 
-from tangleway.dashboard.activity_lines import ToldLines
+from tangleway.dashboard.activity_lines import ChangeLines
 from tangleway.dashboard.errors import RecordingError
 from tangleway.dashboard.feeds import BrokerTarget, LedgerTarget, Targets, targets_of
 from tangleway.dashboard.listening import Heard, Wanted, collect, listen, relate
@@ -29,6 +29,7 @@ from tangleway.negotiation import quantity
 __all__ = [
     "AgentNews",
     "BrokerTarget",
+    "ChangeLines",
     "Heard",
     "LedgerTarget",
     "LiveViewer",
@@ -44,7 +45,6 @@ __all__ = [
     "ShownSession",
     "Status",
     "Targets",
-    "ToldLines",
     "Wanted",
     "collect",
     "count",

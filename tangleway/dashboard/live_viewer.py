@@ -28,7 +28,7 @@ class LiveViewer:
         self._clock = clock
         self._recorder = recorder
         self._frozen: Model | None = None
-        self._feeds = Feeds(targets, tell=self.take, clock=clock)
+        self._feeds = Feeds(targets, report=self.take, clock=clock)
 
     @property
     def shown(self) -> Model:

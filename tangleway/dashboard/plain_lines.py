@@ -12,7 +12,7 @@ from tangleway.dashboard.observed import (
     CheckpointSigned,
     EventsLost,
     LedgerState,
-    MetricsTold,
+    MetricsReported,
     Observation,
     ProcessChanged,
     RecordsAccepted,
@@ -132,7 +132,7 @@ def _describe_ledger(seen: Observation, model: Model) -> str:
             return f"ledger: {seen.size} transactions are final, signed by {', '.join(seen.names)}"
         case AlarmRaised():
             return f"alarm by {seen.by} about {seen.about}: {seen.reason}"
-        case MetricsTold():
+        case MetricsReported():
             return f"ledger: {seen.accepted_per_s:.1f} transactions/s, {seen.size} in all"
         case EventsLost():
             return f"ledger: {seen.count or 'some'} events of {seen.topic} were missed"

@@ -189,7 +189,7 @@ class ViewApp(App[int]):
         """Show a recording at its new position.
 
         Args:
-            is_done: Whether the position has changed. If not, the user is told that only recordings
+            is_done: Whether the position has changed. If not, the user is informed that only recordings
                 can be rewound.
         """
         if is_done:

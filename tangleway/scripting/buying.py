@@ -95,7 +95,7 @@ async def buy_async(
     # This car is not `running`: it has no purse, and does nothing by itself.
     settings = CarSettings(card=str(card), vehicle_class=vehicle_class)
     async with CarBuyer.open(paid_by, folder=folder_of(paid_by)) as buyer:
-        return await Vehicle(RealCar(settings, buyer, tell=buyer.runtime.log.info)).buy(
+        return await Vehicle(RealCar(settings, buyer, report=buyer.runtime.log.info)).buy(
             seller,
             at_most=at_most,
             energy=energy,

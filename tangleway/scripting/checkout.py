@@ -128,7 +128,7 @@ class PurchaseLoop(ABC):
             result = await self._follow_to_end(purchase, visit)
 
             while (rest := await self._buy_rest(visit)) is not None:
-                self._tell("The agreement has ended, and a new one continues your purchase.")
+                self._emit("The agreement has ended, and a new one continues your purchase.")
                 result = await self._follow_to_end(rest, visit)
 
         if result.is_inside and visit.stay is None:  # The driver has said that the car has left.
@@ -136,7 +136,7 @@ class PurchaseLoop(ABC):
         return visit, result
 
     @abstractmethod
-    def _tell(self, news: str) -> None:
+    def _emit(self, news: str) -> None:
         """Report something that needs no answer."""
 
     @abstractmethod
@@ -157,7 +157,7 @@ class PurchaseLoop(ABC):
         if visit is None:
             return self._buyer.new_visit(self._order)
         if visit.running is not None:
-            self._tell("Your charge was never interrupted: it goes on.")
+            self._emit("Your charge was never interrupted: it goes on.")
             return visit
 
         now_us, latest = self._buyer.runtime.clock.now_us(), visit.latest
@@ -168,7 +168,7 @@ class PurchaseLoop(ABC):
         else:
             goes_on = visit.is_continued_by(self._order, now_us=now_us)
             goes_on = goes_on and not await self._has_driven_since(visit)
-        self._tell(
+        self._emit(
             f"Your purchase at {visit.record.order.seller} was interrupted after"
             f" {format_cost(visit.cost)}" + (", and continues." if goes_on else ".")
         )
@@ -208,7 +208,7 @@ class ProgramPurchase(PurchaseLoop):
         self._watch = watch
         self._until = until
 
-    def _tell(self, news: str) -> None:
+    def _emit(self, news: str) -> None:
         self._buyer.runtime.log.info(news)
 
     async def _begin(self, visit: Visit) -> RunningPurchase:

@@ -103,7 +103,7 @@ class Vehicle:
         card = read_card(own.card)
         with files_for_car():
             async with CarBuyer.open(card, folder=folder_of(card), starts_offline=True) as buyer:
-                car = RealCar(own, buyer, tell=tell or buyer.runtime.log.info)
+                car = RealCar(own, buyer, report=tell or buyer.runtime.log.info)
                 report = OwnerReport(car, title=Path(file or own.card).stem)
                 async with car.running(), report.running():
                     yield cls(car)
@@ -151,7 +151,7 @@ class Vehicle:
         gantry or the node is offline, `paid` is 0, and the car pays later by itself.
         """
         limit = self._amount(at_most)
-        with self._telling_failure(seller):
+        with self._reporting_failure(seller):
             advert = await self._advert_of(seller, Service.TOLL)
             pay = self._pay_gantry if advert.is_gantry else self._pay_gate
             return await pay(advert, limit)
@@ -186,7 +186,7 @@ class Vehicle:
     async def park(self, seller: str) -> Bought:
         """Begin an open-ended parking session, and return when the entry opens."""
         places = self._car.places
-        with self._telling_failure(seller):
+        with self._reporting_failure(seller):
             park = places.car_park(await self._find(seller, Service.PARK))
             has_stay = bool(park.visit.entry)  # The car is inside, or has missed its opening.
             turn = self._car.new_turn(has_stay=has_stay)
@@ -205,7 +205,7 @@ class Vehicle:
             The whole stay; None if only the exit was opened again, for a stay that is forgotten.
         """
         places = self._car.places
-        with self._telling_failure(seller):
+        with self._reporting_failure(seller):
             park = places.car_park(await self._find(seller, Service.PARK))
             await self._car.new_turn().take(lambda _: places.complete(park.leave(CarDetails())))
         return await bought_in(park.visit, self._runtime) if park.visit.agreements else None
@@ -228,7 +228,7 @@ class Vehicle:
         """
         energy_wh, limit = positive_quantity(energy, "wh", option="energy"), self._amount(at_most)
         ready_by_us = self._time_us(ready_by)
-        with self._telling_failure(seller):
+        with self._reporting_failure(seller):
             site = await self._find(seller, Service.CHARGE)
             visit = await self._car.charging.order(
                 PurchaseOrder(
@@ -309,7 +309,7 @@ class Vehicle:
             vehicle_class=self._car.settings.vehicle_class,
         )
         async with self._buying:
-            with self._telling_failure(seller):
+            with self._reporting_failure(seller):
                 order = await with_current_seller(self._buyer, order)
                 purchase = ProgramPurchase(
                     self._buyer, order, is_my_car=is_my_car, watch=watch, until=until
@@ -352,7 +352,7 @@ class Vehicle:
         return None if text is None else self._runtime.currency.parse(str(text)) or 1
 
     @contextmanager
-    def _telling_failure(self, seller: str) -> Iterator[None]:
+    def _reporting_failure(self, seller: str) -> Iterator[None]:
         self._car.lines.allow_repeats()
         try:
             yield

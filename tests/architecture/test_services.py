@@ -56,7 +56,7 @@ def test_services_are_complete():
 
 
 @pytest.mark.parametrize(
-    ("change", "told"),
+    ("change", "reported"),
     [
         ({"noun": ""}, "SERVICES['park'].noun is empty"),
         ({"used": "miles"}, "SERVICES['park'].used names no quantity of Usage: 'miles'"),
@@ -72,9 +72,9 @@ def test_services_are_complete():
         ),
     ],
 )
-def test_checker_names_missing_fields(change, told):
+def test_checker_names_missing_fields(change, reported):
     park = msgspec.structs.replace(SERVICES[Service.PARK], **change)
-    assert missing(Service, {**SERVICES, Service.PARK: park}, ROLES) == [told]
+    assert missing(Service, {**SERVICES, Service.PARK: park}, ROLES) == [reported]
 
 
 def test_checker_names_a_service_without_a_description():

@@ -235,7 +235,7 @@ def metering() -> set[str]:
         before = sum(each.billed for each in await journal.sessions())
         journal.save = save
         walk.is_watched = True
-        await bench.station.tell_meter(bench.plug, "Sample.Periodic")
+        await bench.station.report_meter(bench.plug, "Sample.Periodic")
         await is_billed.wait()
 
     with walk.noted():

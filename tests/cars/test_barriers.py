@@ -39,8 +39,8 @@ async def test_a_car_pays_a_toll_parks_charges_and_leaves(road):
     assert [each.split()[0] for each in anna.lines] == ["Paid", "Parking", "Charging"] + 2 * [
         "Paid"
     ]
-    told = [float(each.split()[1]) for each in anna.lines if each.startswith("Paid")]
-    assert sum(told) == pytest.approx(anna.spent)
+    reported = [float(each.split()[1]) for each in anna.lines if each.startswith("Paid")]
+    assert sum(reported) == pytest.approx(anna.spent)
     assert [lane.openings for lane in road.lanes.values()] == [1, 1, 1]
     assert len([*(road.folder / "anna").glob("*.json")]) == 3
 

@@ -174,16 +174,16 @@ async def test_a_charge_ends_at_the_wanted_percent_and_the_next_cable_begins_ano
 
 @trip
 @pytest.mark.parametrize(
-    ("settings", "told"),
+    ("settings", "reported"),
     [({"kwh_price_max": "0.39"}, "a kWh costs 0.40"), ({"sellers": []}, 'sellers: "mill@')],
 )
-async def test_a_site_that_is_too_dear_or_not_listed_gets_nothing(road, settings, told):
+async def test_a_site_that_is_too_dear_or_not_listed_gets_nothing(road, settings, reported):
     await road.site()
     anna = await at_site(road, **settings)
     anna.plug(1)
     await wait(2 * MINUTE)
     (line,) = anna.lines
-    assert (told in line, anna.spent) == (True, 0)
+    assert (reported in line, anna.spent) == (True, 0)
 
 
 @trip
@@ -205,9 +205,9 @@ async def test_a_simulated_car_buys_its_own_cable_or_says_where_to_plug_in(road,
             await driving
 
     assert (road.outlet(1).energy_wh >= 100, road.outlet(2).energy_wh) == (True, 0)
-    told = [each.get("state", each["event"]) for each in log if each.get("agent") == "anna"]
+    reported = [each.get("state", each["event"]) for each in log if each.get("agent") == "anna"]
     advice = "plug in at mill, outlet 1"
-    assert (advice in told[: told.index("held")]) is not is_plugged_first
+    assert (advice in reported[: reported.index("held")]) is not is_plugged_first
 
 
 @pytest.mark.heavy

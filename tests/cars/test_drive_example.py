@@ -54,8 +54,8 @@ def test_one_command_ends_with_four_receipts(tmp_path):
     for service, count in (("toll", 2), ("park", 1), ("charge", 1)):
         assert sum(f"a session of {service}" in each for each in proofs) == count
     (proof,) = [each for each in proofs if "a session of charge" in each]
-    (told,) = [each for each in lines if "from outlet 2 at mill" in each]
-    assert f"{told.split()[1]} € for" in proof
+    (reported,) = [each for each in lines if "from outlet 2 at mill" in each]
+    assert f"{reported.split()[1]} € for" in proof
 
     assert "Paid 1.20 € for the toll at ring (receipt 1)." in lines
     shown = [run_here("receipt", "show", each).stdout for each in receipts]

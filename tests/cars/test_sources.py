@@ -40,7 +40,7 @@ async def charged(*cars, within_min=45):
     pytest.fail(str([(each.percent, each.lines) for each in cars]))
 
 
-def told(car, words):
+def reported(car, words):
     return sum(words in each for each in car.lines)
 
 
@@ -140,7 +140,7 @@ async def test_only_a_late_report_lets_others_pay_first_and_says_so(road, how):
     await anna.until(anna.is_charging, 170)
     waits = how == "late report"
     assert now() - reported_s == pytest.approx(150 * waits, abs=15)
-    assert (told(anna, "Waiting up to 150 s"), road.outlet(1).energy_wh) == (waits, 0)
+    assert (reported(anna, "Waiting up to 150 s"), road.outlet(1).energy_wh) == (waits, 0)
 
 
 @trip
@@ -172,7 +172,7 @@ async def test_two_agents_who_take_each_others_cables_both_get_their_charge(road
         car.agent.report(plugged=True)
         await wait(0.01)
     await charged(anna, ben, within_min=65)
-    assert (told(anna, "outlet 1."), told(ben, "outlet 2.")) == (1, 1), anna.lines
+    assert (reported(anna, "outlet 1."), reported(ben, "outlet 2.")) == (1, 1), anna.lines
 
     for car in (anna, ben):
         car.unplug()
@@ -191,7 +191,7 @@ async def test_a_car_whose_employer_pays_buys_nothing_until_that_charge_ends(roa
     road.station.plug_in(1, 11_000)
     await wait(10)
     await pay_as_guest(road, 2, energy_wh=1_500)
-    assert (anna.spent, told(anna, "Somebody else pays")) == (0, 1)
+    assert (anna.spent, reported(anna, "Somebody else pays")) == (0, 1)
     await wait(20 * MINUTE)
     assert anna.percent >= 80
 
@@ -208,7 +208,7 @@ async def test_a_car_that_has_left_unseen_tries_no_neighbours_cable(road):
     await wait(7 * MINUTE)
     anna.unplug()
     await wait(20 * MINUTE)
-    assert (road.outlet(1).energy_wh, told(anna, "Nothing bought")) == (0, 0)
+    assert (road.outlet(1).energy_wh, reported(anna, "Nothing bought")) == (0, 0)
 
 
 @pytest.mark.heavy
@@ -220,7 +220,7 @@ async def test_the_last_try_leaves_a_cable_that_takes_nothing(road):
     road.station.plug_in(2, 11_000, needs_wh=0)
     anna.plug()
     await charged(anna)
-    assert told(anna, "Charging at") == 3
+    assert reported(anna, "Charging at") == 3
 
 
 # The way home.
@@ -246,7 +246,7 @@ async def test_a_fast_charge_leaves_the_money_for_two_tolls(road, settings, caus
     anna.at_m = 0
     await anna.through("bridge")
     assert (road.earned("mill"), road.earned("bridge")) == (pytest.approx(30, abs=0.5), TOLL)
-    assert told(anna, f"has ended early, because {cause}") == 1, anna.lines
+    assert reported(anna, f"has ended early, because {cause}") == 1, anna.lines
 
 
 @trip
@@ -261,7 +261,10 @@ async def test_a_low_card_charges_only_if_no_exit_needs_its_money(road, has_car_
     await anna.park_at(AT_M["mill"])
     anna.plug()
     await wait(3 * MINUTE)
-    assert (not anna.is_charging(), told(anna, "for the way home")) == (has_car_park, has_car_park)
+    assert (not anna.is_charging(), reported(anna, "for the way home")) == (
+        has_car_park,
+        has_car_park,
+    )
     if has_car_park:
         await anna.depart()
         assert anna.waits_s["exit"] < 10
@@ -278,7 +281,9 @@ async def test_an_entry_under_a_roof_opens_or_the_owner_reads_why_not(road, is_d
     anna = await Car.on(road, CarPlan(is_dirty=is_dirty))
     anna.has_roof = True
     await anna.through("entry")
-    assert (anna.waits_s["entry"] > 3, told(anna, "not read the car's plate")) == (is_dirty,) * 2
+    assert (anna.waits_s["entry"] > 3, reported(anna, "not read the car's plate")) == (
+        is_dirty,
+    ) * 2
 
 
 @trip
@@ -317,7 +322,7 @@ async def test_a_low_card_is_named_once_and_a_top_up_opens_the_barrier(road, bar
         await anna.through("entry")
         await anna.park_at(AT_M["mill"])
         await wait(6 * MINUTE)
-        assert told(anna, "The exit of square may stay shut, because the card") == 1
+        assert reported(anna, "The exit of square may stay shut, because the card") == 1
     await anna.drive_to(AT_M[barrier] - 2)
     lane.show(anna.plate)
     await wait(6 * MINUTE)

@@ -99,7 +99,7 @@ def test_a_month_has_one_row_for_each_receipt_of_each_car(purchases):
 
 
 @pytest.mark.parametrize(
-    ("words", "told"),
+    ("words", "reported"),
     [
         ("", "no car is named"),
         ("a.toml --month 2026-13", "write it like 2026-05"),
@@ -107,6 +107,6 @@ def test_a_month_has_one_row_for_each_receipt_of_each_car(purchases):
         ("missing.toml", "missing.toml"),
     ],
 )
-def test_a_mistake_is_named(capsys, words, told):
+def test_a_mistake_is_named(capsys, words, reported):
     assert run_command(["wallet", "purchases", *words.split()]) == 2
-    assert told in capsys.readouterr().err
+    assert reported in capsys.readouterr().err

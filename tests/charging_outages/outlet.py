@@ -54,7 +54,7 @@ SLICE_WH = 250
 
 STATIONS = {"ocpp16": ChargePoint, "ocpp201": ChargingStation}
 
-TELLS_CARS = (
+COUNTS_PER_CAR = (
     "goe",
     "openevse",
     "evcc",

@@ -5,7 +5,7 @@ import pytest
 from scenarios.run import cast
 from tangleway.lab.fakes import evcc
 from tests.charging_outages.buyers import command
-from tests.charging_outages.outlet import TELLS_CARS, play, price_of
+from tests.charging_outages.outlet import COUNTS_PER_CAR, play, price_of
 from tests.support.chargers.virtual_site import BEYOND_WH, NEAR_WH, ROUNDING_WH
 
 WANTED_WH = 1_000
@@ -39,7 +39,7 @@ def check_one_exact_bill(outlet):
     ("device", "off_s"),
     [
         pytest.param(device, off_s, marks=() if (device, off_s) in QUICK else pytest.mark.slow)
-        for device in TELLS_CARS
+        for device in COUNTS_PER_CAR
         for off_s in (50, 250)
     ],
 )

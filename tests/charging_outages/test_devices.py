@@ -6,7 +6,7 @@ from pathlib import Path
 
 from charger_agent.drivers import modbus
 from charger_agent.drivers.loading import DRIVERS
-from tests.charging_outages.outlet import TELLS_CARS
+from tests.charging_outages.outlet import COUNTS_PER_CAR
 from tests.support.modbus.boxes import BOXES
 
 MANUAL = Path(__file__).parents[2] / "docs" / "charging/sessions.md"
@@ -21,7 +21,7 @@ MAPS = {
 def test_the_nights_play_each_device_that_tells_cars_apart():
     """A simulated car is connected by its sale, so no stranger can come."""
     emulated_maps = {name for name in BOXES if MAPS[name]}
-    assert set(TELLS_CARS) == set(DRIVERS) - {"modbus", "simulated"} | emulated_maps
+    assert set(COUNTS_PER_CAR) == set(DRIVERS) - {"modbus", "simulated"} | emulated_maps
 
 
 def test_the_manual_says_for_each_register_map_whether_a_charge_goes_on():

@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 
 from ledger_core.units import S_PER_HOUR, US_PER_S
-from tests.charging_outages.outlet import SLICE_WH, STATIONS, TELLS_CARS, play, price_of
+from tests.charging_outages.outlet import COUNTS_PER_CAR, SLICE_WH, STATIONS, play, price_of
 from tests.support.chargers.virtual_site import BEYOND_WH, NEAR_WH, ROUNDING_WH
 
 LOST_S = (20, 480, 45, 300, 5, 90, 480, 150, 30, 240)
@@ -111,7 +111,7 @@ def test_a_night_with_everything(seed):
 
 
 @pytest.mark.parametrize("seed", seeds(3))
-@pytest.mark.parametrize("device", TELLS_CARS)
+@pytest.mark.parametrize("device", COUNTS_PER_CAR)
 def test_a_short_night_at_each_device(device, seed):
     """The site is killed once and updated once; all others fail, too."""
     wanted_wh = 1_600 if device in STATIONS else 1_200  # Stations charge on without their site.

@@ -29,7 +29,7 @@ class ShortQueue(ChargePoint):
 
     async def queue_value(self, plug):
         self.queued += 1
-        await self.tell_meter(plug, "Sample.Periodic")
+        await self.report_meter(plug, "Sample.Periodic")
         self.queued -= 1
 
     async def greet(self, *, is_boot):

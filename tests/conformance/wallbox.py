@@ -221,7 +221,7 @@ class RightDriver:
         self._check_works(needed=True)
         self._limit_w = min(power_w, self._setup.power_w_max)
         self._until_s = self._setup.clock.story_s() + valid_for_s
-        self.tell_limit()
+        self.report_limit()
         self.box.say()
 
     async def meter(self) -> MeterValue:
@@ -246,10 +246,10 @@ class RightDriver:
 
     def take_up(self) -> None:
         """Set anew what a box has forgotten that has started anew."""
-        self.tell_limit()
+        self.report_limit()
         self._order(on=self._enabled)
 
-    def tell_limit(self) -> None:
+    def report_limit(self) -> None:
         """Tell what is left of the limit."""
         self.box.clear()
         life_s = self._until_s - self._setup.clock.story_s()
@@ -332,10 +332,10 @@ class LeavesItOn(RightDriver):
 class ClearsNothing(RightDriver):
     """It sets new limits on top of one that was reached."""
 
-    def tell_limit(self) -> None:
+    def report_limit(self) -> None:
         """Tell the limit alone."""
         clear, self.box.clear = self.box.clear, lambda: None  # type: ignore[method-assign]
-        super().tell_limit()
+        super().report_limit()
         self.box.clear = clear  # type: ignore[method-assign]
 
 

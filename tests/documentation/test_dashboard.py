@@ -80,6 +80,8 @@ def test_keys_are_explained(screen: type) -> None:
 
 def test_keys_that_are_explained_exist() -> None:
     """No key stands there to which nothing listens."""
-    told = re.sub(r"\b\d+ s\b", "", " ".join(text for _, text in ALL_KEYS))  # seconds are no key
-    keys = {word.rstrip(",:") or word for word in told.split()}
+    reported = re.sub(
+        r"\b\d+ s\b", "", " ".join(text for _, text in ALL_KEYS)
+    )  # seconds are no key
+    keys = {word.rstrip(",:") or word for word in reported.split()}
     assert {key for key in keys if len(key) == 1} <= set().union(*map(keys_of, WITH_KEYS))

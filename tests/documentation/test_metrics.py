@@ -8,8 +8,8 @@ from tests.support.manual_pages import ROOT
 
 async def test_each_metric_is_explained() -> None:
     """In a sentence."""
-    for told in (await families()).values():
-        for family in told:
+    for reported in (await families()).values():
+        for family in reported:
             assert re.fullmatch(r"[A-Z].{5,}\.", family.documentation), family.name
 
 
@@ -18,4 +18,6 @@ async def test_alerts_name_metrics() -> None:
     text = "".join(page.read_text("utf-8") for page in (ROOT / "docs/operating").glob("*.md"))
     named = set(re.findall(r"`(tangleway_\w+)", text))
     assert named
-    assert named <= {full_name(each) for told in (await families()).values() for each in told}
+    assert named <= {
+        full_name(each) for reported in (await families()).values() for each in reported
+    }

@@ -49,8 +49,8 @@ def rows(heading: str, text: str = TEXT) -> dict[str, list[str]]:
     """Return the rows of the table that begins with a heading, by the name in their first cell."""
     head = f"| {heading} "
     table = text[text.index(head) :].split("\n\n")[0].splitlines()[2:]
-    told = [cells(row) for row in table if row.startswith("|")]
-    return {cell[0].strip("`"): cell[1:] for cell in told}
+    reported = [cells(row) for row in table if row.startswith("|")]
+    return {cell[0].strip("`"): cell[1:] for cell in reported}
 
 
 def diagram(role: Role) -> Path:
@@ -77,9 +77,9 @@ def test_the_diagrams_are_those_of_the_tables(role: Role) -> None:
 
 def test_states_are_documented() -> None:
     """The table has the six states, and says for each what follows a restart."""
-    told = rows("state")
-    assert list(told) == list(Phase)
-    assert all(after_restart for _, after_restart in told.values())
+    reported = rows("state")
+    assert list(reported) == list(Phase)
+    assert all(after_restart for _, after_restart in reported.values())
 
 
 def test_the_envelope_is_documented() -> None:

@@ -74,21 +74,21 @@ def all_targets(folder: Path) -> list[Target]:
     return [*pure_targets(), *device_targets(), *community_targets(), *file_targets(folder)]
 
 
-def fuzz(targets: Sequence[Target], *, inputs: int, seed: int, is_told: bool = False) -> Report:
+def fuzz(targets: Sequence[Target], *, inputs: int, seed: int, is_reported: bool = False) -> Report:
     """Hand bad inputs to decoders in turn.
 
     Args:
         targets: The decoders.
         inputs: How many inputs.
         seed: Decides all chance.
-        is_told: Whether progress is written to standard error.
+        is_reported: Whether progress is written to standard error.
     """
     mutator, report, began = Mutator(seed), Report(), 0
     turns = [target for target in targets for _ in range(target.weight)]
     for number in range(inputs):
         if number == min(WARM_UP, inputs // 2):
             began = resident_bytes()
-        if is_told and number % SAID_EVERY == 0:
+        if is_reported and number % SAID_EVERY == 0:
             faulthandler.dump_traceback_later(SAID_EVERY * INPUT_MAX_S + HANG_S, exit=True)
             say(f"{number} inputs, {len(report.failures)} failures", sys.stderr)
         _try(turns[number % len(turns)], mutator, report)
@@ -137,7 +137,7 @@ def main() -> int:
     with tempfile.TemporaryDirectory(dir=quick) as folder:
         targets = [each for each in all_targets(Path(folder)) if arguments.only in each.name]
         began_s = time.monotonic()
-        report = fuzz(targets, inputs=arguments.inputs, seed=arguments.seed, is_told=True)
+        report = fuzz(targets, inputs=arguments.inputs, seed=arguments.seed, is_reported=True)
         took_s = time.monotonic() - began_s
     for name, given in report.given.items():
         say(f"{name:32} {given:9,} inputs {report.refused[name] / given:7.1%} refused")

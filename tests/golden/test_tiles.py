@@ -47,7 +47,7 @@ def town() -> Town:
 async def published(town: Town, folder: Path) -> None:
     """Publish what a town wrote."""
     data = await asyncio.to_thread(put_down, town, folder / "data")
-    export_tiles(data, folder / "tiles", progress=lambda *_told: None)
+    export_tiles(data, folder / "tiles", progress=lambda *_last_reported: None)
 
 
 async def test_a_stranger_proves_records(town: Town, address: str, tmp_path: Path) -> None:

@@ -111,10 +111,10 @@ def exported_mb(file: Path) -> float:
     settings.write_text(SETTINGS.replace("outlets.mill-1", "outlets.left"), "utf-8")
     how = ["--format", "ocpi", "--settings", settings, "-o", file.with_name("cdrs.json")]
     command = [sys.executable, "-c", EXPORT, "sessions", "export", "--data", file, *how]
-    told = subprocess.run(
+    reported = subprocess.run(
         list(map(str, command)), check=True, stdout=subprocess.PIPE, text=True
     ).stdout
-    return int(told.strip().splitlines()[-1].split()[1]) / 1e3
+    return int(reported.strip().splitlines()[-1].split()[1]) / 1e3
 
 
 def main() -> None:

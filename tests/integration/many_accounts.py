@@ -50,11 +50,11 @@ def with_accounts(site: LedgerSite, count: int) -> None:
 
 def times_s(pid: int) -> np.ndarray[tuple[int], np.dtype[np.float64]]:
     """Return how long a process worked, its loop worked, and its loop waited for a core. [s]"""
-    told = {
+    reported = {
         int(task.parent.name): np.array(task.read_text("ascii").split()[:2], np.float64)
         for task in Path(f"/proc/{pid}/task").glob("*/schedstat")
     }
-    return np.array([sum(one[0] for one in told.values()), *told[pid]]) / 1e9
+    return np.array([sum(one[0] for one in reported.values()), *reported[pid]]) / 1e9
 
 
 def payment(traffic: Traffic, number: int) -> bytes:

@@ -77,21 +77,21 @@ class PythonStation(ChargePoint):  # type: ignore[misc] # the library has no typ
         return call_result.ChangeConfiguration("NotSupported")
 
     def _profile(self, connector_id: int, cs_charging_profiles: dict[str, Any]) -> object:
-        told = cs_charging_profiles
-        if told["charging_profile_purpose"] == "TxProfile":
-            self._obey(told)
+        reported = cs_charging_profiles
+        if reported["charging_profile_purpose"] == "TxProfile":
+            self._obey(reported)
         return call_result.SetChargingProfile("Accepted")
 
-    def _obey(self, told: dict[str, Any]) -> None:
+    def _obey(self, reported: dict[str, Any]) -> None:
         """Follow a profile's periods from now on, until the next profile replaces it."""
-        self._followed = told
+        self._followed = reported
 
         def begin_period(limit_w: int) -> None:
-            if self._followed is told:
+            if self._followed is reported:
                 self.outlet.limit(limit_w)
 
-        for period in told["charging_schedule"]["charging_schedule_period"]:
-            unit = told["charging_schedule"]["charging_rate_unit"]
+        for period in reported["charging_schedule"]["charging_schedule_period"]:
+            unit = reported["charging_schedule"]["charging_rate_unit"]
             limit_w = int(period["limit"] * (690 if unit == "A" else 1))
             self.outlet.after(period["start_period"], partial(begin_period, limit_w))
 

@@ -24,7 +24,7 @@ SCREEN_BYTES = 65_536
 
 
 @dataclass(frozen=True)
-class Told:
+class Reported:
     """What it reports when it ends."""
 
     energy_wh: float
@@ -56,7 +56,7 @@ class SimulatedStation:
         while await self.process.stdout.read(SCREEN_BYTES):
             pass
 
-    async def switch_off(self) -> Told:
+    async def switch_off(self) -> Reported:
         """Press its key for the end, and return what it has to report."""
         assert self.process.stdin is not None
         self.process.stdin.write(b"q")
@@ -64,9 +64,9 @@ class SimulatedStation:
         async with asyncio.timeout(PATIENCE_S):
             await self.process.wait()
         (report,) = self.folder.glob("ocpp-simulate-report-*.json")
-        told = json.loads(report.read_text(encoding="utf-8"))
-        energy_wh = float(told["metrics"]["finalEnergy"].removesuffix(" Wh"))
-        return Told(energy_wh, [each["msg"] for each in told["logs"]])
+        reported = json.loads(report.read_text(encoding="utf-8"))
+        energy_wh = float(reported["metrics"]["finalEnergy"].removesuffix(" Wh"))
+        return Reported(energy_wh, [each["msg"] for each in reported["logs"]])
 
 
 @asynccontextmanager

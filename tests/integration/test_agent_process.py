@@ -189,9 +189,9 @@ async def test_wrong_input_is_told(street: Street) -> None:
 async def sentence(street: Street, config: Path) -> str:
     """Return exit code and last sentence of an agent that can not start."""
     code, said = await ending(street.start(config))
-    told = [each for line in said if (each := json.loads(line))["event"] == "failed"]
-    assert len(told) == 1, said  # others may still say what they do while it ends
-    return f"{code}: {told[0]['reason']}"
+    reported = [each for line in said if (each := json.loads(line))["event"] == "failed"]
+    assert len(reported) == 1, said  # others may still say what they do while it ends
+    return f"{code}: {reported[0]['reason']}"
 
 
 async def test_a_port_in_use_is_told(street: Street) -> None:

@@ -14,7 +14,7 @@ from tests.support.processes.postgres_server import PostgresServer, store_of
 from tests.support.processes.running_command import run_here
 
 
-async def told(*words: object, code: int = 0) -> dict[str, object]:
+async def reported(*words: object, code: int = 0) -> dict[str, object]:
     """Run a command and return its document, of a failed one what it complained of."""
     words = (*words, "--json")[: None if not code else -1]
     done = await asyncio.to_thread(run_here, *map(str, words))
@@ -58,11 +58,11 @@ async def test_a_lost_disk_is_restored(tmp_path: Path) -> None:
     kept = tmp_path / "kept"
     async with running_node(tmp_path) as site:
         await pay(site, 3)
-        assert (await told("ledger", "backup", site.folder, "-o", kept))["new"] == 4
-        assert (await told("ledger", "backup", site.folder, "-o", kept))["new"] == 0
+        assert (await reported("ledger", "backup", site.folder, "-o", kept))["new"] == 4
+        assert (await reported("ledger", "backup", site.folder, "-o", kept))["new"] == 0
         await asyncio.to_thread(site.end, signal.SIGTERM)
         (tmp_path / "data").rename(tmp_path / "lost")
-        found = await told("ledger", "restore", kept, "--config", tmp_path / "node.toml")
+        found = await reported("ledger", "restore", kept, "--config", tmp_path / "node.toml")
         assert (found["records"], found["place"]) == (4, str(tmp_path / "data"))
         await asyncio.to_thread(site.start)
         assert "This ledger is a copy: later payments may be missing" in site.log
@@ -73,16 +73,18 @@ async def test_who_is_ahead_is_said(tmp_path: Path) -> None:
     """Neither a newer ledger is replaced by an older one, nor a newer backup."""
     old, new = tmp_path / "old", tmp_path / "new"
     async with running_node(tmp_path) as site:
-        await told("ledger", "backup", site.folder, "-o", old)
+        await reported("ledger", "backup", site.folder, "-o", old)
         await pay(site, 3)
-        await told("ledger", "backup", site.folder, "-o", new)
+        await reported("ledger", "backup", site.folder, "-o", new)
         await asyncio.to_thread(site.end, signal.SIGTERM)
-    said = await told("ledger", "restore", old, "--data", tmp_path / "data", code=2)
+    said = await reported("ledger", "restore", old, "--data", tmp_path / "data", code=2)
     assert "ends at 1 transactions" in str(said["complaint"])
     assert "already has 4" in str(said["complaint"])
-    said = await told("ledger", "backup", old, "-o", new, code=2)
+    said = await reported("ledger", "backup", old, "-o", new, code=2)
     assert "start the node on the backup" in str(said["complaint"])
-    said = await told("ledger", "restore", tmp_path / "none", "--data", tmp_path / "other", code=2)
+    said = await reported(
+        "ledger", "restore", tmp_path / "none", "--data", tmp_path / "other", code=2
+    )
     assert "has no backup" in str(said["complaint"])
 
 
@@ -93,15 +95,15 @@ async def test_a_ledger_moves_to_a_server_and_back(
     async with running_node(tmp_path) as site:
         await pay(site, 3)
         await asyncio.to_thread(site.end, signal.SIGTERM)
-        await told("ledger", "backup", site.folder, "-o", tmp_path / "files")
+        await reported("ledger", "backup", site.folder, "-o", tmp_path / "files")
         site.configure(data="there", store=store_of(postgres_server))
-        await told("ledger", "restore", tmp_path / "files", "--config", tmp_path / "node.toml")
+        await reported("ledger", "restore", tmp_path / "files", "--config", tmp_path / "node.toml")
         await asyncio.to_thread(site.start)
         await pay(site, 3, first=3)
-        await told("ledger", "backup", tmp_path / "there", "-o", tmp_path / "server")
+        await reported("ledger", "backup", tmp_path / "there", "-o", tmp_path / "server")
         await asyncio.to_thread(site.end, signal.SIGTERM)
         site.configure(data="back")
-        await told("ledger", "restore", tmp_path / "server", "--config", tmp_path / "node.toml")
+        await reported("ledger", "restore", tmp_path / "server", "--config", tmp_path / "node.toml")
         await asyncio.to_thread(site.start)
         async with site.client() as client:
             assert (await client.account(BEN.public_key)).balance == 6

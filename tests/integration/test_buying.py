@@ -191,11 +191,11 @@ async def test_a_person_is_asked_whose_car_it_is(
 
     assert await asyncio.to_thread(say_no) == (OfferRefusedError.exit_code, "")
     assert real_mill.station.all("began") == []
-    code, told = await asyncio.to_thread(charge)
+    code, reported = await asyncio.to_thread(charge)
     assert code == 0
-    assert f"at {real_mill.name.partition('@')[0]}, outlet 2." in told
-    assert "The session has ended: stopped by the buyer." in told
-    assert "Receipt: " in told
+    assert f"at {real_mill.name.partition('@')[0]}, outlet 2." in reported
+    assert "The session has ended: stopped by the buyer." in reported
+    assert "Receipt: " in reported
 
 
 async def test_a_wrong_car_is_paid_for_no_longer_than_said(

@@ -161,11 +161,11 @@ def test_what_a_scenario_must_show_can_be_missed() -> None:
 @pytest.mark.slow
 async def test_villains_live(tmp_path: Path) -> None:
     """The same actors as real processes on real sockets: honest books agree, nobody falls over."""
-    told: list[RunEvent] = []
+    reported: list[RunEvent] = []
     options = RunOptions(name="villains", folder=tmp_path / "run")
-    result = await run_scenario(with_few(scenario_of("villains")), options, told.append)
+    result = await run_scenario(with_few(scenario_of("villains")), options, reported.append)
     assert [each.detail for each in result.invariants if not each.ok] == []
-    assert [each for each in told if isinstance(each, ProcessDied)] == []
+    assert [each for each in reported if isinstance(each, ProcessDied)] == []
 
 
 @pytest.mark.slow

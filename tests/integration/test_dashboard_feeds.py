@@ -8,7 +8,7 @@ import pytest
 
 from tangleway.dashboard.feeds import LedgerTarget
 from tangleway.dashboard.feeds.ledger_feed import LedgerFeed
-from tangleway.dashboard.observed import LedgerState, MetricsTold, Observation
+from tangleway.dashboard.observed import LedgerState, MetricsReported, Observation
 from tangleway.node import Watcher
 from tangleway.runtime import SystemClock
 from tests.support.patience import beside, until
@@ -32,11 +32,11 @@ async def test_a_node_that_publishes_elsewhere_when_it_is_back(
         may_ask.set()
 
     def is_live() -> bool:
-        return any(isinstance(one, MetricsTold) for one in heard)
+        return any(isinstance(one, MetricsReported) for one in heard)
 
     async with running_node(tmp_path) as site:
         target = LedgerTarget(endpoint=site.ready["endpoint"], node_key=NODE_PAIR.public_key)
-        feed = LedgerFeed(target, tell=heard.append, clock=SystemClock())
+        feed = LedgerFeed(target, report=heard.append, clock=SystemClock())
         async with beside(feed.run()):
             await until(is_live)
             before = site.ready["publish"]

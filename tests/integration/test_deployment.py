@@ -153,9 +153,9 @@ def test_two_nodes_serve_as_composed(tmp_path: Path, postgres_server: PostgresSe
             }
             process = stack.enter_context(running(services[name], places))
             assert process.stdout is not None
-            told = json.loads(process.stdout.readline())
-            assert told["event"] == ("ready" if name == "node" else "standby")
-            keys.append(told.get("node_key"))
+            reported = json.loads(process.stdout.readline())
+            assert reported["event"] == ("ready" if name == "node" else "standby")
+            keys.append(reported.get("node_key"))
         endpoints = ",".join(f"tcp://127.0.0.1:{port}" for port in ports.values())
         check = [
             {

@@ -76,8 +76,8 @@ def test_fakes_are_listed_and_unknown_ones_refused(capsys: pytest.CaptureFixture
     assert run_command(["fake"]) == 0
     assert "openevse" in capsys.readouterr().out
     assert run_command(["fake", "toaster"]) == 2
-    told = capsys.readouterr().err
-    assert "there is no emulated device 'toaster': choose one of ocpp16, ocpp201" in told
+    reported = capsys.readouterr().err
+    assert "there is no emulated device 'toaster': choose one of ocpp16, ocpp201" in reported
     assert run_command(["fake", "goe", "--set", "colour=red"]) == 2
     assert "has no option 'colour'" in capsys.readouterr().err
 

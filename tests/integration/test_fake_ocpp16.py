@@ -28,14 +28,14 @@ def profile(number: int, limit_w: float, **changes: Any) -> dict[str, Any]:
     }
     if duration_s:
         schedule["duration"] = duration_s
-    told = {
+    reported = {
         "charging_profile_id": number,
         "stack_level": 0,
         "charging_profile_purpose": "TxDefaultProfile",
         "charging_profile_kind": "Relative",
         "charging_schedule": schedule,
     }
-    return told | changes
+    return reported | changes
 
 
 async def start(office: Central, **changes: Any) -> Any:
@@ -261,8 +261,8 @@ async def test_configuration(office: Central) -> None:
         await office.diary.status(1, "Available")
         office_station = office.stations["CP1"]
         asked = call.GetConfiguration(["NumberOfConnectors", "Nonsense", "AuthorizationKey"])
-        told = await office_station.call(asked)
-        assert [each["value"] for each in told.configuration_key] == ["2"]
+        reported = await office_station.call(asked)
+        assert [each["value"] for each in reported.configuration_key] == ["2"]
         for key, value, status in (
             ("MeterValueSampleInterval", "5", "Accepted"),
             ("MeterValueSampleInterval", "often", "Rejected"),

@@ -45,12 +45,12 @@ def events(office: Central) -> list[tuple[str, str, int]]:
 
 async def ended(office: Central) -> dict[str, Any]:
     """Wait for the end of a transaction and return its last event."""
-    told = office.diary
+    reported = office.diary
 
     def last() -> list[dict[str, Any]]:
-        return [each for each in told.all("TransactionEvent") if each["eventType"] == "Ended"]
+        return [each for each in reported.all("TransactionEvent") if each["eventType"] == "Ended"]
 
-    await told.until(last)
+    await reported.until(last)
     return last()[-1]
 
 
@@ -63,13 +63,13 @@ async def test_a_whole_charge(office: Central, plugs_first: bool) -> None:
         await start(office)
         if not plugs_first:
             station.plug_in(1, 11_000, needs_wh=550)
-        told = office.diary
+        reported = office.diary
 
         def is_full() -> bool:
-            info = [each["transactionInfo"] for each in told.all("TransactionEvent")]
+            info = [each["transactionInfo"] for each in reported.all("TransactionEvent")]
             return any(each["chargingState"] == "SuspendedEV" for each in info)
 
-        await told.until(is_full)
+        await reported.until(is_full)
         station.unplug(1)
         last = await ended(office)
     first = office.diary.all("TransactionEvent")[0]
@@ -81,7 +81,7 @@ async def test_a_whole_charge(office: Central, plugs_first: bool) -> None:
     assert last["transactionInfo"]["stoppedReason"] == "EVDisconnected"
     assert last["meterValue"][0]["sampledValue"][0]["value"] == 1_784
     assert (
-        len({each["transactionInfo"]["transactionId"] for each in told.all("TransactionEvent")})
+        len({each["transactionInfo"]["transactionId"] for each in reported.all("TransactionEvent")})
         == 1
     )
 
@@ -192,7 +192,7 @@ async def test_profiles_and_what_is_wrong_with_them(office: Central) -> None:
         station.plug_in(1, 22_000)
         key = (await office.diary.heard("TransactionEvent"))[0]["transactionInfo"]["transactionId"]
         for transaction, limit_w, status in ((key, 7_000.0, "Accepted"), ("x", 9.0, "Rejected")):
-            told = {
+            reported = {
                 "id": 3,
                 "stackLevel": 0,
                 "chargingProfilePurpose": "TxProfile",
@@ -206,7 +206,7 @@ async def test_profiles_and_what_is_wrong_with_them(office: Central) -> None:
                     }
                 ],
             }
-            answer = await office_station.call(call.SetChargingProfile(1, told))
+            answer = await office_station.call(call.SetChargingProfile(1, reported))
             assert answer.status == status
         assert station.connectors[1].outlet.power_w == 7_000
 
@@ -217,8 +217,8 @@ async def test_reservations_end(office: Central) -> None:
         await office.diary.heard("StatusNotification", 2)
         request = call.ReserveNow(9, station.time.now(), TOKEN, evse_id=2)
         assert (await office.stations["CP1"].call(request)).status == "Accepted"
-        (told,) = await office.diary.heard("ReservationStatusUpdate")
-        assert told == {"reservationId": 9, "reservationUpdateStatus": "Expired"}
+        (reported,) = await office.diary.heard("ReservationStatusUpdate")
+        assert reported == {"reservationId": 9, "reservationUpdateStatus": "Expired"}
         await office.diary.status(2, "Available")
 
 
@@ -236,14 +236,14 @@ async def test_variables(office: Central) -> None:
                 ("Nonsense", "TxStartPoint"),
             )
         ]
-        told = await office.stations["CP1"].call(call.GetVariables(asked))
-        assert [each["attribute_status"] for each in told.get_variable_result] == [
+        reported = await office.stations["CP1"].call(call.GetVariables(asked))
+        assert [each["attribute_status"] for each in reported.get_variable_result] == [
             "Accepted",
             "Rejected",
             "UnknownVariable",
             "UnknownComponent",
         ]
-        assert told.get_variable_result[0]["attribute_value"] == "PowerPathClosed"
+        assert reported.get_variable_result[0]["attribute_value"] == "PowerPathClosed"
         change = {
             "component": {"name": "SampledDataCtrlr"},
             "variable": {"name": "TxUpdatedInterval"},

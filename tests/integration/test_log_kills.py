@@ -55,10 +55,10 @@ def worked(path: Path, lines: int) -> tuple[int, int]:
         [sys.executable, "-c", WORK, str(path)], stdout=subprocess.PIPE, text=True
     ) as process:
         assert process.stdout is not None
-        told = [process.stdout.readline() for _ in range(lines)]
+        reported = [process.stdout.readline() for _ in range(lines)]
         process.send_signal(signal.SIGKILL)
-        told += process.stdout.readlines()
-    whole = [line for line in told if line.endswith("\n")]  # The kill may cut a line short.
+        reported += process.stdout.readlines()
+    whole = [line for line in reported if line.endswith("\n")]  # The kill may cut a line short.
     size, first = whole[-1].split()
     return int(size), int(first)
 

@@ -253,11 +253,11 @@ async def test_a_disk_that_fills_ends_the_node(postgres_server: PostgresServer) 
                 while log.size < 100_000:
                     await log.append(LogEntry(first=log.size, at_us=1, records=many))
             except LogWriteError as error:
-                told, size = str(error), log.size
+                reported, size = str(error), log.size
             finally:
                 move(connection, schema, "pg_default")
                 connection.execute("DROP TABLESPACE small")
-        assert told.endswith(
+        assert reported.endswith(
             "No space left on device): free some space or repair the disk, then start the node"
             " again."
         )

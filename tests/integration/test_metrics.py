@@ -26,14 +26,14 @@ def exported(monkeypatch: pytest.MonkeyPatch) -> None:
 
 async def eventually(url: str, condition: Callable[[dict[str, float]], bool]) -> dict[str, float]:
     """Scrape until something holds, and return what was scraped then."""
-    told: dict[str, float] = {}
+    reported: dict[str, float] = {}
 
     async def holds() -> bool:
-        told.update(await asyncio.to_thread(scraped, url))
-        return condition(told)
+        reported.update(await asyncio.to_thread(scraped, url))
+        return condition(reported)
 
     await until(holds)
-    return told
+    return reported
 
 
 async def submit_all(site: NodeSite) -> None:
@@ -63,36 +63,40 @@ async def test_the_figures_are_those_of_what_was_submitted(tmp_path: Path) -> No
         under_load = asyncio.create_task(submit_all(site))
         seen = [0.0]
         while not under_load.done():
-            told = await asyncio.to_thread(scraped, url)
-            seen.append(told["tangleway_records_accepted_total"])
+            reported = await asyncio.to_thread(scraped, url)
+            seen.append(reported["tangleway_records_accepted_total"])
             await SystemClock().sleep(LOOK_S)
         await under_load
         assert seen == sorted(seen)
-        told = await eventually(url, lambda told: told["tangleway_final_lag_records"] == 0)
+        reported = await eventually(
+            url, lambda reported: reported["tangleway_final_lag_records"] == 0
+        )
         for one in running.values():
             of_it = await eventually(
                 one.ready["metrics"],
-                lambda told: told["tangleway_cosigned_size_records"] == total + 1,
+                lambda reported: reported["tangleway_cosigned_size_records"] == total + 1,
             )
             assert of_it["tangleway_judged_records_total"] == total
             assert of_it["tangleway_behind_records"] == 0
             assert of_it["tangleway_alarm_position"] == -1
         names = ("city", "toll", "auditor")
-        signed = [told.get(f"tangleway_validator_size_records:{name}", 0) for name in names]
+        signed = [reported.get(f"tangleway_validator_size_records:{name}", 0) for name in names]
         assert signed.count(total + 1) >= 3
-    assert told["tangleway_records_accepted_total"] == total
+    assert reported["tangleway_records_accepted_total"] == total
     # Where no answer has come in time, a submission was sent again, whether large or small.
-    again, repeated = divmod(int(told["tangleway_records_repeated_total"]), RECORDS)
-    refused = told["tangleway_records_refused_total:SEQUENCE_GAP"]
+    again, repeated = divmod(int(reported["tangleway_records_repeated_total"]), RECORDS)
+    refused = reported["tangleway_records_refused_total:SEQUENCE_GAP"]
     assert min(repeated, refused) >= 1
-    assert told["tangleway_records_refused_total:INSUFFICIENT_FUNDS"] == refused
+    assert reported["tangleway_records_refused_total:INSUFFICIENT_FUNDS"] == refused
     sent = SUBMISSIONS + again + repeated + refused
-    assert told["tangleway_submission_seconds_count"] == sent
-    assert told["tangleway_batch_records_sum"] == total + again * RECORDS + repeated + 2 * refused
-    assert told["tangleway_log_records"] == total + 1
-    assert told["tangleway_final_lag_seconds"] == 0
-    assert told["tangleway_queue_cost_records"] == 0
-    assert told["tangleway_disk_bytes:log.sqlite-wal"] > total * 256
+    assert reported["tangleway_submission_seconds_count"] == sent
+    assert (
+        reported["tangleway_batch_records_sum"] == total + again * RECORDS + repeated + 2 * refused
+    )
+    assert reported["tangleway_log_records"] == total + 1
+    assert reported["tangleway_final_lag_seconds"] == 0
+    assert reported["tangleway_queue_cost_records"] == 0
+    assert reported["tangleway_disk_bytes:log.sqlite-wal"] > total * 256
 
 
 async def test_a_port_in_use_ends_the_start(

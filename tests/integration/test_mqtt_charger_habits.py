@@ -199,16 +199,18 @@ async def test_go_e_on_three_phases_gives_none_more_than_its_part(url: str) -> N
 
 
 @pytest.mark.parametrize(
-    ("told_w", "is_on", "shown"), [(-120, True, 0), (0, True, 22_080), (22_080, False, 0)]
+    ("reported_w", "is_on", "shown"), [(-120, True, 0), (0, True, 22_080), (22_080, False, 0)]
 )
-async def test_go_e_tells_odd_powers(told_w: int, is_on: bool, shown: int, url: str) -> None:
+async def test_go_e_tells_odd_powers(reported_w: int, is_on: bool, shown: int, url: str) -> None:
     """Below zero at the start, none at all, or the last one for ever: none is passed on."""
-    async with on_bench(new_rig("goe", url, f"power {told_w}")) as rig:
+    async with on_bench(new_rig("goe", url, f"power {reported_w}")) as rig:
         await rig.charge(rig.power_w_max, limit_w=rig.power_w_max)
         await rig.energy_wh_in(60)
         await rig.driver.enable(is_on)
         values = rig.fake._read_keys
-        rig.fake._read_keys = lambda: values() | {"nrg": [230] * 3 + [0] * 8 + [told_w] + [0] * 4}
+        rig.fake._read_keys = lambda: (
+            values() | {"nrg": [230] * 3 + [0] * 8 + [reported_w] + [0] * 4}
+        )
         await rig.heard()
         await rig.driver.meter()
         rig.clock.move_to(rig.clock.story_s() + 60)

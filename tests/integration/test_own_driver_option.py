@@ -102,10 +102,10 @@ def test_without_hands_it_is_skipped_with_the_reason() -> None:
 def test_a_forgotten_class_is_said_in_one_sentence() -> None:
     """No traceback, and no warning of a setting that a pilot's folder does not have."""
     done = run_pytest("--driver", "serial_charger", folder=FOLDER)
-    told = done.stdout + done.stderr
+    reported = done.stdout + done.stderr
     assert done.returncode == 4
-    assert "ERROR: cannot load the driver 'serial_charger'" in told
-    assert "or your own as package.module:Class" in told
-    assert "INTERNALERROR" not in told
-    assert "Traceback" not in told
-    assert "asyncio_default_fixture_loop_scope" not in told
+    assert "ERROR: cannot load the driver 'serial_charger'" in reported
+    assert "or your own as package.module:Class" in reported
+    assert "INTERNALERROR" not in reported
+    assert "Traceback" not in reported
+    assert "asyncio_default_fixture_loop_scope" not in reported

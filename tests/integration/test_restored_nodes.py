@@ -108,18 +108,18 @@ def copy_checkpoints_first(data: Path, copy: Path) -> None:
 async def test_a_copy_of_a_running_node_is_whole(tmp_path: Path) -> None:
     """It has all that was accepted when the copy began, if no checkpoint is newer than the log."""
     async with running_node(tmp_path) as site, site.client() as client:
-        told = 0
+        reported = 0
 
         async def pay() -> None:
-            nonlocal told
+            nonlocal reported
             while True:
-                await client.submit([site.pay(ANN, BEN, sequence=told + n) for n in range(20)])
-                told += 20
+                await client.submit([site.pay(ANN, BEN, sequence=reported + n) for n in range(20)])
+                reported += 20
 
         paying = asyncio.create_task(pay())
-        await until(lambda: told > 0, "a payment")
+        await until(lambda: reported > 0, "a payment")
         for number in range(3):
-            before = told
+            before = reported
             copy = tmp_path / f"copy{number}"
             await asyncio.to_thread(copy_checkpoints_first, tmp_path / "data", copy)
             found = await asyncio.to_thread(audit, copy)

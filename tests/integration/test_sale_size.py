@@ -258,11 +258,11 @@ async def test_a_site_shrinks_an_old_journal_when_it_starts(old_run):
     journal = town.journals["mill"] = await SqlJournal.open(file)
     released, release = asyncio.Event(), journal.release_space
 
-    async def release_and_tell():
+    async def release_and_report():
         await release()
         released.set()
 
-    journal.release_space = release_and_tell
+    journal.release_space = release_and_report
     async with open_shop(town, charger()):
         await asyncio.wait_for(released.wait(), 60)
     await journal.close()

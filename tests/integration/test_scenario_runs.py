@@ -185,8 +185,8 @@ def test_two_nodes(tmp_path: Path, server_program: Callable[[str], Path]) -> Non
     result, _ = played("two_nodes", tmp_path)
     assert all(finding["ok"] for finding in result["invariants"])
     lines = (tmp_path / "run" / "happenings.jsonl").read_text().splitlines()
-    told = {(one.get("name"), one.get("state")) for one in map(json.loads, lines)}
-    assert told >= {("second-node", "serves"), ("database", "struck"), ("database", "ready")}
+    reported = {(one.get("name"), one.get("state")) for one in map(json.loads, lines)}
+    assert reported >= {("second-node", "serves"), ("database", "struck"), ("database", "ready")}
     verified = run_here("ledger", "verify", str(tmp_path / "run"))
     assert (verified.returncode, "valid" in verified.stdout) == (0, True)
 

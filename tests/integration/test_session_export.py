@@ -93,9 +93,9 @@ async def test_what_a_journal_has_let_go(
     await journal.save(msgspec.structs.replace(session, **later))
     assert await journal.forget_sales(kept_years=2) == 1
     await journal.close()
-    facts, [told] = exported(tmp_path, capsys)
+    facts, [reported] = exported(tmp_path, capsys)
     assert (facts["from_receipts"], facts["missing"]) == (1, 0)
-    assert told == {name: value for name, value in whole.items() if name != "remark"}
+    assert reported == {name: value for name, value in whole.items() if name != "remark"}
     (tmp_path / "mill-charger" / "receipts" / f"{session.dialogue}.json").unlink()
     facts, records = exported(tmp_path, capsys)
     assert (facts["from_receipts"], facts["missing"], records) == (0, 1, [])

@@ -280,9 +280,9 @@ def test_wrong_seeds_are_named(seeds: str) -> None:
 
 def test_a_trace_tells_a_dialogue_from_both_sides(town: Scenario) -> None:
     """Each message stands there as sent and as heard, in the order of time, and both ends."""
-    told = simulate(msgspec.structs.replace(town, trouble=TroubleTable()), 1, trace="").told
-    starts = [place for place, line in enumerate(told) if line.startswith("negotiation ")]
-    first = told[starts[0] + 1 : starts[1]]
+    reported = simulate(msgspec.structs.replace(town, trouble=TroubleTable()), 1, trace="").told
+    starts = [place for place, line in enumerate(reported) if line.startswith("negotiation ")]
+    first = reported[starts[0] + 1 : starts[1]]
     assert " sent " in first[0]
     assert " heard " in first[1]
     assert "Cfp" in first[0] or "cfp" in first[0]

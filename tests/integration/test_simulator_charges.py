@@ -35,10 +35,12 @@ async def test_a_simulator_charges_and_is_paid(
         credit = WANTED_WH * ENERGY_PRICE // 1_000
         await street.buy_for(credit, Needs(energy_wh=WANTED_WH, power_w_max=RATED_W))
         (sold,) = await street.check_books()
-        told = await station.switch_off()
+        reported = await station.switch_off()
     assert sold.state == "settled"
     assert 0 < sold.paid <= credit
-    assert told.energy_wh - 2 * STEP_WH <= sold.quantity <= told.energy_wh
+    assert reported.energy_wh - 2 * STEP_WH <= sold.quantity <= reported.energy_wh
     asked = ("RemoteStartTransaction", "RemoteStopTransaction")
-    assert all(f"[CSMS Request] {each}" in told.happened for each in asked)
-    assert all(told.happened.count(f"[REQ] {each}Transaction") == 1 for each in ("Start", "Stop"))
+    assert all(f"[CSMS Request] {each}" in reported.happened for each in asked)
+    assert all(
+        reported.happened.count(f"[REQ] {each}Transaction") == 1 for each in ("Start", "Stop")
+    )

@@ -12,10 +12,10 @@ from tests.support.processes.running_command import run_command
 @pytest.mark.slow
 def test_a_scenario_on_fresh_accounts(tmp_path: Path) -> None:
     """The charger sees a stranger, all money is back at the end, and everybody's books agree."""
-    told = (SCENARIO_LIST / "one_charge.toml").read_text("utf-8")
+    reported = (SCENARIO_LIST / "one_charge.toml").read_text("utf-8")
     scenario, target = tmp_path / "fresh.toml", tmp_path / "result.json"
     scenario.write_text(
-        told.replace("charge_percent = 22", "charge_percent = 22\nfresh_account = true")
+        reported.replace("charge_percent = 22", "charge_percent = 22\nfresh_account = true")
     )
     arguments = ("--headless", "--json", str(target), "--data", str(tmp_path / "run"))
     done = run_command("run", str(scenario), *arguments)

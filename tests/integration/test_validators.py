@@ -154,8 +154,8 @@ async def test_a_lying_log_is_refused(tmp_path: Path) -> None:
             assert new["auditor"].alarms()[0]["position"] == 2
             assert "position 2" in str(new["auditor"].alarms()[0]["message"])
             assert "BAD_SIGNATURE" in str(new["auditor"].alarms()[0]["message"])
-            told = str(old["city"].alarms()[0]["message"])
-            assert "The checkpoint of 4 transactions does not agree with the log" in told
+            reported = str(old["city"].alarms()[0]["message"])
+            assert "The checkpoint of 4 transactions does not agree with the log" in reported
             async with site.client() as client:
                 assert (await client.checkpoint()).final_size == 0
 
@@ -178,11 +178,13 @@ async def test_a_forked_log_is_refused(tmp_path: Path) -> None:
         await asyncio.to_thread(site.end, signal.SIGTERM)
         site.configure(**known, policy_file=policy)
         await asyncio.to_thread(site.start)
-        told = {name: await asyncio.to_thread(one.told_alarm) for name, one in running.items()}
+        reported = {
+            name: await asyncio.to_thread(one.reported_alarm) for name, one in running.items()
+        }
         async with site.client() as client:
             assert (await client.checkpoint()).final_size == 0
         await asyncio.to_thread(site.end, signal.SIGTERM)  # only now: each has to have seen it
-        for name, alarm in told.items():
+        for name, alarm in reported.items():
             assert (alarm["event"], alarm["name"]) == ("alarm", name)
             assert alarm["position"] == 1, alarm
             assert "The log differs from position 1 on" in str(alarm["message"])

@@ -145,10 +145,10 @@ async def test_sending_and_looking_back(script: Script, site: NodeSite) -> None:
     assert swept.startswith(f"paid      0.125 tokens to {own(0)}\nid        ")
     empty = script.run("send", own(0), "all", "--index", "1", *at).stdout
     assert empty == "the account is empty\n"
-    told = script.facts("history", *at)
-    assert [entry["change"] for entry in told["entries"]] == [FUNDS, -125_000, 125_000]
-    assert told["entries"][1]["id"] == paid["id"]
-    assert told["balance"] == FUNDS
+    reported = script.facts("history", *at)
+    assert [entry["change"] for entry in reported["entries"]] == [FUNDS, -125_000, 125_000]
+    assert reported["entries"][1]["id"] == paid["id"]
+    assert reported["balance"] == FUNDS
     lines = script.run("history", "--latest", "2", *at).stdout.splitlines()
     assert lines[1].split()[3:5] == ["-0.125", "paid"]
     assert lines[2].split()[3:5] == ["+0.125", "received"]
@@ -163,9 +163,9 @@ async def test_a_stolen_key_is_emptied_into_a_new_one(
     old, new = home / "old.key", home / "new.key"
     write_key(old, ANN)
     write_key(new, KeyPair.generate())
-    told = script.run("address", "--key-file", str(new), "--network", "street").stdout
+    reported = script.run("address", "--key-file", str(new), "--network", "street").stdout
     address = encode_address(read_key(new).public_key, network="street")
-    assert told.split() == [address]
+    assert reported.split() == [address]
     script.run("send", address, "all", "--key-file", str(old), "--network", "street", *reach(site))
     async with site.client() as client:
         assert (await client.account(ANN.public_key)).balance == 0

@@ -73,11 +73,11 @@ class Validator:
         code, self.process = self.process.returncode, None
         return code
 
-    def told_alarm(self) -> dict[str, object]:
+    def reported_alarm(self) -> dict[str, object]:
         """Wait for the next alarm that it tells on standard output."""
         assert self.process is not None
-        told: dict[str, object] = json.loads(self.process.stdout.readline())
-        return told
+        reported: dict[str, object] = json.loads(self.process.stdout.readline())
+        return reported
 
     @property
     def log(self) -> str:

@@ -130,13 +130,13 @@ class ResettingRegister(FakeGoe):
 class LateTotal(FakeGoe):
     """`eto` is told once a minute (marq24/ha-goecharger-api2 issue 17)."""
 
-    told_s, told_wh = -60.0, 0
+    reported_s, reported_wh = -60.0, 0
 
     def _read_keys(self):
         values, now_s = super()._read_keys(), self._setup.clock.story_s()
-        if now_s - self.told_s >= 60:
-            self.told_s, self.told_wh = now_s, values["eto"]
-        return values | {"eto": self.told_wh}
+        if now_s - self.reported_s >= 60:
+            self.reported_s, self.reported_wh = now_s, values["eto"]
+        return values | {"eto": self.reported_wh}
 
 
 class SmallTotal(FakeGoe):

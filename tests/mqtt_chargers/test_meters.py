@@ -49,12 +49,12 @@ class Seldom(FakeEverest):
     """A dataset comes every four seconds or so: the rate is the meter module's own."""
 
     kind = "everest"
-    told_s = -10.0
+    reported_s = -10.0
 
     async def _publish(self, name, value):
         now_s = self._setup.clock.story_s()
-        if name != "powermeter" or now_s - self.told_s >= 4:
-            self.told_s = now_s if name == "powermeter" else self.told_s
+        if name != "powermeter" or now_s - self.reported_s >= 4:
+            self.reported_s = now_s if name == "powermeter" else self.reported_s
             await super()._publish(name, value)
 
 

@@ -113,11 +113,11 @@ def test_values_without_a_transaction_are_the_running_ones():
 class ZeroOnce(ChargePoint):
     """One single value of 0, every few days (Wallbox Pulsar Plus, lbbrhzn/ocpp issue 1756)."""
 
-    values_told = 0
+    values_reported = 0
 
     def register(self, plug):
-        self.values_told += 1
-        return 0 if self.values_told == 8 else super().register(plug)
+        self.values_reported += 1
+        return 0 if self.values_reported == 8 else super().register(plug)
 
 
 def test_one_odd_value_is_left_out():
@@ -261,8 +261,8 @@ class WholeStation(ChargePoint):
     matth-x/MicroOcpp issue 66, a comment of 2022-06-12.
     """
 
-    async def tell_meter(self, plug, context):
-        await super().tell_meter(plug, context)
+    async def report_meter(self, plug, context):
+        await super().report_meter(plug, context)
         values = [{"timestamp": self.date(), "sampledValue": self.sampled(plug, context)}]
         values[0]["sampledValue"][0]["value"] = "88000000"
         await self.tell("MeterValues", {"connectorId": 0, "meterValue": values})
@@ -525,9 +525,9 @@ class OnePhase(ChargePoint):
 class FallsSilent(ChargePoint):
     """After twelve seconds it says nothing of its meter any more, not even when it stops."""
 
-    async def tell_meter(self, plug, context):
+    async def report_meter(self, plug, context):
         if self.now_s - plug.began_at_s < 12:
-            await super().tell_meter(plug, context)
+            await super().report_meter(plug, context)
 
     def stop_payload(self, plug, reason):
         return super().stop_payload(plug, reason) | {"meterStop": 0}
@@ -636,7 +636,7 @@ def test_a_car_that_begins_late_gets_full_power():
         await bench.clock.sleep(25)
         bench.station.run()
         bench.plug.car_w = ChargePoint.car_w
-        await bench.station.tell_state(bench.plug)
+        await bench.station.report_state(bench.plug)
         began_s = bench.world.loop.time()
         await bench.until(lambda: not bench.plug.transaction)
         bench.charged_s = bench.world.loop.time() - began_s

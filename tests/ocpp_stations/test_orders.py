@@ -131,12 +131,12 @@ def test_slow_answers_cut_no_power(seconds):
 class SilentLimits(ChargePoint):
     """Each tenth SetChargingProfile is obeyed and never answered."""
 
-    profiles_told = 0
+    profiles_reported = 0
 
     async def answer(self, action, payload):
         said = await super().answer(action, payload)
-        self.profiles_told += action == "SetChargingProfile"
-        is_lost = action == "SetChargingProfile" and self.profiles_told % 10 == 0
+        self.profiles_reported += action == "SetChargingProfile"
+        is_lost = action == "SetChargingProfile" and self.profiles_reported % 10 == 0
         return None if is_lost else said
 
 
@@ -148,12 +148,12 @@ def test_a_lost_answer_ends_no_session():
 class SilentOnce(ChargePoint):
     """The first limit after its start is never answered."""
 
-    profiles_told = 0
+    profiles_reported = 0
 
     async def answer(self, action, payload):
         said = await super().answer(action, payload)
-        self.profiles_told += action == "SetChargingProfile"
-        return None if action == "SetChargingProfile" and self.profiles_told == 1 else said
+        self.profiles_reported += action == "SetChargingProfile"
+        return None if action == "SetChargingProfile" and self.profiles_reported == 1 else said
 
 
 def test_a_station_that_was_silent_once_is_asked_again():

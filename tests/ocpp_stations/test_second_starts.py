@@ -65,9 +65,9 @@ async def test_a_station_that_is_available_before_it_notices_the_cable(monkeypat
 
     async def report_availability(self):
         if self.is_operative:
-            await super(OneStart, self).tell_state(self.plug, "Available")
+            await super(OneStart, self).report_state(self.plug, "Available")
             await self.clock.sleep(4)
-        await self.tell_state(self.plug)
+        await self.report_state(self.plug)
 
     habit = {"report_availability": report_availability}
     async with after_first_payer(monkeypatch, kind, **habit) as (kerb, second):
@@ -176,7 +176,7 @@ async def test_a_station_that_reports_the_end_of_its_charge_late(monkeypatch):
         if plug.transaction is not None:
             await self.report("StopTransaction", self.close_transaction(plug, reason))
             await self.clock.sleep(5)
-            await self.tell_state(plug)
+            await self.report_state(plug)
 
     async with after_first_payer(monkeypatch, OneStart16, stop=stop) as (kerb, second):
         await until_charging(kerb.at, second)

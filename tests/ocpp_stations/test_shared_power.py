@@ -95,7 +95,7 @@ def test_a_station_without_limits_waits_for_room(kind):
 
     async def plug_in(bench):
         await bench.until(lambda: bench.trade.site.outlets["odd"].dialogue)
-        await bench.station.tell_state(bench.plug, "Preparing")
+        await bench.station.report_state(bench.plug, "Preparing")
 
     bench = play(
         kind, watched(plug_in), neighbour=ChargePoint, neighbour_wh=400, site_w=SITE_W, limit_s=300

@@ -7,7 +7,7 @@ What flows between the order to stop and the stop is in the stop's register, so 
 import pytest
 
 from tests.support.ocpp.charge_point import ChargePoint
-from tests.support.ocpp.habits import CoreAlone, NoId, OwnTag, SmallLetters, ToldTwice
+from tests.support.ocpp.habits import CoreAlone, NoId, OwnTag, ReportedTwice, SmallLetters
 from tests.support.ocpp.ocpp_site import WAIT_S, play
 
 STOP_WH = 10
@@ -82,7 +82,7 @@ class LongTag(ChargePoint):
                 break
             await self.clock.sleep(5)
         self.close_transaction(plug, reason)
-        await self.tell_state(plug, "Finishing")
+        await self.report_state(plug, "Finishing")
 
 
 def test_a_stop_is_taken_whatever_its_tag():
@@ -107,7 +107,7 @@ def test_another_tag_is_served_or_named():
 
 def test_a_message_told_twice_counts_once():
     """The same start has the same id, the same stop is paid once."""
-    play(ToldTwice).check(risk_wh=STOP_WH)
+    play(ReportedTwice).check(risk_wh=STOP_WH)
 
 
 class NoZone(ChargePoint):

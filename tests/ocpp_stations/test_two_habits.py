@@ -14,10 +14,10 @@ from tests.support.ocpp.habits import (
     NoId,
     NoProfileAtStart,
     OwnTag,
+    ReportedTwice,
     SixAtLeast,
     SmallLetters,
     StationState,
-    ToldTwice,
 )
 from tests.support.ocpp.meter_habits import (
     FromZero,
@@ -86,7 +86,7 @@ PAIRS = [
     (StandingDate, NoProfileAtStart),
     (ZeroStop, NoId),
     (OwnTag, HourAhead),
-    (ToldTwice, FromZero),
+    (ReportedTwice, FromZero),
     (AsksFirst, StandingDate),
     (NoTransaction, LosesItsLine),
     (LateRegister, StandingDate),
@@ -115,9 +115,9 @@ class OutOfOrder(ChargingStation):
 
     held = None
 
-    async def tell_event(self, plug, kind, trigger, **more):
+    async def report_event(self, plug, kind, trigger, **more):
         if kind != "Updated":
-            return await super().tell_event(plug, kind, trigger, **more)
+            return await super().report_event(plug, kind, trigger, **more)
         payload = self.event_payload(plug, kind, trigger)
         if self.held is None:
             self.held = payload
@@ -130,14 +130,14 @@ class OutOfOrder(ChargingStation):
 class UpdatedFirst(ChargingStation):
     """The first `Updated` comes before `Started`."""
 
-    async def tell_event(self, plug, kind, trigger, **more):
+    async def report_event(self, plug, kind, trigger, **more):
         if kind == "Started":
             token = more.pop("token")
             start = self.event_payload(plug, kind, trigger, **more) | {"idToken": token}
             later = self.event_payload(plug, "Updated", "ChargingStateChanged")
             await self.report("TransactionEvent", later)
             return await self.report("TransactionEvent", start)
-        return await super().tell_event(plug, kind, trigger, **more)
+        return await super().report_event(plug, kind, trigger, **more)
 
 
 class Gaps(ChargingStation):
@@ -151,10 +151,10 @@ class Gaps(ChargingStation):
 class Nameless(ChargingStation):
     """No event names token, remote start or EVSE (all optional; lbbrhzn/ocpp issue 2135)."""
 
-    async def tell_event(self, plug, kind, trigger, **more):
+    async def report_event(self, plug, kind, trigger, **more):
         more.pop("token", None)
         more.pop("remoteStartId", None)
-        return await super().tell_event(plug, kind, trigger, **more)
+        return await super().report_event(plug, kind, trigger, **more)
 
     def event_payload(self, plug, kind, trigger, **info):
         said = super().event_payload(plug, kind, trigger, **info)
@@ -170,8 +170,8 @@ class MeterBeside(ChargingStation):
         del said["meterValue"]
         return said
 
-    async def tell_event(self, plug, kind, trigger, **more):
-        answer = await super().tell_event(plug, kind, trigger, **more)
+    async def report_event(self, plug, kind, trigger, **more):
+        answer = await super().report_event(plug, kind, trigger, **more)
         value = {"timestamp": self.date(), "sampledValue": self.sampled(plug, "Sample.Clock")}
         await self.report("MeterValues", {"evseId": 0, "meterValue": [value]}, attempts=1)
         return answer
@@ -228,9 +228,9 @@ def test_a_queue_that_comes_newest_first_is_paid_once():
             super().__init__(*where)
             self.kept = []
 
-        async def tell_event(self, plug, kind, trigger, **more):
+        async def report_event(self, plug, kind, trigger, **more):
             if kind != "Updated":
-                return await super().tell_event(plug, kind, trigger, **more)
+                return await super().report_event(plug, kind, trigger, **more)
             payload = self.event_payload(plug, kind, trigger)
             if not self._ready.is_set():
                 self.kept.append(payload | {"offline": True})

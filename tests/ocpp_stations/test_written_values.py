@@ -69,25 +69,25 @@ class IntervalsOfPeriods(Intervals):
     """A value that was asked for tells what has flowed since the periodic one, which has it too."""
 
     def sampled(self, plug, context):
-        before_wh = self.told_wh
-        (told,) = super().sampled(plug, context)
+        before_wh = self.reported_wh
+        (reported,) = super().sampled(plug, context)
         if context == "Trigger":
-            self.told_wh = before_wh
-        return [told]
+            self.reported_wh = before_wh
+        return [reported]
 
 
 class IntervalsOf201(ChargingStation):
     """2.0.1: the same in its events."""
 
-    told_wh = 0.0
+    reported_wh = 0.0
 
     def open_transaction(self, plug, token):
         super().open_transaction(plug, token)
-        self.told_wh = plug.register_wh
+        self.reported_wh = plug.register_wh
 
     def sampled(self, plug, context):
-        told = interval(self, plug)
-        return [{"value": float(told["value"]), "measurand": INTERVAL, "context": context}]
+        reported = interval(self, plug)
+        return [{"value": float(reported["value"]), "measurand": INTERVAL, "context": context}]
 
 
 class WarmsUp(ChargePoint):
@@ -186,9 +186,9 @@ class SignedAlone(ChargePoint):
 class OutsideAlone(ChargePoint):
     """Its meter speaks before and after a transaction, never in it."""
 
-    async def tell_meter(self, plug, context):
+    async def report_meter(self, plug, context):
         if plug.transaction is None:
-            await super().tell_meter(plug, context)
+            await super().report_meter(plug, context)
 
 
 @pytest.mark.parametrize("kind", one_in(2, [OutsideAlone, SignedAlone]))

@@ -122,9 +122,9 @@ class Bench:
             await story(self)
         self.cars_done = await self.world.until_done(LIMIT_S)
         watching.cancel()
-        told = self.world.ledger.totals
+        reported = self.world.ledger.totals
         await self.world.end()
-        evidence = await evidence_of(self.world, told)
+        evidence = await evidence_of(self.world, reported)
         self.bills = await self.paid()
         self.findings = (
             *check_all(evidence),

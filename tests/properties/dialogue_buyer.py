@@ -174,12 +174,14 @@ class BuyerShell(Shell[BuyerDialogue]):
             is_known, still_open = found
             closing = self.ledger.closed.get(memory.hold)
             if closing is not None:
-                self._told(CLOSINGS[closing.kind], closing.record, closing.amount)
+                self._last_reported(CLOSINGS[closing.kind], closing.record, closing.amount)
             elif is_known and not memory.service.on_hold:
                 assert memory.terms is not None
-                self._told(ExternalEvent.SETTLED, memory.hold, memory.terms.limits.amount_max)
+                self._last_reported(
+                    ExternalEvent.SETTLED, memory.hold, memory.terms.limits.amount_max
+                )
             elif not is_known and not may_still_come:
-                self._told(ExternalEvent.UNPAID, b"", 0)
+                self._last_reported(ExternalEvent.UNPAID, b"", 0)
             else:
                 if still_open is not None and self.clock.now_us >= still_open.ends_at:
                     self._reclaim(still_open)
@@ -196,7 +198,7 @@ class BuyerShell(Shell[BuyerDialogue]):
         patience_s = 2 * LATENCY_S[1] if on_hold else 61.0
         return self._is_holding or self.clock.now_us < since_us + int(patience_s * US_PER_S)
 
-    def _told(self, fact: ExternalEvent, record: bytes, amount: int) -> None:
+    def _last_reported(self, fact: ExternalEvent, record: bytes, amount: int) -> None:
         memory = self.memory
         note = self.ledger.records.get(memory.credit)
         is_note = note is not None and note["digest"].tobytes() == memory.hold

@@ -155,9 +155,9 @@ def test_a_known_chunk_never_changes(
     index = data.draw(st.integers(0, len(bill.chunks) - 1))
     old = bill.chunks[index]
     other = msgspec.structs.replace(old, cost=old.cost + data.draw(st.sampled_from([-1, 1])))
-    told = (*bill.chunks[:index], other, *bill.chunks[index + 1 :])
+    reported = (*bill.chunks[:index], other, *bill.chunks[index + 1 :])
     with pytest.raises(ImplausibleError, match="a chunk of the bill has changed"):
-        extend(terms, bill, index=0, chunks=told)
+        extend(terms, bill, index=0, chunks=reported)
     with pytest.raises(ImplausibleError, match="a chunk of the bill has changed"):
         extend(terms, bill, index=index, chunks=bill.chunks[index + 1 :])
     with pytest.raises(ImplausibleError, match="a chunk of the bill is missing"):

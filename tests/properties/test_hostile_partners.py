@@ -134,9 +134,9 @@ def _check_money(command: object, play: Play) -> None:
 @given(terms=st.fixed_dictionaries({"slice_amount": wild, "start_by_us": wild, "place": text}))
 def test_terms_are_checked_when_they_are_made(terms: dict[str, object]) -> None:
     """Terms that make no sense can not be made, so they can not be agreed on."""
-    told = msgspec.to_builtins(TERMS, builtin_types=(bytes,))
+    reported = msgspec.to_builtins(TERMS, builtin_types=(bytes,))
     try:
-        made = msgspec.convert({**told, **terms}, Terms)
+        made = msgspec.convert({**reported, **terms}, Terms)
     except msgspec.ValidationError:
         return
     assert 0 < made.slice_amount <= made.limits.amount_max

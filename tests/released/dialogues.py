@@ -95,7 +95,7 @@ SCENES = {
 """A case for each role, service and important state."""
 
 
-def told(command):
+def reported(command):
     """Return the name and the fields of a command, or of the message in it."""
     if isinstance(command, Send):
         command = unseal(command.frame).body
@@ -105,7 +105,7 @@ def told(command):
 def resumed(play):
     """Return the commands and the state of a dialogue that resumes after a crash."""
     follows = Crashes(AWAY_S).happen(play)
-    return [[told(each) for each in follows], str(play.dialogue.state)]
+    return [[reported(each) for each in follows], str(play.dialogue.state)]
 
 
 if __name__ == "__main__":

@@ -95,11 +95,11 @@ def test_a_gate_that_no_vehicle_can_pass_warns():
 
 @pytest.mark.parametrize(("policy", "suffix"), [("cheapest", ROUND_A_TOLL), ("fastest", "")])
 def test_a_car_tells_the_map_that_it_saves_a_toll(monkeypatch, policy, suffix):
-    told, arrive = [], Car.arrive
+    reported, arrive = [], Car.arrive
     monkeypatch.setattr(
-        Car, "arrive", lambda car, at_s: told.append(car.doing) or arrive(car, at_s)
+        Car, "arrive", lambda car, at_s: reported.append(car.doing) or arrive(car, at_s)
     )
 
     tw.simulate(crossing("4.90", policy=policy))
 
-    assert told == [f"driving to east{suffix}"]
+    assert reported == [f"driving to east{suffix}"]

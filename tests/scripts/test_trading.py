@@ -218,10 +218,10 @@ async def test_one_event_loop_sells_and_buys(stack):
 
 
 @pytest.mark.parametrize(
-    ("wrong", "told"), [({"name": "my wash"}, "name"), ({"price": "0"}, "the price is 0")]
+    ("wrong", "reported"), [({"name": "my wash"}, "name"), ({"price": "0"}, "the price is 0")]
 )
-def test_a_wrong_argument_is_named(stack, wrong, told):
-    with pytest.raises(InputError, match=told):
+def test_a_wrong_argument_is_named(stack, wrong, reported):
+    with pytest.raises(InputError, match=reported):
         tw.sell(
             "wash", **{"name": "a", "price": "8", "card": "foam.toml", "deliver": print} | wrong
         )

@@ -70,9 +70,9 @@ class ReaderStation(ChargePoint):
             return "Available"
         return "Preparing" if plug.transaction is None else super().state(plug)
 
-    async def tell_state(self, plug: Plug, state: str = "") -> None:
+    async def report_state(self, plug: Plug, state: str = "") -> None:
         is_usual = plug.number in self.cars and plug.number not in self.faults
-        await super().tell_state(plug, state if is_usual else "")
+        await super().report_state(plug, state if is_usual else "")
 
     def remote_start(self, payload: dict) -> str:
         is_faulted = payload["connectorId"] in self.faults
@@ -92,7 +92,7 @@ class ReaderStation(ChargePoint):
 
     def plug_in(self, number: int, car: str) -> None:
         self.cars[number] = car
-        self.later(self.tell_state(self.plugs[number]))
+        self.later(self.report_state(self.plugs[number]))
 
     def unplug(self, number: int) -> None:
         del self.cars[number]
@@ -106,7 +106,7 @@ class ReaderStation(ChargePoint):
         plug = self.plugs[number]
         if plug.transaction is not None:
             self.later(self.report("StopTransaction", self.close_transaction(plug, reason)))
-        self.later(self.tell_state(plug))
+        self.later(self.report_state(plug))
 
     async def _ask_and_start(self, token: str, number: int) -> None:
         answer = await self.tell("Authorize", {"idTag": token})

@@ -23,19 +23,21 @@ async def test_both_sides_say_the_sum() -> None:
     lines = [each for each in log if "figures" in each]
     assert {each["figures"]["paid"] for each in lines} == {memory.paid}
     sold = payment_line(memory).removeprefix("paid ")
-    told = {each["event"] for each in lines}
-    assert f"earned {sold}" in told
-    assert f"paid {sold.replace(' at ', ' at mill, ')}" in told
+    reported = {each["event"] for each in lines}
+    assert f"earned {sold}" in reported
+    assert f"paid {sold.replace(' at ', ' at mill, ')}" in reported
 
 
-@pytest.mark.parametrize(("paid", "told"), [(39_612, "0.04"), (4_999, "0.004999"), (5**9, "1.95")])
-def test_small_sums_are_not_rounded_away(paid: int, told: str) -> None:
+@pytest.mark.parametrize(
+    ("paid", "reported"), [(39_612, "0.04"), (4_999, "0.004999"), (5**9, "1.95")]
+)
+def test_small_sums_are_not_rounded_away(paid: int, reported: str) -> None:
     """A slice may cost less than a hundredth."""
     memory = DialogueState(
         role=Role.BUYER, dialogue=bytes(16), partner=bytes(32), service=Service.TOLL, network=1
     )
     memory.paid = paid
-    assert payment_line(memory, "gate") == f"paid {told} tokens for 1 passage at gate"
+    assert payment_line(memory, "gate") == f"paid {reported} tokens for 1 passage at gate"
 
 
 async def test_a_short_charge_shows_its_bill_and_not_the_advance() -> None:

@@ -57,11 +57,11 @@ async def test_a_site_with_a_wrong_clock_says_so(
     ahead_s: int, way: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Buyers do not find it: its log and status name the reason until the clock is right."""
-    told: list[Any] = []
+    reported: list[Any] = []
     monkeypatch.setattr(
         Telemetry,
         "publish",
-        lambda _, kind, /, **news: told.append(news) if kind == "seller" else 0,
+        lambda _, kind, /, **news: reported.append(news) if kind == "seller" else 0,
     )
     town = Town()
     right = town.clock
@@ -77,7 +77,7 @@ async def test_a_site_with_a_wrong_clock_says_so(
         async with town.playing(2_000), town.runtime(mill, "charger") as runtime:
             selling = asyncio.create_task(ChargerAgent(mill, runtime).run())
             await right.sleep(2)
-            faults = told[-1]["faults"]
+            faults = reported[-1]["faults"]
             wrong._ahead_us = 0
             await right.sleep(120)
             await end_tasks(selling)
@@ -86,4 +86,4 @@ async def test_a_site_with_a_wrong_clock_says_so(
     assert faults.get("clock", sentence).startswith(sentence)
     warned = [each for each in log if sentence in str(each["event"])]
     assert len(warned) == bool(way)
-    assert "clock" not in told[-1]["faults"]
+    assert "clock" not in reported[-1]["faults"]

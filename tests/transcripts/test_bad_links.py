@@ -149,19 +149,19 @@ def test_a_forged_frame_is_dropped() -> None:
 
 def test_an_unknown_field_is_ignored() -> None:
     """A newer partner may say more than we understand."""
-    told = msgspec.to_builtins(_envelope(SELLER), builtin_types=(bytes,))
-    told["mood"] = "sunny"
-    told["body"]["mood"] = "sunny"
-    payload = msgspec.msgpack.encode(told)
+    reported = msgspec.to_builtins(_envelope(SELLER), builtin_types=(bytes,))
+    reported["mood"] = "sunny"
+    reported["body"]["mood"] = "sunny"
+    payload = msgspec.msgpack.encode(reported)
     assert unseal(SELLER.sign(payload) + payload) == _envelope(SELLER)
 
 
 def test_an_unknown_term_is_refused() -> None:
     """Nobody signs terms of which it understands only a part."""
     envelope = msgspec.structs.replace(_envelope(SELLER), body=Propose(terms=TERMS))
-    told = msgspec.to_builtins(envelope, builtin_types=(bytes,))
-    told["body"]["terms"]["surcharge"] = 1
-    payload = msgspec.msgpack.encode(told)
+    reported = msgspec.to_builtins(envelope, builtin_types=(bytes,))
+    reported["body"]["terms"]["surcharge"] = 1
+    payload = msgspec.msgpack.encode(reported)
     with pytest.raises(FrameError, match="unknown field `surcharge`"):
         unseal(SELLER.sign(payload) + payload)
 

@@ -287,10 +287,10 @@ def test_a_receipt_is_only_a_hint() -> None:
     for word in (receipt, failure):
         for scene in (started_buyer(), delivering_buyer(), stopping_buyer()):
             is_unused = word is failure and scene.memory.state is State.STARTED
-            told = scene >> Hears(word)
-            told = told << Says(Cancel) if is_unused else told
+            reported = scene >> Hears(word)
+            reported = reported << Says(Cancel) if is_unused else reported
             assert (
-                told
+                reported
                 << AskLedger(transaction=HOLD_ID)
                 << State.CLOSING
                 >> Hears(word)

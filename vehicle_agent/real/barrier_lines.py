@@ -45,22 +45,22 @@ class BarrierLines:
         self._latest_opening_us = 0
         self._latest_opened: Approach | None = None
 
-    def tell_if_late(self, approach: Approach, *, was_open: bool) -> None:
+    def explain_if_late(self, approach: Approach, *, was_open: bool) -> None:
         """Explain an opening for which the driver may have waited."""
         name, self._latest_opening_us = approach.advert.agent, self._clock.now_us()
         self._latest_opened = approach
         late = f"The barrier of {name} may have opened late"
         if self._has_restarted and not was_open and not self._signals.was_seen_moving:
-            self._lines.tell_once(f"{late}: the agent was not running.", name)
+            self._lines.show_once(f"{late}: the agent was not running.", name)
         if approach.reads_plates:
             return
         if was_open:
-            self._lines.tell_once(f"Asked {name} to open again: {OPENING_USED}.", name)
+            self._lines.show_once(f"Asked {name} to open again: {OPENING_USED}.", name)
         elif self._signals.has_rare_positions:
             cause = "it has no camera, and the car reports its position rarely"
-            self._lines.tell_once(f"{late}: {cause}.", name)
+            self._lines.show_once(f"{late}: {cause}.", name)
 
-    def tell_refusal(self, approach: Approach, error: Exception) -> None:
+    def explain_refusal(self, approach: Approach, error: Exception) -> None:
         """Explain a refusal, unless the car has probably driven on since an opening."""
         reason: object = error
         is_plain_refusal = CarTroubleKind.of(error) is None and cause_of(error) not in WAITING
@@ -74,16 +74,16 @@ class BarrierLines:
         kind = CarTroubleKind.QUEUE if cause_of(error) in WAITING else CarTroubleKind.BARRIER
         self._lines.not_bought(approach.seller, reason, kind)
 
-    async def tell_if_waiting(self, approach: Approach) -> None:
+    async def explain_if_waiting(self, approach: Approach) -> None:
         """Explain a barrier at which the car may wait, although no request is being refused."""
         if self._places.opened_us(approach):
-            self._tell_if_left_behind(approach)
+            self._explain_if_left_behind(approach)
         elif approach.kind == "exit":
-            await self._tell_if_without_stay(approach)
+            await self._explain_if_without_stay(approach)
         else:
-            await self._tell_if_shut(approach)
+            await self._explain_if_shut(approach)
 
-    async def _tell_if_without_stay(self, approach: Approach) -> None:
+    async def _explain_if_without_stay(self, approach: Approach) -> None:
         """Explain an exit that is not asked, because the agent has not opened the entry."""
         signals, advert = self._signals, approach.advert
         has_stood = max(approach.began_us, signals.moved_us) < self._ago(OPEN_AGAIN_S)
@@ -95,13 +95,13 @@ class BarrierLines:
         if any(map(self._car.faces, entries)) or not await self._sellers.has(advert):
             return
         if any(map(self._car.faces, approach.barriers)):
-            self._lines.tell_once(
+            self._lines.show_once(
                 f"If the car waits at the exit of {advert.agent}, pay by phone or call the staff:"
                 f" the agent has no parking session there; {self._why_unnoticed(advert)}.",
                 advert.agent,
             )
 
-    def tell_unnoticed_exit(self, advert: Advert) -> None:
+    def explain_unnoticed_exit(self, advert: Advert) -> None:
         """Explain a stay that has only ended when the car was seen far away."""
         cause = self._why_unnoticed(advert)
         self._lines.tell(
@@ -117,7 +117,7 @@ class BarrierLines:
             cause = "perhaps its camera has not read the car's plate"
         return f"{cause}, or the agent was not running" if self._has_restarted else cause
 
-    async def _tell_if_shut(self, approach: Approach) -> None:
+    async def _explain_if_shut(self, approach: Approach) -> None:
         """Explain a barrier at which the car may wait, although its position does not show that."""
         signals, advert = self._signals, approach.advert
         if approach.refused_us or signals.last(CarValue.PLUGGED):
@@ -140,13 +140,13 @@ class BarrierLines:
         position = (
             "is too old" if signals.age_s > OPEN_AGAIN_S else "does not show it standing there"
         )
-        self._lines.tell_once(
+        self._lines.show_once(
             f"If the car waits at {advert.agent}, pay by phone or call the staff: {camera}, and the"
             f" car's position {position}.",
             advert.agent,
         )
 
-    def _tell_if_left_behind(self, approach: Approach) -> None:
+    def _explain_if_left_behind(self, approach: Approach) -> None:
         """Explain a barrier without a camera that has opened, but perhaps for another car."""
         signals, name = self._signals, approach.advert.agent
         if approach.reads_plates or self._places.opened_us(approach) >= self._ago(LEFT_BEHIND_S):
@@ -158,9 +158,9 @@ class BarrierLines:
         stands = signals.is_fresh and signals.is_standing and signals.moved_us <= signals.located_us
         if stands and any(map(self._car.is_before, approach.barriers)):
             line = f"If the car still waits at {name}, call the staff: {OPENING_USED}."
-            self._lines.tell_once(line, name)
+            self._lines.show_once(line, name)
 
-    async def tell_if_unseen(self, watched: Container[tuple[bytes, str]]) -> None:
+    async def explain_if_unseen(self, watched: Container[tuple[bytes, str]]) -> None:
         """Explain a barrier that is not asked, because a restart has lost the car's arrival."""
         if not self._has_restarted:
             return
@@ -175,7 +175,7 @@ class BarrierLines:
             is_watched = any((advert.public_key, each) in watched for each in kinds)
             is_missed = not is_watched and any(map(self._car.is_before, ahead))
             if is_missed and await self._sellers.has(advert):
-                self._lines.tell_once(
+                self._lines.show_once(
                     f"If the car waits at {advert.agent}, pay by phone or call the staff: the agent"
                     " was not running, and has not seen the car move since.",
                     advert.agent,

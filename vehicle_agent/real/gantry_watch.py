@@ -66,7 +66,7 @@ class GantryWatch:
                 if at_us is not None and (not is_slow_source or leg.has_end_near(advert.gantry)):
                     await self._add_crossing(advert, at_us)
                 elif leg.time_s > SLOW_LEG_S and leg.may_have_crossed(advert.gantry):
-                    await self._tell_of_gap(advert, leg)
+                    await self._report_gap(advert, leg)
 
     async def keep_adverts(self) -> None:
         """Save the adverts of listed sellers, and warn of gantries that the car would miss."""
@@ -94,7 +94,7 @@ class GantryWatch:
             self._crossed[advert.agent] = (self._leg_count, at_us)
             await self._crossings.add_seen(advert, at_us=at_us)
 
-    async def _tell_of_gap(self, advert: Advert, leg: PathLeg) -> None:
+    async def _report_gap(self, advert: Advert, leg: PathLeg) -> None:
         if await self._sellers.has(advert):
             self._lines.tell(
                 f"Nothing bought at {advert.agent}: no positions came for {leg.time_s:.0f} s near"

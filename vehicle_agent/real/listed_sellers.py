@@ -66,16 +66,16 @@ class ListedSellers:
     """The owner's list, given as entries or as the name of a file.
 
     Args:
-        tell: Shows the owner a line about a seller, unless it is a repetition.
+        report: Shows the owner a line about a seller, unless it is a repetition.
 
     Raises:
         InputError: The file is invalid.
     """
 
     def __init__(
-        self, sellers: tuple[str, ...] | str, runtime: Runtime, tell: Callable[[str, str], None]
+        self, sellers: tuple[str, ...] | str, runtime: Runtime, report: Callable[[str, str], None]
     ) -> None:
-        self._runtime, self._tell = runtime, tell
+        self._runtime, self._emit = runtime, report
         self._file = Path(sellers) if isinstance(sellers, str) else None
         self._entries = read_sellers(self._file) if self._file else [*map(checked_entry, sellers)]
         self._changed_ns = 0
@@ -104,7 +104,7 @@ class ListedSellers:
         entry = list_entry(advert)
         line = f"{self._file}: {entry}" if self._file else f'sellers: "{entry}",'
         why = "it is listed with another key" if self.named(advert.agent) else "it is not listed"
-        self._tell(
+        self._emit(
             f"Nothing bought at {advert.agent}: {why}. If you trust it, add this line to {line}",
             advert.agent,
         )
@@ -116,4 +116,4 @@ class ListedSellers:
                 self._changed_ns = changed_ns
                 self._entries = read_sellers(self._file)
         except (OSError, InputError) as error:
-            self._tell(f"The earlier list of sellers still applies: {error}", "")
+            self._emit(f"The earlier list of sellers still applies: {error}", "")

@@ -35,7 +35,7 @@ class OwnerLines:
         """Show a line."""
         self._show(visible(line))  # It may contain a seller's words.
 
-    def tell_once(self, line: str, seller: str = "") -> None:
+    def show_once(self, line: str, seller: str = "") -> None:
         """Show a line, unless it was shown since the latest `allow_repeats` for its seller."""
         if self._is_new(line, seller):
             self.tell(line)

@@ -699,7 +699,7 @@ _COMMAS = re.compile(r'("(?:[^"\\]|\\.)*")|(?<=[\[{]),+|,(?=[,\]}])')
 def _decode_invalid_json(frame: str) -> list[Any] | None:
     """Read an answer, or a message about a transaction, despite `NaN` or superfluous commas.
 
-    Return None for any other message; its sender is told that it is not valid JSON.
+    Return None for any other message; its sender learns that it is not valid JSON.
     """
     try:
         text = _COMMAS.sub(lambda match: match[1] or "", frame)

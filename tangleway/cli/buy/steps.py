@@ -64,7 +64,7 @@ class Checkout(PurchaseLoop):
         """Whether to ask if the right car charges. Another car may be plugged in before the
         buyer's, or after the buyer has given up."""
 
-    def _tell(self, news: str) -> None:
+    def _emit(self, news: str) -> None:
         remark(news)
 
     async def _begin(self, visit: Visit) -> RunningPurchase:

@@ -32,7 +32,7 @@ from tangleway.cli.ledger.operators import (
 )
 from tangleway.cli.ledger.town_services import run_broker, watch_town
 from tangleway.cli.running.local_ledger import node_part
-from tangleway.cli.running.part_runner import PartRunner, tell
+from tangleway.cli.running.part_runner import PartRunner, emit
 from tangleway.cli.watching.alert_service import AlertService, serving_metrics
 from tangleway.node import NodeSettings
 from tangleway.node.cosigning import read_changes, save_change
@@ -88,7 +88,7 @@ def run(
         code = asyncio.run(MachineRunner(inner, machine, recipient).run(prometheus))
     else:
         code = asyncio.run(_run_alone(folder, inner, recipient, prometheus=prometheus))
-    tell(f"{invitation.network} has stopped")
+    emit(f"{invitation.network} has stopped")
     return code
 
 

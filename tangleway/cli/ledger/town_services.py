@@ -13,7 +13,7 @@ from ledger_core import InputError
 from tangleway.cli.files.network_folder import POLICY
 from tangleway.cli.ledger.operators import node_folder
 from tangleway.cli.ledger.town_watch import TownWatch
-from tangleway.cli.running.part_runner import tell
+from tangleway.cli.running.part_runner import emit
 from tangleway.cli.terminal.lines import say
 from tangleway.cli.watching.alert_service import AlertService
 from tangleway.dashboard.headless import BrokerTarget, LedgerTarget, Targets
@@ -60,7 +60,7 @@ async def run_broker(folder: Path, is_open: asyncio.Event, *, machine: int = 1) 
             greet()
             is_open.set()
             broker = await _next_login(inner, broker)
-        greet = partial(tell, "the broker has its new password")
+        greet = partial(emit, "the broker has its new password")
 
 
 async def check_broker(folder: Path, *, machine: int) -> None:

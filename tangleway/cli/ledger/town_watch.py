@@ -14,7 +14,7 @@ from tangleway.basics.alerts import Alert, AlertCode, fault_alerts, merged
 from tangleway.basics.town_findings import FINDINGS_MAX, TOWN, TownFindings, unreachable_alert
 from tangleway.cli.ledger.dialing import SellerDialer
 from tangleway.cli.ledger.town_memory import TownMemory
-from tangleway.cli.running.part_runner import tell
+from tangleway.cli.running.part_runner import emit
 from tangleway.cli.watching.alert_service import AlertService
 from tangleway.dashboard.headless import LiveViewer, Targets
 from tangleway.dashboard.model import (
@@ -142,12 +142,12 @@ class TownWatch:
     def _print_changes(self) -> None:
         present = self._model.alerts.present
         for each in merged(each for key, each in present.items() if key not in self._printed):
-            tell(f"alert: {each.subject}: {each.text}")
+            emit(f"alert: {each.subject}: {each.text}")
         self._printed |= present
         absent = self._printed.keys() - present.keys()
         ended = sorted(key for key in absent if not may_last(self._model, self._printed[key]))
         for each in merged(map(self._printed.pop, ended)):
-            tell(f"alert is over: {each.subject}: {each.text}")
+            emit(f"alert is over: {each.subject}: {each.text}")
 
     def _address_of(self, seller: ShownAgent) -> Address:
         return Address(self._network, seller.role, seller.topic_name)

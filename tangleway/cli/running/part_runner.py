@@ -112,7 +112,7 @@ class PartRunner:
             await asyncio.sleep(LOG_INTERVAL_S)
             for log in self._logs.values():
                 for line in log.new_warnings():
-                    tell(line)
+                    emit(line)
 
     def _report(self, event: ProcessEvent) -> None:
         self._observe(event)
@@ -120,7 +120,7 @@ class PartRunner:
             case ProcessReady(name, process_id):
                 again = " again" if name in self._started else ""
                 self._started.add(name)
-                tell(f"{name} runs{again} (process {process_id})")
+                emit(f"{name} runs{again} (process {process_id})")
             case ProcessDied(name, _, last_line) if is_hopeless(event):
                 warn(f"{name} has stopped, and a restart would not help: {last_line}")
             case ProcessDied(name, "signal SIGKILL") if self.frozen_s(name) >= FROZEN_S:
@@ -130,7 +130,7 @@ class PartRunner:
                 warn(f"{name} has died ({how}{reason}); restarting it")
 
 
-def tell(line: str) -> None:
+def emit(line: str) -> None:
     """Print a line with the time."""
     with suppress(OSError):  # The parts go on if the terminal or pipe is closed.
         say(f"{time.strftime('%H:%M:%S')} {line}")
@@ -138,4 +138,4 @@ def tell(line: str) -> None:
 
 def warn(line: str) -> None:
     """Print a warning with the time."""
-    tell(f"warning: {line}")
+    emit(f"warning: {line}")

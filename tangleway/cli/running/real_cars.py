@@ -191,16 +191,16 @@ async def _run_fleet(files: Sequence[Path]) -> None:
 
 
 async def _run_car(file: Path, label: str, *, on_ready: Callable[[], object]) -> None:
-    def tell(line: str) -> None:
+    def report(line: str) -> None:
         say(f"{datetime.now().astimezone():%Y-%m-%d %H:%M:%S}  {label}{line}")
 
     if (data := load(file, CarSettings, environment={}).data) is None or data.is_program:
         raise InputError(
             f"{file} has no table [data] with a source: name that of the car's signals"
         )
-    async with Vehicle.open(file, tell=tell):
+    async with Vehicle.open(file, tell=report):
         on_ready()
-        tell("The car is ready, and pays its listed sellers by itself.")
+        report("The car is ready, and pays its listed sellers by itself.")
         await asyncio.Event().wait()
 
 

@@ -12,7 +12,7 @@ from tangleway.basics.whole_files import write_whole
 from tangleway.cli.files.network_folder import BROKER
 from tangleway.cli.files.site_folder import GENESIS
 from tangleway.cli.ledger.new import OWN_LEDGER_NUMBER
-from tangleway.cli.running.part_runner import tell, warn
+from tangleway.cli.running.part_runner import emit, warn
 from tangleway.cli.site.site_file import PartSettings, read_parts
 from tangleway.kiosk import has_open_business
 from tangleway.node import read_genesis
@@ -62,7 +62,7 @@ def _keep_credit(card: Path, *, folder: Path) -> None:
     write_whole(folder / NETWORK_CARD, card.read_bytes())
     for name in (INVITATION, SAVED_NETWORK):
         (folder / name).unlink(missing_ok=True)
-    tell(
+    emit(
         "the kiosk needs no credit any more: to get the rest back, run tangleway ledger cash-out"
         f" {folder / NETWORK_CARD}"
     )

@@ -41,7 +41,7 @@ def release(station: StationName, *, site: SitePath = None, json: Json = False) 
     settings = load(found.settings_file, ChargerSettings)
     journal = found.journal if found.journal.exists() else None
     work = release_without_site(
-        settings, station, journal_file=journal, clock=SystemClock(), tell=remark
+        settings, station, journal_file=journal, clock=SystemClock(), report=remark
     )
     return print_reply(asyncio.run(work), json=json)
 

@@ -19,7 +19,7 @@ from tangleway.node.operators import NetworkFollower
 from tangleway.wallet import Payment, Teller
 
 SILENCE_S = 2.0
-"""How long a node may take to answer before the user is told about the wait. [s]"""
+"""How long a node may take to answer before the user is informed about the wait. [s]"""
 
 _T = TypeVar("_T")
 

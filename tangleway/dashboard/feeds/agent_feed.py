@@ -20,7 +20,7 @@ from tangleway.dashboard.observed import (
 from tangleway.node.operators import NetworkFollower
 from tangleway.runtime import Advert, BrokerNews, BrokerSettings, Clock, News, watch_network
 
-Tell = Callable[[Observation], None]
+Reporter = Callable[[Observation], None]
 """Receives an observation, and must return at once."""
 
 BEAT_S = 1.0
@@ -58,7 +58,7 @@ class AgentFeed:
         self,
         target: BrokerTarget,
         *,
-        tell: Tell,
+        report: Reporter,
         clock: Clock,
         follower: NetworkFollower | None = None,
         owner: Owner | None = None,
@@ -66,7 +66,7 @@ class AgentFeed:
         self._place = BrokerSettings(url=target.url).place
         self._follower, self._owner = follower, owner
         self._target = target
-        self._report = tell
+        self._report = report
         self._clock = clock
         self._is_up = False
         self._retained: dict[tuple[type, str, str], AdvertSeen | AgentStateSeen] = {}

@@ -17,7 +17,7 @@ from tangleway.dashboard.run_files import RunCard, read_card
 from tangleway.node.operators import NetworkFollower
 from tangleway.runtime import BrokerSettings, Clock, end_tasks
 
-Tell = Callable[[Observation], None]
+Reporter = Callable[[Observation], None]
 """Receives an observation, and must return at once."""
 
 
@@ -69,8 +69,8 @@ def targets_of(folder: Path) -> Targets:
 class Feeds:
     """Observes all sources during an `async with` block."""
 
-    def __init__(self, targets: Targets, *, tell: Tell, clock: Clock) -> None:
-        self._targets, self._report, self._clock = targets, tell, clock
+    def __init__(self, targets: Targets, *, report: Reporter, clock: Clock) -> None:
+        self._targets, self._report, self._clock = targets, report, clock
         self._ledger: LedgerFeed | None = None
         self._tasks: list[asyncio.Task[None]] = []
 
@@ -80,21 +80,21 @@ class Feeds:
         Raises:
             InputError: The policy is invalid.
         """
-        targets, tell, clock, runs = self._targets, self._report, self._clock, []
+        targets, report, clock, runs = self._targets, self._report, self._clock, []
         policy_file = targets.ledger.policy_file if targets.ledger else None
         follower = NetworkFollower(policy_file) if policy_file else None
         if targets.ledger is not None:
-            self._ledger = LedgerFeed(targets.ledger, tell=tell, clock=clock, follower=follower)
+            self._ledger = LedgerFeed(targets.ledger, report=report, clock=clock, follower=follower)
             runs.append(self._ledger.run)
         if targets.broker is not None:
             agents = AgentFeed(
-                targets.broker, tell=tell, clock=clock, follower=follower, owner=targets.owner
+                targets.broker, report=report, clock=clock, follower=follower, owner=targets.owner
             )
             runs.append(agents.run)
         if targets.run is not None:
-            runs.append(RunFeed(*targets.run, tell=tell, clock=clock).run)
+            runs.append(RunFeed(*targets.run, report=report, clock=clock).run)
         if targets.reports:
-            runs.append(partial(follow_reports, targets.reports, tell=tell, clock=clock))
+            runs.append(partial(follow_reports, targets.reports, emit=report, clock=clock))
         self._tasks = [asyncio.create_task(run()) for run in runs]
         return self
 

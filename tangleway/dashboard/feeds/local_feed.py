@@ -14,7 +14,7 @@ ReportReaders = Mapping[str, Callable[[], LocalReport]]
 
 
 async def follow_reports(
-    readers: ReportReaders, *, tell: Callable[[Observation], None], clock: Clock
+    readers: ReportReaders, *, emit: Callable[[Observation], None], clock: Clock
 ) -> None:
     """Pass on each report that has changed, until cancelled."""
     known: dict[str, LocalReport] = {}
@@ -22,6 +22,6 @@ async def follow_reports(
         reports = await asyncio.to_thread(lambda: {name: read() for name, read in readers.items()})
         for name, report in reports.items():
             if report != known.get(name):
-                tell(ReportRead(at_us=clock.now_us(), agent=name, report=report))
+                emit(ReportRead(at_us=clock.now_us(), agent=name, report=report))
         known = reports
         await clock.sleep(READ_INTERVAL_S)

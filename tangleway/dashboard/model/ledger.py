@@ -5,7 +5,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from tangleway.dashboard.observed import LedgerState, MetricsTold
+from tangleway.dashboard.observed import LedgerState, MetricsReported
 from tangleway.dashboard.plain_text import NAME_LENGTH_MAX, plain
 
 WAITS_KEPT = 512
@@ -64,7 +64,7 @@ class ShownLedger(msgspec.Struct, kw_only=True):
     """The validators that no longer answer the node."""
     ordered_by: str = ""
     """Name of the node's operator; empty if it is unknown."""
-    metrics: MetricsTold | None = None
+    metrics: MetricsReported | None = None
     """The node's latest metrics."""
     waits_ms: list[float] = []
     """How long each of the latest records waited until a quorum had signed it. [ms]"""
@@ -117,7 +117,7 @@ class ShownLedger(msgspec.Struct, kw_only=True):
         for name in state.signers:
             self._record_signature(name, state.final_size, state.at_us)
 
-    def update_metrics(self, metrics: MetricsTold) -> bool:
+    def update_metrics(self, metrics: MetricsReported) -> bool:
         """Update the metrics; return whether the node has restarted."""
         is_new_start = bool(self.boot) and metrics.boot != self.boot
         self.restarts += is_new_start

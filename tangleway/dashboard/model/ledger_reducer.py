@@ -13,7 +13,7 @@ from tangleway.dashboard.observed import (
     CheckpointSigned,
     EventsLost,
     LedgerState,
-    MetricsTold,
+    MetricsReported,
     RecordsAccepted,
     RecordsFinal,
     RecordsRefused,
@@ -130,7 +130,7 @@ def apply_alarm(model: Model, alarm: AlarmRaised) -> None:
         model.add_log_line(about, f"{problem} ({message})" if problem else message, Level.ERROR)
 
 
-def apply_metrics(model: Model, metrics: MetricsTold) -> None:
+def apply_metrics(model: Model, metrics: MetricsReported) -> None:
     """Update the node's metrics."""
     if model.ledger.update_metrics(metrics):
         model.add_log_line("ledger", "the node has restarted", Level.WARN)
@@ -166,7 +166,7 @@ def _waits_us(new: Iterable[Tx], at_us: int) -> list[int]:
     return [at_us - tx.at_us for tx in new if tx.at_us and tx.kind != "genesis"][::-1]
 
 
-HEARTBEATS = frozenset({MetricsTold, AccountSeen})
+HEARTBEATS = frozenset({MetricsReported, AccountSeen})
 """Observations that arrive regularly, even if nothing has changed. So they do not count as news."""
 
 REDUCERS: dict[type, Callable[[Model, Any], None]] = {
@@ -176,7 +176,7 @@ REDUCERS: dict[type, Callable[[Model, Any], None]] = {
     RecordsFinal: apply_finality,
     CheckpointSigned: apply_signers,
     AlarmRaised: apply_alarm,
-    MetricsTold: apply_metrics,
+    MetricsReported: apply_metrics,
     EventsLost: apply_lost_events,
     AccountSeen: apply_account,
 }

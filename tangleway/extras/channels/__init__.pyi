@@ -13,7 +13,7 @@ from .agents import (
 from .bays import (
     BAYS as BAYS,
     BayCount as BayCount,
-    tells_of_bays as tells_of_bays,
+    is_about_bays as is_about_bays,
 )
 from .commitments import (
     COMMIT_EVERY_S as COMMIT_EVERY_S,
@@ -47,7 +47,7 @@ from .frames import (
     open_message as open_message,
     split_messages as split_messages,
 )
-from .old_names.aliases import DataTrade as DataTrade
+from .old_names.aliases import DataTrade as DataTrade, tells_of_bays as tells_of_bays
 from .publisher import (
     Publisher as Publisher,
     SliceNumbers as SliceNumbers,

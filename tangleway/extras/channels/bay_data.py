@@ -15,8 +15,8 @@ from tangleway.extras.channels import (
     PUBLISHER_ROLE,
     BayCount,
     ChannelMessage,
+    is_about_bays,
     read_and_pay,
-    tells_of_bays,
 )
 from tangleway.negotiation import Needs, Service, Terms, Usage
 from tangleway.runtime import Advert, BuyerSession, BuyerSessions, Runtime, end_tasks
@@ -85,7 +85,7 @@ class BayData:
             centre_m=centre_m,
             radius_m=within_m,
             count=PUBLISHERS_ASKED_MAX,
-            suits=tells_of_bays,
+            suits=is_about_bays,
         )
         # If a publisher disappears, its hold does not last longer than this.
         needs = Needs(messages=COUNTS, time_s=math.ceil(LISTEN_S * self._runtime.clock.speed))

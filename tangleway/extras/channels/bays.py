@@ -24,6 +24,6 @@ class BayCount(msgspec.Struct, frozen=True, kw_only=True):
     """Number of all bays."""
 
 
-def tells_of_bays(advert: Advert) -> bool:
+def is_about_bays(advert: Advert) -> bool:
     """Return whether a publisher's channel is about free bays."""
     return advert.details.get("tells") == BAYS

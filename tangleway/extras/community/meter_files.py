@@ -303,7 +303,7 @@ class _TableReader:
         table.has_counts_at_ends = ends_at_a_count(columns[0], likely[columns[0].meter])
         kind = self._kind_of_values(columns)
         # One heading such as "consumption" may stand above the values of roofs, too.
-        tells_both = {each.direction for each in columns} >= set(Direction)
+        has_both = {each.direction for each in columns} >= set(Direction)
         groups: defaultdict[tuple[str, Direction | None], list[ValueColumn]] = defaultdict(list)
         for each in columns:
             groups[each.meter, each.direction].append(each)
@@ -316,7 +316,7 @@ class _TableReader:
             key = meter or self._meter_outside(direction)
             source = msgspec.structs.replace(source, meter=self._meters.ids[key])
             is_sure = bool(stated) and (
-                tells_both or (stated is Direction.FEEDS and len(chosen) == 1)
+                has_both or (stated is Direction.FEEDS and len(chosen) == 1)
             )
             self._add_directed(source, energy, quality=quality, stated=direction, is_sure=is_sure)
 

@@ -40,8 +40,8 @@ def run(options: Options) -> list[Result]:
         ``signatures.sodium``; and, if the vector engine can run, ``signatures.cached`` and
         ``signatures.new``.
     """
-    tell, runs = options.progress, options.runs
-    tell(0, runs, "signing")
+    report, runs = options.progress, options.runs
+    report(0, runs, "signing")
     known, new = Town().independent(BATCH_MAX), _signed_by_new_keys(NEW_KEYS)
     few = known[:_PEER_RECORDS]
     figures: dict[str, list[tuple[float, float]]] = {}
@@ -53,12 +53,12 @@ def run(options: Options) -> list[Result]:
 
     with one_core():
         for done in range(runs):
-            tell(done, runs, "engine sodium")
+            report(done, runs, "engine sodium")
             with chosen_engine("sodium"):
                 measure_beside_pynacl("signatures.sodium", lambda: _verify_rate(few, SODIUM))
             try:
                 with chosen_engine("lanes"):
-                    tell(done, runs, "engine lanes")
+                    report(done, runs, "engine lanes")
                     measure_beside_pynacl("signatures.new", lambda: _rate_of_one_pass(new))
                     _rate_of_one_pass(known)  # the engine prepares tables at a key's second use
                     _rate_of_one_pass(known)
@@ -66,8 +66,8 @@ def run(options: Options) -> list[Result]:
                         "signatures.cached", lambda: _verify_rate(known, BATCH_MAX)
                     )
             except EngineError as error:
-                tell(done, runs, str(error))
-    tell(runs, runs, "done")
+                report(done, runs, str(error))
+    report(runs, runs, "done")
     return [
         summarize(
             name,

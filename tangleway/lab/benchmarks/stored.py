@@ -49,7 +49,7 @@ def run_verify(options: Options) -> list[Result]:
         DamagedError: The audit found a fault.
     """
     records = AUDITED_QUICK if options.is_quick else AUDITED
-    runs, tell = options.runs, options.progress
+    runs, report = options.runs, options.progress
     traffic = Traffic()
     rates, beside = [], []
     with tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name:
@@ -58,7 +58,7 @@ def run_verify(options: Options) -> list[Result]:
 
         sample = traffic.combined_payments(1_024)
         for done in range(runs):
-            tell(done, runs, f"judging {records:,} transactions")
+            report(done, runs, f"judging {records:,} transactions")
             beside.append(verify_rate(sample))
             begin_s = time.perf_counter()
             result = audit(site.node.data, policy=site.policy, engine=options.engine)
@@ -66,7 +66,7 @@ def run_verify(options: Options) -> list[Result]:
             if not result.ok:
                 raise DamagedError(f"The audit found something wrong: {result.reason}")
 
-    tell(runs, runs, "done")
+    report(runs, runs, "done")
     return [summarize("verify.rate", rates, unit="records/s", peer_name=PEER, peer_figures=beside)]
 
 
@@ -77,7 +77,7 @@ def run_restart(options: Options) -> list[Result]:
         ``restart.seconds``: from the start of the process to the first answer.
     """
     records = KILLED_WITH_QUICK if options.is_quick else KILLED_WITH
-    runs, tell = options.runs, options.progress
+    runs, report = options.runs, options.progress
     traffic = Traffic()
     found, beside = [], []
     with tempfile.TemporaryDirectory(dir=options.folder, prefix="tangleway-bench-") as name:
@@ -91,11 +91,11 @@ def run_restart(options: Options) -> list[Result]:
             # refuse later ones, because their accounts' sequence numbers would have gaps.
             in_hand = traffic.combined_payments(IN_HAND)
             for done in range(runs):
-                tell(done, runs, f"restarting with {records:,} transactions")
+                report(done, runs, f"restarting with {records:,} transactions")
                 beside.append(_time_restart_s(empty, []))
                 found.append(_time_restart_s(full, in_hand))
 
-    tell(runs, runs, "done")
+    report(runs, runs, "done")
     return [summarize("restart.seconds", found, unit="s", peer_name=EMPTY, peer_figures=beside)]
 
 

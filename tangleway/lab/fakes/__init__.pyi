@@ -10,7 +10,7 @@ from .device import (
     FakeDevice as FakeDevice,
     FakeKind as FakeKind,
     FakeSetup as FakeSetup,
-    Tell as Tell,
+    Reporter as Reporter,
 )
 from .errors import (
     FakeAwayError as FakeAwayError,

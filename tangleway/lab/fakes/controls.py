@@ -5,7 +5,7 @@
 
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 
-from tangleway.lab.fakes.device import Control, Tell
+from tangleway.lab.fakes.device import Control, Reporter
 from tangleway.lab.fakes.errors import FakeOptionError
 from tangleway.lab.fakes.outlet_physics import OutletPhysics
 
@@ -89,7 +89,7 @@ async def obey(line: str, controls: Mapping[str, Control]) -> None:
 
 
 async def obey_lines(
-    lines: AsyncIterator[str], controls: Mapping[str, Control], tell: Tell
+    lines: AsyncIterator[str], controls: Mapping[str, Control], tell: Reporter
 ) -> None:
     """Run commands line by line, and report errors.
 

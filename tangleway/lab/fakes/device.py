@@ -13,7 +13,7 @@ from typing import Protocol
 from tangleway.lab.fakes.errors import FakeOptionError
 from tangleway.runtime import Clock
 
-Tell = Callable[[str], None]
+Reporter = Callable[[str], None]
 """A function that prints a line for the user who watches the fake device."""
 
 POWER_W = 11_000
@@ -32,7 +32,7 @@ class FakeSetup:
     """Real time for the device's protocol, simulated time for its physics."""
     chance: random.Random
     """The device's random generator."""
-    tell: Tell
+    tell: Reporter
     """Prints messages for the user, for example at which address the device is connected."""
     power_w: int = POWER_W
     """Rated power of a charger's outlet. [W]"""

@@ -17,7 +17,7 @@ from ledger_core.units import US_PER_S
 from tangleway.lab.fakes.broker_connection import BrokerConnection
 from tangleway.lab.fakes.device import Control, FakeSetup
 from tangleway.lab.fakes.errors import FakeAwayError, FakeOptionError
-from tangleway.lab.fakes.gate_controls import contact_control, gate_controls, tell_moves
+from tangleway.lab.fakes.gate_controls import contact_control, gate_controls, print_moves
 from tangleway.lab.fakes.gate_physics import NEVER_S, GatePhysics
 from tangleway.runtime import run_until_first_done
 
@@ -114,7 +114,7 @@ class FakeShelly:
         """Publish a notification when the timer has switched the contact."""
         while True:
             await self._setup.clock.sleep(TICK_S)
-            tell_moves((self.gate,), self._setup.tell, name=self._setup.name)
+            print_moves((self.gate,), self._setup.tell, name=self._setup.name)
             if self.gate.is_on != self._published_on:
                 self._source = "timer"
                 self._begin_auto_timer()

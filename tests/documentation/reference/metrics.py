@@ -55,9 +55,9 @@ def metrics() -> str:
     return page(INTRODUCTION, *sections)
 
 
-def _table(told: Iterable[Metric]) -> str:
+def _table(reported: Iterable[Metric]) -> str:
     rows = (
         (f"`{full_name(each)}`", each.type, code(each._labelnames), each.documentation)
-        for each in told
+        for each in reported
     )
     return table(("metric", "type", "labels", "meaning"), rows)

@@ -55,7 +55,7 @@ def test_a_planted_error_is_found(planted, faults):
 )
 def test_a_true_line_names_the_cause_during_the_visit(line, is_true):
     (visit,) = failed(percent=50, is_asleep=True, lines=[line])
-    assert visit.is_told is is_true
+    assert visit.is_reported is is_true
 
 
 @pytest.mark.parametrize(
@@ -73,7 +73,7 @@ def test_a_swap_excuses_only_energy_at_the_other_cars_outlet(bought_wh, is_accep
 def test_a_crash_fails_each_visit_without_an_excuse():
     found = crashed_visits(Day(cars=[GOOD.plan]), KeyError())
     assert [each.service for each in found if each.fault] == ["toll", "park, cameras", "charge"]
-    assert not any(each.is_told or each.is_loss_accepted for each in found)
+    assert not any(each.is_reported or each.is_loss_accepted for each in found)
 
 
 @pytest.mark.parametrize("seed", [1, 2, 4, 5, 16, 120010])

@@ -36,9 +36,9 @@ def test_gantry_and_gate_are_judged(aside_m, planted, faults):
 
 
 @pytest.mark.parametrize(
-    ("at_s", "seller", "is_told"),
+    ("at_s", "seller", "is_reported"),
     [(950, "bridge", True), (700, "bridge", False), (950, "ring", False)],
 )
-def test_a_shut_gate_needs_a_line_about_that_crossing(at_s, seller, is_told):
+def test_a_shut_gate_needs_a_line_about_that_crossing(at_s, seller, is_reported):
     _, toll = judged(gate_wait_s=120, lines=[(at_s, f"{seller}: the agent was not running")])
-    assert toll.is_told is is_told
+    assert toll.is_reported is is_reported

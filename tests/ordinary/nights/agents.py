@@ -62,11 +62,11 @@ def _settings(stay, seller):
 async def _run_agent(garage, first):
     bay = garage.bays[first.outlet]
 
-    def tell(line):
+    def report(line):
         garage.note(bay.stay or first, line)
 
     await garage.until(first.comes - 0.08)
-    async with tw.Vehicle.open(tell=tell, **_settings(first, garage.site.name)) as car:
+    async with tw.Vehicle.open(tell=report, **_settings(first, garage.site.name)) as car:
         while True:
             car.report(latitude=GARAGE_AT[0], longitude=GARAGE_AT[1], speed_kmh=0, **_signals(bay))
             await wait(first.every_s)

@@ -92,17 +92,17 @@ class Bench(VirtualSite):
         self.first_wh = self.charger.outlet.energy_wh
         living = asyncio.create_task(self.charger.run())
         await world.begin()
-        telling = asyncio.create_task((story or plug_in)(self))
+        reporting = asyncio.create_task((story or plug_in)(self))
         self.cars_done = await world.until_done(limit_s)
         self.done_s = world.loop.time()
         self.alive = self.site.is_running
         await self.clock.sleep(5)
         self.left_w = self.charger.outlet.power_w
         self.sold = Sold.of(await self.end())
-        for task in (telling, living):
+        for task in (reporting, living):
             task.cancel()
-        await asyncio.wait({telling, living})
-        for task in (telling, living):
+        await asyncio.wait({reporting, living})
+        for task in (reporting, living):
             if not task.cancelled():
                 task.result()
 

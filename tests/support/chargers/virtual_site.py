@@ -114,9 +114,9 @@ class VirtualSite:
 
     async def end(self):
         """End the world, and return what the site's books say of each session."""
-        told = self.world.ledger.totals
+        reported = self.world.ledger.totals
         await self.world.end()
-        evidence = await evidence_of(self.world, told)
+        evidence = await evidence_of(self.world, reported)
         self.findings = (*check_all(evidence), no_agent_failed(self.world))
         return [each for each in evidence.sides if each.role is Role.SELLER]
 

@@ -8,7 +8,7 @@ from tangleway.dashboard.observed import (
     AgentStateSeen,
     AlarmRaised,
     LedgerState,
-    MetricsTold,
+    MetricsReported,
     Observation,
     Record,
     RecordsAccepted,
@@ -62,7 +62,7 @@ def records(
     second: float, *numbers: int, parents: tuple[int, ...] = (), kind: str = "transfer"
 ) -> RecordsAccepted:
     """Return accepted records, each on the same parents; position and id follow the number."""
-    told = tuple(
+    reported = tuple(
         Record(
             id=tx_id(number),
             position=number,
@@ -79,7 +79,7 @@ def records(
         ledger_at_us=at(second),
         first=numbers[0],
         count=len(numbers),
-        records=told,
+        records=reported,
     )
 
 
@@ -100,9 +100,9 @@ def final(second: float, size: int, *names: str) -> RecordsFinal:
     )
 
 
-def metrics(second: float, **more: object) -> MetricsTold:
+def metrics(second: float, **more: object) -> MetricsReported:
     """Return the node's word about itself."""
-    told = MetricsTold(
+    reported = MetricsReported(
         at_us=at(second),
         ledger_at_us=at(second),
         boot=1,
@@ -112,26 +112,26 @@ def metrics(second: float, **more: object) -> MetricsTold:
         holds=5,
         accepted_per_s=2.0,
     )
-    return replace(told, **more)
+    return replace(reported, **more)
 
 
 def ledger_state(second: float, **more: object) -> LedgerState:
     """Return the node's answer on how the ledger stands."""
-    told = LedgerState(
+    reported = LedgerState(
         at_us=at(second), network="demo", size=3, supply=SUPPLY, balances=SUPPLY, holds=0
     )
-    return replace(told, **more)
+    return replace(reported, **more)
 
 
 def began(second: float = 0, **more: object) -> RunBegan:
     """Return a runner's first word."""
-    told = RunBegan(
+    reported = RunBegan(
         at_us=at(second),
         title="Rush hour",
         agents=(("vehicle", "anna"), ("charger", "berta")),
         keys={key("anna"): "anna", key("berta"): "berta"},
     )
-    return replace(told, **more)
+    return replace(reported, **more)
 
 
 def news(second: float, agent: str, kind: str, /, **fields: object) -> AgentNews:
@@ -144,14 +144,14 @@ def session(second: float, state: str, /, **fields: object) -> AgentNews:
     """Return what one side tells of its dialogue: anna, unless `by` says berta."""
     agent = str(fields.pop("by", "anna"))
     is_buyer = agent == "anna"
-    told: dict[str, object] = {
+    reported: dict[str, object] = {
         "dialogue": "d1",
         "role": "buyer" if is_buyer else "seller",
         "partner": key("berta" if is_buyer else "anna"),
         "service": "charge",
         "state": state,
     }
-    return news(second, agent, "session", **(told | fields))
+    return news(second, agent, "session", **(reported | fields))
 
 
 def said(

@@ -215,19 +215,19 @@ def _session(
     second: float, sides: tuple[str, str], dialogue: str, state: str, /, **fields: object
 ) -> AgentNews:
     """Return what a buyer tells of its dialogue."""
-    told = {"dialogue": dialogue, "role": "buyer", "partner": key(sides[1]), "state": state}
-    return _news(second, sides[0], "session", **told, **fields)
+    reported = {"dialogue": dialogue, "role": "buyer", "partner": key(sides[1]), "state": state}
+    return _news(second, sides[0], "session", **reported, **fields)
 
 
 def _said(
     second: float, sides: tuple[str, str], sender: int, dialogue: str, /, **fields: object
 ) -> AgentNews:
     """Return what a side tells of a message that it has sent."""
-    told = {
+    reported = {
         "dialogue": dialogue,
         "role": ("buyer", "seller")[sender],
         "partner": key(sides[1 - sender]),
         "way": "sent",
         "at_us": at(second),
     }
-    return _news(second, sides[sender], "said", **told, **fields)
+    return _news(second, sides[sender], "said", **reported, **fields)

@@ -338,10 +338,10 @@ def _short(value: object) -> str:
     if isinstance(value, tuple):
         return f"({', '.join(map(_short, value))})"
     if isinstance(value, msgspec.Struct):
-        told = (
+        reported = (
             f"{each.name}={_short(getattr(value, each.name))}"
             for each in msgspec.structs.fields(value)
             if getattr(value, each.name) != each.default
         )
-        return f"{type(value).__name__}({', '.join(told)})"
+        return f"{type(value).__name__}({', '.join(reported)})"
     return repr(value)

@@ -78,18 +78,18 @@ class LiveFake:
         options: Mapping[str, str],
     ) -> "LiveFake":
         """Return a fake of one kind that does not live yet."""
-        told = asyncio.Event()
+        reported = asyncio.Event()
         fake: Any = find_fake(kind).load()(
             fake_setup(
                 url,
                 name=name,
                 clock=clock,
-                tell=lambda line: told.set(),
+                tell=lambda line: reported.set(),
                 power_w=power_w,
                 options=options,
             )
         )
-        return cls(fake, told)
+        return cls(fake, reported)
 
     @asynccontextmanager
     async def alive(self) -> AsyncIterator[None]:

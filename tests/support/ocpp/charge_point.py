@@ -54,7 +54,7 @@ class ChargePoint(Station):
             return "Preparing" if plug.began_at_s else "Available"
         return "Charging" if plug.power_w(self.now_s, self.ahead_s) else "SuspendedEVSE"
 
-    async def tell_state(self, plug, state=""):
+    async def report_state(self, plug, state=""):
         said = {"connectorId": plug.number, "errorCode": "NoError"}
         await self.tell("StatusNotification", said | {"status": state or self.state(plug)})
 
@@ -92,7 +92,7 @@ class ChargePoint(Station):
             "reason": reason,
         }
 
-    async def tell_meter(self, plug, context):
+    async def report_meter(self, plug, context):
         """Say what a meter shows."""
         await self.report("MeterValues", self.meter_payload(plug, context), attempts=1)
 
@@ -101,7 +101,7 @@ class ChargePoint(Station):
         while plug.transaction is transaction:
             await self.clock.sleep(float(self.keys["MeterValueSampleInterval"]))
             if plug.transaction is transaction:
-                await self.tell_meter(plug, "Sample.Periodic")
+                await self.report_meter(plug, "Sample.Periodic")
 
     async def start(self, plug, tag):
         """Begin a transaction; where the tag is refused, end it."""
@@ -124,7 +124,7 @@ class ChargePoint(Station):
         if answer is None or transaction is None:
             return
         transaction.id = answer["transactionId"]
-        await self.tell_state(plug)
+        await self.report_state(plug)
         self.later(self.samples(plug, transaction))
         if answer["idTagInfo"]["status"] != "Accepted" and self.ends_refused:
             await self.stop(plug, "DeAuthorized")
@@ -140,7 +140,7 @@ class ChargePoint(Station):
             return
         payload = self.close_transaction(plug, reason)
         await self.report("StopTransaction", payload)
-        await self.tell_state(plug, "Finishing")
+        await self.report_state(plug, "Finishing")
 
     def close_transaction(self, plug, reason):
         """Stop the power, and return the stop that is to be told."""
@@ -204,7 +204,7 @@ class ChargePoint(Station):
         """Wait for the cable as long as it waits, then start."""
         if self.plugged_after_s > CONNECTION_S:
             await self.clock.sleep(CONNECTION_S)
-            await self.tell_state(plug, "Available")
+            await self.report_state(plug, "Available")
             return
         await self.clock.sleep(self.plugged_after_s + self.start_delay_s)
         await self.start(plug, request["idTag"])
@@ -219,9 +219,9 @@ class ChargePoint(Station):
         for plug in plugs:
             match payload["requestedMessage"]:
                 case "MeterValues":
-                    self.later(self.tell_meter(plug, "Trigger"))
+                    self.later(self.report_meter(plug, "Trigger"))
                 case "StatusNotification":
-                    self.later(self.tell_state(plug))
+                    self.later(self.report_state(plug))
                 case "Heartbeat":
                     self.later(self.tell("Heartbeat", {}))
                 case "BootNotification":

@@ -42,7 +42,7 @@ class ChargingStation(Station):
         if answer is not None and self.takes_time:
             self.set_clock(self.own_s(answer["currentTime"]) - self.now_s)
 
-    async def tell_state(self, plug, state=""):
+    async def report_state(self, plug, state=""):
         state = state or ("Occupied" if plug.began_at_s else "Available")
         said = {"timestamp": self.date(), "connectorStatus": state}
         await self.tell("StatusNotification", said | {"evseId": plug.number, "connectorId": 1})
@@ -67,7 +67,7 @@ class ChargingStation(Station):
             "meterValue": [{"timestamp": self.date(), "sampledValue": self.sampled(plug, context)}],
         }
 
-    async def tell_event(self, plug, kind, trigger, **more):
+    async def report_event(self, plug, kind, trigger, **more):
         """Say what has happened in a transaction."""
         token = more.pop("token", None)
         payload = self.event_payload(plug, kind, trigger, **more)
@@ -80,7 +80,7 @@ class ChargingStation(Station):
         while plug.transaction is transaction:
             await self.clock.sleep(float(self.values["SampledDataCtrlr.TxUpdatedInterval"]))
             if plug.transaction is transaction:
-                await self.tell_event(plug, "Updated", "MeterValuePeriodic")
+                await self.report_event(plug, "Updated", "MeterValuePeriodic")
 
     def open_transaction(self, plug, token):
         """Let power flow in a new transaction."""
@@ -95,7 +95,7 @@ class ChargingStation(Station):
         self.open_transaction(plug, token)
         transaction = plug.transaction
         remote = {"remoteStartId": request["remoteStartId"]}
-        answer = await self.tell_event(plug, "Started", "RemoteStart", token=token, **remote)
+        answer = await self.report_event(plug, "Started", "RemoteStart", token=token, **remote)
         self.later(self.samples(plug, transaction))
         said = (answer or {}).get("idTokenInfo", {}).get("status", "Accepted")
         if said != "Accepted" and plug.transaction is transaction:
@@ -163,13 +163,16 @@ class ChargingStation(Station):
         """Take a charging profile (K01): one of a transaction names it."""
         number = payload["evseId"]
         plugs = [self.plugs[number]] if number else list(self.plugs.values())
-        told = payload["chargingProfile"]
+        reported = payload["chargingProfile"]
         running = [each.transaction.id for each in plugs if each.transaction]
-        if told["chargingProfilePurpose"] == TX and told.get("transactionId") not in running:
+        if (
+            reported["chargingProfilePurpose"] == TX
+            and reported.get("transactionId") not in running
+        ):
             return "Rejected"
         self.run()
         for plug in plugs:
-            plug.keep(self.read_profile(told))
+            plug.keep(self.read_profile(reported))
         return "Accepted"
 
     async def begin(self, plug, request):
@@ -185,11 +188,11 @@ class ChargingStation(Station):
             case "TransactionEvent":
                 running = [each for each in plugs if each.transaction]
                 for plug in running:
-                    self.later(self.tell_event(plug, "Updated", "Trigger"))
+                    self.later(self.report_event(plug, "Updated", "Trigger"))
                 return "Accepted" if running else "Rejected"
             case "StatusNotification":
                 for plug in plugs:
-                    self.later(self.tell_state(plug))
+                    self.later(self.report_state(plug))
                 return "Accepted"
         return "NotImplemented"
 

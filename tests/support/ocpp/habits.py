@@ -19,7 +19,7 @@ class AsksFirst(ChargePoint):
 class StationState(ChargePoint):
     """Its states are those of connector 0, the whole station; it has one connector."""
 
-    async def tell_state(self, plug, state=""):
+    async def report_state(self, plug, state=""):
         said = {"connectorId": 0, "errorCode": "NoError", "status": state or self.state(plug)}
         await self.tell("StatusNotification", said)
 
@@ -47,7 +47,7 @@ class OwnTag(ChargePoint):
         return super().start_payload(plug, tag) | {"idTag": "REMOTE"}
 
 
-class ToldTwice(ChargePoint):
+class ReportedTwice(ChargePoint):
     """Start and stop are told again though they were answered: the answer came late.
 
     Metron (dallmann-consulting/OCPP.Core issue 31), steve-community/steve issue 1294.

@@ -120,7 +120,7 @@ class PhasesInOrder(ChargePoint):
 class PhasesApart(PhasesInOrder):
     """Each comes in a message of its own, and start and stop say nothing of the register."""
 
-    async def tell_meter(self, plug, context):
+    async def report_meter(self, plug, context):
         said = self.meter_payload(plug, context)
         for value in said["meterValue"]:
             await self.report("MeterValues", said | {"meterValue": [value]}, attempts=1)
@@ -135,14 +135,14 @@ class PhasesApart(PhasesInOrder):
 class Intervals(ChargePoint):
     """Only what has flowed since the value before is told (1.6, 7.31: `.Interval`)."""
 
-    told_wh = 0.0
+    reported_wh = 0.0
 
     def sampled(self, plug, context):
         return [interval(self, plug) | {"context": context}]
 
     def open_transaction(self, plug, tag):
         payload = super().open_transaction(plug, tag)
-        self.told_wh = plug.register_wh
+        self.reported_wh = plug.register_wh
         return payload
 
     def start_payload(self, plug, tag):
@@ -164,18 +164,18 @@ class StandingDate(RegisterAlone):
         return said
 
 
-def third(told):
+def third(reported):
     """Return a third of a value, as text."""
-    return str(int(told["value"]) // 3)
+    return str(int(reported["value"]) // 3)
 
 
-def of_phase(told, phase):
+def of_phase(reported, phase):
     """Return a phase's part of a value."""
-    return told | {"phase": phase, "value": third(told)}
+    return reported | {"phase": phase, "value": third(reported)}
 
 
 def interval(station, plug):
     """Return what has flowed since the value before."""
     station.run()
-    flowed_wh, station.told_wh = plug.register_wh - station.told_wh, plug.register_wh
+    flowed_wh, station.reported_wh = plug.register_wh - station.reported_wh, plug.register_wh
     return {"value": f"{max(0.0, flowed_wh):.1f}", "unit": "Wh", "measurand": INTERVAL}

@@ -41,23 +41,23 @@ class OneStart:
     def now_s(self):
         return (self.clock.now_us() - BEGAN_US) / US_PER_S
 
-    async def tell_state(self, plug, state=""):
+    async def report_state(self, plug, state=""):
         if not self.is_operative:
             state = "Unavailable"
         elif not self.has_cable:
             state = "Available"
         elif plug.transaction is None:
             state = self.after_stop if self.is_used else self.with_cable
-        await super().tell_state(plug, state)
+        await super().report_state(plug, state)
 
     async def plug_in(self):
         self.has_cable, self.is_used = True, False
-        await self.tell_state(self.plug)
+        await self.report_state(self.plug)
 
     async def unplug(self):
         self.has_cable = False
         await self.stop(self.plug, "EVDisconnected")
-        await self.tell_state(self.plug)
+        await self.report_state(self.plug)
 
     def remote_start(self, payload):
         is_spent = self.has_cable and self.is_used
@@ -93,7 +93,7 @@ class OneStart:
 
     async def report_availability(self):
         await self.clock.sleep(0.5)
-        await self.tell_state(self.plug)
+        await self.report_state(self.plug)
 
     def signature(self, plug):
         """Return a stand-in for signed data, which names its transaction by its start."""

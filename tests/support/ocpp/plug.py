@@ -32,27 +32,27 @@ class Profile:
     lasts_s: float = math.inf
 
     @classmethod
-    def read(cls, told, schedule, *, starts_s, dc=False):
+    def read(cls, reported, schedule, *, starts_s, dc=False):
         """Return what a profile of either version says.
 
         Args:
-            told: The profile.
+            reported: The profile.
             schedule: Its schedule.
             starts_s: When that says it starts.
             dc: Whether amperes are those of a battery, where a watt is a matter of its voltage.
         """
         assert not (dc and schedule["chargingRateUnit"] == "A"), "direct current is told in watts"
         factor = PHASES_V if schedule["chargingRateUnit"] == "A" else 1
-        purpose = told["chargingProfilePurpose"]
+        purpose = reported["chargingProfilePurpose"]
         return cls(
-            id=told.get("chargingProfileId", told.get("id")),
+            id=reported.get("chargingProfileId", reported.get("id")),
             purpose=purpose if purpose in {TX, TX_DEFAULT} else MAXIMUM,
-            level=told["stackLevel"],
+            level=reported["stackLevel"],
             periods=tuple(
                 (each["startPeriod"], each["limit"] * factor)
                 for each in schedule["chargingSchedulePeriod"]
             ),
-            starts_s=starts_s if told["chargingProfileKind"] == "Absolute" else None,
+            starts_s=starts_s if reported["chargingProfileKind"] == "Absolute" else None,
             lasts_s=schedule.get("duration", math.inf),
         )
 

@@ -195,13 +195,13 @@ class Station:
             await self.boot()
         self._ready.set()
         for plug in self.plugs.values():
-            await self.tell_state(plug)
+            await self.report_state(plug)
 
     async def boot(self):
         """Say who it is."""
         raise AssertionError("each version has its own")
 
-    async def tell_state(self, plug):
+    async def report_state(self, plug):
         """Say what a connector does."""
         raise AssertionError("each version has its own")
 
@@ -312,15 +312,15 @@ class Station:
                 ):
                     raise LostError
                 async with self.clock.timeout(ANSWER_S):
-                    told = await answer
+                    reported = await answer
             except TimeoutError as error:
                 raise LostError from error
             finally:
                 del self._waiting[number]
-        if told[0] == ERROR:
-            self.refused.append((action, " ".join(map(str, told[2:4]))))
-            raise RefusedError(told[2])
-        return told[2]
+        if reported[0] == ERROR:
+            self.refused.append((action, " ".join(map(str, reported[2:4]))))
+            raise RefusedError(reported[2])
+        return reported[2]
 
     def filled(self, payload):
         """Return a payload with the ids that its transactions have got meanwhile."""

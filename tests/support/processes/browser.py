@@ -51,11 +51,11 @@ class Page:
 
     async def run(self, script):
         """Return what a line of JavaScript comes to."""
-        told = await self.ask(
+        reported = await self.ask(
             "Runtime.evaluate", expression=script, returnByValue=True, awaitPromise=True
         )
-        assert "exceptionDetails" not in told, told
-        return told["result"].get("value")
+        assert "exceptionDetails" not in reported, reported
+        return reported["result"].get("value")
 
     async def ask(self, method, **parameters):
         """Call a method and return its result; what happens meanwhile is looked through."""

@@ -171,13 +171,13 @@ class Template:
         """Hear of forked and ended processes until the template is gone."""
         running = {}
         while message := self._channel.recv(MESSAGE_SIZE_MAX):
-            told = json.loads(message)
-            if "forked" in told:
-                running[told["forked"]] = end = Future()
+            reported = json.loads(message)
+            if "forked" in reported:
+                running[reported["forked"]] = end = Future()
                 end.set_running_or_notify_cancel()  # A waiter that gives up must not cancel it.
-                self._forked.put((told["forked"], end))
+                self._forked.put((reported["forked"], end))
             else:
-                running.pop(told["ended"]).set_result(told["code"])
+                running.pop(reported["ended"]).set_result(reported["code"])
         self._forked.put((0, Future()))  # for who may still wait
 
 

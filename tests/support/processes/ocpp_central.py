@@ -51,10 +51,10 @@ class Diary:
 
     def statuses(self, connector: int) -> list[str]:
         """Return what a connector has said of itself."""
-        told = self.all("StatusNotification")
+        reported = self.all("StatusNotification")
         return [
             each.get("status") or each["connectorStatus"]
-            for each in told
+            for each in reported
             if connector == each.get("evseId", each["connectorId"])
         ]
 

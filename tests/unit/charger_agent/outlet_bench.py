@@ -28,9 +28,9 @@ POWER_W = 36_000
 class Device:
     """The hardware: it counts each car's energy, and follows only the switch."""
 
-    def __init__(self, clock: ManualClock, *, tells_cars: bool) -> None:
+    def __init__(self, clock: ManualClock, *, counts_energy_per_car: bool) -> None:
         self._clock, self._at_s = clock, 0.0
-        self.tells_cars = tells_cars
+        self.tells_cars = counts_energy_per_car
         self.has_car = self.is_on = self.is_silent = self.is_full = False
         self.refuses_limits = self.refuses_pauses = self.has_jumped = False
         self.fault = ""
@@ -105,13 +105,15 @@ class Bench:
     def __init__(
         self,
         *,
-        tells_cars: bool = True,
+        counts_energy_per_car: bool = True,
         has_blocking_fee: bool = False,
         start_fee: int = 0,
         **site: object,
     ) -> None:
         self.clock, self._journal = ManualClock(), MemoryJournal()
-        self.device = Driver.device = Device(self.clock, tells_cars=tells_cars)
+        self.device = Driver.device = Device(
+            self.clock, counts_energy_per_car=counts_energy_per_car
+        )
         fees = {"parking_time": 3_600} if has_blocking_fee else {}
         fees |= {"flat": start_fee} if start_fee else {}
         self._settings = charger(

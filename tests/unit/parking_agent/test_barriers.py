@@ -88,11 +88,11 @@ async def test_two_cars_before_two_entries_both_get_in() -> None:
 
 async def test_a_stranger_before_the_other_entry_stays_outside() -> None:
     """The lane opens that the car was told to take, however long somebody else waits."""
-    for told in ("north", "south"):
+    for reported in ("north", "south"):
         ways = Ways(is_exit=False)
         ways.stands("north", "south")
-        await ways.play(ways.way.pulse_open(5, lane=told))
-        assert await ways.open_lanes() == {told}
+        await ways.play(ways.way.pulse_open(5, lane=reported))
+        assert await ways.open_lanes() == {reported}
 
 
 async def test_a_driver_who_takes_the_other_entry_gets_in() -> None:

@@ -164,15 +164,15 @@ async def test_a_step_that_can_not_be_taken_is_left_out(
     town: Town, monkeypatch: pytest.MonkeyPatch, step: Charge | Park | Drive, said: str
 ) -> None:
     """The car tells why, and goes on with the next step."""
-    told: list[str] = []
+    reported: list[str] = []
 
     def publish(topic: str, payload: bytes, *, retained: bool) -> None:
-        told.append(payload.decode())
+        reported.append(payload.decode())
 
     monkeypatch.setattr(town.broker, "publish", publish)
     agent, _ = await run_car(town, (step, Drive(to="mill")))
     assert agent._car.place == "mill"
-    assert any(said in line for line in told)
+    assert any(said in line for line in reported)
     assert town.balance("anna") == GRANT
 
 

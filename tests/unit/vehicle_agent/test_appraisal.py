@@ -198,18 +198,18 @@ async def test_a_stay_is_compared_as_if_the_car_left_late(kind: type[ScriptedSel
 
 async def test_a_counter_offer_does_not_tell_the_budget() -> None:
     """A seller learns no more than what its own offer may cost."""
-    told = []
+    reported = []
 
     class Listens(SellsNothing):
         def offer(self, buyer: Dialogue) -> Any:
             if buyer.counter is not None:
-                told.append(buyer.counter.tariff.maximum)
+                reported.append(buyer.counter.tariff.maximum)
             energy_wh = buyer.call.needs.energy_wh
             return self.terms(buyer, tariff(energy=300), amount_max=3_300, energy_wh_max=energy_wh)
 
     await bought_beside(Listens, (Charge(budget=BUDGET, energy_wh=ENERGY_WH),))
-    assert told
-    assert max(told) <= 3_300
+    assert reported
+    assert max(reported) <= 3_300
 
 
 async def test_a_car_stays_while_its_battery_fills_slowly() -> None:

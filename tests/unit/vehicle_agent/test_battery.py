@@ -66,8 +66,8 @@ def test_time_to_charge_agrees_with_small_steps(from_wh: int, to_wh: int, limit_
         3_600 * (after - before) / min(limit_w, FALLING.power_w((before + after) / 2))
         for before, after in pairwise(steps_wh)
     )
-    told_s = FALLING.time_to_charge_s(from_wh=from_wh, to_wh=to_wh, power_w_limit=limit_w)
-    assert told_s == pytest.approx(summed_s, rel=1e-4)
+    reported_s = FALLING.time_to_charge_s(from_wh=from_wh, to_wh=to_wh, power_w_limit=limit_w)
+    assert reported_s == pytest.approx(summed_s, rel=1e-4)
 
 
 @pytest.mark.parametrize(

@@ -58,7 +58,7 @@ def test_damaged_input_gives_valid_values_or_a_message(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("text", "options", "told"),
+    ("text", "options", "reported"),
     [
         ('key = "00"\nnode = "tcp://"', [], "is a card: first run"),
         ('card = "a"', [], "has no table [data]"),
@@ -69,8 +69,8 @@ def test_damaged_input_gives_valid_values_or_a_message(tmp_path):
         ("# mine", ["--seller", "mill"], "need --from-card"),
     ],
 )
-def test_an_owners_mistake_is_named(tmp_path, capsys, text, options, told):
+def test_an_owners_mistake_is_named(tmp_path, capsys, text, options, reported):
     (file := tmp_path / "car.toml").write_text(text)
     assert run_command(["vehicle", str(file), *options]) == 2
-    assert told in capsys.readouterr().err
+    assert reported in capsys.readouterr().err
     assert file.read_text() == text

@@ -46,8 +46,8 @@ def stopped_id(
         return best.id
 
     # A positive id may be from long ago. Without one, a stop that tells nothing means the only one.
-    tells_nothing = stop.get("transactionId", 0) <= 0 and stop.get("meterStop", 0) <= 0
-    return best.id if tells_nothing and not stop.get("idTag") and len(matches) == 1 else None
+    is_meaningless = stop.get("transactionId", 0) <= 0 and stop.get("meterStop", 0) <= 0
+    return best.id if is_meaningless and not stop.get("idTag") and len(matches) == 1 else None
 
 
 def _match(

@@ -63,7 +63,7 @@ MEASURED = {
     ("SampledDataCtrlr", "TxEndedMeasurands"): (REGISTER,),
 }
 """The measurands for each kind of meter value, the billed one first. Some stations measure nothing
-until they are told to, as the specification allows."""
+until they are configured to, as the specification allows."""
 
 AT_ONCE = 4
 """The number of variables read at once if the station refuses all of them together."""

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from ledger_core import InputError
 from tangleway.cli.ledger.machines.database_files import ETCD_SETTINGS, PATRONI_SETTINGS
 from tangleway.cli.ledger.machines.machine import DATABASE
-from tangleway.cli.running.part_runner import tell, warn
+from tangleway.cli.running.part_runner import emit, warn
 from tangleway.supervision.child import describe_exit, last_line, shorten_log
 from tangleway.supervision.keeper import LOG_LOOK_S
 
@@ -114,7 +114,7 @@ async def _run(program: DatabaseProgram, database: Path, log: Path) -> int:
             stderr=output,
             start_new_session=True,  # Ctrl+C ends the node first.
         )
-    tell(f"{program.name} runs (process {process.pid})")
+    emit(f"{program.name} runs (process {process.pid})")
     try:
         while True:
             with suppress(TimeoutError):

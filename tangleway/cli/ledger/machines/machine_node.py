@@ -14,7 +14,7 @@ from tangleway.cli.files.site_folder import NODE_SETTINGS
 from tangleway.cli.ledger.machines.machine import IMPORT, IMPORTED, RETIRED, TownMachine
 from tangleway.cli.ledger.machines.presence import TownView
 from tangleway.cli.running.local_ledger import node_part
-from tangleway.cli.running.part_runner import PartRunner, tell, warn
+from tangleway.cli.running.part_runner import PartRunner, emit, warn
 from tangleway.node import NodeSettings
 from tangleway.node.exports import restore
 from tangleway.node.operators import INVITATION, Invitation
@@ -88,7 +88,7 @@ class MachineNode:
     async def _until_changed(self, revision: Callable[[], str]) -> None:
         while revision() == self.revision:  # noqa: ASYNC110 (a thread writes it)
             await asyncio.sleep(POLL_INTERVAL_S)
-        tell("the town's files have changed")
+        emit("the town's files have changed")
 
     async def _run(self, node: AsyncExitStack) -> None:
         """Start the node; return after a pause if another attempt may help.
@@ -129,7 +129,7 @@ class MachineNode:
         if invitation.currency and not settings.currency:
             add_currency(folder / NODE_SETTINGS, Currency(invitation.currency))
         if (folder / IMPORT).exists() and not (folder / IMPORTED).exists():
-            tell("copying the town's ledger into the database")
+            emit("copying the town's ledger into the database")
             copying = restore(
                 folder / IMPORT,
                 Path(settings.data),

@@ -27,7 +27,7 @@ from tangleway.cli.ledger.machines.machine_node import MachineNode
 from tangleway.cli.ledger.machines.presence import MachineReport, TownView, read_view, send_report
 from tangleway.cli.ledger.machines.shared_files import LOCK, exchange_files, revision_of
 from tangleway.cli.ledger.town_services import check_broker, run_broker, watch_town
-from tangleway.cli.running.part_runner import tell, warn
+from tangleway.cli.running.part_runner import emit, warn
 from tangleway.cli.watching.alert_service import AlertService, serving_metrics
 from tangleway.dashboard.model import RUNNER, Model
 from tangleway.node import NodeSettings
@@ -95,7 +95,7 @@ class MachineRunner:
         files = running.enter_context(DatabasePoller(self._store, self._exchange_files))
 
         needs = ", which needs most of the machines" if self._programs else ""
-        tell(f"{machine.name_of(machine.number)} waits for the town's database{needs}")
+        emit(f"{machine.name_of(machine.number)} waits for the town's database{needs}")
         await run_until_first_done(
             self._node.keep_running(running, lambda: self._revision),
             self._follow_views(),
@@ -142,9 +142,9 @@ class MachineRunner:
     async def _follow_lock(self) -> None:
         while True:
             await _until(self._is_serving)
-            tell("this machine serves")
+            emit("this machine serves")
             await run_until_first_done(self._serve_town(), _until(lambda: not self._is_serving()))
-            tell("this machine no longer serves")
+            emit("this machine no longer serves")
 
     async def _serve_town(self) -> None:
         is_open, service = asyncio.Event(), self._alert_service("town")
@@ -195,11 +195,11 @@ class MachineRunner:
                 await asyncio.sleep(1)
                 now = {} if self._is_serving() else self._alerts.of_standby(time.monotonic())
                 for about, problem in now.items() - before.items():
-                    tell(f"alert: {about}: {problem}")
+                    emit(f"alert: {about}: {problem}")
                     if files.trouble and not self._programs:  # Its advice is not for Patroni.
                         warn(files.trouble)
                 for about in before.keys() - now.keys():
-                    tell(f"alert is over: {about}: {before[about]}")
+                    emit(f"alert is over: {about}: {before[about]}")
                 before, model.own_findings = now, tuple(fault_alerts(now, RUNNER))
 
         await run_until_first_done(update(), self._services[0].run(model))

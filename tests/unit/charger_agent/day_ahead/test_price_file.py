@@ -20,7 +20,7 @@ AREAS = (("North", 50), ("South", 80))
 async def test_a_renewed_file_is_read(tmp_path: Path) -> None:
     """What was known stays while the file is damaged; scenarios begin on 1 January 2024."""
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
-    with structlog.testing.capture_logs() as told:
+    with structlog.testing.capture_logs() as reported:
         prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
         assert prices.ahead() == prices.ahead() == ()
         path.write_text("Time,EUR/kWh\n01/01/2024 00:00,0.3\n01/01/2024 01:00,0.2\n")
@@ -30,7 +30,7 @@ async def test_a_renewed_file_is_read(tmp_path: Path) -> None:
         path.write_text("nothing")
         os.utime(path, (1, 1))
         assert prices.ahead()[0] == 0.3
-    assert [each["event"] for each in told] == ["cannot read the energy prices"] * 2
+    assert [each["event"] for each in reported] == ["cannot read the energy prices"] * 2
 
 
 async def test_a_file_of_western_windows_is_read_and_each_damage_told(tmp_path: Path) -> None:
@@ -38,13 +38,13 @@ async def test_a_file_of_western_windows_is_read_and_each_damage_told(tmp_path: 
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     good = "Time;Price €/kWh\n2024-01-01 00:00;0,3\n2024-01-01 01:00;0,2\n".encode("cp1252")
     path.write_bytes(good)
-    with structlog.testing.capture_logs() as told:
+    with structlog.testing.capture_logs() as reported:
         prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
         for changed_s, content in enumerate((good, b"nothing", good, b"nothing")):
             path.write_bytes(content)
             os.utime(path, (changed_s, changed_s))
             assert prices.ahead()[0] == 0.3
-    assert [each["event"] for each in told] == ["cannot read the energy prices"] * 2
+    assert [each["event"] for each in reported] == ["cannot read the energy prices"] * 2
 
 
 async def test_a_workbook_is_read_beside_the_sales(tmp_path: Path) -> None:
@@ -81,10 +81,10 @@ async def test_what_is_assumed_of_a_file_is_told_once(tmp_path: Path) -> None:
     path, clock = tmp_path / "prices.csv", ManualClock(speed=60)
     areas = [f"2024-01-01 0{hour}:00;{area};{price}" for hour in (0, 1) for area, price in AREAS]
     path.write_text("\n".join(["Time;Area;EUR/MWh", *areas]))
-    with structlog.testing.capture_logs() as told:
+    with structlog.testing.capture_logs() as reported:
         prices = PriceFile(path, QuarterClock(clock, SCENARIO), structlog.get_logger())
         for changed_s in (1, 2):
             os.utime(path, (changed_s, changed_s))
             assert prices.ahead()[0] == 0.05
-    [warning] = told
+    [warning] = reported
     assert "using 'North', not 'South'" in warning["reason"]

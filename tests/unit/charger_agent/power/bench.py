@@ -41,13 +41,13 @@ class Wallbox:
     error, reported, power_w, is_enabled = None, CONNECTED, 0, True
 
     def __init__(self, **traits):
-        self.told_a, self.valid_for_s = [], None
+        self.reported_a, self.valid_for_s = [], None
         self.has_news, self.answers = asyncio.Event(), asyncio.Event()
         self.answers.set()
         vars(self).update(traits)
 
     async def set_limit(self, power_w, *, valid_for_s):
-        self.told_a.append(power_w / A)
+        self.reported_a.append(power_w / A)
         self.valid_for_s = valid_for_s
         await self.answers.wait()
         if self.error:

@@ -26,9 +26,9 @@ async def share(sharing: PowerSharing, allotments_w: Mapping[str, int], *names: 
 class Device:
     """A device that obeys, unless it is broken; all of them write into one list."""
 
-    def __init__(self, name: str, told: list[tuple[str, int]]) -> None:
+    def __init__(self, name: str, reported: list[tuple[str, int]]) -> None:
         self.name = name
-        self.told = told
+        self.told = reported
         self.broken = False
         self.asked = 0
 

@@ -66,9 +66,9 @@ async def test_when_a_limit_of_an_hour_is_renewed(device, traits, due_s):
     await site.wait(due_s - 1, renew="a")
     await site.wait(1)
     await site.give(a=16)
-    assert site.a.told_a == [16]
+    assert site.a.reported_a == [16]
     await site.renew("a")
-    assert site.a.told_a == [16, 16]
+    assert site.a.reported_a == [16, 16]
 
 
 @pytest.mark.parametrize("device", [Wallbox, Station])
@@ -80,7 +80,7 @@ async def test_a_limit_of_nothing_is_sent_once_for_each_car(device):
         for _ in range(2):
             await site.begin("a")
             await site.wait(100)
-        assert (site.a.told_a, site.steady_s("a")) == ([0] * cars, math.inf)
+        assert (site.a.reported_a, site.steady_s("a")) == ([0] * cars, math.inf)
 
 
 @pytest.mark.parametrize("device", [Wallbox, Station])
@@ -105,9 +105,9 @@ async def test_when_a_change_from_19_a_is_sent(
     site.a.has_news.clear()
     await site.give(a=share_a, b=0)
     assert (site.a.has_news.is_set(), site.b.has_news.is_set()) == (True, False)
-    assert site.a.told_a[1:] == at_once
+    assert site.a.reported_a[1:] == at_once
     await site.renew("a")
-    assert site.a.told_a[1:] == by_renewal
+    assert site.a.reported_a[1:] == by_renewal
 
 
 @pytest.mark.parametrize(
@@ -133,7 +133,7 @@ async def test_a_failed_limit_is_tried_again_only_by_its_own_sale():
     assert site.steady_s("a") == 0
     site.a.error = None
     await site.give(a=8)
-    assert site.a.told_a == [10, 10]
+    assert site.a.reported_a == [10, 10]
     await site.renew("a")
     assert (site.limit_w("a"), site.reserved_w("a"), site.may_be_back_soon("a")) == (
         8 * A,
@@ -195,9 +195,9 @@ async def test_a_stations_report_frees_its_power():
     assert not site.record_answer("a")
     site.a.unconfirmed_w = 0
     assert site.record_answer("a")
-    for told_a in ([], [32]):
+    for reported_a in ([], [32]):
         await site.wait(1, renew="b")
-        assert site.b.told_a == told_a
+        assert site.b.reported_a == reported_a
 
 
 @pytest.mark.parametrize(("stepped_down_w", "left_a"), [(None, 16), (6 * A, 6), (20 * A, 16)])
@@ -209,8 +209,8 @@ async def test_a_station_steps_down_after_half_an_hour(stepped_down_w, left_a):
         assert site.reserved_w("a") == amperes * A
 
 
-@pytest.mark.parametrize(("traits", "told_a"), [({}, [8, 16]), (STEPLESS, [8, 12, 16])])
-async def test_a_slow_outlet_is_stuck_after_five_real_seconds_until_it_answers(traits, told_a):
+@pytest.mark.parametrize(("traits", "reported_a"), [({}, [8, 16]), (STEPLESS, [8, 12, 16])])
+async def test_a_slow_outlet_is_stuck_after_five_real_seconds_until_it_answers(traits, reported_a):
     site = TwoOutlets(Wallbox(), Wallbox(**traits))
     await site.give(a=20, b=8)
     site.a.answers.clear()
@@ -220,7 +220,7 @@ async def test_a_slow_outlet_is_stuck_after_five_real_seconds_until_it_answers(t
         assert site.stuck_reports == reports
     site.a.answers.set()
     await pass_turns(100)
-    assert (site.b.told_a, site.stuck_reports[1:]) == (told_a, [{}])
+    assert (site.b.reported_a, site.stuck_reports[1:]) == (reported_a, [{}])
 
 
 async def test_a_current_that_cannot_rise_yet_stays():
@@ -228,11 +228,13 @@ async def test_a_current_that_cannot_rise_yet_stays():
     await site.give(a=20, b=12)
     site.a.error = REFUSED
     await site.give(a=16, b=16)
-    assert (site.b.told_a, site.stuck_reports) == ([12], [{"a": 20 * A}])
+    assert (site.b.reported_a, site.stuck_reports) == ([12], [{"a": 20 * A}])
 
 
-@pytest.mark.parametrize(("used_a", "waits", "told_a"), [(24, False, [8, 16]), (32, True, [16])])
-async def test_a_new_car_starts_with_half_of_its_share(used_a, waits, told_a):
+@pytest.mark.parametrize(
+    ("used_a", "waits", "reported_a"), [(24, False, [8, 16]), (32, True, [16])]
+)
+async def test_a_new_car_starts_with_half_of_its_share(used_a, waits, reported_a):
     site = TwoOutlets(Wallbox(), Wallbox(**STEPLESS))
     await site.give(a=used_a)
     site.a.answers.clear()
@@ -242,7 +244,7 @@ async def test_a_new_car_starts_with_half_of_its_share(used_a, waits, told_a):
     assert beginning.done() is not waits
     site.a.answers.set()
     await pass_turns(100)
-    assert (beginning.done(), site.b.told_a) == (True, told_a)
+    assert (beginning.done(), site.b.reported_a) == (True, reported_a)
 
 
 async def test_power_is_passed_on_when_the_car_has_had_time_to_follow():
@@ -250,9 +252,9 @@ async def test_power_is_passed_on_when_the_car_has_had_time_to_follow():
     await site.give(a=32)
     site.compare("a", 0, is_on=True, at_s=0)
     await site.give(a=16, b=16)
-    for seconds, told_a in ((4, []), (2, [16])):
+    for seconds, reported_a in ((4, []), (2, [16])):
         await site.wait(seconds, renew="b")
-        assert (site.b.told_a, site.stuck_reports) == (told_a, [])
+        assert (site.b.reported_a, site.stuck_reports) == (reported_a, [])
 
 
 async def test_a_fallback_is_reserved_but_no_excess():
@@ -324,10 +326,10 @@ async def test_a_limit_counts_while_it_is_on_its_way():
     await site.give(a=20)
     assert not site.compare("a", 20 * A, is_on=True, at_s=100, current_a=20)
     await site.give(a=10, b=22)
-    assert (site.reserved_w("a"), site.a.told_a, site.b.told_a) == (20 * A, [20], [])
+    assert (site.reserved_w("a"), site.a.reported_a, site.b.reported_a) == (20 * A, [20], [])
     site.a.answers.set()
     await pass_turns(100)
-    assert site.a.told_a == [20, 10]
+    assert site.a.reported_a == [20, 10]
 
 
 async def test_a_shorter_unanswered_limit_does_not_end_a_longer_one():
@@ -352,4 +354,4 @@ async def test_used_alone_it_lowers_a_plan_that_leaves_no_room_for_a_fallback(sh
         sharing.plan({"a": share_a * A, "b": 22 * A}, site_power_w=site_a * A)
         await pass_turns(100)
     await sharing.close()
-    assert drivers["b"].told_a == [22, 6]
+    assert drivers["b"].reported_a == [22, 6]

@@ -230,7 +230,7 @@ async def test_a_limit_is_renewed_until_the_order_is_delivered(got_wh, limits):
     bench = PowerBench(limit_valid_s=60)
     (await bench.come("a")).meter.add(got_wh)
     await bench.read(32, after_s=(30,))
-    assert len(bench.a.told_a) == limits
+    assert len(bench.a.reported_a) == limits
 
 
 async def test_limits_fall_ten_seconds_before_booked_capacity_ends():

@@ -235,7 +235,7 @@ async def test_a_guest_that_gets_no_limits_counts_by_its_meter():
     bench = PowerBench(32, Station(has_guest=True, limits_guests=False))
     await bench.come("b")
     await watch(bench, 20)
-    assert (bench.a.told_a, bench.limits_a) == ([], [0, 12])
+    assert (bench.a.reported_a, bench.limits_a) == ([], [0, 12])
 
 
 @pytest.mark.parametrize(

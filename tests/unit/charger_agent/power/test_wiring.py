@@ -202,17 +202,17 @@ def goe_setup() -> DriverSetup:
 
 async def test_a_charger_short_of_power_keeps_its_phases(monkeypatch: pytest.MonkeyPatch) -> None:
     """Six that all change to one phase would ask one wire of 32 A for 96 A."""
-    charger, told = GoE(goe_setup()), []
+    charger, reported = GoE(goe_setup()), []
 
     async def write(key: str, value: int | None) -> None:
-        told.append((key, value))
+        reported.append((key, value))
 
     monkeypatch.setattr(charger, "_set", write)
     monkeypatch.setattr(charger, "_enabled", True)
     monkeypatch.setattr(charger, "_limit_w", SITE_W // 6)
     await charger._send_state()
-    assert told
-    assert not {"psm", "amp"} & {key for key, _ in told}
+    assert reported
+    assert not {"psm", "amp"} & {key for key, _ in reported}
 
 
 def test_a_charger_that_never_has_enough_for_three_phases_has_one() -> None:
@@ -223,10 +223,10 @@ def test_a_charger_that_never_has_enough_for_three_phases_has_one() -> None:
 
 async def test_a_rise_that_is_refused_gives_no_more_power(monkeypatch: pytest.MonkeyPatch) -> None:
     """The energy comes first then, and the current first when it falls."""
-    charger, told = GoE(goe_setup()), []
+    charger, reported = GoE(goe_setup()), []
 
     async def write(key: str, value: int | None) -> None:
-        told.append(key)
+        reported.append(key)
         charger._values[key] = value
 
     async def wait(*_: object) -> None:
@@ -237,10 +237,10 @@ async def test_a_rise_that_is_refused_gives_no_more_power(monkeypatch: pytest.Mo
     monkeypatch.setattr(charger, "_wait_for_pulses", wait)
     monkeypatch.setattr(charger, "_enabled", True)
     for power_w, order in ((11_040, ["dwo", "amp"]), (4_140, ["amp", "dwo"])):
-        told.clear()
+        reported.clear()
         monkeypatch.setattr(charger, "_limit_w", power_w)
         await charger._send_state()
-        assert [key for key in told if key in order] == order
+        assert [key for key in reported if key in order] == order
 
 
 LIMIT = SharedLimit(

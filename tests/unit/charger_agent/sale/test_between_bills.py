@@ -31,9 +31,11 @@ async def carried_wh(bench: Bench, who: str = "anna") -> int:
     return round(billed_wh(sale) - (bench.device.total_wh - before_wh))
 
 
-@pytest.mark.parametrize(("tells_cars", "seen_s"), [(True, 0), (True, SAVE_S), (False, SAVE_S)])
-async def test_late_energy_survives_a_restart(tells_cars: bool, seen_s: int) -> None:
-    async with Bench(tells_cars=tells_cars) as bench:
+@pytest.mark.parametrize(
+    ("counts_energy_per_car", "seen_s"), [(True, 0), (True, SAVE_S), (False, SAVE_S)]
+)
+async def test_late_energy_survives_a_restart(counts_energy_per_car: bool, seen_s: int) -> None:
+    async with Bench(counts_energy_per_car=counts_energy_per_car) as bench:
         await charge_and_stop_late(bench, late_s=5)
         await bench.wait(seen_s)
         await bench.restart(off_s=60)

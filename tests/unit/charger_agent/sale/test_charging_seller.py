@@ -145,21 +145,21 @@ async def test_a_limit_is_not_renewed_once_all_is_delivered(
     await site.trade.arrived(memory)
     await site.trade.deliver(terms, 22_000)
     opening = await site.trade.read(terms)
-    driver, told_at_wh = site.trade.drivers[terms.place], []
+    driver, reported_at_wh = site.trade.drivers[terms.place], []
     set_limit, used_wh = driver.set_limit, 0
 
     async def note(power_w: int, *, valid_for_s: float) -> None:
-        told_at_wh.append(used_wh)
+        reported_at_wh.append(used_wh)
         await set_limit(power_w, valid_for_s=valid_for_s)
 
     monkeypatch.setattr(driver, "set_limit", note)
     while used_wh < 60:
         await site.story(3)
         used_wh = (await site.trade.read(terms)).since(opening).energy_wh
-    renewals = len(told_at_wh)
+    renewals = len(reported_at_wh)
     await site.story(3)
     await site.trade.read(terms)
-    assert 0 < renewals == len(told_at_wh)
+    assert 0 < renewals == len(reported_at_wh)
 
 
 async def test_a_seller_that_falls_silent_stops_delivering(site: Site) -> None:

@@ -400,16 +400,20 @@ async def test_a_session_is_told_from_its_reservation_to_its_end(rig: Rig) -> No
 async def test_watchers_are_told_what_flows_and_how_full_the_car_is(rig: Rig) -> None:
     """Power as the meter shows it, energy of all sessions, and the battery where it is known."""
     _, terms = rig.agree()
-    told = rig.trade.status
-    assert (told["power_w"], told["delivered_wh"], told["charge_percent"]) == ({"left": 0}, 0, {})
+    reported = rig.trade.status
+    assert (reported["power_w"], reported["delivered_wh"], reported["charge_percent"]) == (
+        {"left": 0},
+        0,
+        {},
+    )
     await rig.trade.deliver(terms, 11_000)
     await rig.trade.read(terms)
     await rig.clock.advance(0.1)
     await rig.trade.read(terms)
-    told = rig.trade.status
-    assert told["power_w"] == {"left": pytest.approx(11_000, rel=0.02)}
-    assert told["delivered_wh"] == pytest.approx(11_000 / 600, abs=1)
-    assert told["charge_percent"] == {"left": 61}
+    reported = rig.trade.status
+    assert reported["power_w"] == {"left": pytest.approx(11_000, rel=0.02)}
+    assert reported["delivered_wh"] == pytest.approx(11_000 / 600, abs=1)
+    assert reported["charge_percent"] == {"left": 61}
     await rig.trade.pause(terms)
     assert rig.trade.status["power_w"] == {"left": 0}
 
@@ -449,9 +453,9 @@ async def test_a_late_payment_does_not_reach_the_next_cars_session(rig: Rig) -> 
     await rig.trade.deliver(terms, 22_000)
     await settle()
 
-    told = list(rig.device.told)
+    reported = list(rig.device.told)
     await rig.trade.show(late)
-    assert rig.device.told == told
+    assert rig.device.told == reported
 
 
 @pytest.mark.parametrize("why", [StopReason.LOCAL, StopReason.EMERGENCY, StopReason.CABLE])

@@ -69,7 +69,7 @@ async def test_a_car_that_came_during_a_fault_gets_nothing() -> None:
 
 @pytest.mark.parametrize("off_s", [int(CAR_CHANGE_S) - 5, int(CAR_CHANGE_S) + 10])
 async def test_a_device_that_cannot_tell_cars_apart_may_fail_briefly(off_s: int) -> None:
-    async with Bench(tells_cars=False) as bench:
+    async with Bench(counts_energy_per_car=False) as bench:
         bench.device.plug_in()
         sale = await bench.start()
         await bench.wait(10, sale)

@@ -42,9 +42,9 @@ async def test_it_signs_another_tree(tmp_path: Path) -> None:
         (tmp_path / "lie").touch()
         lie = judge.cosign(true)
     assert lie is not None
-    told = Checkpoint.parse(lie.text)
-    assert told == other_tree(Checkpoint.parse(true.text))
-    assert (told.size, told.origin) == (2, "tangleway/street")
+    reported = Checkpoint.parse(lie.text)
+    assert reported == other_tree(Checkpoint.parse(true.text))
+    assert (reported.size, reported.origin) == (2, "tangleway/street")
     [line] = lie.signatures
     assert verify_cosignature(lie, key, line.signature) > 0
     with closing(CheckpointStore(tmp_path / "checkpoints.sqlite")) as store:

@@ -129,13 +129,13 @@ def test_a_scenario_that_was_cut_off_says_so_first() -> None:
         Finding(name="story_ended", ok=False, detail="it was stopped"),
         Finding(name="must_charge", ok=False, detail="0 settled, 1 expected"),
     )
-    told = without_interrupted_checks(findings)
-    assert [(each.name, each.ok) for each in told] == [
+    reported = without_interrupted_checks(findings)
+    assert [(each.name, each.ok) for each in reported] == [
         ("story_ended", False),
         ("paid_is_billed", True),
         ("must_charge", False),
     ]
-    assert told[0].detail == (
+    assert reported[0].detail == (
         "it was stopped; settlements were interrupted, so supply_conserved was not checked"
     )
     ended = (findings[0], Finding(name="story_ended", ok=True, detail="all have come home"))

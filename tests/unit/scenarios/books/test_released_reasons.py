@@ -13,16 +13,16 @@ ROOT = Path(__file__).parents[4]
 @pytest.mark.heavy
 def test_each_reason_is_one_of_today() -> None:
     """A sentence that is reworded again needs its new words in the table."""
-    told = set()
+    reported = set()
     for package in ("tangleway", "charger_agent", "parking_agent", "vehicle_agent"):
         for file in (ROOT / package).rglob("*.py"):
             tree = ast.parse(file.read_text("utf-8"))
-            told |= {
+            reported |= {
                 node.value
                 for node in ast.walk(tree)
                 if isinstance(node, ast.Constant) and isinstance(node.value, str)
             }
-    unknown = [words for words in RELEASED_REASONS if not any(words in text for text in told)]
+    unknown = [words for words in RELEASED_REASONS if not any(words in text for text in reported)]
     assert not unknown
 
 

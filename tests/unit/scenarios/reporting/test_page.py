@@ -142,9 +142,9 @@ def test_one_journal_alone_accuses_nobody() -> None:
     (said,) = wrong.transcript
     answer = msgspec.structs.replace(said, sender="seller", sent=False, heard=True)
     alone = msgspec.structs.replace(wrong, transcript=(said, answer))
-    told = page_of(picture(alone))
-    assert "not heard" not in told
-    assert "not sent" not in told
+    reported = page_of(picture(alone))
+    assert "not heard" not in reported
+    assert "not sent" not in reported
     both = msgspec.structs.replace(said, heard=True)
     known = msgspec.structs.replace(wrong, transcript=(said, answer, both))
     assert "sent, not received" in page_of(picture(known))

@@ -87,8 +87,8 @@ def test_a_load_chart_shows_prices_that_change(picture):
 def test_a_card_says_what_the_sum_is_made_of(picture):
     """Price, start fee, and what was asked before the car haggled."""
     charge = next(one for one in picture.sessions if one.row.service == "charge")
-    told = msgspec.structs.replace(charge, price=370_000, fee=250_000, asked=410_000)
-    page = page_of(msgspec.structs.replace(picture, sessions=(told,)))
+    reported = msgspec.structs.replace(charge, price=370_000, fee=250_000, asked=410_000)
+    page = page_of(msgspec.structs.replace(picture, sessions=(reported,)))
     assert "asks 0.41. They agree on 0.37 a kWh + 0.25 to start" in page
 
 

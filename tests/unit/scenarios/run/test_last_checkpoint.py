@@ -12,7 +12,7 @@ from tests.unit.scenarios.signed_trees import signed
 HONEST = frozenset({"city", "operator", "auditor"})
 
 
-class Told:
+class Reported:
     """A client whose node says one thing after the other, the last one again and again."""
 
     def __init__(self, *said: Finality | Exception) -> None:
@@ -35,7 +35,7 @@ def state(final_size: int, note: bytes) -> Finality:
 
 async def ended(*said: Finality | Exception) -> Finality | None:
     """Wait for the end with a node that says these things."""
-    return await wait_for_last_checkpoint(cast("LedgerClient", Told(*said)), HONEST)
+    return await wait_for_last_checkpoint(cast("LedgerClient", Reported(*said)), HONEST)
 
 
 @pytest.fixture(autouse=True)

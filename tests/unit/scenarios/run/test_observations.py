@@ -8,7 +8,7 @@ from tangleway.supervision.events import ProcessDied
 
 
 @pytest.mark.parametrize(
-    ("how", "last_line", "told"),
+    ("how", "last_line", "reported"),
     [
         ("exit code 3", "", "exit code 3"),
         ("exit code 3", "ready", "exit code 3"),
@@ -16,8 +16,8 @@ from tangleway.supervision.events import ProcessDied
         ("signal SIGKILL", "receipt", "signal SIGKILL"),
     ],
 )
-def test_why_a_process_has_died(how: str, last_line: str, told: str) -> None:
+def test_why_a_process_has_died(how: str, last_line: str, reported: str) -> None:
     """Its last line is told where it says why; what it did when it was killed says nothing."""
     [changed] = observed(ProcessDied("node", how, last_line), 1)
     assert isinstance(changed, ProcessChanged)
-    assert changed.text == told
+    assert changed.text == reported

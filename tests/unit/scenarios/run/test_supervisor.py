@@ -30,7 +30,7 @@ SERVES = SAYS_READY + "signal.pause()\n"
 """Python that serves until it is told to stop."""
 
 
-class Told:
+class Reported:
     """Collects what a run tells, and lets a test wait for it."""
 
     def __init__(self) -> None:
@@ -60,16 +60,16 @@ class Told:
 
 
 @pytest.fixture
-def told() -> Told:
+def reported() -> Reported:
     """Return an empty collection of happenings."""
-    return Told()
+    return Reported()
 
 
 @pytest.fixture
-async def kept(tmp_path: Path, told: Told) -> AsyncIterator[Supervisor]:
+async def kept(tmp_path: Path, reported: Reported) -> AsyncIterator[Supervisor]:
     """Return a supervisor whose processes are stopped after the test."""
     (tmp_path / "logs").mkdir()
-    supervisor = Supervisor(folder=tmp_path, tell=told)
+    supervisor = Supervisor(folder=tmp_path, report=reported)
     yield supervisor
     supervisor.kill()
     await supervisor.stop([keeper.part for keeper in supervisor.keepers])
@@ -88,14 +88,14 @@ def part(folder: Path, name: str, program: str, *, ends_by_itself: bool = False)
     )
 
 
-async def test_start_and_stop(tmp_path: Path, kept: Supervisor, told: Told) -> None:
+async def test_start_and_stop(tmp_path: Path, kept: Supervisor, reported: Reported) -> None:
     """Processes come up, are told to stop, and end; nobody calls that a death."""
     parts = [part(tmp_path, name, SERVES) for name in ("one", "two", "three")]
     await kept.start(parts)
-    assert len(told.of(ProcessReady)) == 3
+    assert len(reported.of(ProcessReady)) == 3
     await kept.stop(parts)
-    assert len(told.of(ProcessEnded)) == 3
-    assert told.of(ProcessDied) == []
+    assert len(reported.of(ProcessEnded)) == 3
+    assert reported.of(ProcessDied) == []
 
 
 async def test_process_that_does_not_start(tmp_path: Path, kept: Supervisor) -> None:
@@ -106,7 +106,7 @@ async def test_process_that_does_not_start(tmp_path: Path, kept: Supervisor) -> 
     assert (caught.value.exit_code, caught.value.code) == (3, 1)
     mute = part(tmp_path, "mute", "import sys\nsys.exit(4)")
     with pytest.raises(ProcessFailedError, match=r"exit code 4.*, without a message"):
-        await Supervisor(folder=tmp_path, tell=lambda _: None).start([mute])
+        await Supervisor(folder=tmp_path, report=lambda _: None).start([mute])
 
 
 @pytest.mark.heavy
@@ -129,29 +129,29 @@ async def test_a_late_process_is_waited_for(
     await kept.start([part(tmp_path, "late", at_work + SERVES)])
     monkeypatch.setattr(module, "STARTING_WORK_S", 1.0)
     with pytest.raises(ProcessFailedError, match="it has worked for 1 s and is not ready yet"):
-        await Supervisor(folder=tmp_path, tell=lambda _: None).start(
+        await Supervisor(folder=tmp_path, report=lambda _: None).start(
             [part(tmp_path, "endless", "while True:\n    pass")]
         )
 
 
 async def test_killed_process_is_restarted(
-    tmp_path: Path, kept: Supervisor, told: Told, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, kept: Supervisor, reported: Reported, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A process that is killed comes back, and the run says so aloud."""
     monkeypatch.setattr(module, "RESTART_WAIT_MIN_S", 0.01)
     await kept.start([part(tmp_path, "node", SERVES)])
     [keeper] = kept.keepers
     os.kill(keeper.process_ids[0], signal.SIGKILL)
-    await told.count(ProcessReady, 2)
-    assert told.of(ProcessDied) == [
+    await reported.count(ProcessReady, 2)
+    assert reported.of(ProcessDied) == [
         ProcessDied("node", "signal SIGKILL", "ready"),
     ]
-    assert told.of(ProcessRestarts) == [ProcessRestarts("node", 0.01)]
+    assert reported.of(ProcessRestarts) == [ProcessRestarts("node", 0.01)]
     assert len(set(keeper.process_ids)) == 2
 
 
 async def test_restart_that_fails_is_tried_again(
-    tmp_path: Path, kept: Supervisor, told: Told, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, kept: Supervisor, reported: Reported, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The pause before a restart doubles while restarts fail."""
     monkeypatch.setattr(module, "RESTART_WAIT_MIN_S", 0.01)
@@ -159,78 +159,84 @@ async def test_restart_that_fails_is_tried_again(
     await kept.start([node])
     (tmp_path / "node.py").write_text("import sys\nsys.exit(3)")
     os.kill(kept.keepers[0].process_ids[0], signal.SIGKILL)
-    waits = await told.count(ProcessRestarts, 3)
+    waits = await reported.count(ProcessRestarts, 3)
     assert waits[:3] == [ProcessRestarts("node", 0.01 * 2**i) for i in range(3)]
     (tmp_path / "node.py").write_text(SERVES)
-    await told.count(ProcessReady, 2)
+    await reported.count(ProcessReady, 2)
 
 
-async def test_wrong_input_is_not_restarted(tmp_path: Path, kept: Supervisor, told: Told) -> None:
+async def test_wrong_input_is_not_restarted(
+    tmp_path: Path, kept: Supervisor, reported: Reported
+) -> None:
     """A process that says its input is wrong would only say it again."""
     wrong = part(tmp_path, "wrong", SAYS_READY + "sys.exit(2)")
     await kept.start([wrong])
     await kept.finished([wrong])
-    assert told.of(ProcessDied) == [ProcessDied("wrong", "exit code 2", "ready")]
-    assert told.of(ProcessRestarts) == []
+    assert reported.of(ProcessDied) == [ProcessDied("wrong", "exit code 2", "ready")]
+    assert reported.of(ProcessRestarts) == []
 
 
-async def test_journey_ends_by_itself(tmp_path: Path, kept: Supervisor, told: Told) -> None:
+async def test_journey_ends_by_itself(tmp_path: Path, kept: Supervisor, reported: Reported) -> None:
     """A process whose purpose is to end is not restarted when it has ended well."""
     journey = part(tmp_path, "journey", SAYS_READY, ends_by_itself=True)
     await kept.start([journey])
     await kept.finished([journey])
-    assert told.of(ProcessEnded) == [ProcessEnded("journey")]
+    assert reported.of(ProcessEnded) == [ProcessEnded("journey")]
 
 
 async def test_a_journey_with_something_undone_has_ended(
-    tmp_path: Path, kept: Supervisor, told: Told
+    tmp_path: Path, kept: Supervisor, reported: Reported
 ) -> None:
     """A car that found no seller says so and ends with another code: that is no crash."""
     undone = """print('{"event": "ended", "exit_code": 4}', flush=True)\nsys.exit(4)"""
     journey = part(tmp_path, "journey", SAYS_READY + undone, ends_by_itself=True)
     await kept.start([journey])
     await kept.finished([journey])
-    assert told.of(ProcessEnded) == [ProcessEnded("journey")]
-    assert told.of(ProcessDied) == []
+    assert reported.of(ProcessEnded) == [ProcessEnded("journey")]
+    assert reported.of(ProcessDied) == []
 
 
-async def test_deaf_process_is_killed(tmp_path: Path, kept: Supervisor, told: Told) -> None:
+async def test_deaf_process_is_killed(tmp_path: Path, kept: Supervisor, reported: Reported) -> None:
     """A process that does not end when asked is ended after the grace."""
     deaf = "import signal\nsignal.signal(signal.SIGTERM, signal.SIG_IGN)\n" + SERVES
     deaf_part = part(tmp_path, "deaf", deaf)
     await kept.start([deaf_part])
     await kept.stop([deaf_part], grace_s=0.1)
-    assert told.of(ProcessEnded) == [ProcessEnded("deaf")]
+    assert reported.of(ProcessEnded) == [ProcessEnded("deaf")]
 
 
-async def test_stop_during_the_pause(tmp_path: Path, kept: Supervisor, told: Told) -> None:
+async def test_stop_during_the_pause(tmp_path: Path, kept: Supervisor, reported: Reported) -> None:
     """A stop while a restart is due means that there will be none."""
     node = part(tmp_path, "node", SERVES)
     await kept.start([node])
     os.kill(kept.keepers[0].process_ids[0], signal.SIGKILL)
-    await told.count(ProcessRestarts, 1)
+    await reported.count(ProcessRestarts, 1)
     await kept.stop([node])
-    assert len(told.of(ProcessReady)) == 1
+    assert len(reported.of(ProcessReady)) == 1
 
 
-async def test_struck_process_stays_away(tmp_path: Path, kept: Supervisor, told: Told) -> None:
+async def test_struck_process_stays_away(
+    tmp_path: Path, kept: Supervisor, reported: Reported
+) -> None:
     """A process that the scenario kills comes back when the scenario says, not as soon as can be."""
     await kept.start([part(tmp_path, "city", SERVES)])
     kept.strike("city", 0.03)
     kept.strike("nobody", 0.03)
-    await told.count(ProcessReady, 2)
-    assert told.of(ProcessDied) == [ProcessDied("city", "signal SIGKILL", "ready")]
-    assert told.of(ProcessRestarts) == [ProcessRestarts("city", 0.03)]
+    await reported.count(ProcessReady, 2)
+    assert reported.of(ProcessDied) == [ProcessDied("city", "signal SIGKILL", "ready")]
+    assert reported.of(ProcessRestarts) == [ProcessRestarts("city", 0.03)]
     os.kill(kept.keepers[0].process_ids[-1], signal.SIGKILL)
-    restarts = await told.count(ProcessRestarts, 2)
+    restarts = await reported.count(ProcessRestarts, 2)
     assert restarts[1] == ProcessRestarts("city", module.RESTART_WAIT_MIN_S)
 
 
-async def test_alarm_of_a_process_is_told(tmp_path: Path, kept: Supervisor, told: Told) -> None:
+async def test_alarm_of_a_process_is_told(
+    tmp_path: Path, kept: Supervisor, reported: Reported
+) -> None:
     """What a validator finds wrong with the node is passed on with its name, and it lives on."""
     alarm = {"event": "alarm", "name": "city", "position": 7, "message": "another root"}
     program = SAYS_READY + f"print('{json.dumps(alarm)}', flush=True)\nsignal.pause()\n"
     await kept.start([part(tmp_path, "city", program)])
-    [raised] = await told.count(LieFound, 1)
+    [raised] = await reported.count(LieFound, 1)
     assert raised == LieFound(by="city", about="node", position=7, reason="another root")
-    assert told.of(ProcessDied) == []
+    assert reported.of(ProcessDied) == []

@@ -62,11 +62,11 @@ async def test_the_busiest_phase_counts(device: tuple[Device, str]) -> None:
 async def test_a_refusal_is_logged_and_asked_again(device: tuple[Device, str]) -> None:
     """An owner who has not allowed the local API reads so, and need not start the site again."""
     device[0].status = "403 Forbidden"
-    with structlog.testing.capture_logs() as told:
+    with structlog.testing.capture_logs() as reported:
         meter, capacity = connection(url=device[1], path="active_power_w", every_s=1)
         following = asyncio.create_task(meter.run())
-        await until(lambda: any("answers 403" in each.get("reason", "") for each in told))
+        await until(lambda: any("answers 403" in each.get("reason", "") for each in reported))
         device[0].status = "200 OK"
         await until(lambda: capacity.power_w() == 100_000 - 4_500)
         await end_tasks(following)
-    assert sum(each["event"] == "the meter does not answer" for each in told) == 1
+    assert sum(each["event"] == "the meter does not answer" for each in reported) == 1

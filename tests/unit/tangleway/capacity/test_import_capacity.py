@@ -59,11 +59,11 @@ async def test_a_plan_is_followed_by_the_clock() -> None:
 async def test_who_waits_hears_of_each_change() -> None:
     """Of a source that is set, of an end that comes near, and of the end itself."""
     clock, capacity = connection()
-    told: list[int] = []
+    reported: list[int] = []
 
     async def follow() -> None:
         while True:
-            told.append(capacity.power_w(ahead_s=10))
+            reported.append(capacity.power_w(ahead_s=10))
             await capacity.changed(ahead_s=10)
 
     following = asyncio.create_task(follow())
@@ -72,9 +72,9 @@ async def test_who_waits_hears_of_each_change() -> None:
     await pass_turns()
     capacity.set(BOOKED, 30_000, valid_for_s=60)  # The same again is no news.
     await pass_turns()
-    assert told == [100_000, 30_000]
+    assert reported == [100_000, 30_000]
     await clock.advance(49)
-    assert told[-1] == 30_000
+    assert reported[-1] == 30_000
     await clock.advance(1)
-    assert told[-1] == 0
+    assert reported[-1] == 0
     following.cancel()

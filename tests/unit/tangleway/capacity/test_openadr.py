@@ -176,8 +176,8 @@ def test_a_limit_for_another_site_does_not_hold_here() -> None:
     """Before 3.1 targets had types; an event without targets is for everybody."""
     ours, theirs = event(LIMIT, 40.0, targets=("ean-1",)), event(LIMIT, 5.0, targets=("ean-2",))
     older = event(LIMIT, 5.0, targets=(TypedTarget(values=("ean-2",)),))
-    told = [applies_to(each, ["ean-1"]) for each in (ours, theirs, older, event(LIMIT, 5.0))]
-    assert told == [True, False, False, True]
+    reported = [applies_to(each, ["ean-1"]) for each in (ours, theirs, older, event(LIMIT, 5.0))]
+    assert reported == [True, False, False, True]
     assert applies_to(theirs, [])
 
 
@@ -263,19 +263,19 @@ async def listening(
         await end_tasks(following)
 
 
-@pytest.mark.parametrize(("told_w", "silent_w"), [(10_000, 10_000), (None, 50_000)])
+@pytest.mark.parametrize(("reported_w", "silent_w"), [(10_000, 10_000), (None, 50_000)])
 @pytest.mark.heavy
 async def test_a_schedule_goes_on_while_its_server_is_silent(
-    tmp_path: Path, told_w: int | None, silent_w: int
+    tmp_path: Path, reported_w: int | None, silent_w: int
 ) -> None:
     """A higher failsafe limit does not lift it; where nothing was told, that holds."""
     async with serving() as fake, listening(fake, tmp_path, failsafe_w=50_000) as heard:
         capacity, link = heard
-        if told_w:
-            fake.announce(LIMIT, told_w)
-        await until(lambda: capacity.power_w() == (told_w or 100_000))
+        if reported_w:
+            fake.announce(LIMIT, reported_w)
+        await until(lambda: capacity.power_w() == (reported_w or 100_000))
         await fake.controls["cut"].act([])
-        if told_w is None:
+        if reported_w is None:
             await until(lambda: link.state is OperatorState.FAILSAFE)
         asked_at_s = capacity._clock.story_s()
         await until(lambda: capacity._clock.story_s() > asked_at_s + 3)
@@ -313,9 +313,9 @@ async def test_a_token_has_the_scope_that_its_server_wants(tmp_path: Path) -> No
         right = {"scope": "read_targets", "targets": ["ean-1"]}
         async with listening(fake, tmp_path, **right) as (capacity, _):  # type: ignore[arg-type]
             await until(lambda: capacity.power_w() == 30_000)
-        with structlog.testing.capture_logs() as told:
+        with structlog.testing.capture_logs() as reported:
             async with listening(fake, tmp_path) as (capacity, _):
-                await until(lambda: told)
+                await until(lambda: reported)
                 assert capacity.power_w() == 4_200
 
 
@@ -350,24 +350,24 @@ async def test_a_server_that_never_ends_its_answer_is_given_up(
     server = await asyncio.start_server(drip, "127.0.0.1", 0)
     async with server:
         url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"
-        with structlog.testing.capture_logs() as told:
+        with structlog.testing.capture_logs() as reported:
             setup = ConnectionSetup(
                 options={"url": url}, clock=SystemClock(), random=random.Random(1)
             )
             assert not await openadr.OpenAdrOperator(setup)._update_events()
         await ended.wait()
-    assert "the answer takes longer than 0.3 s" in told[0]["reason"]
+    assert "the answer takes longer than 0.3 s" in reported[0]["reason"]
 
 
 def test_an_open_way_to_the_server_is_warned_of() -> None:
     """Nothing is sent before the site's owner can read it."""
-    with structlog.testing.capture_logs() as told:
+    with structlog.testing.capture_logs() as reported:
         for url in ("http://grid.example", "https://grid.example", "http://127.0.0.1:9"):
             options = {"url": url}
             openadr.OpenAdrOperator(
                 ConnectionSetup(options=options, clock=SystemClock(), random=random.Random(1))
             )
-    assert [each["url"] for each in told] == ["http://grid.example"]
+    assert [each["url"] for each in reported] == ["http://grid.example"]
 
 
 @pytest.mark.heavy

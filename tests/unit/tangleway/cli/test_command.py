@@ -187,9 +187,9 @@ def test_a_mistake_in_settings_is_told_once(
     file = tmp_path / "site.toml"
     file.write_text("nmae = 1", "utf-8")
     assert run_command([verb, "--config", str(file), *more]) == 2
-    told = capsys.readouterr().err
-    assert told.startswith(f"tangleway: {file}: nmae is unknown here; allowed: ")
-    assert told.count("\n") == 1
+    reported = capsys.readouterr().err
+    assert reported.startswith(f"tangleway: {file}: nmae is unknown here; allowed: ")
+    assert reported.count("\n") == 1
 
 
 def test_list_of_scenarios(capsys: pytest.CaptureFixture[str]) -> None:

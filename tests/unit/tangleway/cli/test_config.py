@@ -22,9 +22,12 @@ def test_settings_are_shown_with_their_origins(
     words = ["config", "show", "charger", "--config", str(CHARGER)]
     assert run_command([*words, "--origin"]) == 0
     lines = capsys.readouterr().out.splitlines()
-    told = {line.split(" = ")[0]: line.rpartition("# ")[2] for line in lines}
-    assert told["site_power_w"] == str(CHARGER)
-    assert (told["clock.speed"], told["slice_amount"]) == ("TANGLEWAY_CLOCK_SPEED", "default")
+    reported = {line.split(" = ")[0]: line.rpartition("# ")[2] for line in lines}
+    assert reported["site_power_w"] == str(CHARGER)
+    assert (reported["clock.speed"], reported["slice_amount"]) == (
+        "TANGLEWAY_CLOCK_SPEED",
+        "default",
+    )
     assert run_command(words) == 0
     assert "\nledger.final_from = (none)\n" in capsys.readouterr().out
     assert run_command([*words, "--json"]) == 0

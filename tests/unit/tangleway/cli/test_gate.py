@@ -110,9 +110,9 @@ async def test_what_can_not_be_is_one_sentence(
     """With its exit code, and no barrier moves."""
     async with running(config, MemoryJournal()) as seller:
         assert await gate(config, *words) == code
-        told = capsys.readouterr().err.splitlines()[-1]
-        assert told.startswith("tangleway: ")
-        assert why in told
+        reported = capsys.readouterr().err.splitlines()[-1]
+        assert reported.startswith("tangleway: ")
+        assert why in reported
         assert {await each.position() for each in seller.gates.values()} == {Position.CLOSED}
 
 

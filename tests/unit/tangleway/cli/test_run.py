@@ -7,7 +7,7 @@ from typing import NoReturn
 
 import pytest
 
-from scenarios import RunOptions, RunResult, Scenario, Tell
+from scenarios import Reporter, RunOptions, RunResult, Scenario
 from scenarios.errors import ResultFileError
 from tangleway.cli.command import run_command
 from tests.unit.scenarios.reporting.pictures import picture
@@ -24,7 +24,7 @@ def test_signals_end_a_run_in_order(
     """The scenario is told to end and has time for it; the exit code names the signal."""
     ended: list[str] = []
 
-    async def play(_scenario: Scenario, _options: RunOptions, _tell: Tell) -> NoReturn:
+    async def play(_scenario: Scenario, _options: RunOptions, _emit: Reporter) -> NoReturn:
         signal.raise_signal(number)
         try:
             await asyncio.Event().wait()
@@ -44,7 +44,7 @@ def test_signals_end_a_run_in_order(
 def _full_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a run have ended well, and the disk refuse its page."""
 
-    async def play(_scenario: Scenario, _options: RunOptions, _tell: Tell) -> RunResult:
+    async def play(_scenario: Scenario, _options: RunOptions, _emit: Reporter) -> RunResult:
         return result(session())
 
     async def draw(*_given):
@@ -65,9 +65,9 @@ def test_a_page_that_nobody_asked_for_costs_no_result(
     """What the run came to is told all the same, and why there is no page."""
     command = ["run", "one_charge", "--headless", "--data", str(tmp_path / "run")]
     assert run_command(command) == 0
-    told = capsys.readouterr()
-    assert "All is paid" in told.out
-    assert "could not write the page for a browser: the page can not be written" in told.err
+    reported = capsys.readouterr()
+    assert "All is paid" in reported.out
+    assert "could not write the page for a browser: the page can not be written" in reported.err
 
 
 @pytest.mark.usefixtures("_full_disk")
@@ -78,9 +78,9 @@ def test_a_page_that_was_asked_for_fails_behind_the_result(
     report = tmp_path / "page.html"
     command = ["run", "one_charge", "--headless", "--report", str(report)]
     assert run_command([*command, "--data", str(tmp_path / "run")]) == ResultFileError.exit_code
-    told = capsys.readouterr()
-    assert "All is paid" in told.out
-    assert told.err.splitlines()[-1] == (
+    reported = capsys.readouterr()
+    assert "All is paid" in reported.out
+    assert reported.err.splitlines()[-1] == (
         "tangleway: the page can not be written: No space left on device"
     )
     assert report.with_suffix(".json").exists()
@@ -101,7 +101,7 @@ def test_only_tables_name_the_checks_that_passed(command, has_tables, tmp_path, 
 def test_a_slower_scenario_gets_more_time(speed, limit_s, tmp_path, monkeypatch):
     played = []
 
-    async def play(story, _options, _tell):
+    async def play(story, _options, _emit):
         played.append((story.title, story.speed, story.time_limit_s))
         return result(session())
 

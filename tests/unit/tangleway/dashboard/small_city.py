@@ -48,5 +48,5 @@ def town(**places: tuple[float, float]) -> Model:
 
 def driving(second: float, name: str, position_m: tuple[float, float]) -> AgentNews:
     """Return a car's word."""
-    told = {"doing": "driving to north", "speed_kmh": 50, "position_m": list(position_m)}
-    return news(second, name, "vehicle", topic="vehicle", **told)
+    reported = {"doing": "driving to north", "speed_kmh": 50, "position_m": list(position_m)}
+    return news(second, name, "vehicle", topic="vehicle", **reported)

@@ -22,9 +22,9 @@ def test_what_goes_first() -> None:
     model = model_of(began(), alarm(0))
     assert bar(model, 100).endswith(PLAYS)
     for columns, goes in ((100, ""), (74, "agents"), (62, "alert"), (40, "ledger")):
-        told = bar(model, columns)
-        assert PLAYS in told
-        assert not goes or goes not in told
+        reported = bar(model, columns)
+        assert PLAYS in reported
+        assert not goes or goes not in reported
 
 
 @pytest.mark.parametrize(("ok", "mark"), [(True, "✓ all"), (False, "✗ all"), (None, "all")])

@@ -90,8 +90,8 @@ def test_an_agent() -> None:
     model = city()
     take(model, AccountSeen(at_us=at(6), key=key("berta"), balance=12_017_400_000))
     words = text(lines_of(model, PageLink("agent", "berta")))
-    for told in ("1 of 1 outlets taken", "11.0 kW", "12 017.40 tokens", "█", "charge anna"):
-        assert told in words
+    for reported in ("1 of 1 outlets taken", "11.0 kW", "12 017.40 tokens", "█", "charge anna"):
+        assert reported in words
     assert "charging at berta" in text(lines_of(model, PageLink("agent", "anna")))
 
 

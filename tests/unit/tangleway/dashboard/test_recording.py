@@ -29,12 +29,12 @@ LENGTH_S = 35
 
 def heard() -> list[Observation]:
     """Return what a viewer hears in a small city, twice a second."""
-    told: list[Observation] = [began(0), alarm(0.1)]
+    reported: list[Observation] = [began(0), alarm(0.1)]
     for second in range(LENGTH_S):
-        told.append(metrics(second + 0.2, size=second))
-        told.append(records(second + 0.7, second))
-        told.append(news(second + 0.8, "anna", "vehicle", doing=f"driving since {second} s"))
-    return told
+        reported.append(metrics(second + 0.2, size=second))
+        reported.append(records(second + 0.7, second))
+        reported.append(news(second + 0.8, "anna", "vehicle", doing=f"driving since {second} s"))
+    return reported
 
 
 def model_at(second: float) -> Model:

@@ -11,8 +11,8 @@ RECORDS = joined(payments(3))
 
 def test_each_field_is_read_where_it_stands() -> None:
     """The layout that the viewer knows is that of the ledger's arrays."""
-    told = read_records(RECORDS.tobytes(), 7)
-    for place, (one, record) in enumerate(zip(told, RECORDS, strict=True)):
+    reported = read_records(RECORDS.tobytes(), 7)
+    for place, (one, record) in enumerate(zip(reported, RECORDS, strict=True)):
         assert one.id == record_ids(record).tobytes().hex()
         assert (one.position, one.kind) == (7 + place, "transfer")
         assert one.issuer == record["issuer"].tobytes().hex()
@@ -27,18 +27,18 @@ def test_each_field_is_read_where_it_stands() -> None:
 def test_a_record_that_is_cut_short_is_not_told() -> None:
     """Those before it are."""
     header = AcceptedHeader(boot=1, number=0, first=7, at_us=2)
-    told = observe(Heard(header, RECORDS.tobytes()[:-1]), 3)
-    assert isinstance(told, RecordsAccepted)
-    assert (told.count, [one.position for one in told.records]) == (2, [7, 8])
+    reported = observe(Heard(header, RECORDS.tobytes()[:-1]), 3)
+    assert isinstance(reported, RecordsAccepted)
+    assert (reported.count, [one.position for one in reported.records]) == (2, [7, 8])
 
 
 def test_refused_records_keep_their_verdicts() -> None:
     """Issuers, ids and verdicts stand behind one another in the event."""
     body = b"".join(bytes([one]) * ID_SIZE for one in (1, 2, 3, 4))
     codes = bytes([Verdict.SEQUENCE_GAP, Verdict.BAD_SIGNATURE])
-    told = observe(Heard(RefusedHeader(boot=1, number=0, at_us=2), body + codes), 3)
-    assert isinstance(told, RecordsRefused)
-    assert [(one.issuer[:2], one.id[:2], one.verdict) for one in told.records] == [
+    reported = observe(Heard(RefusedHeader(boot=1, number=0, at_us=2), body + codes), 3)
+    assert isinstance(reported, RecordsRefused)
+    assert [(one.issuer[:2], one.id[:2], one.verdict) for one in reported.records] == [
         ("01", "03", "SEQUENCE_GAP"),
         ("02", "04", "BAD_SIGNATURE"),
     ]

@@ -1,6 +1,6 @@
 """A run's sales as lines."""
 
-from tangleway.dashboard.activity_lines import ToldLines
+from tangleway.dashboard.activity_lines import ChangeLines
 from tangleway.dashboard.drawing.sales_lines import sales_lines
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.model import new_model, take
@@ -10,11 +10,11 @@ from tests.unit.tangleway.dashboard.small_city import AGREED_SESSION
 
 def test_each_step_of_a_sale_is_one_line() -> None:
     """Whoever watches reads who agrees, who pays whom how much for what, and so far."""
-    model, told = new_model(BEGIN_US), ToldLines()
+    model, reported = new_model(BEGIN_US), ChangeLines()
     lines = []
     for one in AGREED_SESSION:
         take(model, one)
-        lines += told.take(one, model)
+        lines += reported.take(one, model)
     assert [line.partition(" ")[2] for line in lines] == [
         "run Rush hour begins",
         "anna books a charge at berta: 0.38 a kWh, asked 0.42",

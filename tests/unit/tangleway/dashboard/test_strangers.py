@@ -48,7 +48,7 @@ BODY = "index amount total energy_wh time_s power_w_max hold transaction terms r
 PERFORMATIVES = "cfp propose counter accept confirm start meter voucher receipt refuse"
 
 
-def told(number: int, role: str, kind: str, *, fields: dict[str, object]) -> AgentNews:
+def reported(number: int, role: str, kind: str, *, fields: dict[str, object]) -> AgentNews:
     """Return what one of the strangers tells."""
     return AgentNews(
         at_us=at(number), role=role, agent=f"{role}-{number}", kind=kind, fields=fields
@@ -61,12 +61,14 @@ def strange() -> Iterator[Observation]:
         talk = {"dialogue": f"{number:032x}", "role": "buyer", "partner": key("berta")}
         for role in ("vehicle", "charger", "car_park", "toll"):
             for kind, names in FIELDS.items():
-                yield told(number, role, kind, fields={**dict.fromkeys(names.split(), odd), **talk})
+                yield reported(
+                    number, role, kind, fields={**dict.fromkeys(names.split(), odd), **talk}
+                )
         prices = {"prices": dict.fromkeys(("energy", "time", "flat"), odd)}
         for index, name in enumerate(PERFORMATIVES.split()):
             said = {"way": "sent", "number": index, "performative": name, "at_us": odd}
             body = {**dict.fromkeys(BODY.split(), odd), **prices}
-            yield told(number, "vehicle", "said", fields={**talk, **said, "body": body})
+            yield reported(number, "vehicle", "said", fields={**talk, **said, "body": body})
     for far_m in (1e308, -1e308):
         yield AdvertSeen(
             at_us=at(20), role="toll", agent="far away", key="", position_m=(far_m, far_m)

@@ -38,8 +38,8 @@ async def test_export(tmp_path: Path) -> None:
     app = DashboardApp(StillViewer(model), start="agents", state=tmp_path)
     async with app.run_test(size=SIZE) as pilot:
         await pilot.press("slash", *"parking", "enter", "r", "e")
-    [told] = (tmp_path / EXPORTS).glob("agents-*.json")
-    view = json.loads(told.read_text())
+    [reported] = (tmp_path / EXPORTS).glob("agents-*.json")
+    view = json.loads(reported.read_text())
     assert [row["agent"] for row in view["rows"]] == ["van", "car-2", "car-1", "=1+1"]
     assert {key: view[key] for key in ("screen", "stale", "filter", "sort", "descending")} == {
         "screen": "agents",
@@ -49,7 +49,7 @@ async def test_export(tmp_path: Path) -> None:
         "descending": True,
     }
     assert view["as_of"] == "2023-11-14T22:13:29+00:00"
-    with told.with_suffix(".csv").open() as file:
+    with reported.with_suffix(".csv").open() as file:
         rows = list(csv.DictReader(file))
     assert [row["agent"] for row in rows] == ["van", "car-2", "car-1", "'=1+1"]
     assert {(row["as_of"], row["stale"]) for row in rows} == {(view["as_of"], "true")}

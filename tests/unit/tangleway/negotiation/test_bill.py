@@ -98,9 +98,9 @@ def test_a_bill_has_exact_bytes() -> None:
     """Each field of each chunk is in them, in its order, so both sides hash the same."""
     bill = Bill(chunks=chunks(A, B, C))
     fields = ["at_us", "energy_wh", "time_s", "idle_s", "reserved_s"]
-    told = msgspec.msgpack.decode(bill.encode())
-    assert [list(chunk) for chunk in told] == [["start", "end", "cost"]] * 2
-    assert [list(chunk["start"]) for chunk in told] == [fields] * 2
+    reported = msgspec.msgpack.decode(bill.encode())
+    assert [list(chunk) for chunk in reported] == [["start", "end", "cost"]] * 2
+    assert [list(chunk["start"]) for chunk in reported] == [fields] * 2
     assert bill.digest() == hashlib.sha256(bill.encode()).digest()
     assert Bill(chunks=msgspec.msgpack.decode(bill.encode(), type=tuple[Chunk, ...])) == bill
 

@@ -61,9 +61,9 @@ def test_an_id_has_its_size(size: int) -> None:
         assert make(bytes(32)).hold
         with pytest.raises(ValueError, match=f"a hold's id must have 32 bytes, not {size}"):
             make(bytes(size))
-    told = msgspec.msgpack.encode({"performative": "start", "hold": bytes(size)})
+    reported = msgspec.msgpack.encode({"performative": "start", "hold": bytes(size)})
     with pytest.raises(msgspec.ValidationError, match="a hold's id must have 32 bytes"):
-        msgspec.msgpack.decode(told, type=Start)
+        msgspec.msgpack.decode(reported, type=Start)
 
 
 @pytest.mark.parametrize("size", [1, 255, 257])

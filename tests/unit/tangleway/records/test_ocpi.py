@@ -306,15 +306,18 @@ def test_the_tariff_is_told() -> None:
     """A reservation is time under a restriction, and stands first; limits are told."""
     tariff = Tariff(elements=sold().terms.tariff.elements, minimum=1_000_000, maximum=4_000_000)
     [record] = written(tariff=tariff)
-    [told] = record["tariffs"]
-    assert told["elements"][0] == {
+    [reported] = record["tariffs"]
+    assert reported["elements"][0] == {
         "price_components": [{"type": "TIME", "price": 0.3, "step_size": 1}],
         "restrictions": {"reservation": "RESERVATION"},
     }
-    assert {"price_components": [{"type": "TIME", "price": 0.5, "step_size": 60}]} in told[
+    assert {"price_components": [{"type": "TIME", "price": 0.5, "step_size": 60}]} in reported[
         "elements"
     ]
-    assert (told["min_price"], told["max_price"]) == ({"before_taxes": 0.5}, {"before_taxes": 2})
+    assert (reported["min_price"], reported["max_price"]) == (
+        {"before_taxes": 0.5},
+        {"before_taxes": 2},
+    )
 
 
 def test_parts_that_do_not_sum_up_are_not_told() -> None:

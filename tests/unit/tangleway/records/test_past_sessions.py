@@ -23,7 +23,7 @@ FIRST = (1_545_387_600, 1_545_416_760, 29_870)  # 21 December 2018, 10:20 to 18:
 SECOND = (1_545_495_300, 1_545_583_200, 1_234)  # 22 December, 16:15, to 23 December, 16:40
 
 
-def told(text: str, **options) -> list[tuple[int, int, int]]:
+def reported(text: str, **options) -> list[tuple[int, int, int]]:
     """Return what a file tells of each stay."""
     found = read_sessions(text, TableOptions(**options))
     return [(each.start_s, each.end_s, round(each.energy_wh)) for each in found.sessions]
@@ -104,7 +104,7 @@ SAME = {
 @pytest.mark.parametrize("form", SAME)
 def test_each_form_tells_the_same(form: str) -> None:
     """Nobody has to say how it is written."""
-    first, second = told(SAME[form])
+    first, second = reported(SAME[form])
     assert first == FIRST
     if form == "a spreadsheet by hand":  # It says nothing of the second day.
         assert second == (SECOND[0], SECOND[0] + 25 * 60, SECOND[2])
@@ -122,8 +122,8 @@ def test_charge_detail_records() -> None:
         cdr("3", "2018-12-22T17:15:00+01:00", "2018-12-23T17:40:00+01:00", 1.234, session_id="B"),
     ]  # fmt: skip
     for document in (records, {"data": records, "status_code": 1000}):
-        assert told(json.dumps(document)) == [FIRST, SECOND]
-    assert told("\n".join(map(json.dumps, records))) == [FIRST, SECOND]
+        assert reported(json.dumps(document)) == [FIRST, SECOND]
+    assert reported("\n".join(map(json.dumps, records))) == [FIRST, SECOND]
     found = read_sessions(json.dumps(records))
     assert found.is_zoned
     assert found.sessions[0] == PastSession(*FIRST[:2], 29_870.0, "1", 4.84, row=0)
@@ -170,7 +170,7 @@ def test_what_can_be_two_things_is_asked_for(text: str, words: str, options: dic
         read_sessions(text)
     assert words in str(refused.value)
     assert "--" in str(refused.value)
-    [(start_s, _, _)] = told(text, **options)
+    [(start_s, _, _)] = reported(text, **options)
     assert start_s == 1_522_750_800
 
 
@@ -212,7 +212,7 @@ def test_what_we_export_can_be_played_again(credited: int) -> None:
 def test_numbers_as_they_are_saved(cell: str) -> None:
     """With a unit, a power of ten, or the digits of another keyboard."""
     text = f'Start;End;Energy\n2018-12-21 10:20;2018-12-21 18:26;"{cell}"\n'
-    assert told(text) == [(*FIRST[:2], 12_500)]
+    assert reported(text) == [(*FIRST[:2], 12_500)]
 
 
 @pytest.mark.parametrize("cell", ["nan", "inf", "-3", "0", "#REF!", "12.5.1", "1,5", "twelve"])
@@ -279,7 +279,7 @@ def test_workbook() -> None:
         [*map(datetime.fromisoformat, ("2018-12-22T16:15", "2018-12-23T16:40")), 1.234, None],
     ]
     text = table_text(workbook([["About this file"]], rows, []), name="sessions.xlsx")
-    assert told(text) == [FIRST, SECOND]
+    assert reported(text) == [FIRST, SECOND]
     assert [each.paid for each in read_sessions(text).sessions] == [12.4, None]
 
 
@@ -290,7 +290,7 @@ def test_workbook_with_days_and_lengths() -> None:
         [date(2018, 12, 21), time(10, 20), timedelta(hours=8, minutes=6), 29.87],
         [date(2018, 12, 22), time(16, 15), timedelta(hours=24, minutes=25), 1.234],
     ]
-    assert told(table_text(workbook(rows), name="sessions.xlsx")) == [FIRST, SECOND]
+    assert reported(table_text(workbook(rows), name="sessions.xlsx")) == [FIRST, SECOND]
 
 
 @pytest.mark.parametrize("content", [b"PK\x03\x04 and more", workbook([["Start"]])[:400]])
@@ -372,13 +372,13 @@ def test_times_as_they_are_written(times: str) -> None:
     """Also in two forms below or beside each other."""
     text = f"Start,End,kWh\n{times},29.87\n"
     text += "2018-12-22 16:15:00,2018-12-23 16:40:00,1.234\n"
-    assert told(text) == [FIRST, SECOND]
+    assert reported(text) == [FIRST, SECOND]
 
 
 def test_days_that_follow_each_other_tell_their_order() -> None:
     """No site has had cars on the third of each month alone."""
     rows = "".join(f"3/{day}/2026 5:00 AM,3/{day}/2026 9:00 AM,{day}.5\n" for day in range(2, 7))
-    first, *_, last = told("Start,End,kWh\n" + rows)
+    first, *_, last = reported("Start,End,kWh\n" + rows)
     assert last[0] - first[0] == 4 * 86_400
 
 
@@ -386,9 +386,9 @@ def test_units_come_from_the_file() -> None:
     """From a name, a cell, or from what cars can do."""
     row = "2018-12-21 10:20,2018-12-21 18:26"
     for name, cell in (("Energy", "29870"), ("Energy (Wh)", "29870"), ("Energy", "29870 Wh")):
-        assert told(f"Start,End,{name}\n{row},{cell}\n") == [FIRST]
+        assert reported(f"Start,End,{name}\n{row},{cell}\n") == [FIRST]
     text = f"Start,End,Energy\n{row},29.87 kWh\n2018-12-22 16:15,2018-12-23 16:40,1234 Wh\n"
-    assert told(text) == [FIRST, SECOND]
+    assert reported(text) == [FIRST, SECOND]
 
 
 def test_what_no_car_charges_is_left_out() -> None:
@@ -431,7 +431,7 @@ def test_all_that_is_missing_is_asked_at_once() -> None:
     ):
         assert option in str(refused.value)
     columns = {"start": "A", "end": "C", "energy": "D"}
-    assert len(told(text, columns=columns, dates=DateOrder.DAY_FIRST)) == 1
+    assert len(reported(text, columns=columns, dates=DateOrder.DAY_FIRST)) == 1
 
 
 def test_clocks_that_a_standard_or_a_name_tells() -> None:
@@ -468,7 +468,7 @@ def test_a_sheet_for_each_month() -> None:
         ),
         name="sessions.xlsx",
     )
-    assert told(text) == [FIRST, SECOND]
+    assert reported(text) == [FIRST, SECOND]
     [note] = read_sessions(text).notes
     assert "'Sheet 3', 'Sheet 0'" in note
 
@@ -482,7 +482,7 @@ def test_the_list_of_a_document_that_holds_sessions() -> None:
     names = [{"key": "begin", "type": "text"}, {"key": "end", "type": "text"}]
     sites = [{"station": "A", "sessions": rows[:1]}, {"station": "B", "sessions": rows[1:]}]
     for document in ({"columns": names, "data": rows}, {"sites": sites}):
-        assert told(json.dumps(document)) == [FIRST, SECOND]
+        assert reported(json.dumps(document)) == [FIRST, SECOND]
 
 
 @pytest.mark.parametrize(
@@ -542,6 +542,6 @@ def test_prices_of_a_kilowatt_hour_are_no_payments() -> None:
 def test_documents_that_python_writes() -> None:
     """With numbers that JSON does not have, as in a column without values."""
     row = {"start": "2018-12-21 10:20", "end": "2018-12-21 18:26", "energy": 29.87}
-    assert told(json.dumps([row | {"price": float("nan")}, row | {"energy": float("nan")}])) == [
-        FIRST
-    ]
+    assert reported(
+        json.dumps([row | {"price": float("nan")}, row | {"energy": float("nan")}])
+    ) == [FIRST]

@@ -37,9 +37,9 @@ def site(listen: str = "ws://0.0.0.0:9016/ocpp", **options: str) -> ChargerSetti
 )
 def test_an_open_door_beyond_the_machine_has_advice(settings, advice):
     """It names the line that shuts the door; on this machine all stays as simple as it is."""
-    told = [door for door in exposed_endpoints(settings) if door.advice]
-    assert bool(told) == bool(advice)
-    assert all(advice in door.warning and door.name in door.warning for door in told)
+    reported = [door for door in exposed_endpoints(settings) if door.advice]
+    assert bool(reported) == bool(advice)
+    assert all(advice in door.warning and door.name in door.warning for door in reported)
     assert "secret" not in repr(exposed_endpoints(settings))
 
 
@@ -65,9 +65,11 @@ def test_all_doors_of_a_site_are_named():
 def test_a_car_that_can_be_followed_is_told_so(host, telemetry, tells):
     """Whoever signs in at a broker on another machine sees where it is, password or not."""
     settings = car(broker=BrokerSettings(url=f"mqtts://joe:secret@{host}"), **telemetry)
-    told = [door.warning for door in exposed_endpoints(settings) if door.advice]
+    reported = [door.warning for door in exposed_endpoints(settings) if door.advice]
     assert publishes_telemetry(settings) is tells
-    assert [' telemetry = "local"' in each for each in told] == [True] * (tells and host == "hub")
+    assert [' telemetry = "local"' in each for each in reported] == [True] * (
+        tells and host == "hub"
+    )
 
 
 @pytest.mark.parametrize("host", ["localhost", "127.0.0.1", "127.8.0.1", "::1"])

@@ -55,15 +55,15 @@ def test_peaks_can_take_the_gain() -> None:
 def test_what_drivers_pay_is_never_made_up(price: float | None, currency: str) -> None:
     """Nor are two currencies added."""
     street = played(price=price, currency=currency)
-    told = "\n".join(summary_lines(street))
-    assert "drivers pay  " not in told
-    assert "energy costs" in told
+    reported = "\n".join(summary_lines(street))
+    assert "drivers pay  " not in reported
+    assert "energy costs" in reported
     words = (
         "The payments of drivers are unknown"
         if price is None
         else "Drivers paid in NOK: set its value"
     )
-    assert words in " ".join(told.split())
+    assert words in " ".join(reported.split())
     assert words in replay_page(street)
 
 

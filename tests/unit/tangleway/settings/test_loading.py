@@ -161,9 +161,9 @@ def test_names_what_does_not_fit(tmp_path: Path, text: str, expected: str) -> No
 
 def test_names_the_line_that_is_not_toml(tmp_path: Path) -> None:
     """What is no TOML is named with its line."""
-    told = sentence(tmp_path, 'title = "x"\nclock speed = 3')
-    assert told.startswith("commute.toml: this is not valid TOML: ")
-    assert "line 2" in told
+    reported = sentence(tmp_path, 'title = "x"\nclock speed = 3')
+    assert reported.startswith("commute.toml: this is not valid TOML: ")
+    assert "line 2" in reported
 
 
 def test_names_the_line_that_is_not_text(tmp_path: Path) -> None:
@@ -181,8 +181,10 @@ def test_refuses_deep_nesting(tmp_path: Path) -> None:
 
 def test_refuses_a_large_file(tmp_path: Path) -> None:
     """A file over the limit is refused before it is parsed."""
-    told = sentence(tmp_path, "#" * (FILE_SIZE_MAX + 1))
-    assert told.startswith(f"commute.toml: this has more than {FILE_SIZE_MAX} bytes, so it is not")
+    reported = sentence(tmp_path, "#" * (FILE_SIZE_MAX + 1))
+    assert reported.startswith(
+        f"commute.toml: this has more than {FILE_SIZE_MAX} bytes, so it is not"
+    )
 
 
 def test_names_a_missing_file(tmp_path: Path) -> None:

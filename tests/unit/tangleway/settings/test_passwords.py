@@ -88,7 +88,7 @@ def test_a_password_on_the_command_line_is_warned_of(capsys):
     check_broker_address("mqtt://joe:MARK@hub", given="--mqtt")
     check_broker_address("mqtt://joe@hub", given="--mqtt")
     check_broker_address("mqtt://joe:MARK@hub", given="TANGLEWAY_BROKER_URL")
-    told = capsys.readouterr().err
-    assert told.count("WARNING") == 1
-    assert MARK not in told
-    assert "password_file=" in told
+    reported = capsys.readouterr().err
+    assert reported.count("WARNING") == 1
+    assert MARK not in reported
+    assert "password_file=" in reported

@@ -97,8 +97,8 @@ def test_checksum_error() -> None:
 def assert_no_word_shows(error: WordsError, *words: str) -> None:
     """Make sure that neither the sentence nor the traceback repeats what was typed."""
     assert isinstance(error, InputError)
-    told = str(error) + "".join(f"{link}" for link in chain(error))
-    assert not any(word in told.split() for word in (*words, "sausage", "winner"))
+    reported = str(error) + "".join(f"{link}" for link in chain(error))
+    assert not any(word in reported.split() for word in (*words, "sausage", "winner"))
 
 
 def chain(error: BaseException) -> list[str]:

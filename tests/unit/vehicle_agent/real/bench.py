@@ -101,7 +101,7 @@ class CarBench:
         """Return how many of the owner's lines have some words."""
         return sum(words in line for line in self.lines)
 
-    def has_told(self, *parts, after=0):
+    def has_reported(self, *parts, after=0):
         """Return whether the owner has got one line with each part, `after` the first few."""
         lines = self.lines[after:]
         return len(lines) == len(parts) and all(map(str.__contains__, lines, parts))

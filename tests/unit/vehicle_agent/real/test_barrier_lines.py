@@ -12,7 +12,7 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
 
 
 @pytest.mark.parametrize(
-    ("refusal", "camera", "after_s", "told", "trouble"),
+    ("refusal", "camera", "after_s", "reported", "trouble"),
     [
         (Cause.IN_USE, True, 40, "has not read the car's plate", "queue"),
         (Cause.IN_USE, False, 40, Cause.IN_USE, "queue"),
@@ -21,39 +21,43 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
         (SILENT, False, 0, "does not answer", "offline"),
     ],
 )
-def test_a_refusal_is_told_at_once_and_a_queue_later(car, refusal, camera, after_s, told, trouble):
+def test_a_refusal_is_told_at_once_and_a_queue_later(
+    car, refusal, camera, after_s, reported, trouble
+):
     ScriptedGate(car, camera=camera).refusal = refusal
     car.start()
     car.stand(-2, after_s - 5)
-    assert car.has_told()
+    assert car.has_reported()
     car.stand(-2, 5 if after_s else 80)
-    assert (car.has_told(told), car.trouble) == (True, trouble)
+    assert (car.has_reported(reported), car.trouble) == (True, trouble)
     car.drive(-100)
     assert car.trouble is None
 
 
 @pytest.mark.parametrize(
-    ("camera", "refusal", "told"),
+    ("camera", "refusal", "reported"),
     [
         (False, SILENT, "does not answer"),
         (False, Cause.FULL, "another car"),
         (True, Cause.FULL, "full"),
     ],
 )
-def test_a_refused_second_opening_is_a_trouble_until_the_barrier_opens(car, camera, refusal, told):
+def test_a_refused_second_opening_is_a_trouble_until_the_barrier_opens(
+    car, camera, refusal, reported
+):
     square = ScriptedCarPark(car, camera=camera)
     car.start()
     car.stand(-2)
     square.refusal = refusal
     car.stand(-2, 80)
-    assert car.has_told("Parking", told)
+    assert car.has_reported("Parking", reported)
     square.refusal = None
     car.stand(-2, 10)
     assert car.trouble is None
 
 
 @pytest.mark.parametrize(
-    ("camera", "refusal", "settings", "told"),
+    ("camera", "refusal", "settings", "reported"),
     [
         (False, None, {"plate": ""}, "it has no camera to ask, and the car's position is too old"),
         (True, None, {"plate": ""}, "file has no plate"),
@@ -62,13 +66,13 @@ def test_a_refused_second_opening_is_a_trouble_until_the_barrier_opens(car, came
         (True, None, {"sellers": ()}, "it is not listed"),
     ],
 )
-def test_a_car_that_is_lost_before_a_barrier_is_told_why(car, camera, refusal, settings, told):
+def test_a_car_that_is_lost_before_a_barrier_is_told_why(car, camera, refusal, settings, reported):
     ScriptedGate(car, camera=camera).refusal = refusal
     car.start(**settings)
     car.drive(-70, every_s=70)
-    assert car.has_told()
+    assert car.has_reported()
     car.wait(10)
-    assert car.has_told(told)
+    assert car.has_reported(reported)
 
 
 @pytest.mark.parametrize(
@@ -101,7 +105,7 @@ def test_a_queue_that_moves_is_no_news(car):
     for at_m in (-24, -20, -16, -12):
         car.drive(at_m, every_s=1)
         car.stand(at_m, 20)
-    assert car.has_told()
+    assert car.has_reported()
 
 
 @pytest.mark.parametrize(
@@ -126,7 +130,7 @@ def test_a_car_that_stands_75_s_after_an_opening_may_be_left_behind(car, why_not
 
 
 @pytest.mark.parametrize(
-    ("starts", "gap_s", "reads_plates", "told"),
+    ("starts", "gap_s", "reads_plates", "reported"),
     [
         (1, None, False, []),
         (2, None, True, ["was not running"]),
@@ -135,14 +139,14 @@ def test_a_car_that_stands_75_s_after_an_opening_may_be_left_behind(car, why_not
         (1, 31, True, []),
     ],
 )
-def test_a_late_opening_is_explained(car, starts, gap_s, reads_plates, told):
+def test_a_late_opening_is_explained(car, starts, gap_s, reads_plates, reported):
     ScriptedGate(car, reads_plates=reads_plates)
     for _ in range(starts):
         car.start()
     if gap_s:
         car.drive(-400, every_s=gap_s)
     car.stand(-2)
-    assert car.has_told("Paid", *told)
+    assert car.has_reported("Paid", *reported)
 
 
 def test_a_car_with_rare_positions_counts_as_gone_after_an_opening(car):
@@ -152,28 +156,28 @@ def test_a_car_with_rare_positions_counts_as_gone_after_an_opening(car):
     for gate.refusal in (SILENT, None):
         car.report(-2)
         car.wait(45)
-    assert car.has_told("does not answer", "Paid", "rarely")
+    assert car.has_reported("does not answer", "Paid", "rarely")
     assert car.signals.unseen_m > 0
 
 
 @pytest.mark.parametrize(
-    ("camera", "plate", "starts", "told"),
+    ("camera", "plate", "starts", "reported"),
     [
         (False, "", 1, "another car's opening."),
         (True, "", 1, "has no plate."),
         (True, "M-A 1", 2, "the car's plate, or the agent was not running."),
     ],
 )
-def test_an_exit_without_a_stay_is_explained_and_not_asked(car, camera, plate, starts, told):
+def test_an_exit_without_a_stay_is_explained_and_not_asked(car, camera, plate, starts, reported):
     square = ScriptedCarPark(car, camera=camera)
     for _ in range(starts):
         car.start(plate=plate)
     car.stand(290)
     car.drive(298, every_s=5)
     car.stand(298, 15)
-    assert car.has_told()
+    assert car.has_reported()
     car.stand(298)
-    assert (car.has_told(told), square.requests) == (True, [])
+    assert (car.has_reported(reported), square.requests) == (True, [])
 
 
 @pytest.mark.parametrize("why_not", ["cable", "unlisted", "stay", "entry", "moves", "turned"])

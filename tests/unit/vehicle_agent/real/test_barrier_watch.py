@@ -66,7 +66,7 @@ def test_a_recognised_car_without_money_asks_until_it_has_some(car, at_m):
     car.start()
     car.stand(at_m)
     car.wait(400)
-    assert car.has_told("the card is empty")
+    assert car.has_reported("the card is empty")
     car.balance = 9 * TOKEN
     car.wait(10)
     assert (gate.sold_s, car.trouble) == ([410], None)

@@ -122,7 +122,7 @@ def test_an_undated_cable_may_be_old_if_the_car_can_check_it(car, mill, reports,
 
 
 @pytest.mark.parametrize(
-    ("site", "speed_kmh", "told"),
+    ("site", "speed_kmh", "reported"),
     [
         ({"at_m": 199}, 0, ["Charging"]),
         ({"at_m": 201}, 0, []),
@@ -132,13 +132,13 @@ def test_an_undated_cable_may_be_old_if_the_car_can_check_it(car, mill, reports,
         ({"name": "shed", "at_m": None}, 0, []),
     ],
 )
-def test_a_car_asks_listed_sites_within_its_reach(car, site, speed_kmh, told):
+def test_a_car_asks_listed_sites_within_its_reach(car, site, speed_kmh, reported):
     site = ScriptedSite(car, **site)
     car.park()
     car.report(0, speed_kmh=speed_kmh)
     car.plug(site, "1")
     car.wait(5)
-    assert car.has_told(*told)
+    assert car.has_reported(*reported)
 
 
 def test_a_source_without_positions_asks_all_listed_sites_that_see_cables(car):

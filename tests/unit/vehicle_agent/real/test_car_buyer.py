@@ -57,7 +57,7 @@ def test_the_lower_of_an_orders_limit_and_the_owners_applies(car, mill, at_most,
 
 
 @pytest.mark.parametrize(
-    ("balance", "limit", "error", "told"),
+    ("balance", "limit", "error", "reported"),
     [
         (0, 99, EmptyCardError, "is empty"),
         (10, 99, LowCardError, "has only 10.00 tokens, and 10.00 tokens must stay"),
@@ -65,11 +65,11 @@ def test_the_lower_of_an_orders_limit_and_the_owners_applies(car, mill, at_most,
         (99, 0.6, OverLimitError, "leave only 0.60 tokens, and 0.30 tokens must stay"),
     ],
 )
-def test_a_charge_without_money_names_card_or_limit(car, mill, balance, limit, error, told):
+def test_a_charge_without_money_names_card_or_limit(car, mill, balance, limit, error, reported):
     ScriptedCarPark(car)
     car.balance, mill.takes_counters = round(balance * TOKEN), False
     car.start(purse=token_store(daily_spend_max=limit))
-    with pytest.raises(error, match=told):
+    with pytest.raises(error, match=reported):
         ask(car, mill)
 
 
@@ -79,7 +79,7 @@ def test_a_price_may_equal_its_limit(car, mill):
 
 
 @pytest.mark.parametrize(
-    ("balance", "limits", "at_most", "told"),
+    ("balance", "limits", "at_most", "reported"),
     [
         (9, {"toll_max": 1.99}, None, "toll_max is 1.99"),
         (9, {"monthly_spend_max": 1.99}, None, "leave only 1.99"),
@@ -88,10 +88,10 @@ def test_a_price_may_equal_its_limit(car, mill):
         (1, {}, None, "the card has only 1.00"),
     ],
 )
-def test_a_refused_toll_names_what_is_too_low(car, balance, limits, at_most, told):
+def test_a_refused_toll_names_what_is_too_low(car, balance, limits, at_most, reported):
     car.balance = balance * TOKEN
     car.start(purse=token_store(**limits))
-    with pytest.raises(OverLimitError, match=told):
+    with pytest.raises(OverLimitError, match=reported):
         ask(car, ScriptedGate(car), at_most=at_most)
 
 

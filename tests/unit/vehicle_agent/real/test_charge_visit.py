@@ -119,7 +119,7 @@ def test_a_charge_ends_at_the_wanted_percent_with_its_bill(car, mill, sale):
 
 
 @pytest.mark.parametrize(
-    ("state", "told", "trouble"),
+    ("state", "reported", "trouble"),
     [
         ({"waits_until_us": 1}, ["a lower price"], None),
         ({"obstacle_cause": Cause.LOW_POWER}, ["too little power"], None),
@@ -127,12 +127,12 @@ def test_a_charge_ends_at_the_wanted_percent_with_its_bill(car, mill, sale):
         ({"obstacle": "a fuse has blown"}, ["waits: a fuse has blown"], "not_charging"),
     ],
 )
-def test_each_wait_is_explained_once(car, mill, sale, state, told, trouble):
+def test_each_wait_is_explained_once(car, mill, sale, state, reported, trouble):
     mill.resting = {"1"}
     sale.change(**state)
     began_us = car.clock.now_us()
     car.wait(40)
-    assert car.has_told(*told, after=1)
+    assert car.has_reported(*reported, after=1)
     assert (car.trouble, len(car.log)) == (trouble, "obstacle" in state)
     assert not trouble or car.agent.lines.trouble.since_us == began_us
     sale.change(obstacle="")

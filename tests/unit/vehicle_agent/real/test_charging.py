@@ -214,7 +214,7 @@ def test_a_car_that_charges_on_after_its_own_purchase_has_no_other_payer(car, mi
     car.wait(400)
     car.say(charging=0, charge=90)
     car.wait(5)
-    assert car.has_told("Charging", "Paid")
+    assert car.has_reported("Charging", "Paid")
 
 
 @pytest.mark.parametrize(("before_s", "sales"), [(15, 1), (0, 2)])
@@ -251,14 +251,14 @@ def test_an_error_that_is_no_refusal_is_logged_and_ends_no_car(car, mill):
 
 
 @pytest.mark.parametrize(
-    ("outlet", "charging", "told"), [("2", 0, "sees no cable"), ("1", 1, "nothing flows here")]
+    ("outlet", "charging", "reported"), [("2", 0, "sees no cable"), ("1", 1, "nothing flows here")]
 )
-def test_a_wish_buys_nothing_for_a_car_that_is_elsewhere(car, mill, outlet, charging, told):
+def test_a_wish_buys_nothing_for_a_car_that_is_elsewhere(car, mill, outlet, charging, reported):
     car.park(wish=CHARGE_REQUEST)
     car.say(charging=charging)
     car.plug(mill, outlet)
     car.wait(5)
-    assert (mill.sales, car.told(told)) == ([], 1)
+    assert (mill.sales, car.told(reported)) == ([], 1)
 
 
 def test_a_wish_pays_for_two_guests_in_six_hours(car, mill):

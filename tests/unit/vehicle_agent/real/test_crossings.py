@@ -120,7 +120,7 @@ def test_a_second_crossing_within_four_legs_and_two_minutes_is_a_jump(car, back_
 
 
 @pytest.mark.parametrize(
-    ("name", "places_m", "every_s", "told"),
+    ("name", "places_m", "every_s", "reported"),
     [
         ("ring", (-500, 500), 20, ["Paid"]),
         ("ring", (-500, 500), 21, ["no positions came for 21 s"]),
@@ -131,29 +131,29 @@ def test_a_second_crossing_within_four_legs_and_two_minutes_is_a_jump(car, back_
         ("unlisted", (-500, 500, 600, 700), 21, []),
     ],
 )
-def test_a_source_is_slow_above_20_s(car, name, places_m, every_s, told):
+def test_a_source_is_slow_above_20_s(car, name, places_m, every_s, reported):
     gantry(car, name)
     ScriptedGate(car, at_m=9_000)
     car.start()
     car.drive(*places_m, every_s=every_s)
-    assert car.has_told(*told)
+    assert car.has_reported(*reported)
 
 
 @pytest.mark.parametrize(
-    ("source", "at_m", "told"),
+    ("source", "at_m", "reported"),
     [
         ({"has_positions": False}, 0, "no positions"),
         ({"is_slow": True}, 0, "slow"),
         ({}, None, "no location"),
     ],
 )
-def test_a_gantry_that_the_car_would_miss_is_named_once(car, source, at_m, told):
+def test_a_gantry_that_the_car_would_miss_is_named_once(car, source, at_m, reported):
     gantry(car, at_m=at_m)
     car.start()
     assert not car.lines
     vars(car.signals).update(source)
     car.drive(100, 200, 300, 400)
-    assert car.has_told(told)
+    assert car.has_reported(reported)
 
 
 def test_only_listed_gantries_are_saved(car):
@@ -164,9 +164,11 @@ def test_only_listed_gantries_are_saved(car):
 
 
 @pytest.mark.parametrize(
-    ("refusal", "told"), [(None, ["later: stopped", "Paid"]), (Ending.ENTRY_OPENS, [])]
+    ("refusal", "reported"), [(None, ["later: stopped", "Paid"]), (Ending.ENTRY_OPENS, [])]
 )
-def test_a_payment_that_was_not_taken_is_repeated_unless_the_crossing_is_free(car, refusal, told):
+def test_a_payment_that_was_not_taken_is_repeated_unless_the_crossing_is_free(
+    car, refusal, reported
+):
     ring = gantry(car)
     ring.refusal, ring.delivers = refusal, False
     car.start()
@@ -174,4 +176,4 @@ def test_a_payment_that_was_not_taken_is_repeated_unless_the_crossing_is_free(ca
     ring.refusal, ring.delivers = None, True
     car.wait(5)
     car.start()
-    assert car.has_told(*told)
+    assert car.has_reported(*reported)

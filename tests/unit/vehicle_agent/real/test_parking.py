@@ -58,13 +58,13 @@ def test_a_hold_of_hours_takes_a_quarter_of_the_money(car, square, balance, limi
 
 
 @pytest.mark.parametrize(
-    ("balance", "limit", "told"),
+    ("balance", "limit", "reported"),
     [(0.05, 9, "card has only"), (9, 0.05, "leave only"), (9, 9, "fault")],
 )
-def test_a_stay_that_cannot_begin_says_why(car, square, balance, limit, told):
+def test_a_stay_that_cannot_begin_says_why(car, square, balance, limit, reported):
     car.balance, square.delivers = round(balance * TOKEN), False
     car.start(purse=token_store(daily_spend_max=limit))
-    with pytest.raises(RefusedError, match=told):
+    with pytest.raises(RefusedError, match=reported):
         enter(car)
     assert (stay(car).is_inside, car.lines) == (False, [])
 
@@ -212,11 +212,11 @@ def test_a_promise_at_the_exit_is_paid_once(car, square, has_ledger, then):
     assert not square.requests
 
 
-@pytest.mark.parametrize(("has_ledger", "told"), [(True, "fault"), (False, "takes no promise")])
-def test_a_debt_that_is_not_taken_is_an_error(car, square, has_ledger, told):
+@pytest.mark.parametrize(("has_ledger", "reported"), [(True, "fault"), (False, "takes no promise")])
+def test_a_debt_that_is_not_taken_is_an_error(car, square, has_ledger, reported):
     run_into_debt(car, square)
     car.has_ledger, square.delivers = has_ledger, False
-    with pytest.raises((RefusedError, UnavailableError), match=told):
+    with pytest.raises((RefusedError, UnavailableError), match=reported):
         leave(car)
 
 

@@ -10,15 +10,15 @@ from vehicle_agent.real import CarSettings, RealCar, files_for_car
 
 
 @pytest.mark.parametrize(
-    ("wrong", "told"),
+    ("wrong", "reported"),
     [
         ({"plate": "M-1"}, "plate"),
         ({"sellers": ("mill",)}, "name@key"),
         ({"notify": "me"}, "notify"),
     ],
 )
-def test_an_invalid_setting_is_named(wrong, told):
-    with pytest.raises(ValueError, match=told):
+def test_an_invalid_setting_is_named(wrong, reported):
+    with pytest.raises(ValueError, match=reported):
         CarSettings(card="anna", **wrong)
 
 
@@ -44,7 +44,7 @@ def test_each_open_car_needs_40_files_of_the_raised_limit(monkeypatch):
 def test_only_a_source_with_topics_needs_a_broker(car, monkeypatch, data, has_broker):
     monkeypatch.setattr("vehicle_agent.real.car.MqttCar", mqtt := Mock())
     settings = CarSettings(card="", data=CarDataOptions(reports_every_s=600, **data))
-    signals = RealCar(settings, Mock(runtime=car.runtime), tell=print).signals
+    signals = RealCar(settings, Mock(runtime=car.runtime), report=print).signals
     assert (signals is mqtt.return_value, signals.look_interval_s) == (has_broker, 600)
 
 

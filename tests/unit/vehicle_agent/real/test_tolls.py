@@ -76,9 +76,9 @@ def test_no_toll_follows_one_that_the_ledger_has_not_decided(car, bridge):
     assert (pay(car), len(bridge.sales)) == (True, 1)
 
 
-@pytest.mark.parametrize(("delivers", "told"), [(True, "Paid"), (SILENT, "call the staff")])
-def test_a_gate_that_stays_shut_without_the_node_is_explained(car, delivers, told):
+@pytest.mark.parametrize(("delivers", "reported"), [(True, "Paid"), (SILENT, "call the staff")])
+def test_a_gate_that_stays_shut_without_the_node_is_explained(car, delivers, reported):
     ScriptedGate(car, offline=True).delivers, car.has_ledger = delivers, False
     car.start()
     car.beside(gate(car).pay(CarDetails()))
-    assert car.has_told(told)
+    assert car.has_reported(reported)

@@ -143,8 +143,8 @@ async def test_boot_and_heartbeat_carry_the_clock(charger: Ocpp16Charger, point:
     boot = await point.say("BootNotification", chargePointVendor="M", chargePointModel="B")
     assert (boot["status"], boot["interval"]) == ("Accepted", 300)
     beat = await point.say("Heartbeat")
-    for told in (boot["currentTime"], beat["currentTime"]):
-        at_us = parse_time(told)
+    for reported in (boot["currentTime"], beat["currentTime"]):
+        at_us = parse_time(reported)
         assert at_us is not None
         assert abs(at_us - charger._clock.now_us()) < 5_000_000
 
@@ -349,13 +349,13 @@ def test_power_charge_and_signatures() -> None:
 
 def test_a_signed_value_may_come_with_its_key() -> None:
     """So the Open Charge Alliance has it for 1.6 ("Signed Meter Values in OCPP", v1.0)."""
-    told = {
+    reported = {
         "signedMeterData": base64.b64encode(b"OCMF|{}|{}").decode(),
         "signingMethod": "",
         "encodingMethod": "OCMF",
         "publicKey": "MFkw",
     }
-    values = [{"value": json.dumps(told), "format": "SignedData"}]
+    values = [{"value": json.dumps(reported), "format": "SignedData"}]
     (sample,) = samples_of([{"timestamp": NOW, "sampledValue": values}])
     assert sample.signed == (SignedValue(format="OCMF", data="OCMF|{}|{}", public_key="MFkw"),)
 
@@ -372,11 +372,11 @@ def test_a_signed_value_may_come_with_its_key() -> None:
 )
 def test_power_from_currents(values: list[tuple[str, str, str]], power_w: int | None) -> None:
     """Where power is not told, currents tell it, if they say on which phases."""
-    told = [
+    reported = [
         {"measurand": name, "value": value} | ({"phase": phase} if phase else {})
         for name, value, phase in values
     ]
-    (sample,) = samples_of([{"timestamp": NOW, "sampledValue": told}])
+    (sample,) = samples_of([{"timestamp": NOW, "sampledValue": reported}])
     assert sample.power_w == power_w
 
 
@@ -391,7 +391,7 @@ def test_steps_of_registers(number: str, unit: str, step_wh: float) -> None:
 
 
 @pytest.mark.parametrize(
-    ("power_w", "unit", "phases", "told"),
+    ("power_w", "unit", "phases", "reported"),
     [
         (22_000, "A", 3, 32.0),
         (11_000, "A", 3, 16.0),
@@ -401,8 +401,8 @@ def test_steps_of_registers(number: str, unit: str, step_wh: float) -> None:
         (68, "A", 3, 0.0),
     ],
 )
-def test_amperes_are_whole(power_w: int, unit: str, phases: int, told: float) -> None:
-    assert power_in_unit(power_w, unit=unit, voltage_v=230 * phases) == told
+def test_amperes_are_whole(power_w: int, unit: str, phases: int, reported: float) -> None:
+    assert power_in_unit(power_w, unit=unit, voltage_v=230 * phases) == reported
 
 
 def test_a_limit_for_ever_has_one_period() -> None:

@@ -35,9 +35,9 @@ async def begun(charger: Ocpp16Charger, point: Point, *, power_w: int = 11_000) 
 
 async def profiles(point: Point) -> list[Profile]:
     """Return the profiles that a charge point was told, and forget them."""
-    told = [order["csChargingProfiles"] for action, order in point.asked if "Profile" in action]
+    reported = [order["csChargingProfiles"] for action, order in point.asked if "Profile" in action]
     point.asked.clear()
-    return told
+    return reported
 
 
 def periods(profile: Profile) -> list[tuple[int, float]]:
@@ -154,8 +154,8 @@ async def test_a_link_that_is_cut_for_a_moment_ends_nothing() -> None:
         assert charger.unconfirmed_w == 11_000
         async with point_at(charger, boots=False) as back:
             await back.until_asked("SetChargingProfile")  # the default
-            told = (await back.until_asked("SetChargingProfile"))["csChargingProfiles"]
-            assert (told["transactionId"], periods(told)[0]) == (transaction, (0, 7.0))
+            reported = (await back.until_asked("SetChargingProfile"))["csChargingProfiles"]
+            assert (reported["transactionId"], periods(reported)[0]) == (transaction, (0, 7.0))
             await until(lambda: charger.unconfirmed_w == 5_000, "the lower limit counts")
             # The answer to its start was lost: it says so again, and gets the same.
             assert (await back.start())["transactionId"] == transaction

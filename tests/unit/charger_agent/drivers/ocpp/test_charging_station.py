@@ -140,14 +140,14 @@ def test_what_comes_with_a_start_counts_from_its_beginning() -> None:
 
 def test_variables_know_no_case() -> None:
     """What was not told is empty; both units leave the choice."""
-    told = {
+    reported = {
         "component": {"name": "smartchargingctrlr"},
         "variable": {"name": "RATEUNIT"},
         "attributeStatus": "Accepted",
         "attributeValue": "A,W",
     }
-    unknown = told | {"attributeStatus": "UnknownVariable"}
-    variables = StationVariables.of({"getVariableResult": [told]})
+    unknown = reported | {"attributeStatus": "UnknownVariable"}
+    variables = StationVariables.of({"getVariableResult": [reported]})
     assert variables.get("SmartChargingCtrlr", "RateUnit") == "a,w"
     assert variables.features.unit == ""
     assert (

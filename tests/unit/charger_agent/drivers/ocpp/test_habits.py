@@ -76,8 +76,10 @@ async def test_a_limit_is_told_as_it_is_taken(monkeypatch, is_odd, purpose, leas
             lambda order: is_odd(order["csChargingProfiles"])
         )
         await begun(charger, point)
-        told = [each["csChargingProfiles"] for name, each in point.asked if "SetCharging" in name]
-        taken = [each for each in told if not is_odd(each)][-1]
+        reported = [
+            each["csChargingProfiles"] for name, each in point.asked if "SetCharging" in name
+        ]
+        taken = [each for each in reported if not is_odd(each)][-1]
         periods = taken["chargingSchedule"]["chargingSchedulePeriod"]
         assert taken["chargingProfilePurpose"] == purpose
         assert [each["limit"] for each in periods] == [16.0, float(least_a)]
@@ -120,7 +122,7 @@ async def test_a_station_that_takes_no_limit_at_all_is_switched(monkeypatch):
 async def test_few_keys_are_asked_for_at_once():
     """Where a station refuses to tell them all it is asked for those that matter."""
 
-    def tell(order):
+    def report(order):
         wanted = order.get("key", [])
         rows = [
             {"key": key, "value": value, "readonly": False}
@@ -130,7 +132,7 @@ async def test_few_keys_are_asked_for_at_once():
         return {"configurationKey": rows} if len(wanted) <= 4 else {}
 
     async with open_driver() as charger, point_at(charger) as point:
-        point.says["GetConfiguration"] = tell
+        point.says["GetConfiguration"] = report
         charger._station.learned_quirks.known.tells_few_keys = True
         await charger._station.provisioning.wait_until_done()
         assert charger._station.configuration.values == CONFIGURATION

@@ -123,8 +123,8 @@ def test_others_are_told_what_fits() -> None:
     """An odd value goes with its whole entry: without its unit it would mean something else."""
     good, odd = {"value": "7"}, {"value": "50", "measurand": "Frequency", "unit": "Hz"}
     value = {"timestamp": START["timestamp"], "sampledValue": [odd, good]}
-    told = valid_part(OCPP16, "MeterValues", {"connectorId": 1, "meterValue": [value]})
-    assert told == {"connectorId": 1, "meterValue": [value | {"sampledValue": [good]}]}
+    reported = valid_part(OCPP16, "MeterValues", {"connectorId": 1, "meterValue": [value]})
+    assert reported == {"connectorId": 1, "meterValue": [value | {"sampledValue": [good]}]}
     stop = {"transactionId": 1, "meterStop": 5, "timestamp": START["timestamp"]}
     assert valid_part(OCPP16, "StopTransaction", stop | {"reason": "Remotely"}) == stop
     assert valid_part(OCPP16, "StopTransaction", {"transactionId": 1}) is None
@@ -140,49 +140,63 @@ def test_every_action_has_both_schemas(dialect: Any) -> None:
 
 
 NOW = "2026-03-01T10:00:00Z"
-TOLD_START = {"connectorId": 1, "idTag": "TAG", "meterStart": 500, "timestamp": NOW}
-TOLD_STOP = {"transactionId": 7, "meterStop": 500, "timestamp": NOW}
+REPORTED_START = {"connectorId": 1, "idTag": "TAG", "meterStart": 500, "timestamp": NOW}
+REPORTED_STOP = {"transactionId": 7, "meterStop": 500, "timestamp": NOW}
 
 
 @pytest.mark.parametrize(
     ("action", "payload", "meant"),
     [
-        ("StartTransaction", TOLD_START, TOLD_START),
-        ("StartTransaction", TOLD_START | {"reservationId": None}, TOLD_START),
-        ("StartTransaction", TOLD_START | {"meterStart": "500"}, TOLD_START),
-        ("StartTransaction", TOLD_START | {"meterStart": Decimal("500.7")}, TOLD_START),
-        ("StartTransaction", TOLD_START | {"colour": "red"}, TOLD_START),
-        ("StartTransaction", TOLD_START | {"idTag": 7}, TOLD_START | {"idTag": "7"}),
-        ("StartTransaction", {"ConnectorID": 1, **TOLD_START}, TOLD_START),
+        ("StartTransaction", REPORTED_START, REPORTED_START),
+        ("StartTransaction", REPORTED_START | {"reservationId": None}, REPORTED_START),
+        ("StartTransaction", REPORTED_START | {"meterStart": "500"}, REPORTED_START),
+        ("StartTransaction", REPORTED_START | {"meterStart": Decimal("500.7")}, REPORTED_START),
+        ("StartTransaction", REPORTED_START | {"colour": "red"}, REPORTED_START),
+        ("StartTransaction", REPORTED_START | {"idTag": 7}, REPORTED_START | {"idTag": "7"}),
+        ("StartTransaction", {"ConnectorID": 1, **REPORTED_START}, REPORTED_START),
         ("StartTransaction", {}, {}),
-        ("StopTransaction", TOLD_STOP | {"idTag": None, "transactionData": None}, TOLD_STOP),
         (
             "StopTransaction",
-            TOLD_STOP | {"reason": "evdisconnected"},
-            TOLD_STOP | {"reason": "EVDisconnected"},
+            REPORTED_STOP | {"idTag": None, "transactionData": None},
+            REPORTED_STOP,
         ),
-        ("StopTransaction", TOLD_STOP | {"reason": "Remotely"}, TOLD_STOP | {"reason": "Remotely"}),
-        ("StopTransaction", TOLD_STOP | {"meterStop": [5]}, {"transactionId": 7, "timestamp": NOW}),
+        (
+            "StopTransaction",
+            REPORTED_STOP | {"reason": "evdisconnected"},
+            REPORTED_STOP | {"reason": "EVDisconnected"},
+        ),
+        (
+            "StopTransaction",
+            REPORTED_STOP | {"reason": "Remotely"},
+            REPORTED_STOP | {"reason": "Remotely"},
+        ),
+        (
+            "StopTransaction",
+            REPORTED_STOP | {"meterStop": [5]},
+            {"transactionId": 7, "timestamp": NOW},
+        ),
     ],
 )
 def test_what_is_meant(action, payload, meant):
     """Empty is not there, text is a number where one belongs, words keep their meaning."""
-    told, _ = read_as_meant(OCPP16, action, payload)
-    assert told == meant
+    reported, _ = read_as_meant(OCPP16, action, payload)
+    assert reported == meant
 
 
 def test_what_is_odd_is_told():
     """With its place and its value; what is right is not."""
-    assert read_as_meant(OCPP16, "StopTransaction", TOLD_STOP)[1] == ()
-    (odd,) = read_as_meant(OCPP16, "StopTransaction", TOLD_STOP | {"reason": "Remotely"})[1]
+    assert read_as_meant(OCPP16, "StopTransaction", REPORTED_STOP)[1] == ()
+    (odd,) = read_as_meant(OCPP16, "StopTransaction", REPORTED_STOP | {"reason": "Remotely"})[1]
     assert (odd.field, odd.value) == ("reason", "Remotely")
 
 
 def test_one_value_is_a_list_of_one():
     """And a number is taken for the text that it should be."""
     value = {"timestamp": NOW, "sampledValue": {"value": 12, "unit": "Hz"}}
-    told, oddities = read_as_meant(OCPP16, "MeterValues", {"connectorId": 1, "meterValue": value})
-    assert told["meterValue"] == [
+    reported, oddities = read_as_meant(
+        OCPP16, "MeterValues", {"connectorId": 1, "meterValue": value}
+    )
+    assert reported["meterValue"] == [
         {"timestamp": NOW, "sampledValue": [{"value": "12", "unit": "Hz"}]}
     ]
     assert {each.field for each in oddities} == {
@@ -202,8 +216,8 @@ def test_events_of_201():
         "evse": [{"id": 1}],
         "meterValue": [{"sampledValue": [{"value": "12.5"}]}],
     }
-    told, _ = read_as_meant(OCPP201, "TransactionEvent", event)
-    assert told == {
+    reported, _ = read_as_meant(OCPP201, "TransactionEvent", event)
+    assert reported == {
         "eventType": "Updated",
         "seqNo": 4,
         "transactionInfo": {"transactionId": "T" * 40},

@@ -21,6 +21,6 @@ def test_logs_do_not_pollute_documents(
     monkeypatch.setattr("tangleway.node.audit.find_ledger", lambda folder: folder)
     monkeypatch.setattr("tangleway.node.audit.stored_facts", facts)
     assert run_command(["ledger", "info", str(tmp_path), "--json"]) == 0
-    told = capsys.readouterr()
-    assert json.loads(told.out) == {"records": 5}
-    assert "tree_made_anew" in told.err
+    reported = capsys.readouterr()
+    assert json.loads(reported.out) == {"records": 5}
+    assert "tree_made_anew" in reported.err

@@ -30,22 +30,22 @@ def test_a_good_receipt_of_a_session(
     receipt: SessionReceipt, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """It is valid offline, and so is its ledger part alone."""
-    code, told = verified(tmp_path, receipt.encode(), capsys)
-    assert (code, told["ok"], told["position"]) == (0, True, 1)
+    code, reported = verified(tmp_path, receipt.encode(), capsys)
+    assert (code, reported["ok"], reported["position"]) == (0, True, 1)
     sale = r"\w{8}… paid \w{8}… \d+\.\d\d tokens for \d.* UTC; the payment for a session of "
-    assert re.match(sale, str(told["reason"]))
-    code, told = verified(tmp_path, receipt.ledger.encode(), capsys)
-    assert (code, told["ok"]) == (0, True)
-    assert str(told["reason"]).startswith("the transaction has position 1")
+    assert re.match(sale, str(reported["reason"]))
+    code, reported = verified(tmp_path, receipt.ledger.encode(), capsys)
+    assert (code, reported["ok"]) == (0, True)
+    assert str(reported["reason"]).startswith("the transaction has position 1")
 
 
 def test_an_altered_receipt_of_a_session(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """It is invalid with exit code 6, and the reason is said."""
-    code, told = verified(tmp_path, SETTLED.encode().replace(b'"accept"', b'"Accept"'), capsys)
-    assert (code, told["ok"], told["position"]) == (6, False, None)
-    assert "this is not a session receipt" in str(told["reason"])
+    code, reported = verified(tmp_path, SETTLED.encode().replace(b'"accept"', b'"Accept"'), capsys)
+    assert (code, reported["ok"], reported["position"]) == (6, False, None)
+    assert "this is not a session receipt" in str(reported["reason"])
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-8"])
@@ -57,12 +57,12 @@ def test_a_receipt_that_was_saved_anew_on_the_way(
         text = receipt.decode().replace("\n", "\r\n")
         if encoding == "utf-8" and "\r" not in text:
             continue  # It is one line, so nothing was changed.
-        code, told = verified(tmp_path, text.encode(encoding), capsys)
-        assert (code, told["ok"], told["position"]) == (0, True, 1)
-        assert "(its line endings or encoding had changed" in str(told["reason"])
+        code, reported = verified(tmp_path, text.encode(encoding), capsys)
+        assert (code, reported["ok"], reported["position"]) == (0, True, 1)
+        assert "(its line endings or encoding had changed" in str(reported["reason"])
     forged = SETTLED.encode().decode().replace('"accept"', '"Accept"')
-    code, told = verified(tmp_path, forged.encode("utf-8-sig"), capsys)
-    assert (code, told["ok"]) == (6, False)
+    code, reported = verified(tmp_path, forged.encode("utf-8-sig"), capsys)
+    assert (code, reported["ok"]) == (6, False)
 
 
 def test_the_newest_payment(

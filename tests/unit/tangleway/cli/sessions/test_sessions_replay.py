@@ -92,9 +92,9 @@ def test_what_can_not_be_meant(
 ) -> None:
     """One sentence, and nothing is written."""
     assert replay(files, *options) == 2
-    told = capsys.readouterr()
-    assert words in told.err
-    assert told.err.count("\n") == 1
+    reported = capsys.readouterr()
+    assert words in reported.err
+    assert reported.err.count("\n") == 1
     assert not (files / "page.html").exists()
 
 

@@ -104,12 +104,12 @@ def test_failure_has_a_reason(lines: RunLines) -> None:
 
 def test_much_is_no_news(lines: RunLines) -> None:
     """What agents do, how the ledger grows, and odd news take no line."""
-    told = (
+    reported = (
         AgentSaid("vehicle", "anna", "vehicle", {"doing": "parking", "charge_percent": 8}),
         AgentSaid("toll", "gate", "rumour", {"x": None}),
         FinalityMoved(9, ("city",), 84.0),
     )
-    assert [line for one in told for line in lines.take(one)] == []
+    assert [line for one in reported for line in lines.take(one)] == []
 
 
 def test_alarms_are_told_once(lines: RunLines) -> None:

@@ -158,14 +158,14 @@ def test_whoever_waits_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(wallet_node, "SILENCE_S", 0)
     monkeypatch.setattr(wallet_node, "LedgerClient", lambda *_, **__: MemoryClient())
     said: list[str] = []
-    is_told = asyncio.Event()
+    is_reported = asyncio.Event()
 
     def remark(sentence: str) -> None:
         said.append(sentence)
-        is_told.set()
+        is_reported.set()
 
     async def wait(*_: object) -> None:
-        await asyncio.wait_for(is_told.wait(), PATIENCE_S)
+        await asyncio.wait_for(is_reported.wait(), PATIENCE_S)
 
     monkeypatch.setattr(wallet_node, "remark", remark)
     monkeypatch.setattr(wallet_node.Teller, "network_number", wait)  # the first question

@@ -48,10 +48,10 @@ def test_a_new_start_is_noticed() -> None:
 
 def test_the_answer_fills_what_was_missed() -> None:
     """After a pause the node is asked; what it tells was not missed, and the log is silent."""
-    told = records(8, 1, 2)
+    reported = records(8, 1, 2)
     model = model_of(
         ledger_state(0, size=1, records=records(0, 0).records, records_at_us=(at(0),)),
-        ledger_state(9, size=3, records=told.records, records_at_us=(at(8), at(8))),
+        ledger_state(9, size=3, records=reported.records, records_at_us=(at(8), at(8))),
     )
     assert len(model.tangle.transactions) == 3
     assert not any("missed" in line.text for line in model.log.lines)
@@ -60,10 +60,10 @@ def test_the_answer_fills_what_was_missed() -> None:
 
 def test_more_was_missed_than_is_asked_for() -> None:
     """What is not fetched is counted as not kept."""
-    told = records(8, 99)
+    reported = records(8, 99)
     model = model_of(
         ledger_state(0, size=1, records=records(0, 0).records, records_at_us=(at(0),)),
-        ledger_state(9, size=100, records=told.records, records_at_us=(at(8),)),
+        ledger_state(9, size=100, records=reported.records, records_at_us=(at(8),)),
     )
     assert model.tangle.evicted == 98
     assert model.log.lines[-1].text.startswith("98 transactions were missed")

@@ -57,8 +57,8 @@ def test_quantities_only_grow_and_an_end_stays() -> None:
 
 def test_the_slower_side_turns_nothing_back() -> None:
     """Its late word on an earlier state is no news; offer and counter-offer take turns."""
-    told = (session(1, "offered"), session(2, "countered"), session(3, "offered"))
-    model = model_of(began(), *told)
+    reported = (session(1, "offered"), session(2, "countered"), session(3, "offered"))
+    model = model_of(began(), *reported)
     assert only(model).state == "offered"
     take(model, session(4, "confirmed"))
     take(model, session(5, "accepted", by="berta"))
@@ -70,9 +70,9 @@ def test_the_slower_side_turns_nothing_back() -> None:
 
 def test_who_pays_and_who_earns() -> None:
     """Each payment counts once, whoever tells of it."""
-    told = {"ended": True, "paid": 300}
+    reported = {"ended": True, "paid": 300}
     model = model_of(
-        began(), session(1, "settled", **told), session(2, "settled", by="berta", **told)
+        began(), session(1, "settled", **reported), session(2, "settled", by="berta", **reported)
     )
     assert (model.agents["anna"].paid, model.agents["berta"].earned) == (300, 300)
 

@@ -79,8 +79,8 @@ async def test_it_is_named_once_and_left_out(kind: str, words: str) -> None:
                 channel.publish(b"2")
             channel.publish(b"3")
     assert ear.contents == [b"1", b"2", b"3"]
-    (told,) = ear.told
-    assert words in told
+    (reported,) = ear.told
+    assert words in reported
 
 
 async def test_what_is_too_large_is_named_to_its_publisher() -> None:
@@ -110,8 +110,8 @@ async def test_a_readers_full_disk_loses_no_key(tmp_path: Path) -> None:
                     file.finish()
             channel.publish(b"4")
     assert ear.contents == [b"0", b"1", b"2", b"3", b"4"]
-    (told,) = ear.told
-    assert "free some space" in told
+    (reported,) = ear.told
+    assert "free some space" in reported
     found = verify_evidence(CHANNEL, read_evidence(kept))
     assert (found.messages, found.slices, found.faults) == (5, 5, [])
 

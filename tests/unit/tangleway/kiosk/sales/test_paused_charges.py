@@ -25,7 +25,7 @@ town, shop = cables.town, cables.shop
 
 
 @pytest.fixture(autouse=True)
-def outlets_tell_cars(monkeypatch: pytest.MonkeyPatch) -> None:
+def outlets_count_per_car(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let outlets show that the car is the same after a fault; a site waits only for those."""
     read = SimulatedCharger.meter
 

@@ -114,8 +114,8 @@ async def test_a_form_is_accepted_or_its_cause_is_logged(
 
     assert answer.status == (HTTPStatus.FORBIDDEN if cause else HTTPStatus.OK)
     refusals = [each for each in logs if "was refused" in each["event"]]
-    told = [(cause in each["event"], each["origin"]) for each in refusals]
-    assert told == ([(True, headers["Origin"])] if cause else [])
+    reported = [(cause in each["event"], each["origin"]) for each in refusals]
+    assert reported == ([(True, headers["Origin"])] if cause else [])
 
 
 async def test_a_web_server_that_hides_the_host_learns_the_remedy(
@@ -128,9 +128,9 @@ async def test_a_web_server_that_hides_the_host_learns_the_remedy(
         phone.get(server) as answer,
     ):
         assert answer.status == HTTPStatus.MISDIRECTED_REQUEST
-        told = await answer.text()
-        assert "open https://charge.example" in told
-        assert "proxy_set_header Host $http_host;" in told
+        reported = await answer.text()
+        assert "open https://charge.example" in reported
+        assert "proxy_set_header Host $http_host;" in reported
 
 
 @pytest.mark.parametrize(

@@ -9,19 +9,19 @@ from tangleway.lab.driver_suite import WireClock
 
 async def test_time_stands_still_until_the_driver_has_acted():
     """A timer that tells a device something in a thread has told it at its own instant."""
-    clock, told = WireClock(0.0), []
+    clock, reported = WireClock(0.0), []
 
-    def tell():
-        told.append(clock.story_s())
+    def report():
+        reported.append(clock.story_s())
 
     async def end_limit():
         await clock.sleep(30)
-        await asyncio.to_thread(tell)
+        await asyncio.to_thread(report)
 
     timer = asyncio.create_task(end_limit())
     await asyncio.sleep(0)
     await clock.pass_time(100)
-    assert (told, clock.story_s()) == ([30.0], 100.0)
+    assert (reported, clock.story_s()) == ([30.0], 100.0)
     assert timer.done()
 
 

@@ -76,12 +76,12 @@ async def test_wrong_words_change_nothing(line: str) -> None:
 
 async def test_lines_go_on_behind_a_wrong_one() -> None:
     """What is wrong is told, and the next line counts."""
-    bench, told = Bench(), list[str]()
+    bench, reported = Bench(), list[str]()
 
     async def lines() -> AsyncIterator[str]:
         for line in ("", "explode", "plug 1000"):
             yield line
 
-    await obey_lines(lines(), bench.controls, told.append)
+    await obey_lines(lines(), bench.controls, reported.append)
     assert bench.outlet.is_plugged
-    assert told == [f"'explode' is not a command: type {usage(bench.controls)}"]
+    assert reported == [f"'explode' is not a command: type {usage(bench.controls)}"]

@@ -1,6 +1,6 @@
 """A barrier without a wire moves as its contact says, and a bystander can tell how."""
 
-from tangleway.lab.fakes.gate_controls import tell_moves
+from tangleway.lab.fakes.gate_controls import print_moves
 from tangleway.lab.fakes.gate_physics import MOVE_S, GatePhysics
 from tests.support.story_clock import BenchClock
 
@@ -12,7 +12,7 @@ def test_a_bystander_tells_each_movement_once() -> None:
 
     def look() -> list[str]:
         said.clear()
-        tell_moves((gate,), said.append, name="in")
+        print_moves((gate,), said.append, name="in")
         return list(said)
 
     assert look() == []

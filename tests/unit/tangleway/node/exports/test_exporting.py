@@ -18,7 +18,7 @@ from tests.support.node.stored_town import NAMES, at_work, lived, put_down
 
 pytestmark = pytest.mark.heavy
 
-SILENT: Callable[..., None] = lambda *_told: None  # noqa: E731 (a name for what hears nothing)
+SILENT: Callable[..., None] = lambda *_last_reported: None  # noqa: E731 (a name for what hears nothing)
 
 
 def records_of(path: Path) -> bytes:

@@ -27,7 +27,7 @@ from tests.support.node.street import ANN, GENESIS, NETWORK, NETWORK_PAIR, START
 
 pytestmark = pytest.mark.heavy
 
-SILENT: Callable[..., None] = lambda *_told: None  # noqa: E731 (a name for what hears nothing)
+SILENT: Callable[..., None] = lambda *_last_reported: None  # noqa: E731 (a name for what hears nothing)
 
 
 @pytest.fixture

@@ -181,12 +181,12 @@ async def test_a_message_too_large_is_cut_off_and_nothing_happens(tmp_path: Path
             answer = msgspec.msgpack.decode((await receive(socket))[0])
             assert answer["name"] == "TOO_MANY_RECORDS"
             socket.send_multipart([encode(SubmitRecords(request=2)), bytes(MESSAGE_SIZE_MAX + 1)])
-            answer = await told_again(socket, [encode(SubmitRecords(request=3)), b"short"])
+            answer = await reported_again(socket, [encode(SubmitRecords(request=3)), b"short"])
             assert (answer["request"], answer["name"]) == (3, "RECORD_CUT_SHORT")
         assert (await client.info()).size == 1
 
 
-async def told_again(socket: Socket, message: list[bytes]) -> dict[str, Any]:
+async def reported_again(socket: Socket, message: list[bytes]) -> dict[str, Any]:
     """Send a message until it is answered: what is sent into a connection that breaks is lost."""
     loop = asyncio.get_running_loop()
     while True:

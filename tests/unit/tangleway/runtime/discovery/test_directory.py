@@ -628,18 +628,18 @@ async def test_two_agents_of_one_name_do_not_shout(world: World) -> None:
 @pytest.mark.parametrize("boot", [1, 2])
 async def test_a_copy_of_an_agent_is_warned_of(world: World, boot: int) -> None:
     """Customers reach only one of the two. A late will of the agent's own is no copy."""
-    with structlog.testing.capture_logs() as told:
+    with structlog.testing.capture_logs() as reported:
         north = await world.member("north")
         await north.offer()
         gone = msgspec.json.encode(AgentState(online=False, boot=0))
         world.broker.publish(north.presence.address.topic(TopicKind.STATE), gone, retained=True)
         await world.clock.advance(10)
-        warned = [each for each in told if each["log_level"] == "warning"]
+        warned = [each for each in reported if each["log_level"] == "warning"]
         assert not warned
         await (await world.member("north", boot=boot)).offer("tcp://127.0.0.1:6001")
         for _ in range(10):
             await world.clock.advance(RESTORE_INTERVAL_S)
-    warned = [each["event"] for each in told if each["log_level"] == "warning"]
+    warned = [each["event"] for each in reported if each["log_level"] == "warning"]
     assert warned
     assert "another program uses this agent's name on the broker" in warned[0]
 
@@ -702,9 +702,9 @@ async def test_ids_of_dialogues_stay_secret(world: World) -> None:
     for dialogue in ("ab" * 16, "ab" * 16, "cd" * 16):
         north.telemetry.publish("session", dialogue=dialogue)
     await world.clock.advance(1)
-    told = [json.loads(payload)["dialogue"] for payload in heard]
-    assert told == [public_id("ab" * 16), told[0], public_id("cd" * 16)]
-    assert len({*told, "ab" * 16, "cd" * 16}) == 4
+    reported = [json.loads(payload)["dialogue"] for payload in heard]
+    assert reported == [public_id("ab" * 16), reported[0], public_id("cd" * 16)]
+    assert len({*reported, "ab" * 16, "cd" * 16}) == 4
 
 
 async def test_large_telemetry_is_not_told(world: World) -> None:

@@ -71,7 +71,7 @@ FILTERS: dict[str, Callable[[Any], Any]] = {
 """Jinja's filters that the templates use."""
 
 
-class Told(SimpleNamespace):
+class Reported(SimpleNamespace):
     """News as a template sees it: what was not told is undefined."""
 
     def __getattr__(self, name: str) -> None:
@@ -83,7 +83,9 @@ def rendered(template: str, news: dict[str, Any]) -> str:
     found = re.fullmatch(r"{{ (.*) if (.*) else (.*) }}", template)
     assert found is not None, template
     value, condition, otherwise = found.groups()
-    words = {"value_json": Told(**news)}  # nothing else: what is shown is not the sensor's value
+    words = {
+        "value_json": Reported(**news)
+    }  # nothing else: what is shown is not the sensor's value
     if not eval(condition, words):
         return str(eval(otherwise, words))
     value, *filters = value.split(" | ")

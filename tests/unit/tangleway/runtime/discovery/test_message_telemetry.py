@@ -55,7 +55,7 @@ TERMS = Terms(
 
 
 @pytest.mark.parametrize(
-    ("body", "told"),
+    ("body", "reported"),
     [
         (
             Cfp(service=Service.CHARGE, needs=Needs(energy_wh=8_000)),
@@ -84,10 +84,10 @@ TERMS = Terms(
     ],
     ids=lambda value: type(value).__name__,
 )
-def test_the_meaning_is_told(body: Message, told: dict[str, object]) -> None:
+def test_the_meaning_is_told(body: Message, reported: dict[str, object]) -> None:
     """Each message says what a person wants to know of it, in JSON that fits on the topic."""
     meant = msgspec.json.decode(msgspec.json.encode(public_content(body)))
-    assert {key: meant[key] for key in told} == told
+    assert {key: meant[key] for key in reported} == reported
     assert (
         len(msgspec.json.encode(meant)) < PUBLISH_OPTIONS[TopicKind.TELEMETRY].payload_size_max / 2
     )
@@ -105,18 +105,20 @@ def test_no_money_is_told(body: Message) -> None:
 class _Voice(Telemetry):
     """A voice that remembers what it was to tell."""
 
-    def __init__(self, *, tells_messages: bool) -> None:
-        self.tells_messages = tells_messages
+    def __init__(self, *, reports_messages: bool) -> None:
+        self.tells_messages = reports_messages
         self.told: list[tuple[str, object]] = []
 
     def publish(self, kind: str, /, **fields: object) -> None:
         self.told.append((kind, fields["performative"]))
 
 
-@pytest.mark.parametrize(("wanted", "told"), [(True, [("said", "refuse")]), (False, [])])
-def test_nothing_is_put_together_for_nobody(wanted: bool, told: list[tuple[str, object]]) -> None:
+@pytest.mark.parametrize(("wanted", "reported"), [(True, [("said", "refuse")]), (False, [])])
+def test_nothing_is_put_together_for_nobody(
+    wanted: bool, reported: list[tuple[str, object]]
+) -> None:
     """A message is always kept as evidence; it is told once, and only where somebody may listen."""
-    voice = _Voice(tells_messages=wanted)
+    voice = _Voice(reports_messages=wanted)
     memory = DialogueState(
         dialogue=bytes(16),
         role=Role.SELLER,
@@ -134,4 +136,4 @@ def test_nothing_is_put_together_for_nobody(wanted: bool, told: list[tuple[str, 
     assert voice.told == []
     news.publish()
     news.publish()
-    assert voice.told == told
+    assert voice.told == reported

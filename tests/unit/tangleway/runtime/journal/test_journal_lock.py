@@ -53,11 +53,11 @@ async def test_the_second_agent_ends_before_it_touches_anything(tmp_path: Path) 
 async def test_a_buyer_is_told_that_it_shares_the_journal_of_a_seller(tmp_path: Path) -> None:
     journal = tmp_path / "journal.db"
     async with AsyncExitStack() as stack:
-        with capture_logs() as told:
+        with capture_logs() as reported:
             await _open_journal_and_count_start(settings_of(journal), "charger", stack)
-            assert not told
+            assert not reported
             await _open_journal_and_count_start(settings_of(journal), "vehicle", stack)
-    [warning] = told
+    [warning] = reported
     assert f"seller on this machine (process {os.getpid()}) uses {journal}" in warning["message"]
 
 

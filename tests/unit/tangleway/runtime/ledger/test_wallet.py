@@ -117,13 +117,13 @@ async def test_a_long_outage_ends_in_an_error_that_keeps_the_record(world: World
     record = await world.transfer()
     world.node.lost_answers, world.node.away = 1, 1_000_000
     deadline_us = world.in_s(10)
-    with pytest.raises(LedgerAwayError, match=r"in time .*: submit the record again") as told:
+    with pytest.raises(LedgerAwayError, match=r"in time .*: submit the record again") as reported:
         await world.patiently(world.buyer.submit(record, deadline_us=deadline_us))
     assert world.clock.now_us() <= deadline_us
-    assert told.value.record is not None
-    assert told.value.record.tobytes() == record.tobytes()
+    assert reported.value.record is not None
+    assert reported.value.record.tobytes() == record.tobytes()
     world.node.away = 0
-    again = await world.buyer.submit(told.value.record, deadline_us=world.in_s(10))
+    again = await world.buyer.submit(reported.value.record, deadline_us=world.in_s(10))
     assert again.verdict is Verdict.ALREADY_ACCEPTED
     assert await world.seller.balance() == 100
 

@@ -15,7 +15,7 @@ from tangleway.runtime.sessions.seller_status import SellerStatus
 from tests.support.patience import PATIENCE_S
 
 
-def status_of(told: list[dict[str, Any]], **settings: object) -> SellerStatus:
+def status_of(reported: list[dict[str, Any]], **settings: object) -> SellerStatus:
     """Return the status of a site with one dead outlet, a wrong clock, a rival and no node."""
     clock = SystemClock()
     runtime: Any = SimpleNamespace(
@@ -28,7 +28,7 @@ def status_of(told: list[dict[str, Any]], **settings: object) -> SellerStatus:
         discovery=SimpleNamespace(trouble="another program uses this name: end it"),
         ledger=SimpleNamespace(trouble="nothing listens there"),
         telemetry=SimpleNamespace(
-            publish=lambda _kind, **fields: told.append(fields), repeats_status=True
+            publish=lambda _kind, **fields: reported.append(fields), repeats_status=True
         ),
     )
     seller: Any = SimpleNamespace(
@@ -39,12 +39,12 @@ def status_of(told: list[dict[str, Any]], **settings: object) -> SellerStatus:
 
 async def test_what_keeps_customers_away_is_told_with_the_faults() -> None:
     """A site that sells nothing never says nothing."""
-    told: list[dict[str, Any]] = []
-    reporting = asyncio.create_task(status_of(told).report())
+    reported: list[dict[str, Any]] = []
+    reporting = asyncio.create_task(status_of(reported).report())
     await asyncio.sleep(0)
     await end_tasks(reporting)
-    assert list(told[0]["faults"]) == ["1", "clock", "name", "ledger"]
-    assert "nothing listens there" in told[0]["faults"]["ledger"]
+    assert list(reported[0]["faults"]) == ["1", "clock", "name", "ledger"]
+    assert "nothing listens there" in reported[0]["faults"]["ledger"]
 
 
 async def test_prometheus_finds_the_same() -> None:

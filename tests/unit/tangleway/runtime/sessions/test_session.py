@@ -154,16 +154,16 @@ async def test_readings_alone_are_told_now_and_then(
     town: Town, session: Recorder, runtime: Runtime, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A meter is read more often than somebody looks; what follows a reading is told at once."""
-    told: list[object] = []
+    reported: list[object] = []
 
     def publish(kind: str, /, **news: object) -> None:
         if kind == "session":
-            told.append(news["delivered"])
+            reported.append(news["delivered"])
 
     monkeypatch.setattr(runtime.telemetry, "publish", publish)
     running = asyncio.create_task(session.run(lambda now: call(session, now)))
     await settle()
-    told.clear()
+    reported.clear()
 
     def read(now: Instant) -> list[Command]:
         session.memory.delivered += 1
@@ -172,17 +172,17 @@ async def test_readings_alone_are_told_now_and_then(
 
     assert await session.do(read)
     assert await session.do(read)
-    assert told == []
+    assert reported == []
     assert await session.do(lambda _: [])
-    assert told == [2]
+    assert reported == [2]
     await town.clock.advance(1.1)
-    told.clear()
+    reported.clear()
     assert await session.do(read)
     assert await session.do(read)
-    assert told == [3]
+    assert reported == [3]
     session.receive(*refusal(session))
     await running
-    assert told[-1] == 4
+    assert reported[-1] == 4
 
 
 async def test_a_repetition_is_sent_but_not_kept_again(town: Town, session: Recorder) -> None:
