@@ -57,7 +57,7 @@ class Patience:
         """Return the pause after a round without an agreement; None to give up. [real s]
 
         Args:
-            is_clear: Whether the car has heard all sellers, so that only waiting can help.
+            is_clear: Whether the car has the adverts of all sellers, so that only waiting can help.
             are_busy: Whether most sellers did not answer.
             until_s: Until when the driver waits. [simulated s]
         """

@@ -24,7 +24,7 @@ from tangleway.runtime import BrokerOptions, driver_options
 REPEATS_KEPT = 64
 """Maximum number of uplinks that are remembered by their id: repetitions arrive within seconds."""
 
-HEARD_EVERY_S = 180_000
+SILENCE_MAX_S = 180_000
 """If a sensor sends nothing for this long, it counts as offline. It is two days and two hours,
 because some sensors send only once a day, and radio loses some messages. [s]"""
 
@@ -50,7 +50,7 @@ class ChirpStackOptions(BrokerOptions, frozen=True, kw_only=True, forbid_unknown
     """Values that mean that a vehicle is present, in upper or lower case."""
     absent: tuple[Scalar, ...] = ABSENT
     """Values that mean that no vehicle is present."""
-    valid_for_s: ValidFor = HEARD_EVERY_S
+    valid_for_s: ValidFor = SILENCE_MAX_S
     """How long a value is valid; 0 means until the next one arrives. [s]"""
 
 

@@ -54,7 +54,7 @@ ROLES = (*SELLERS, "vehicle")
 SEEK_S = 1.0
 """How long the attacker searches for sellers of a role. [real s]"""
 
-HEARD_MAX = 500
+RECEIVED_MAX = 500
 """Maximum number of other agents' messages that the attacker stores."""
 
 PATIENCE_US = 10_000_000
@@ -111,7 +111,7 @@ class ProtocolFuzzer:
 
     def _receive(self, topic: str, payload: bytes) -> None:
         """Keep a message from the broker."""
-        if len(self._broker_messages) < HEARD_MAX:
+        if len(self._broker_messages) < RECEIVED_MAX:
             self._broker_messages.append((topic, payload))
 
     async def _connect(self, stack: contextlib.AsyncExitStack) -> None:
@@ -128,7 +128,7 @@ class ProtocolFuzzer:
     async def _read(self, connection: Connection) -> None:
         while True:
             frame = await connection.receive()
-            if len(self._received_frames) < HEARD_MAX:
+            if len(self._received_frames) < RECEIVED_MAX:
                 self._received_frames.append(frame)
 
     async def inject(self) -> None:

@@ -37,9 +37,9 @@ from tangleway.cli.watching.watch_targets import (
 )
 from tangleway.dashboard.headless import (
     ChangeLines,
-    Heard,
     Model,
     Observation,
+    ObservationHandler,
     Recording,
     Targets,
     Wanted,
@@ -129,7 +129,7 @@ def watch(
 
     if replay is not None:
         source.check_nothing_named()
-        count_printed = relate(_opened(replay, first), wanted, heard=new_printer())
+        count_printed = relate(_opened(replay, first), wanted, received=new_printer())
     elif notify or prometheus:
         from tangleway.cli.watching.watch_notifications import (
             listen_and_notify,  # It loads a database's libraries.
@@ -142,7 +142,7 @@ def watch(
         count_printed = asyncio.run(post(networks, wanted, new_printer))
     else:
         targets, clock = _targets_of(source.resolved, first), SystemClock()
-        _, count_printed = asyncio.run(listen(targets, wanted, heard=new_printer(), clock=clock))
+        _, count_printed = asyncio.run(listen(targets, wanted, received=new_printer(), clock=clock))
 
     return UnavailableError.exit_code if count is not None and count_printed < count else 0
 
@@ -214,7 +214,7 @@ def _targets_of(source: SourceOptions, show_first: Callable[[Model], None] | Non
     return targets
 
 
-def _new_printer(*, as_json: bool, shows_all: bool) -> Heard:
+def _new_printer(*, as_json: bool, shows_all: bool) -> ObservationHandler:
     """Return a function that prints observations; by default, those about sales and problems."""
     if as_json or shows_all:
         return _print_json if as_json else _print_line

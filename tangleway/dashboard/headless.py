@@ -6,7 +6,7 @@ Textual is not loaded.
 from tangleway.dashboard.activity_lines import ChangeLines
 from tangleway.dashboard.errors import RecordingError
 from tangleway.dashboard.feeds import BrokerTarget, LedgerTarget, Targets, targets_of
-from tangleway.dashboard.listening import Heard, Wanted, collect, listen, relate
+from tangleway.dashboard.listening import ObservationHandler, Wanted, collect, listen, relate
 from tangleway.dashboard.live_viewer import LiveViewer
 from tangleway.dashboard.model import (
     Model,
@@ -30,11 +30,11 @@ __all__ = [
     "AgentNews",
     "BrokerTarget",
     "ChangeLines",
-    "Heard",
     "LedgerTarget",
     "LiveViewer",
     "Model",
     "Observation",
+    "ObservationHandler",
     "OwnSeller",
     "Owner",
     "PurchaseFacts",

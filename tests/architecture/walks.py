@@ -161,7 +161,7 @@ def payment_functions() -> dict[CodeType, str]:
 
     ends = os.pipe()
     with (
-        os.fdopen(ends[0]) as hearing,
+        os.fdopen(ends[0]) as receiving,
         os.fdopen(ends[1], "w") as saying,
         tempfile.TemporaryDirectory() as folder,
         redirect_stdout(saying),
@@ -171,7 +171,7 @@ def payment_functions() -> dict[CodeType, str]:
 
         def run() -> None:
             try:
-                site.ready = json.loads(hearing.readline())
+                site.ready = json.loads(receiving.readline())
                 asyncio.run(pay(site))
             finally:
                 os.kill(os.getpid(), signal.SIGTERM)

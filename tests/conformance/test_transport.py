@@ -58,7 +58,7 @@ async def new_transport(
             await transport.close()
 
 
-async def heard(listener: Listener) -> tuple[bytes, bytes]:
+async def next_frame(listener: Listener) -> tuple[bytes, bytes]:
     """Return the next frame that a listener hears, within the patience."""
     async with asyncio.timeout(PATIENCE_S):
         return await listener.receive()
@@ -94,7 +94,7 @@ async def test_frames_go_both_ways(new_transport: Callable[[], Transport]) -> No
     await connection.ready(PATIENCE_S)
     for frame in (b"", b"\x00\xff", bytes(FRAME_SIZE_MAX)):
         await connection.send(frame)
-        peer, found = await heard(listener)
+        peer, found = await next_frame(listener)
         assert found == frame
         await listener.send(peer, frame)
         assert await received(connection) == frame
@@ -108,7 +108,7 @@ async def test_frames_keep_their_order(new_transport: Callable[[], Transport]) -
     frames = [number.to_bytes(2, "big") for number in range(200)]
     for frame in frames:
         await connection.send(frame)
-    assert [(await heard(listener))[1] for _ in frames] == frames
+    assert [(await next_frame(listener))[1] for _ in frames] == frames
 
 
 async def test_peers_are_told_apart(new_transport: Callable[[], Transport]) -> None:
@@ -120,7 +120,7 @@ async def test_peers_are_told_apart(new_transport: Callable[[], Transport]) -> N
         await connection.send(bytes([number]))
     names = {}
     for _ in connections:
-        peer, frame = await heard(listener)
+        peer, frame = await next_frame(listener)
         names[frame] = peer
     assert len(set(names.values())) == 3
     for frame, peer in names.items():
@@ -149,7 +149,7 @@ async def test_a_restarted_seller_is_reached(new_transport: Callable[[], Transpo
     listener = seller.listen(ANYWHERE, SELLER)
     connection = new_transport().connect(listener.endpoint, SELLER.public_key)
     await connection.send(b"before")
-    name, _ = await heard(listener)
+    name, _ = await next_frame(listener)
     await listener.close()
     again = seller.listen(listener.endpoint, SELLER)
     answering = asyncio.create_task(echo(again))
@@ -170,7 +170,7 @@ async def test_another_key_gets_nothing(new_transport: Callable[[], Transport]) 
         await connection.ready(0.5)
     honest = new_transport().connect(listener.endpoint, STRANGER.public_key)
     await honest.send(b"first")
-    assert (await heard(listener))[1] == b"first"
+    assert (await next_frame(listener))[1] == b"first"
 
 
 async def test_nobody_there_is_told(new_transport: Callable[[], Transport]) -> None:
@@ -191,14 +191,14 @@ async def test_a_vanished_peer_is_no_error(new_transport: Callable[[], Transport
     buyer = new_transport()
     gone = buyer.connect(listener.endpoint, SELLER.public_key)
     await gone.send(b"bye")
-    peer, _ = await heard(listener)
+    peer, _ = await next_frame(listener)
     await gone.close()
     for _ in range(1_000):
         await listener.send(peer, b"are you there?")
     await listener.send(b"nobody ever", b"are you there?")
     other = buyer.connect(listener.endpoint, SELLER.public_key)
     await other.send(b"hello")
-    name, _ = await heard(listener)
+    name, _ = await next_frame(listener)
     await listener.send(name, b"hello yourself")
     assert await received(other) == b"hello yourself"
 
@@ -216,7 +216,7 @@ async def test_a_port_in_use_is_named(new_transport: Callable[[], Transport]) ->
     assert caught.value.exit_code == 3
     connection = transport.connect(listener.endpoint, SELLER.public_key)
     await connection.send(b"hello")
-    assert (await heard(listener))[1] == b"hello"
+    assert (await next_frame(listener))[1] == b"hello"
 
 
 @pytest.mark.parametrize(
@@ -249,7 +249,7 @@ async def test_large_frames_are_refused(new_transport: Callable[[], Transport]) 
     with pytest.raises(FrameTooLargeError, match="cannot send a message of 65537 bytes"):
         await connection.send(large)
     await connection.send(b"small")
-    peer, frame = await heard(listener)
+    peer, frame = await next_frame(listener)
     assert frame == b"small"
     with pytest.raises(FrameTooLargeError, match="cannot send a message of 65537 bytes"):
         await listener.send(peer, large)
@@ -284,7 +284,7 @@ async def test_cancelling_stays_a_cancellation(new_transport: Callable[[], Trans
     with pytest.raises(asyncio.CancelledError):
         await reader
     await connection.send(b"next")
-    assert (await heard(listener))[1] == b"next"
+    assert (await next_frame(listener))[1] == b"next"
 
 
 async def test_a_block_closes_its_transport(new_transport: Callable[[], Transport]) -> None:

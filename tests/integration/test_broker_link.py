@@ -207,10 +207,10 @@ async def test_what_is_kept_goes_to_its_subscribers() -> None:
                 async with aiomqtt.Client(place.host, place.port) as late:
                     await late.subscribe(topics, qos=1)
                     await first.publish(topics.replace("#", "a"), b"end", qos=1)
-                    heard: list[str] = []
+                    received: list[str] = []
                     async for message in late.messages:
                         assert isinstance(message.payload, bytes)
-                        heard.append(message.payload.decode())
-                        if heard[-1] == "end":
+                        received.append(message.payload.decode())
+                        if received[-1] == "end":
                             break
-                    assert heard == expected
+                    assert received == expected

@@ -8,20 +8,24 @@ from tangleway.runtime import MemoryBroker, MemoryLink
 def test_it_tells_how_late_messages_are() -> None:
     """Readers that decode messages later receive the same, and miss none."""
     load = channels._Load("few", 50, 3, reading=1)
-    heard = channels._measure(load, f"tcp://127.0.0.1:{channels._free_port()}", 1.0)
-    assert (heard.lost, heard.messages > 0, heard.p99_ms >= heard.p50_ms > 0) == (0, 1, 1)
+    received = channels._measure(load, f"tcp://127.0.0.1:{channels._free_port()}", 1.0)
+    assert (received.lost, received.messages > 0, received.p99_ms >= received.p50_ms > 0) == (
+        0,
+        1,
+        1,
+    )
 
 
 async def test_a_tape_is_read_later_with_its_times() -> None:
     """What was said passes on in order, once, and as of when it came."""
-    heard = []
+    received = []
     async with MemoryLink(MemoryBroker()) as link:
         tape = Tape(link)
-        tape.listen("a", lambda topic, payload: heard.append((topic, payload, tape.now_ns())))
+        tape.listen("a", lambda topic, payload: received.append((topic, payload, tape.now_ns())))
         for payload in (b"1", b"2"):
             link.publish("a", payload)
-        assert heard == []
+        assert received == []
         tape.read()
         tape.read()
-    assert [each[:2] for each in heard] == [("a", b"1"), ("a", b"2")]
-    assert 0 < heard[0][2] <= heard[1][2]
+    assert [each[:2] for each in received] == [("a", b"1"), ("a", b"2")]
+    assert 0 < received[0][2] <= received[1][2]

@@ -16,14 +16,14 @@ ROUNDS = 2
 
 def test_a_few_rounds(tmp_path: Path) -> None:
     """Node and validator are killed and come back, and everything that was told is still true."""
-    heard = []
+    received = []
     report = run(
         rounds=ROUNDS,
         seed=SHORT_SEED,
         validators=2,
         engine="sodium",
         folder=tmp_path / "kept",
-        progress=lambda *step: heard.append(step),
+        progress=lambda *step: received.append(step),
     )
     assert report.findings == []
     assert (report.ok, report.rounds) == (True, ROUNDS)
@@ -32,7 +32,7 @@ def test_a_few_rounds(tmp_path: Path) -> None:
     assert report.records > ROUNDS
     assert report.signatures >= 3 * ROUNDS, "the node and both validators, in each round"
     assert report.data == str(tmp_path / "kept")
-    assert heard[-1] == (ROUNDS, ROUNDS, "done")
+    assert received[-1] == (ROUNDS, ROUNDS, "done")
 
 
 def test_the_short_seed_is_worth_it() -> None:

@@ -20,7 +20,7 @@ async def test_a_node_that_publishes_elsewhere_when_it_is_back(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, when: str
 ) -> None:
     """Its events are heard again without anybody opening the viewer anew."""
-    heard: list[Observation] = []
+    received: list[Observation] = []
     may_ask, ask = asyncio.Event(), LedgerFeed._request_state
 
     async def ask_then(feed: LedgerFeed, client: Watcher) -> LedgerState | None:
@@ -32,11 +32,11 @@ async def test_a_node_that_publishes_elsewhere_when_it_is_back(
         may_ask.set()
 
     def is_live() -> bool:
-        return any(isinstance(one, MetricsReported) for one in heard)
+        return any(isinstance(one, MetricsReported) for one in received)
 
     async with running_node(tmp_path) as site:
         target = LedgerTarget(endpoint=site.ready["endpoint"], node_key=NODE_PAIR.public_key)
-        feed = LedgerFeed(target, report=heard.append, clock=SystemClock())
+        feed = LedgerFeed(target, report=received.append, clock=SystemClock())
         async with beside(feed.run()):
             await until(is_live)
             before = site.ready["publish"]
@@ -44,6 +44,6 @@ async def test_a_node_that_publishes_elsewhere_when_it_is_back(
             site.configure(bind=target.endpoint)
             await asyncio.to_thread(site.start)
             assert site.ready["publish"] != before
-            heard.clear()
+            received.clear()
             may_ask.set()
             await until(is_live)

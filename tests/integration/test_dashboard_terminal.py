@@ -18,8 +18,8 @@ from tangleway.dashboard import RECORDING_FILE, RunCard, write_card
 from tangleway.dashboard.model import take
 from tangleway.dashboard.recording import Recorder
 from tests.integration.terminal import Typist, on_a_screen
-from tests.support.dashboard.heard import metrics
 from tests.support.dashboard.observed_town import NOW_S, town
+from tests.support.dashboard.received import metrics
 from tests.support.processes.running_command import COMMAND, END_S
 
 LEFT = ("\x1b[?1049l", "\x1b[?25h", "\x1b[?1000l", "\x1b[?2004l")

@@ -49,10 +49,10 @@ async def link_to(url: str) -> AsyncIterator[BrokerLink]:
 async def test_the_ledger_bears_witness(broker: str, tmp_path: Path) -> None:
     """A reader proves offline what it was sent, and by whom, with the node's receipt."""
     channel, kept = Channel("street", "air", ANN.public_key), tmp_path / "air.jsonl"
-    heard: list[bytes] = []
+    received: list[bytes] = []
     subscriber = Subscriber(
         channel,
-        heard=lambda message: heard.append(message.content),
+        heard=lambda message: received.append(message.content),
         told=lambda sentence: pytest.fail(sentence),
         keep=EvidenceFile(kept),
     )
@@ -72,13 +72,13 @@ async def test_the_ledger_bears_witness(broker: str, tmp_path: Path) -> None:
         publisher.signed = commitments.add
         async with publisher:
             publisher.publish(b"first")
-            await until(lambda: heard, "the first message")  # from now on it hears all
+            await until(lambda: received, "the first message")  # from now on it hears all
             for number in range(39):
                 publisher.publish(b"PM2.5 %d" % number)
         await commitments.commit()
         assert commitments.complaint == ""
         await until(lambda: b'"receipt"' in kept.read_bytes(), "the receipt")
-    assert len(heard) == 40
+    assert len(received) == 40
     policy = Policy(log_key("street", NODE_PAIR.public_key))
     found = verify_evidence(channel, read_evidence(kept), policy=policy)
     assert (found.messages, found.missing, found.slices, found.on_ledger) == (40, 0, 4, 4)
@@ -105,9 +105,9 @@ async def test_a_publisher_without_an_account_is_told(broker: str, tmp_path: Pat
 
 async def test_neighbours_read_plain_topics(broker: str, tmp_path: Path) -> None:
     """A reader says an opened channel again on his own broker, for clients that know nothing."""
-    key_pair, heard = KeyPair.generate(), list[bytes]()
+    key_pair, received = KeyPair.generate(), list[bytes]()
     async with embedded_broker() as home, link_to(home) as neighbour, link_to(broker) as link:
-        neighbour.listen("home/air", lambda _topic, payload: heard.append(payload))
+        neighbour.listen("home/air", lambda _topic, payload: received.append(payload))
         channel = Publisher(
             "air", network="street", key_pair=key_pair, link=link, clock=SystemClock()
         )
@@ -118,11 +118,11 @@ async def test_neighbours_read_plain_topics(broker: str, tmp_path: Path) -> None
         try:
             async with channel:
 
-                def is_heard() -> bool:
+                def is_answering() -> bool:
                     channel.publish(b"PM2.5 7")
-                    return bool(heard)
+                    return bool(received)
 
-                await until(is_heard, "the plain message")
+                await until(is_answering, "the plain message")
         finally:
             reader.terminate()
             await reader.communicate()
@@ -130,14 +130,14 @@ async def test_neighbours_read_plain_topics(broker: str, tmp_path: Path) -> None
             later = asyncio.get_running_loop().create_future()
             restarted.listen("home/air", lambda _topic, payload: later.set_result(payload))
             assert await later == b"PM2.5 7"
-    assert set(heard) == {b"PM2.5 7"}
+    assert set(received) == {b"PM2.5 7"}
 
 
 async def test_a_broker_that_restarts_loses_no_key(
     tmp_path: Path, server_program: Callable[[str], Path]
 ) -> None:
     """Who has a slice's key opens what is said in it after the broker has come back."""
-    key_pair, heard = KeyPair.generate(), list[bytes]()
+    key_pair, received = KeyPair.generate(), list[bytes]()
     city = (Reader(name="city", key=ANN.public_key.hex()),)
     with MosquittoServer(server_program("mosquitto")) as server:
         async with link_to(server.url) as ours, link_to(server.url) as theirs:
@@ -152,24 +152,24 @@ async def test_a_broker_that_restarts_loses_no_key(
             )
             Subscriber(
                 channel.channel,
-                heard=lambda message: heard.append(message.content),
+                heard=lambda message: received.append(message.content),
                 told=lambda sentence: pytest.fail(sentence),
                 reader=ANN,
             ).listen(theirs)
             async with channel:
 
-                async def hears(content: bytes) -> None:
-                    def is_heard() -> bool:
+                async def becomes_final(content: bytes) -> None:
+                    def is_answering() -> bool:
                         channel.publish(content)
-                        return content in heard
+                        return content in received
 
-                    await until(is_heard, "a message")
+                    await until(is_answering, "a message")
 
-                await hears(b"before")
+                await becomes_final(b"before")
                 await asyncio.to_thread(server.stop)
                 await until(lambda: not ours.is_up and not theirs.is_up, "the loss")
                 await asyncio.to_thread(server.start)
-                await hears(b"after")
+                await becomes_final(b"after")
 
 
 @pytest.mark.parametrize("carrier", ["mqtt", "zmq"])

@@ -29,19 +29,19 @@ SHORT_S = 0.2
 @asynccontextmanager
 async def echoing_device(url: str) -> AsyncIterator[list[aiomqtt.Message]]:
     """Answer each command on `device/do` by the same on `device/done`; yield what was heard."""
-    heard: list[aiomqtt.Message] = []
+    received: list[aiomqtt.Message] = []
     broker = BrokerSettings(url=url)
     async with aiomqtt.Client(broker.host, broker.port) as client:
         await client.subscribe("device/do", qos=1)
 
         async def answer() -> None:
             async for message in client.messages:
-                heard.append(message)
+                received.append(message)
                 await client.publish("device/done", message.payload, qos=1)
 
         answering = asyncio.create_task(answer())
         try:
-            yield heard
+            yield received
         finally:
             answering.cancel()
             await asyncio.wait({answering})
@@ -56,14 +56,14 @@ async def test_asks_and_is_answered(url: str) -> None:
     """A command reaches the device once and not retained, and its answer comes back."""
     link = link_to(url)
     link.listen("device/done", lambda message: None)
-    async with echoing_device(url) as heard, link:
+    async with echoing_device(url) as received, link:
         await link.wait_up(PATIENCE_S)
         answer = await link.ask("device/do", b"x", is_done, timeout_s=PATIENCE_S)
         assert (answer.payload, answer.is_retained) == (b"x", False)
         with pytest.raises(DeviceUnansweredError, match="no answer on 'device/else'"):
             await link.ask("device/else", b"y", is_done, timeout_s=SHORT_S)
-    assert [message.payload for message in heard] == [b"x"]
-    assert not any(message.retain for message in heard)
+    assert [message.payload for message in received] == [b"x"]
+    assert not any(message.retain for message in received)
 
 
 async def test_commands_die_at_brokers_that_can(
@@ -101,11 +101,11 @@ async def test_nothing_is_sent_to_a_broker_that_is_away() -> None:
             await link.receive(is_done, timeout_s=PATIENCE_S)
         with pytest.raises(LinkDownError):
             await link.wait_up(SHORT_S)
-        async with embedded_broker(port) as url, echoing_device(url) as heard:
+        async with embedded_broker(port) as url, echoing_device(url) as received:
             await link.wait_up(PATIENCE_S)
             await link.send("device/do", b"new")
-            await until(lambda: bool(heard))
-    assert [message.payload for message in heard] == [b"new"]
+            await until(lambda: bool(received))
+    assert [message.payload for message in received] == [b"new"]
 
 
 async def test_a_loss_is_told_and_ends_the_waiting(
@@ -136,11 +136,11 @@ async def test_a_loss_is_told_and_ends_the_waiting(
 
 async def test_retained_news_are_marked(url: str) -> None:
     """What the broker had kept is told apart from what is said now."""
-    heard: list[DeviceMessage] = []
+    received: list[DeviceMessage] = []
     stirred = asyncio.Event()
 
     def receive(message: DeviceMessage) -> None:
-        heard.append(message)
+        received.append(message)
         stirred.set()
 
     broker = BrokerSettings(url=url)
@@ -151,11 +151,11 @@ async def test_retained_news_are_marked(url: str) -> None:
         async with link, asyncio.timeout(PATIENCE_S):
             await stirred.wait()
             await device.publish("device/state", b"new", qos=1)
-            while heard[-1].payload != b"new":
+            while received[-1].payload != b"new":
                 stirred.clear()
                 await stirred.wait()
-    assert heard[0] == DeviceMessage("device/state", b"old", is_retained=True)
-    assert heard[-1] == DeviceMessage("device/state", b"new", is_retained=False)
+    assert received[0] == DeviceMessage("device/state", b"old", is_retained=True)
+    assert received[-1] == DeviceMessage("device/state", b"new", is_retained=False)
 
 
 async def test_who_notices_a_loss_first_waits_for_the_next_link(

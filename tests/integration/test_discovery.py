@@ -138,17 +138,17 @@ async def test_a_broker_that_forgets_is_told_again(
 
 async def test_telemetry_is_watched(url: str) -> None:
     """A watcher hears states and telemetry of all agents of the network."""
-    heard: dict[str, object] = {}
+    received: dict[str, object] = {}
     async with member(url, role="charger") as seller, asyncio.timeout(PATIENCE_S):
         seller.telemetry.state("2 of 4 free")
         watching = watch_telemetry(url, network="test")
         async for news in watching:
-            heard[news.kind] = (news.role, news.agent, news.fields.get("status"))
+            received[news.kind] = (news.role, news.agent, news.fields.get("status"))
             seller.telemetry.publish("meter", status="11 kW")
-            if len(heard) == 2:
+            if len(received) == 2:
                 break
         await watching.aclose()
-    assert heard == {
+    assert received == {
         "state": ("charger", "north", "2 of 4 free"),
         "meter": ("charger", "north", "11 kW"),
     }

@@ -16,12 +16,12 @@ def test_every_flood_has_its_figures(tmp_path: Path, monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(fairness, "QUICK_KINDS", tried)
     monkeypatch.setattr(fairness, "QUICK_S", 0.1)
     monkeypatch.setattr(fairness, "LEAD_S", 0.1)
-    heard: list[tuple[int, int, str]] = []
+    received: list[tuple[int, int, str]] = []
     options = Options(
         runs=1,
         is_quick=True,
         folder=tmp_path,
-        progress=lambda done, total, what, /: heard.append((done, total, what)),
+        progress=lambda done, total, what, /: received.append((done, total, what)),
     )
     results = {result.name: result for result in fairness.run(options)}
     kinds = [kind.value for kind in tried]
@@ -35,7 +35,7 @@ def test_every_flood_has_its_figures(tmp_path: Path, monkeypatch: pytest.MonkeyP
         assert offered.median > fairness.VICTIM_RATE
         assert resident.median > 10
     total = len(kinds)
-    assert heard == [
+    assert received == [
         *((done, total, kind) for done, kind in enumerate(kinds)),
         (total, total, "done"),
     ]

@@ -24,13 +24,13 @@ def test_every_figure_stands_beside_what_it_is_built_of(
         "OFFERED_QUICK": 20,
     }.items():
         monkeypatch.setattr(node, amount, few)
-    heard: list[tuple[int, int, str]] = []
+    received: list[tuple[int, int, str]] = []
     options = Options(
         runs=2,
         is_quick=True,
         engine="sodium",
         folder=tmp_path,
-        progress=lambda *step: heard.append(step),
+        progress=lambda *step: received.append(step),
     )
     results = node.run(options)
     named = {result.name: result for result in results}
@@ -50,7 +50,7 @@ def test_every_figure_stands_beside_what_it_is_built_of(
     if "node.singly_postgresql" in named:
         expected |= {"node.singly": node.DATABASE, "node.singly_postgresql": PEER}
     assert peers == expected
-    assert (heard[0][:2], heard[-1]) == ((0, 2), (2, 2, "done"))
+    assert (received[0][:2], received[-1]) == ((0, 2), (2, 2, "done"))
     assert list(tmp_path.iterdir()) == [], "nothing is left behind"
 
 

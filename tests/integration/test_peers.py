@@ -58,19 +58,19 @@ def test_a_peer_pays(peer: PeerSystem, monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.slow
 def test_peers_stand_beside_our_node(tmp_path: Path) -> None:
     """Each figure has our node's in the same runs; who is absent is named, and has none."""
-    heard: list[str] = []
+    received: list[str] = []
     options = Options(
         runs=1,
         is_quick=True,
         engine="sodium",
         folder=tmp_path,
-        progress=lambda done, total, what: heard.append(what),
+        progress=lambda done, total, what: received.append(what),
     )
     [result] = run(options, peers=[Absent(), Sqlite()])
     assert result.name == "peers.sqlite"
     assert result.peer is not None
     assert result.peer.name == OURS
-    assert "absent is left out: it is not installed" in heard
+    assert "absent is left out: it is not installed" in received
     assert list(tmp_path.iterdir()) == []
 
 

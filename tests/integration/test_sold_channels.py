@@ -98,14 +98,16 @@ class Town:
             agent.publisher_type = kind
             await agent.run()
 
-    async def buy(self, name: str, channel: str, count: int, heard: list[bytes]) -> DialogueState:
+    async def buy(
+        self, name: str, channel: str, count: int, received: list[bytes]
+    ) -> DialogueState:
         """Buy messages, and keep what proves them."""
         word = Channel("street", channel, key_of(channel).public_key).encode()
         settings = ReaderSettings(
             **self.common(name), channel=word, messages=count, keep=str(self.evidence(name))
         )
         async with open_runtime(settings, role="reader") as runtime:
-            agent = ReaderAgent(settings, runtime, lambda message: heard.append(message.content))
+            agent = ReaderAgent(settings, runtime, lambda message: received.append(message.content))
             return await agent.run()
 
     def evidence(self, name: str) -> Path:
@@ -122,11 +124,11 @@ class Town:
 @pytest.mark.parametrize("count", slow_after(1, [1_000, 10_000]))
 async def test_who_pays_reads(tmp_path: Path, count: int) -> None:
     """Who pays reads all of them, nobody else any, and each cheat is proved to a stranger."""
-    heard: dict[str, list[bytes]] = {name: [] for name in (*BUYERS, "frida", "gustav")}
+    received: dict[str, list[bytes]] = {name: [] for name in (*BUYERS, "frida", "gustav")}
     eves: list[bytes] = []
     async with running_node(tmp_path) as node, node.client() as ledger, embedded_broker() as broker:
         town = Town(tmp_path, node, broker)
-        for number, name in enumerate((*heard, *town.places)):
+        for number, name in enumerate((*received, *town.places)):
             payment = node.pay(ANN, key_of(name), sequence=number, amount=2 * count)
             (answer,) = await ledger.submit(payment)
             assert answer.is_accepted
@@ -145,20 +147,21 @@ async def test_who_pays_reads(tmp_path: Path, count: int) -> None:
                 group.create_task(town.publish("keys", KeepsKeys, 400))
                 group.create_task(town.publish("noise", SellsNoise, 400))
                 buying = [
-                    group.create_task(town.buy(name, "air", count, heard[name])) for name in BUYERS
+                    group.create_task(town.buy(name, "air", count, received[name]))
+                    for name in BUYERS
                 ]
                 cheated = [
-                    group.create_task(town.buy("frida", "keys", 400, heard["frida"])),
-                    group.create_task(town.buy("gustav", "noise", 400, heard["gustav"])),
+                    group.create_task(town.buy("frida", "keys", 400, received["frida"])),
+                    group.create_task(town.buy("gustav", "noise", 400, received["gustav"])),
                 ]
         records = (await ledger.info()).size - granted
 
     said = [b"%d" % number for number in range(count)]
     for name, task in zip(BUYERS, buying, strict=True):
-        assert heard[name] == said, (name, len(heard[name]))
+        assert received[name] == said, (name, len(received[name]))
         assert (task.result().state, task.result().paid) == (State.SETTLED, count)
     assert eves == []
-    assert records <= 2 * len(heard) + 6, "a hold and a payment for each sale, and some DATA"
+    assert records <= 2 * len(received) + 6, "a hold and a payment for each sale, and some DATA"
 
     honest = town.judged("anna", "air")
     assert (honest.messages, honest.missing, honest.convictions) == (said, 0, [])

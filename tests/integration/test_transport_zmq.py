@@ -43,15 +43,15 @@ async def still_serves(transport: ZmqTransport, listener: Listener, greeting: by
     connection = transport.connect(listener.endpoint, SELLER.public_key)
     await connection.ready(PATIENCE_S)
     await connection.send(greeting)
-    heard = []
+    received = []
     while True:
         peer, frame = await listener.receive()
-        heard.append(frame)
+        received.append(frame)
         if frame == greeting:
             await listener.send(peer, b"welcome")
             assert await connection.receive() == b"welcome"
             await connection.close()
-            return heard
+            return received
 
 
 async def test_without_encryption_nothing_arrives(transport: ZmqTransport) -> None:
@@ -99,13 +99,13 @@ async def test_a_flood_leaves_others_their_turn(transport: ZmqTransport) -> None
 
     async with stranger(listener.endpoint, encrypted=True) as socket:
         tasks = [asyncio.create_task(others()), asyncio.create_task(flood(socket))]
-        heard = await still_serves(transport, listener, b"hi")
+        received = await still_serves(transport, listener, b"hi")
         for _ in range(1_000):
             await listener.receive()
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-    assert turns >= (len(heard) + 1_000) // 64
+    assert turns >= (len(received) + 1_000) // 64
 
 
 async def test_an_address_of_another_machine_is_named(transport: ZmqTransport) -> None:

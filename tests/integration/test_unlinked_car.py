@@ -47,9 +47,9 @@ async def test_it_leaves_no_trace(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
                     trips.add((await TripAccounts(runtime, till="till").begin()).public_key)
             seen = settings(tmp_path, "seen", CAR, node=node, broker=broker)
             async with open_runtime(load(seen, VehicleSettings), role="vehicle"):
-                heard = await first_heard(broker)
+                received = await first_received(broker)
     assert chances[0] != chances[1]
-    assert heard == "seen"
+    assert received == "seen"
     assert not [keys for keys in asked.values() if keys & trips and keys - trips]
     for client, keys in asked.items():  # Only the connection of its own account uses its key.
         assert (client._key_pair is None) == bool(keys & trips)
@@ -63,7 +63,7 @@ async def test_a_card_has_no_till_and_so_connects_with_its_key(tmp_path: Path) -
                 assert buyer.runtime.ledger._key_pair.seed.hex() == card.key
 
 
-async def first_heard(broker: str) -> str:
+async def first_received(broker: str) -> str:
     """Return whom a reader of the broker hears of first: what is kept comes in order of names."""
     async for news in watch_telemetry(broker, network=NETWORK):
         return news.agent

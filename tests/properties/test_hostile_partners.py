@@ -44,7 +44,7 @@ from tests.support.dialogues.scenes import (
     paying_toll_buyer,
     settled_seller,
 )
-from tests.support.dialogues.transcript import Hears, Play, Transcript
+from tests.support.dialogues.transcript import Play, Receives, Transcript
 
 SCENES: list[Callable[[], Transcript]] = [
     *BUYERS.values(),
@@ -105,7 +105,7 @@ def test_a_partner_can_say_anything(make: Callable[[], Transcript], said: list[B
     for body in said:
         before = play.dialogue.memory.encode()
         try:
-            commands = Hears(body).happen(play)
+            commands = Receives(body).happen(play)
         except IllegalMoveError:
             assert play.dialogue.memory.encode() == before
             continue

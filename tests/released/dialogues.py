@@ -30,7 +30,15 @@ from tests.support.dialogues.scenes import (
     stopping_buyer,
     voucher,
 )
-from tests.support.dialogues.transcript import Crashes, Does, Hears, Send, Transcript, Waits, unseal
+from tests.support.dialogues.transcript import (
+    Crashes,
+    Does,
+    Receives,
+    Send,
+    Transcript,
+    Waits,
+    unseal,
+)
 
 AWAY_S = 1
 """The downtime of the process before it resumes. [real s]"""
@@ -41,22 +49,22 @@ PARK_HOLD = dataclasses.replace(HOLD, digest=PARK.digest())
 
 def parked_buyer():
     """Return a buyer whose car is parked, and which has sent a voucher for one chunk."""
-    confirm = Hears(Confirm(terms_digest=PARK.digest()), reply_s=60)
+    confirm = Receives(Confirm(terms_digest=PARK.digest()), reply_s=60)
     scene = accepted_buyer(PARK) >> confirm >> Does("prepared", HOLD_ID, PARK.hold_until_us)
-    scene = scene >> Does("held") >> Does("start", 0) >> Hears(meter(A, A, terms=PARK))
+    scene = scene >> Does("held") >> Does("start", 0) >> Receives(meter(A, A, terms=PARK))
     return (scene >> Does("voucher_signed", voucher(0, 0))).played()
 
 
 def parked_seller():
     """Return a car park with a parked car, and a voucher for one chunk."""
-    scene = confirmed_seller(PARK) >> Hears(Start(hold=HOLD_ID), reply_s=30)
+    scene = confirmed_seller(PARK) >> Receives(Start(hold=HOLD_ID), reply_s=30)
     scene = scene >> Does("hold_seen", PARK_HOLD) >> Does("metered", A)
-    return (scene >> Hears(pays(0, 0))).played()
+    return (scene >> Receives(pays(0, 0))).played()
 
 
 def tolled_seller():
     """Return a gate that waits for the ledger to confirm its toll."""
-    return (confirmed_seller(TOLL) >> Hears(Start(transfer=toll_transfer()))).played()
+    return (confirmed_seller(TOLL) >> Receives(Start(transfer=toll_transfer()))).played()
 
 
 SCENES = {
@@ -66,7 +74,7 @@ SCENES = {
     "countered buyer": lambda: offered_buyer() >> Does("counter", TERMS.tariff),
     "rejected buyer": lambda: offered_buyer() >> Does("reject", "too dear"),
     "buyer with the final chunk": lambda: (
-        stopping_buyer() >> Hears(meter(A, A, B, index=1, final=True))
+        stopping_buyer() >> Receives(meter(A, A, B, index=1, final=True))
     ),
     "seller with the final chunk": final_seller,
     "seller without its last voucher": lambda: final_seller() >> Waits(30),

@@ -139,10 +139,10 @@ def test_readings_are_verified_by_the_command_although_the_broker_fails(tmp_path
     lines = run_micropython(f"import fake_esp32; fake_esp32.run_sensor({pieces!r}, (6,))")
     [channel_key] = {line.split()[-1] for line in lines if line.startswith("publishing on")}
 
-    listeners, heard, problems, evidence = {}, [], [], tmp_path / "anna.jsonl"
+    listeners, received, problems, evidence = {}, [], [], tmp_path / "anna.jsonl"
     Subscriber(
         Channel.parse(channel_key),
-        heard=heard.append,
+        heard=received.append,
         told=problems.append,
         keep=EvidenceFile(evidence),
     ).listen(SimpleNamespace(listen=listeners.__setitem__))
@@ -153,7 +153,7 @@ def test_readings_are_verified_by_the_command_although_the_broker_fails(tmp_path
         else:
             listeners[topic](topic, bytes.fromhex(payload))
 
-    readings = [json.loads(message.content) for message in heard]
+    readings = [json.loads(message.content) for message in received]
     assert ([each["drawn_wh"] for each in readings], problems) == ([100_000, 100_002, 100_003], [])
     assert readings[0]["at_s"] == 1_780_000_000
     assert run_command(["data", "verify", str(evidence), "--channel", channel_key]) == 0

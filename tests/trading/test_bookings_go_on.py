@@ -48,7 +48,7 @@ async def test_a_purchase_of_data_outlives_a_lost_connection() -> None:
     async with (
         town.playing(step_s=0.05),
         selling(town) as (publisher, _),
-        reading(town, publisher.channel, "anna") as heard,
+        reading(town, publisher.channel, "anna") as received,
         shopper(town) as anna,
     ):
         anna.desk.goes_on = True
@@ -59,8 +59,8 @@ async def test_a_purchase_of_data_outlives_a_lost_connection() -> None:
         await town.clock.sleep(5)
         with mock.patch.object(session._connection, "send", mock.AsyncMock()):
             await town.clock.sleep(40)
-        assert len(heard) < 300
+        assert len(received) < 300
         memory = await session.result()
 
-    assert len(heard) == memory.bill.usage.messages >= 300
-    assert GRANT - town.balance("anna") == len(heard) * PER_MESSAGE
+    assert len(received) == memory.bill.usage.messages >= 300
+    assert GRANT - town.balance("anna") == len(received) * PER_MESSAGE

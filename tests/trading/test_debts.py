@@ -32,8 +32,8 @@ from tangleway.runtime import (
 )
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.sessions.receipts import ReceiptFetcher
-from tests.support.dashboard.heard import at, model_of, news
 from tests.support.dashboard.page_text import lines_of, text
+from tests.support.dashboard.received import at, model_of, news
 from tests.support.town.purchases import paid
 from tests.support.town.shopper import CHARGE, shopper
 from tests.support.town.shops import charger, gate, open_shop
@@ -62,8 +62,8 @@ async def watching(town: Town) -> Model:
     model, link = new_model(town.clock.now_us(), sources={"broker": ""}), MemoryLink(town.broker)
 
     def receive(topic: str, payload: bytes) -> None:
-        if (heard := read_news(topic, payload)) is not None:
-            take(model, observe(heard, town.clock.now_us(), place=""))
+        if (received := read_news(topic, payload)) is not None:
+            take(model, observe(received, town.clock.now_us(), place=""))
             advance(model, town.clock.now_us())
 
     await link.__aenter__()

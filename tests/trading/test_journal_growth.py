@@ -121,10 +121,10 @@ async def test_repeating_a_message_writes_nothing(tmp_path: Path) -> None:
                 await town.clock.sleep(1)
             await town.clock.sleep(30)  # Meanwhile, the site has noted that the outlet is off.
             before, sent = [each.written for each in journals], lost.await_count
-            heard = mock.Mock(wraps=shop.desk._listener.send)
-            with mock.patch.object(shop.desk._listener, "send", heard):
+            received = mock.Mock(wraps=shop.desk._listener.send)
+            with mock.patch.object(shop.desk._listener, "send", received):
                 await town.clock.sleep(60)
-            assert heard.call_count > 5
+            assert received.call_count > 5
             assert lost.await_count > sent + 5
             assert [each.written for each in journals] == before
         await session.result()

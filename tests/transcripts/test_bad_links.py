@@ -64,8 +64,8 @@ from tests.support.dialogues.scenes import (
 from tests.support.dialogues.transcript import (
     Does,
     Fails,
-    Hears,
-    HearsAgain,
+    Receives,
+    ReceivesAgain,
     Repeats,
     Says,
     Transcript,
@@ -80,7 +80,7 @@ def test_a_stranger_is_not_heard(make: Callable[[], Transcript]) -> None:
     """A message of somebody else, or of another dialogue, changes nothing in any state."""
     scene = make()
     for changes in ({"sender": STRANGER.public_key}, {"dialogue": bytes(16)}):
-        message = Hears(Cancel(reason="go away"), changes=changes)
+        message = Receives(Cancel(reason="go away"), changes=changes)
         assert (
             scene
             >> message
@@ -92,7 +92,7 @@ def test_a_stranger_is_not_heard(make: Callable[[], Transcript]) -> None:
 def test_a_late_message_is_not_heard(make: Callable[[], Transcript]) -> None:
     """A message that arrives after its time changes nothing in any state."""
     scene = make()
-    late = Hears(Stop(reason="long ago"), age_s=71)
+    late = Receives(Stop(reason="long ago"), age_s=71)
     assert (
         scene
         >> late
@@ -107,7 +107,7 @@ def test_a_late_message_is_not_heard(make: Callable[[], Transcript]) -> None:
 @pytest.mark.parametrize("behind_s", [-50, 15, 50])
 def test_a_clock_may_be_as_wrong_as_the_ledger_allows(behind_s: int) -> None:
     """Time for an answer counts from when a message was heard, not by the clock of its sender."""
-    call, offer = Hears(CALL, age_s=behind_s), Hears(Propose(terms=TERMS), age_s=behind_s)
+    call, offer = Receives(CALL, age_s=behind_s), Receives(Propose(terms=TERMS), age_s=behind_s)
     seller_waits = Transcript(seller()) >> call << Quote >> Waits(9) << State.CALLED
     assert seller_waits >> Does("quoted", TERMS) << Says(Propose)
     assert called_buyer() >> offer << Offered >> Waits(9) >> Does("accept") << Says(Accept)
@@ -116,7 +116,7 @@ def test_a_clock_may_be_as_wrong_as_the_ledger_allows(behind_s: int) -> None:
 def test_the_last_voucher_is_never_late() -> None:
     """It pays all, whatever the clock says of who has signed it: nobody is kept for a wrong one."""
     scene = final_seller()
-    paid = Hears(pays(200_000, 1), age_s=3_600)
+    paid = Receives(pays(200_000, 1), age_s=3_600)
     assert (scene >> paid).played().memory.state is State.CLOSING
 
 
@@ -125,7 +125,7 @@ def test_what_was_heard_before_changes_nothing(make: Callable[[], Transcript]) -
     """Any old message that comes again leaves the memory as it is, whatever is answered."""
     scene = make()
     before = scene.memory.encode()
-    (scene >> HearsAgain() >> HearsAgain()).played()
+    (scene >> ReceivesAgain() >> ReceivesAgain()).played()
     assert scene.memory.encode() == before
 
 
@@ -178,30 +178,30 @@ def _envelope(key_pair: KeyPair) -> Envelope:
 
 def test_every_question_is_answered_again() -> None:
     """A lost answer comes again with the question; the seller does nothing twice."""
-    assert offered_seller() >> HearsAgain() << Repeats(Propose)
-    assert confirmed_seller() >> HearsAgain() << Repeats(Confirm)
-    assert accepted_seller() >> HearsAgain() << State.ACCEPTED
-    assert started_seller() >> HearsAgain() << State.STARTED
+    assert offered_seller() >> ReceivesAgain() << Repeats(Propose)
+    assert confirmed_seller() >> ReceivesAgain() << Repeats(Confirm)
+    assert accepted_seller() >> ReceivesAgain() << State.ACCEPTED
+    assert started_seller() >> ReceivesAgain() << State.STARTED
     assert (
         (started_seller() >> Does("hold_seen", HOLD) >> Does("metered", A)).played()
-        >> HearsAgain()
+        >> ReceivesAgain()
         << Repeats(Meter)
     )
 
 
 def test_an_older_question_is_not_answered_again() -> None:
     """What came before the latest message has been answered by all that followed."""
-    assert confirmed_seller() >> HearsAgain(back=2) << State.CONFIRMED
-    assert delivering_seller() >> HearsAgain(back=2) << State.DELIVERING
+    assert confirmed_seller() >> ReceivesAgain(back=2) << State.CONFIRMED
+    assert delivering_seller() >> ReceivesAgain(back=2) << State.DELIVERING
 
 
 def test_an_ended_dialogue_repeats_its_last_word() -> None:
     """Whoever has missed the end hears it again; what needs no answer gets none."""
     assert (
         settled_seller()
-        >> Hears(Stop(reason="are you there?"))
+        >> Receives(Stop(reason="are you there?"))
         << Repeats(ReceiptMessage)
-        >> Hears(pays(200_000, 1))
+        >> Receives(pays(200_000, 1))
         >> Waits(60)
         << State.SETTLED
     )
@@ -210,31 +210,31 @@ def test_an_ended_dialogue_repeats_its_last_word() -> None:
 def test_two_ended_dialogues_are_silent() -> None:
     """A closing word is never answered by another one, so nobody talks for ever."""
     refused = (called_seller() >> Does("declined", "full")).played()
-    assert refused >> HearsAgain() << Repeats(Refuse)
-    assert refused >> Hears(Cancel(reason="never mind")) << State.REFUSED
+    assert refused >> ReceivesAgain() << Repeats(Refuse)
+    assert refused >> Receives(Cancel(reason="never mind")) << State.REFUSED
     missed = (confirmed_seller() >> Waits(70)).played()
-    assert missed >> Hears(Cancel(reason="late", hold=HOLD_ID)) << State.NO_SHOW
-    assert missed >> Hears(Start(hold=HOLD_ID)) << Repeats(Cancel)
+    assert missed >> Receives(Cancel(reason="late", hold=HOLD_ID)) << State.NO_SHOW
+    assert missed >> Receives(Start(hold=HOLD_ID)) << Repeats(Cancel)
     expired = (offered_seller() >> Waits(10)).played()
-    assert expired >> Hears(CALL) << State.EXPIRED
+    assert expired >> Receives(CALL) << State.EXPIRED
 
 
 def test_messages_that_overtake_each_other() -> None:
     """A newer message makes an older one superfluous: what it brought comes with the next."""
     assert (
         (delivering_seller() >> Does("metered", B)).played()
-        >> Hears(Stop(reason="enough"), number=4)
+        >> Receives(Stop(reason="enough"), number=4)
         << EndDelivery()
-        >> Hears(pays(200_000, 1), number=3)
+        >> Receives(pays(200_000, 1), number=3)
         >> Does("metered", C, final=True)
         << Says(meter(A, A, B, C, index=1, final=True))
     )
     assert (
         (delivering_buyer() >> Waits(3)).played()
-        >> Hears(meter(A, A, B, C, index=1, final=True), number=5)
+        >> Receives(meter(A, A, B, C, index=1, final=True), number=5)
         << asks_for(2, 400_000)
-        >> Hears(Stop(reason="the site closes"), number=4)
-        >> Hears(meter(A, A, B, index=1), number=3)
+        >> Receives(Stop(reason="the site closes"), number=4)
+        >> Receives(meter(A, A, B, index=1), number=3)
         << State.STOPPING
     )
 
@@ -243,7 +243,7 @@ def test_a_missed_message_leaves_a_gap() -> None:
     """Numbers that were lost on the way are not waited for."""
     assert (
         confirmed_seller()
-        >> Hears(Start(hold=HOLD_ID), number=9)
+        >> Receives(Start(hold=HOLD_ID), number=9)
         << LookUpHold(hold=HOLD_ID)
         >> Does("hold_seen", HOLD)
         << Deliver
@@ -252,7 +252,7 @@ def test_a_missed_message_leaves_a_gap() -> None:
 
 def test_a_message_out_of_place_is_not_remembered() -> None:
     """A message that the state does not allow yet is heard when it comes again in time."""
-    stop = Hears(Stop(reason="enough"), number=3)
+    stop = Receives(Stop(reason="enough"), number=3)
     assert (
         started_seller()
         >> stop
@@ -263,4 +263,4 @@ def test_a_message_out_of_place_is_not_remembered() -> None:
         << EndDelivery()
         << State.STOPPING
     )
-    assert called_buyer() >> Hears(Confirm(terms_digest=bytes(32))) << Fails(IllegalMoveError)
+    assert called_buyer() >> Receives(Confirm(terms_digest=bytes(32))) << Fails(IllegalMoveError)

@@ -40,8 +40,8 @@ from tests.support.dialogues.scenes import (
 from tests.support.dialogues.transcript import (
     Does,
     Fails,
-    Hears,
-    HearsAgain,
+    Receives,
+    ReceivesAgain,
     Repeats,
     Says,
     Transcript,
@@ -68,7 +68,7 @@ def test_a_refusal_ends_the_dialogue() -> None:
     )
     assert (
         called_buyer()
-        >> Hears(Refuse(reason="all outlets are taken"))
+        >> Receives(Refuse(reason="all outlets are taken"))
         << Ended(reason="all outlets are taken")
         << State.REFUSED
     )
@@ -85,7 +85,7 @@ def test_a_rejection_ends_the_dialogue() -> None:
     )
     assert (
         offered_seller()
-        >> Hears(Reject(reason="another offer is better"))
+        >> Receives(Reject(reason="another offer is better"))
         << Ended(reason="another offer is better")
         << State.REJECTED
     )
@@ -98,21 +98,21 @@ def test_a_counter_offer_is_taken() -> None:
         >> Does("counter", CHEAPER)
         << Says(Counter(tariff=CHEAPER))
         << State.COUNTERED
-        >> Hears(Propose(terms=NEW_TERMS))
+        >> Receives(Propose(terms=NEW_TERMS))
         << Offered(terms=NEW_TERMS)
         >> Does("accept")
         << Says(Accept(terms_digest=NEW_TERMS.digest()))
-        >> Hears(Confirm(terms_digest=NEW_TERMS.digest()))
+        >> Receives(Confirm(terms_digest=NEW_TERMS.digest()))
         << Confirmed(terms=NEW_TERMS)
     )
     assert (
         offered_seller()
-        >> Hears(Counter(tariff=CHEAPER))
+        >> Receives(Counter(tariff=CHEAPER))
         << Quote(call=CALL, counter=Counter(tariff=CHEAPER))
         << State.COUNTERED
         >> Does("quoted", NEW_TERMS)
         << Says(Propose(terms=NEW_TERMS))
-        >> Hears(Accept(terms_digest=NEW_TERMS.digest()))
+        >> Receives(Accept(terms_digest=NEW_TERMS.digest()))
         << Reserve(terms=NEW_TERMS)
     )
 
@@ -121,7 +121,7 @@ def test_a_counter_offer_is_refused() -> None:
     """A seller that can not come down ends the dialogue; the old offer is gone."""
     assert (
         offered_seller()
-        >> Hears(Counter(tariff=CHEAPER))
+        >> Receives(Counter(tariff=CHEAPER))
         << Quote
         >> Does("declined", "that is below the floor")
         << Says(Refuse(reason="that is below the floor"))
@@ -134,8 +134,8 @@ def test_bargaining_has_an_end() -> None:
     """After the last counter-offer a buyer may not make another, and a seller refuses one."""
     buying, selling = offered_buyer(), offered_seller()
     for _ in range(COUNTERS_MAX):
-        buying = (buying >> Does("counter", CHEAPER) >> Hears(Propose(terms=TERMS))).played()
-        selling = (selling >> Hears(Counter(tariff=CHEAPER)) >> Does("quoted", TERMS)).played()
+        buying = (buying >> Does("counter", CHEAPER) >> Receives(Propose(terms=TERMS))).played()
+        selling = (selling >> Receives(Counter(tariff=CHEAPER)) >> Does("quoted", TERMS)).played()
     assert (
         buying
         >> Does("counter", CHEAPER)
@@ -143,7 +143,7 @@ def test_bargaining_has_an_end() -> None:
     )
     assert (
         selling
-        >> Hears(Counter(tariff=CHEAPER))
+        >> Receives(Counter(tariff=CHEAPER))
         << Says(Refuse(reason="there were 5 counter-offers already"))
         << Ended
         << State.REFUSED
@@ -163,7 +163,7 @@ def test_bargaining_has_an_end() -> None:
 )
 def test_an_offer_to_somebody_else_is_never_shown(terms: Terms, words: str) -> None:
     """An offer that is not for this buyer, seller, service or network is rejected at once."""
-    transcript = called_buyer() >> Hears(Propose(terms=terms)) << Says(Reject) << Ended
+    transcript = called_buyer() >> Receives(Propose(terms=terms)) << Says(Reject) << Ended
     assert transcript << State.REJECTED
     assert words in transcript.memory.reason
     assert transcript.memory.terms is None
@@ -173,14 +173,14 @@ def test_other_terms_are_not_confirmed() -> None:
     """Each side cancels when the other names the digest of other terms."""
     assert (
         offered_seller()
-        >> Hears(Accept(terms_digest=bytes(32)))
+        >> Receives(Accept(terms_digest=bytes(32)))
         << Says(Cancel(reason="the accepted terms are not the offered ones"))
         << Ended
         << State.CANCELLED
     )
     assert (
         accepted_buyer()
-        >> Hears(Confirm(terms_digest=bytes(32)))
+        >> Receives(Confirm(terms_digest=bytes(32)))
         << Says(Cancel(reason="the confirmed terms are not the accepted ones"))
         << Ended
         << State.CANCELLED
@@ -198,7 +198,7 @@ def test_a_place_that_has_just_gone_is_not_promised() -> None:
     )
     assert (
         accepted_buyer()
-        >> Hears(Cancel(reason="the outlet has just been taken"))
+        >> Receives(Cancel(reason="the outlet has just been taken"))
         << Ended(reason="the outlet has just been taken")
         << State.CANCELLED
     )
@@ -219,7 +219,7 @@ def test_a_call_without_an_answer_expires() -> None:
         called_seller(),
         offered_seller(),
         (offered_buyer() >> Does("counter", CHEAPER)).played(),
-        (offered_seller() >> Hears(Counter(tariff=CHEAPER))).played(),
+        (offered_seller() >> Receives(Counter(tariff=CHEAPER))).played(),
     ],
 )
 def test_a_bargain_left_alone_expires(scene: Transcript) -> None:
@@ -233,7 +233,7 @@ def test_an_offer_counts_from_when_it_was_heard() -> None:
     """The seller's clock does not shorten the time for an answer."""
     assert (
         called_buyer()
-        >> Hears(Propose(terms=TERMS), reply_s=3)
+        >> Receives(Propose(terms=TERMS), reply_s=3)
         << Offered
         >> Waits(9.9)
         << State.OFFERED
@@ -277,17 +277,17 @@ def test_a_buyer_that_never_comes_is_a_no_show() -> None:
 
 def test_a_call_from_the_past_opens_nothing() -> None:
     """A call that nobody waits for any more ends the seller's dialogue at once."""
-    assert Transcript(seller()) >> Hears(CALL, age_s=71) << Ended << State.EXPIRED
+    assert Transcript(seller()) >> Receives(CALL, age_s=71) << Ended << State.EXPIRED
 
 
 def test_a_repeated_call_gets_the_same_offer() -> None:
     """A call that comes again is answered by the very same frame; before an offer, by nothing."""
     assert (
         called_seller()
-        >> HearsAgain()
+        >> ReceivesAgain()
         >> Does("quoted", TERMS)
         << Says(Propose(terms=TERMS))
-        >> HearsAgain()
+        >> ReceivesAgain()
         << Repeats(Propose)
         << State.OFFERED
     )
@@ -296,6 +296,6 @@ def test_a_repeated_call_gets_the_same_offer() -> None:
 def test_needs_travel_unchanged() -> None:
     """What the call says is what the policy is asked about."""
     call = Cfp(service=Service.CHARGE, needs=Needs(energy_wh=5, vehicle_class="truck"))
-    transcript = Transcript(seller()) >> Hears(call) << Quote(call=call)
+    transcript = Transcript(seller()) >> Receives(call) << Quote(call=call)
     assert transcript
     assert transcript.memory.call == call

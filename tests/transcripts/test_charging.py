@@ -35,7 +35,7 @@ from tests.support.dialogues.cast import (
     seller,
     voucher,
 )
-from tests.support.dialogues.transcript import Does, Hears, Says, Transcript, Waits
+from tests.support.dialogues.transcript import Does, Receives, Says, Transcript, Waits
 
 A, B, C = reading(0, 0), reading(500, 150), reading(1_000, 300)
 
@@ -47,13 +47,13 @@ def test_the_buyers_whole_charge() -> None:
         >> Does("call", NEEDS)
         << Says(CALL)
         << State.CALLED
-        >> Hears(Propose(terms=TERMS))
+        >> Receives(Propose(terms=TERMS))
         << Offered(terms=TERMS)
         << State.OFFERED
         >> Does("accept")
         << Says(Accept(terms_digest=TERMS.digest()))
         << State.ACCEPTED
-        >> Hears(Confirm(terms_digest=TERMS.digest()), reply_s=60)
+        >> Receives(Confirm(terms_digest=TERMS.digest()), reply_s=60)
         << Confirmed(terms=TERMS)
         << State.CONFIRMED
         >> Does("prepared", HOLD_ID, HOLD_UNTIL_US)
@@ -63,13 +63,13 @@ def test_the_buyers_whole_charge() -> None:
         >> Does("start", 11_000)
         << Says(Start(hold=HOLD_ID, demand_w=11_000))
         << State.STARTED
-        >> Hears(meter(A, A))
+        >> Receives(meter(A, A))
         << asks_for(0, 0)
         << State.DELIVERING
         >> Does("voucher_signed", voucher(0, 0))
         << Says(pays(0, 0, demand_w=11_000))
         >> Waits(2.5)
-        >> Hears(meter(A, A, B, index=1))
+        >> Receives(meter(A, A, B, index=1))
         << asks_for(1, 200_000)
         >> Does("voucher_signed", voucher(200_000, 1))
         << Says(pays(200_000, 1, demand_w=11_000))
@@ -77,11 +77,11 @@ def test_the_buyers_whole_charge() -> None:
         >> Does("stop", "the battery is full enough")
         << Says(Stop(reason="the battery is full enough"))
         << State.STOPPING
-        >> Hears(meter(A, A, B, C, index=2, final=True))
+        >> Receives(meter(A, A, B, C, index=2, final=True))
         << asks_for(2, 400_000)
         >> Does("voucher_signed", voucher(400_000, 2))
         << Says(pays(400_000, 2, demand_w=11_000))
-        >> Hears(ReceiptMessage(transaction=b"T" * 32, position=9, amount=400_000))
+        >> Receives(ReceiptMessage(transaction=b"T" * 32, position=9, amount=400_000))
         << AskLedger(transaction=HOLD_ID)
         << State.CLOSING
         >> Does("ledger_said", ExternalEvent.SETTLED, transaction=b"T" * 32, amount=400_000)
@@ -97,19 +97,19 @@ def test_the_sellers_whole_charge() -> None:
     """A seller offers, reserves, sees the hold, meters against vouchers and submits the last."""
     transcript = (
         Transcript(seller())
-        >> Hears(CALL)
+        >> Receives(CALL)
         << Quote(call=CALL)
         << State.CALLED
         >> Does("quoted", TERMS)
         << Says(Propose(terms=TERMS))
         << State.OFFERED
-        >> Hears(Accept(terms_digest=TERMS.digest()))
+        >> Receives(Accept(terms_digest=TERMS.digest()))
         << Reserve(terms=TERMS)
         << State.ACCEPTED
         >> Does("reserved")
         << Says(Confirm(terms_digest=TERMS.digest()))
         << State.CONFIRMED
-        >> Hears(Start(hold=HOLD_ID, demand_w=11_000))
+        >> Receives(Start(hold=HOLD_ID, demand_w=11_000))
         << LookUpHold(hold=HOLD_ID)
         << State.STARTED
         >> Does("hold_seen", HOLD)
@@ -117,7 +117,7 @@ def test_the_sellers_whole_charge() -> None:
         << State.DELIVERING
         >> Does("metered", A)
         << Says(meter(A, A))
-        >> Hears(pays(0, 0, demand_w=11_000))
+        >> Receives(pays(0, 0, demand_w=11_000))
         << Deliver(demand_w=11_000)
         >> Waits(1)
         >> Does("metered", reading(200, 60))
@@ -126,14 +126,14 @@ def test_the_sellers_whole_charge() -> None:
         >> Waits(0.5)
         >> Does("metered", B)
         << Says(meter(A, A, B, index=1))
-        >> Hears(pays(200_000, 1, demand_w=8_000))
+        >> Receives(pays(200_000, 1, demand_w=8_000))
         << Deliver(demand_w=8_000)
-        >> Hears(Stop(reason="the battery is full enough"))
+        >> Receives(Stop(reason="the battery is full enough"))
         << EndDelivery()
         << State.STOPPING
         >> Does("metered", C, final=True)
         << Says(meter(A, A, B, C, index=2, final=True))
-        >> Hears(pays(400_000, 2))
+        >> Receives(pays(400_000, 2))
         << Submit(record=voucher(400_000, 2))
         << State.CLOSING
         >> Does("submitted", b"T" * 32, 9)

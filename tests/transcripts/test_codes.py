@@ -29,7 +29,7 @@ from tests.support.dialogues.scenes import (
     started_buyer,
     started_seller,
 )
-from tests.support.dialogues.transcript import Crashes, Does, Happening, Hears, Transcript
+from tests.support.dialogues.transcript import Crashes, Does, Happening, Receives, Transcript
 
 OCCUPIED = "outlet '1' is occupied"
 
@@ -78,7 +78,7 @@ def test_other_ends_have_a_code():
     ],
 )
 def test_a_sentence_counts_only_without_a_code(scene, kind, reason, code, ending):
-    played = (scene() >> Hears(kind(reason=reason, ending=code))).played()
+    played = (scene() >> Receives(kind(reason=reason, ending=code))).played()
     assert played.memory.ending is ending
 
 
@@ -97,5 +97,5 @@ def test_a_cause_is_sent_beside_its_sentence_to_buyers_that_read_codes(scene, do
     ("code", "cause"), [("full", Cause.FULL), ("of a later version", None), (msgspec.UNSET, None)]
 )
 def test_a_buyer_saves_a_cause_that_it_knows(code, cause):
-    played = (called_buyer() >> Hears(Refuse(reason="no", cause=code))).played()
+    played = (called_buyer() >> Receives(Refuse(reason="no", cause=code))).played()
     assert DialogueState.decode(played.memory.encode()).cause is cause

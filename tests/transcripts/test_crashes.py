@@ -81,7 +81,7 @@ from tests.support.dialogues.scenes import (
 from tests.support.dialogues.transcript import (
     Crashes,
     Does,
-    Hears,
+    Receives,
     Repeats,
     Says,
     Transcript,
@@ -147,7 +147,7 @@ def test_a_buyer_under_delivery_stops(scene: Transcript) -> None:
         << State.STOPPING
         >> Waits(3)
         << Repeats(Stop)
-        >> Hears(meter(A, A, B, final=True))
+        >> Receives(meter(A, A, B, final=True))
         << asks_for(1, 200_000)
     )
 
@@ -155,7 +155,7 @@ def test_a_buyer_under_delivery_stops(scene: Transcript) -> None:
 def test_a_buyer_that_stops_goes_on_stopping() -> None:
     """The stop is repeated; a final chunk that is not vouched for yet is."""
     assert stopping_buyer() >> Crashes(after_s=1) >> Waits(0) << Repeats(Stop)
-    scene = (stopping_buyer() >> Hears(meter(A, A, B, index=1, final=True))).played()
+    scene = (stopping_buyer() >> Receives(meter(A, A, B, index=1, final=True))).played()
     assert scene >> Crashes() << asks_for(1, 200_000) << State.STOPPING
     assert (
         scene
@@ -179,7 +179,7 @@ def test_a_buyer_that_waits_for_the_ledger_asks_again() -> None:
 
 
 @pytest.mark.parametrize(
-    "scene", [called_seller(), (offered_seller() >> Hears(Counter(tariff=ENERGY))).played()]
+    "scene", [called_seller(), (offered_seller() >> Receives(Counter(tariff=ENERGY))).played()]
 )
 def test_a_seller_that_is_asked_refuses(scene: Transcript) -> None:
     """A policy that has forgotten its place makes no offer."""
@@ -194,7 +194,7 @@ def test_a_seller_keeps_its_word() -> None:
         confirmed_seller()
         >> Crashes(after_s=20)
         << State.CONFIRMED
-        >> Hears(Start(hold=HOLD_ID))
+        >> Receives(Start(hold=HOLD_ID))
         << LookUpHold(hold=HOLD_ID)
     )
 
@@ -244,7 +244,7 @@ def test_a_late_voucher_does_not_end_the_repetition_of_a_newer_chunk() -> None:
     scene = (scene >> Crashes(after_s=2) >> Does("metered", reading(510, 153))).played()
     bill = scene.memory.bill
     assert len(bill.chunks) == 3
-    scene = (scene >> Hears(pays(bill.until(2).total, 1, over=bill))).played()
+    scene = (scene >> Receives(pays(bill.until(2).total, 1, over=bill))).played()
     assert scene.memory.vouched == 2
     assert scene >> Waits(0.5) << Repeats(Meter)
 
@@ -286,7 +286,7 @@ def test_a_seller_fetches_its_money_again() -> None:
 def test_a_seller_looks_again_whose_hold_it_should_release() -> None:
     """A crash between a cancel and the look-up does not release an unseen hold."""
     assert (
-        (confirmed_seller() >> Hears(Cancel(reason="late", hold=HOLD_ID))).played()
+        (confirmed_seller() >> Receives(Cancel(reason="late", hold=HOLD_ID))).played()
         >> Crashes()
         << LookUpHold(hold=HOLD_ID)
         << State.CLOSING
@@ -296,7 +296,7 @@ def test_a_seller_looks_again_whose_hold_it_should_release() -> None:
 def test_a_seller_waits_on_for_the_last_voucher() -> None:
     """Whoever was stopping goes on stopping."""
     assert stopping_seller() >> Crashes() << EndDelivery() << State.STOPPING
-    assert final_seller() >> Crashes() >> Hears(pays(200_000, 1)) << Submit << State.CLOSING
+    assert final_seller() >> Crashes() >> Receives(pays(200_000, 1)) << Submit << State.CLOSING
 
 
 def test_an_end_stays_an_end() -> None:

@@ -50,8 +50,8 @@ from tests.support.dialogues.scenes import (
 from tests.support.dialogues.transcript import (
     Crashes,
     Does,
-    Hears,
-    HearsAgain,
+    Receives,
+    ReceivesAgain,
     Repeats,
     Says,
     Waits,
@@ -95,7 +95,7 @@ def test_delivery_pauses_before_a_slice_is_exceeded() -> None:
         << Says(meter(A, A, HALF, index=1))
         << Pause()
         >> Does("metered", HALF)
-        >> Hears(pays(240_000, 1, demand_w=9_000, over=bill(A, A, HALF)))
+        >> Receives(pays(240_000, 1, demand_w=9_000, over=bill(A, A, HALF)))
         << Deliver(demand_w=9_000)
     )
 
@@ -112,9 +112,9 @@ def test_delivery_stays_paused_while_too_much_is_unpaid() -> None:
         >> Does("metered", reading(300, 90))
         >> Does("metered", late)
         << Pause()
-        >> Hears(pays(0, 0))
+        >> Receives(pays(0, 0))
         << Says(meter(A, A, late, index=1))
-        >> Hears(pays(240_000, 1, over=bill(A, A, late)))
+        >> Receives(pays(240_000, 1, over=bill(A, A, late)))
         << Deliver(demand_w=0)
     )
     assert transcript
@@ -127,13 +127,13 @@ def test_a_fee_beyond_the_slice_is_vouched_for_first() -> None:
     terms = msgspec.structs.replace(TERMS, tariff=tariff)
     start = Start(hold=HOLD_ID, demand_w=11_000)
     assert (
-        (confirmed_seller(terms) >> Hears(start)).played()
+        (confirmed_seller(terms) >> Receives(start)).played()
         >> Does("hold_seen", dataclasses.replace(HOLD, digest=terms.digest()))
         << Deliver(demand_w=11_000, after_voucher=True)
         >> Does("metered", A)
         << Says(meter(A, A, terms=terms))
         << Pause()
-        >> Hears(pays(500_000, 0, over=bill(A, A, terms=terms)))
+        >> Receives(pays(500_000, 0, over=bill(A, A, terms=terms)))
         << Deliver(demand_w=0)
     )
 
@@ -182,7 +182,7 @@ def test_a_bad_voucher_ends_the_delivery(record: bytes, words: str) -> None:
     """A voucher that the ledger would refuse is worth nothing: the seller stops and says why."""
     transcript = (
         (delivering_seller() >> Waits(2) >> Does("metered", B)).played()
-        >> Hears(Voucher(index=1, record=record))
+        >> Receives(Voucher(index=1, record=record))
         << Says(Stop)
         << EndDelivery()
         << State.STOPPING
@@ -194,7 +194,7 @@ def test_a_bad_voucher_ends_the_delivery(record: bytes, words: str) -> None:
 
 def test_a_voucher_for_a_chunk_that_was_never_sent() -> None:
     """A buyer can not pay for what it has not seen."""
-    transcript = delivering_seller() >> Hears(pays(0, 1)) << Says(Stop) << EndDelivery()
+    transcript = delivering_seller() >> Receives(pays(0, 1)) << Says(Stop) << EndDelivery()
     assert transcript
     assert transcript.memory.reason == "the voucher is for a chunk that was never sent"
 
@@ -202,17 +202,19 @@ def test_a_voucher_for_a_chunk_that_was_never_sent() -> None:
 def test_an_old_voucher_changes_nothing() -> None:
     """A voucher that comes once more under a new number is no news."""
     scene = delivering_seller()
-    assert scene >> Hears(pays(0, 0, demand_w=1)) << State.DELIVERING
+    assert scene >> Receives(pays(0, 0, demand_w=1)) << State.DELIVERING
     assert scene.memory.demand_w == 11_000
 
 
 def test_power_that_is_asked_for_has_bounds() -> None:
     """No partner can ask for less than nothing, or for more than was agreed."""
     scene = (delivering_seller() >> Waits(10) >> Does("metered", A)).played()
-    assert scene >> Hears(pays(0, 1, demand_w=-5, over=bill(A, A, A))) << Deliver(demand_w=0)
+    assert scene >> Receives(pays(0, 1, demand_w=-5, over=bill(A, A, A))) << Deliver(demand_w=0)
     scene = (delivering_seller() >> Waits(10) >> Does("metered", A)).played()
     assert (
-        scene >> Hears(pays(0, 1, demand_w=10**12, over=bill(A, A, A))) << Deliver(demand_w=12_000)
+        scene
+        >> Receives(pays(0, 1, demand_w=10**12, over=bill(A, A, A)))
+        << Deliver(demand_w=12_000)
     )
 
 
@@ -238,7 +240,7 @@ def test_no_voucher_in_time() -> None:
 
 def test_the_best_voucher_is_taken_when_the_last_one_never_comes() -> None:
     """What was vouched for is paid, the rest is the seller's risk: at most a slice."""
-    scene = delivering_seller() >> Does("metered", B) >> Hears(pays(200_000, 1))
+    scene = delivering_seller() >> Does("metered", B) >> Receives(pays(200_000, 1))
     assert (
         (scene >> Does("stop", "the site closes") >> Does("metered", C, final=True)).played()
         >> Waits(30)
@@ -272,7 +274,7 @@ def test_a_voucher_that_can_not_be_signed_in_time() -> None:
     """A buyer whose wallet does not answer ends the delivery rather than owe."""
     assert (
         delivering_buyer()
-        >> Hears(meter(A, A, B, index=1))
+        >> Receives(meter(A, A, B, index=1))
         << asks_for(1, 200_000)
         >> Waits(30)
         << Says(Stop(reason="the voucher could not be signed in time"))
@@ -283,12 +285,12 @@ def test_a_lost_voucher_is_sent_again() -> None:
     """A chunk that comes again is answered by the same voucher; before there is one, by nothing."""
     assert (
         (delivering_buyer() >> Waits(2)).played()
-        >> Hears(meter(A, A, B, index=1))
+        >> Receives(meter(A, A, B, index=1))
         << SignVoucher
-        >> HearsAgain()
+        >> ReceivesAgain()
         >> Does("voucher_signed", voucher(200_000, 1))
         << Says(pays(200_000, 1, demand_w=11_000))
-        >> HearsAgain()
+        >> ReceivesAgain()
         << Repeats(Voucher)
     )
 
@@ -297,18 +299,18 @@ def test_a_lost_voucher_is_made_up_for_at_the_end() -> None:
     """The final message brings all that is not vouched for; one voucher pays for all of it."""
     assert (
         (delivering_seller() >> Waits(2) >> Does("metered", B)).played()
-        >> Hears(Stop(reason="enough"))
+        >> Receives(Stop(reason="enough"))
         << EndDelivery()
         >> Does("metered", C, final=True)
         << Says(meter(A, A, B, C, index=1, final=True))
-        >> Hears(pays(400_000, 2))
+        >> Receives(pays(400_000, 2))
         << Submit(record=voucher(400_000, 2))
     )
-    buying = (delivering_buyer() >> Waits(2) >> Hears(meter(A, A, B, index=1))).played()
+    buying = (delivering_buyer() >> Waits(2) >> Receives(meter(A, A, B, index=1))).played()
     buying = (buying >> Does("voucher_signed", voucher(200_000, 1)) >> Does("stop", "")).played()
     assert (
         (buying >> Waits(3)).played()
-        >> Hears(meter(A, A, B, C, index=1, final=True))
+        >> Receives(meter(A, A, B, C, index=1, final=True))
         << asks_for(2, 400_000)
         >> Does("voucher_signed", voucher(400_000, 2))
         << Says(pays(400_000, 2, demand_w=11_000))
@@ -319,7 +321,7 @@ def test_a_voucher_that_crosses_the_final_chunk_counts() -> None:
     """It is kept as the best one, while the one over everything is still waited for."""
     scene = (delivering_seller() >> Waits(2) >> Does("metered", B)).played()
     scene = (scene >> Does("stop", "") >> Does("metered", C, final=True)).played()
-    assert scene >> Hears(pays(200_000, 1)) << State.STOPPING
+    assert scene >> Receives(pays(200_000, 1)) << State.STOPPING
     assert scene.memory.vouched_amount == 200_000
     assert scene >> Waits(30) << Submit(record=voucher(200_000, 1)) << State.CLOSING
 
@@ -328,9 +330,9 @@ def test_a_bad_voucher_at_the_end_is_waited_out() -> None:
     """There is nothing left to stop: a better voucher may still come."""
     assert (
         final_seller()
-        >> Hears(pays(1, 1))
+        >> Receives(pays(1, 1))
         << State.STOPPING
-        >> Hears(pays(200_000, 1))
+        >> Receives(pays(200_000, 1))
         << Submit(record=voucher(200_000, 1))
     )
 
@@ -346,14 +348,14 @@ def test_a_bad_voucher_at_the_end_is_waited_out() -> None:
 )
 def test_a_voucher_that_nobody_needs_is_kept_back(record: bytes) -> None:
     """A wallet that signs something else, or too late, does not make the dialogue say it."""
-    scene = (delivering_buyer() >> Waits(2) >> Hears(meter(A, A, B, index=1))).played()
+    scene = (delivering_buyer() >> Waits(2) >> Receives(meter(A, A, B, index=1))).played()
     assert scene >> Does("voucher_signed", record) << State.DELIVERING
     assert scene.memory.vouched == 1
 
 
 def test_a_voucher_signed_after_the_stop_is_kept_back() -> None:
     """The final chunk is on its way, and a voucher in between would end the stop's repetition."""
-    scene = (delivering_buyer() >> Waits(2) >> Hears(meter(A, A, B, index=1))).played()
+    scene = (delivering_buyer() >> Waits(2) >> Receives(meter(A, A, B, index=1))).played()
     assert (
         (scene >> Does("stop", "enough")).played()
         >> Does("voucher_signed", voucher(200_000, 1))
@@ -364,7 +366,7 @@ def test_a_voucher_signed_after_the_stop_is_kept_back() -> None:
 
 def test_silence_ends_with_the_hold() -> None:
     """A device that shows nothing any more does not keep a seller from fetching its money."""
-    scene = delivering_seller() >> Does("metered", B) >> Hears(pays(200_000, 1))
+    scene = delivering_seller() >> Does("metered", B) >> Receives(pays(200_000, 1))
     assert (
         (scene >> Waits(560)).played()
         >> Waits(10)

@@ -51,8 +51,8 @@ from tests.support.dialogues.transcript import (
     Crashes,
     Does,
     Fails,
-    Hears,
-    HearsAgain,
+    Receives,
+    ReceivesAgain,
     Repeats,
     Says,
     Waits,
@@ -70,12 +70,12 @@ def test_a_seller_asks_until_it_has_the_deposit() -> None:
         << State.CONFIRMED
         >> Waits(0.5)
         << Repeats(Confirm)
-        >> Hears(DEPOSIT, reply_s=60)
+        >> Receives(DEPOSIT, reply_s=60)
         << LookUpHold(hold=HOLD_ID)
         >> Does("hold_seen", KEPT_HOLD)
         << State.CONFIRMED
-        >> HearsAgain()
-        >> Hears(DEPOSIT, reply_s=60)
+        >> ReceivesAgain()
+        >> Receives(DEPOSIT, reply_s=60)
         >> Waits(0.5)
         << State.CONFIRMED
     )
@@ -87,19 +87,19 @@ def test_a_buyer_hands_it_over_before_it_sets_off() -> None:
     scene.play.dialogue.speed = SPEED  # type: ignore[attr-defined]
     assert (
         scene
-        >> Hears(CONFIRM, reply_s=60)
+        >> Receives(CONFIRM, reply_s=60)
         << Confirmed(terms=TERMS_KEPT)
         >> Does("secure")
         << Fails(IllegalMoveError, "voucher")
         >> Does("prepared", HOLD_ID, HOLD_UNTIL_US)
         >> Does("held")
-        >> HearsAgain()
+        >> ReceivesAgain()
         >> Does("secure")
         << SignVoucher(index=0, amount=60_000, digest=BILL.digest())
         >> Does("voucher_signed", pays())
         << Says(DEPOSIT)
         << State.HELD
-        >> HearsAgain()
+        >> ReceivesAgain()
         << Repeats(Voucher)
         >> Does("start", 11_000)
         << Says(Start(hold=HOLD_ID, demand_w=11_000))
@@ -111,7 +111,7 @@ def test_a_deposit_that_can_not_be_is_not_paid() -> None:
     dear = Confirm(
         terms_digest=TERMS_KEPT.digest(), deposit=msgspec.structs.replace(RESERVED, cost=60_001)
     )
-    scene = accepted_buyer(TERMS_KEPT) >> Hears(dear, reply_s=60) << Says(Cancel) << Ended
+    scene = accepted_buyer(TERMS_KEPT) >> Receives(dear, reply_s=60) << Says(Cancel) << Ended
     assert scene << State.CANCELLED
     assert "deposit" in scene.memory.reason
 
@@ -148,7 +148,7 @@ def test_a_buyer_that_cancels_has_bought_the_reservation() -> None:
     """A cancel in the last moment would be free otherwise."""
     assert (
         secured_seller()
-        >> Hears(Cancel(reason="the plans have changed", hold=HOLD_ID))
+        >> Receives(Cancel(reason="the plans have changed", hold=HOLD_ID))
         << Submit(record=pays())
         << State.CLOSING
     )
@@ -158,7 +158,7 @@ def test_who_comes_pays_by_its_bill() -> None:
     """A start voids the deposit: the hold is looked at anew, and nothing is vouched for."""
     transcript = (
         secured_seller()
-        >> Hears(Start(hold=HOLD_ID, demand_w=11_000), reply_s=30)
+        >> Receives(Start(hold=HOLD_ID, demand_w=11_000), reply_s=30)
         << LookUpHold(hold=HOLD_ID)
         >> Does("hold_seen", KEPT_HOLD)
         << Deliver(demand_w=11_000)
@@ -174,7 +174,7 @@ def test_a_start_that_leads_to_nothing_gives_the_hold_back() -> None:
     """The car was there and could not be served: the deposit is void all the same."""
     assert (
         secured_seller()
-        >> Hears(Start(hold=HOLD_ID), reply_s=30)
+        >> Receives(Start(hold=HOLD_ID), reply_s=30)
         << LookUpHold(hold=HOLD_ID)
         >> Waits(30)
         >> Does("hold_seen", KEPT_HOLD)
@@ -196,14 +196,14 @@ def test_a_start_that_leads_to_nothing_gives_the_hold_back() -> None:
 )
 def test_a_bad_deposit_frees_the_place(bad: bytes) -> None:
     """Forged, too little, of another number or bill, or not valid for long enough."""
-    transcript = asked_seller() >> Hears(Voucher(index=0, record=bad), reply_s=60)
+    transcript = asked_seller() >> Receives(Voucher(index=0, record=bad), reply_s=60)
     assert transcript << Says(Cancel) << Ended << State.CANCELLED
 
 
 @pytest.mark.parametrize("hold", [None, HOLD, dataclasses.replace(KEPT_HOLD, amount=1)])
 def test_a_deposit_without_its_hold_frees_the_place(hold: Hold | None) -> None:
     """No hold, one of other terms, or over too little."""
-    transcript = asked_seller() >> Hears(DEPOSIT, reply_s=60) << LookUpHold(hold=HOLD_ID)
+    transcript = asked_seller() >> Receives(DEPOSIT, reply_s=60) << LookUpHold(hold=HOLD_ID)
     assert transcript >> Does("hold_seen", hold) << Says(Cancel) << Ended << State.CANCELLED
 
 
@@ -216,7 +216,7 @@ def test_a_deposit_that_does_not_come_frees_the_place() -> None:
 
 def test_a_deposit_survives_a_crash() -> None:
     """The seller looks for a hold that it has not seen yet; one that it has is remembered."""
-    waiting = (asked_seller() >> Hears(DEPOSIT, reply_s=60)).played()
+    waiting = (asked_seller() >> Receives(DEPOSIT, reply_s=60)).played()
     assert waiting >> Crashes() << LookUpHold(hold=HOLD_ID)
     assert secured_seller() >> Crashes() << State.CONFIRMED >> Waits(70) << Submit(record=pays())
 
@@ -242,7 +242,7 @@ def test_a_seller_can_not_take_it_from_who_has_paid_nothing() -> None:
     scene = (accepted_seller(TERMS_KEPT) >> Does("reserved")).played()
     assert (
         scene
-        >> Hears(DEPOSIT, reply_s=60)
+        >> Receives(DEPOSIT, reply_s=60)
         << State.CONFIRMED
         >> Does("metered", A)
         << Fails(IllegalMoveError, "meter")

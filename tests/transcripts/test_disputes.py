@@ -44,7 +44,7 @@ from tests.support.dialogues.scenes import (
     stopping_buyer,
     stopping_seller,
 )
-from tests.support.dialogues.transcript import Does, Hears, Says, Transcript, Waits
+from tests.support.dialogues.transcript import Does, Receives, Says, Transcript, Waits
 
 FALLEN = reading(-1, 160)
 IDLE_FALLEN = reading(600, 160, idle_s=-1)
@@ -53,7 +53,7 @@ IDLE_FALLEN = reading(600, 160, idle_s=-1)
 def paid_for_one_chunk() -> Transcript:
     """Return a buyer that has vouched for 500 Wh, and would believe 9,000 simulated seconds."""
     scene = (delivering_buyer() >> Waits(5)).played()
-    return (scene >> Hears(meter(A, A, B, index=1)) >> Does("voucher_signed", PAID)).played()
+    return (scene >> Receives(meter(A, A, B, index=1)) >> Does("voucher_signed", PAID)).played()
 
 
 PAID = voucher(200_000, 1)
@@ -93,7 +93,7 @@ def chunk(start: Reading, end: Reading, cost: int) -> tuple[Chunk, ...]:
 )
 def test_the_payer_stops_and_says_why(said: Meter, words: str) -> None:
     """A message that breaks a rule is answered by a stop, and changes nothing of the bill."""
-    transcript = paid_for_one_chunk() >> Hears(said) << Says(Stop) << State.STOPPING
+    transcript = paid_for_one_chunk() >> Receives(said) << Says(Stop) << State.STOPPING
     assert transcript
     assert words in transcript.memory.reason
     assert transcript.memory.bill.total == transcript.memory.vouched_amount == 200_000
@@ -105,7 +105,7 @@ def test_energy_up_to_the_rated_power_is_believed() -> None:
     edge = reading(500 + 538, 310)
     assert (
         paid_for_one_chunk()
-        >> Hears(meter(A, A, B, edge, index=2))
+        >> Receives(meter(A, A, B, edge, index=2))
         << asks_for(2, 415_200, over=bill(A, A, B, edge))
     )
 
@@ -116,11 +116,11 @@ def test_allowances_do_not_add_up(waited_s: int) -> None:
     waits = reading(0, waited_s)
     small = [reading(4 * count, waited_s) for count in range(1, 41)]
     scene = (delivering_buyer() >> Waits(5)).played()
-    assert scene >> Hears(meter(A, A, waits, small[0], index=1)) << SignVoucher
+    assert scene >> Receives(meter(A, A, waits, small[0], index=1)) << SignVoucher
     scene = (delivering_buyer() >> Waits(5)).played()
     assert (
         scene
-        >> Hears(meter(A, A, waits, *small, index=1))
+        >> Receives(meter(A, A, waits, *small, index=1))
         << Says(Stop(reason="the meter jumped by 160 Wh, but only 5 Wh are possible"))
     )
     assert scene.memory.vouched_amount == 0
@@ -131,7 +131,7 @@ def test_losses_do_not_add_up_beyond_what_the_car_asked_for() -> None:
     asks = (delivering_buyer() >> Waits(5)).played()
     asks.memory.demand_w_max = 1_000
     small = [reading(2 * count, count) for count in range(1, 41)]
-    assert asks >> Hears(meter(A, A, *small, index=1)) << Says(Stop)
+    assert asks >> Receives(meter(A, A, *small, index=1)) << Says(Stop)
     assert "the car only asked for power that makes 16 Wh possible" in asks.memory.reason
 
 
@@ -139,11 +139,11 @@ def test_time_that_outruns_the_buyers_clock() -> None:
     """After five real seconds at speed 60 no more than 300 and 300 simulated seconds are believed."""
     edge, beyond = reading(0, 600), reading(0, 601)
     scene = (delivering_buyer() >> Waits(5)).played()
-    assert scene >> Hears(meter(A, A, edge, index=1)) << SignVoucher
+    assert scene >> Receives(meter(A, A, edge, index=1)) << SignVoucher
     scene = (delivering_buyer() >> Waits(5)).played()
     assert (
         scene
-        >> Hears(meter(A, A, beyond, index=1))
+        >> Receives(meter(A, A, beyond, index=1))
         << Says(Stop(reason="the meter counts 601 s, but only 300 s have passed"))
     )
 
@@ -152,15 +152,15 @@ def test_a_car_that_asks_for_power_is_not_idle() -> None:
     """Idle time may have any price, so it counts only since the seller was told of no demand."""
     idle = reading(0, 0, idle_s=301)
     scene = (delivering_buyer() >> Waits(5)).played()
-    assert scene >> Hears(meter(A, A, idle, index=1)) << Says(Stop)
+    assert scene >> Receives(meter(A, A, idle, index=1)) << Says(Stop)
     assert (
         "the bill counts 301 s of idle time, but the car requested no power for only"
         in scene.memory.reason
     )
-    scene = (delivering_buyer() >> Does("demand", 0) >> Hears(meter(A, A, B, index=1))).played()
+    scene = (delivering_buyer() >> Does("demand", 0) >> Receives(meter(A, A, B, index=1))).played()
     scene = scene >> Does("voucher_signed", voucher(200_000, 1)) >> Waits(5)
     full = reading(500, 150, idle_s=301)
-    assert scene.played() >> Hears(meter(A, A, B, full, index=2)) << SignVoucher
+    assert scene.played() >> Receives(meter(A, A, B, full, index=2)) << SignVoucher
 
 
 def test_a_fee_for_data_that_begins_late() -> None:
@@ -173,7 +173,7 @@ def test_a_fee_for_data_that_begins_late() -> None:
     )
     scene = confirmed_buyer(terms) >> Does("prepared", HOLD_ID, HOLD_UNTIL_US) >> Does("held")
     scene = (scene >> Does("start", 11_000) >> Waits(5)).played()
-    late = (scene >> Hears(meter(A, reading(0, 61), terms=terms))).played()
+    late = (scene >> Receives(meter(A, reading(0, 61), terms=terms))).played()
     assert "the bill is 5 tokens, but by the offer it should be" in late.memory.reason
 
 
@@ -181,11 +181,11 @@ def test_a_stay_has_no_overstay_before_its_end() -> None:
     """A car park cannot charge the dearer time from the first second on."""
     terms = msgspec.structs.replace(TERMS, service=Service.PARK)
     scene = Transcript(buyer(Service.PARK)) >> Does("call", Needs(time_s=20_000))
-    scene = scene >> Hears(Propose(terms=terms)) >> Does("accept")
-    scene = scene >> Hears(Confirm(terms_digest=terms.digest()), reply_s=60)
+    scene = scene >> Receives(Propose(terms=terms)) >> Does("accept")
+    scene = scene >> Receives(Confirm(terms_digest=terms.digest()), reply_s=60)
     scene = scene >> Does("prepared", HOLD_ID, HOLD_UNTIL_US) >> Does("held") >> Does("start", 0)
     scene = scene.played()
-    assert scene >> Hears(meter(A, reading(0, 0, idle_s=1), terms=terms)) << Says(Stop)
+    assert scene >> Receives(meter(A, reading(0, 0, idle_s=1), terms=terms)) << Says(Stop)
     assert (
         "the bill charges for overstaying after 0 s, but 20000 s are booked" in scene.memory.reason
     )
@@ -194,10 +194,10 @@ def test_a_stay_has_no_overstay_before_its_end() -> None:
 def test_a_reservation_that_was_never_kept() -> None:
     """Reserved time has passed between the acceptance and the start, which may arrive 30 s late."""
     edge, beyond = reading(0, 0, reserved_s=330), reading(0, 0, reserved_s=331)
-    assert started_buyer() >> Hears(meter(A, edge)) << SignVoucher
+    assert started_buyer() >> Receives(meter(A, edge)) << SignVoucher
     assert (
         started_buyer()
-        >> Hears(meter(A, beyond))
+        >> Receives(meter(A, beyond))
         << Says(Stop(reason="the bill counts 331 s of reservation, but 30 s have passed"))
     )
 
@@ -206,15 +206,15 @@ def test_a_first_message_without_a_chunk() -> None:
     """There is nothing to vouch for in an empty bill."""
     assert (
         started_buyer()
-        >> Hears(Meter(index=0, chunks=(), total=0))
+        >> Receives(Meter(index=0, chunks=(), total=0))
         << Says(Stop(reason="the bill is empty, or has changed after the final meter reading"))
     )
 
 
 def test_a_bill_does_not_grow_after_its_end() -> None:
     """Whatever follows a final chunk is neither believed nor answered."""
-    scene = stopping_buyer() >> Hears(meter(A, A, B, index=1, final=True))
-    assert scene.played() >> Hears(meter(A, A, B, C, index=1, final=True)) << State.STOPPING
+    scene = stopping_buyer() >> Receives(meter(A, A, B, index=1, final=True))
+    assert scene.played() >> Receives(meter(A, A, B, C, index=1, final=True)) << State.STOPPING
     assert scene.memory.bill.total == 200_000
 
 
@@ -224,7 +224,7 @@ def test_a_bad_end_is_not_paid() -> None:
     scene = (paid_for_one_chunk() >> Does("stop", "enough")).played()
     assert (
         scene
-        >> Hears(bad)
+        >> Receives(bad)
         << State.STOPPING
         >> Waits(30)
         << AskLedger(transaction=HOLD_ID)
@@ -238,7 +238,7 @@ def test_a_bad_final_chunk_out_of_the_blue() -> None:
     bad = faulty(chunks=chunk(B, FALLEN, 0), total=200_000, final=True)
     assert (
         paid_for_one_chunk()
-        >> Hears(bad)
+        >> Receives(bad)
         << Says(Stop(reason="a meter register fell"))
         >> Waits(30)
         << AskLedger(transaction=HOLD_ID)
@@ -250,7 +250,7 @@ def test_a_bad_final_chunk_out_of_the_blue() -> None:
 )
 def test_the_sellers_own_meter_goes_wrong(shown: Reading, words: str) -> None:
     """A seller ends a delivery that its meter can not measure, and bills what it had believed."""
-    scene = (delivering_seller() >> Does("metered", B) >> Hears(pays(200_000, 1))).played()
+    scene = (delivering_seller() >> Does("metered", B) >> Receives(pays(200_000, 1))).played()
     assert (
         scene
         >> Does("metered", shown)

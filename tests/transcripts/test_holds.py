@@ -34,7 +34,7 @@ from tests.support.dialogues.scenes import (
 from tests.support.dialogues.transcript import (
     Does,
     Fails,
-    Hears,
+    Receives,
     Repeats,
     Says,
     Sleeps,
@@ -80,7 +80,7 @@ def test_a_failed_start_is_followed_up() -> None:
     """A buyer whose hold was not liked asks the ledger for it until it is back."""
     assert (
         started_buyer()
-        >> Hears(Failure(reason="the hold is for terms that differ from the agreed ones"))
+        >> Receives(Failure(reason="the hold is for terms that differ from the agreed ones"))
         << Says(Cancel)
         << AskLedger(transaction=HOLD_ID)
         << State.CLOSING
@@ -102,7 +102,7 @@ def test_cancelled_before_the_hold() -> None:
     for scene in (accepted_seller(), confirmed_seller()):
         assert (
             scene
-            >> Hears(Cancel(reason="the plans have changed"))
+            >> Receives(Cancel(reason="the plans have changed"))
             << Ended(reason="the plans have changed")
             << State.CANCELLED
         )
@@ -118,7 +118,7 @@ def test_cancelled_after_the_hold() -> None:
         << State.CLOSING
         >> Waits(0.5)
         << Repeats(Cancel)
-        >> Hears(ReceiptMessage(transaction=b"R" * 32, position=3, amount=0))
+        >> Receives(ReceiptMessage(transaction=b"R" * 32, position=3, amount=0))
         << State.CLOSING
         >> Waits(0.5)
         >> Does("ledger_said", ExternalEvent.RELEASED, transaction=b"R" * 32)
@@ -127,7 +127,7 @@ def test_cancelled_after_the_hold() -> None:
     )
     assert (
         confirmed_seller()
-        >> Hears(WITHDRAWN)
+        >> Receives(WITHDRAWN)
         << LookUpHold(hold=HOLD_ID)
         << State.CLOSING
         >> Does("hold_seen", HOLD)
@@ -153,7 +153,7 @@ def test_the_hold_of_another_dialogue_is_not_given_back(hold: Hold | None) -> No
     """A cancel that names a hold which pays for something else does not set it free."""
     assert (
         confirmed_seller()
-        >> Hears(WITHDRAWN)
+        >> Receives(WITHDRAWN)
         << LookUpHold(hold=HOLD_ID)
         >> Does("hold_seen", hold)
         << Ended
@@ -165,7 +165,7 @@ def test_cancelled_while_the_seller_looks_for_the_hold() -> None:
     """The look-up that is on its way is enough to give the hold back."""
     assert (
         started_seller()
-        >> Hears(Cancel(reason="it takes too long", hold=b"?" * 32))
+        >> Receives(Cancel(reason="it takes too long", hold=b"?" * 32))
         << State.CLOSING
         >> Does("hold_seen", HOLD)
         << Release(hold=HOLD_ID)
@@ -174,7 +174,7 @@ def test_cancelled_while_the_seller_looks_for_the_hold() -> None:
 
 def test_a_delivery_is_stopped_not_cancelled() -> None:
     """Once the meter runs, a cancel that would take the money back is not allowed."""
-    assert delivering_seller() >> Hears(WITHDRAWN) << Fails(IllegalMoveError, "hears cancel")
+    assert delivering_seller() >> Receives(WITHDRAWN) << Fails(IllegalMoveError, "hears cancel")
 
 
 def test_a_signed_hold_is_followed_up_whatever_is_said() -> None:
@@ -182,8 +182,8 @@ def test_a_signed_hold_is_followed_up_whatever_is_said() -> None:
     for scene in (
         holding_buyer() >> Does("cancel", "late") << Says(Cancel(reason="late", hold=HOLD_ID)),
         holding_buyer() >> Does("fail", "the node is away") << Says(Failure),
-        holding_buyer() >> Hears(Cancel(reason="the place is gone")) << Says(Cancel),
-        held_buyer() >> Hears(Cancel(reason="the place is gone")) << Says(Cancel),
+        holding_buyer() >> Receives(Cancel(reason="the place is gone")) << Says(Cancel),
+        held_buyer() >> Receives(Cancel(reason="the place is gone")) << Says(Cancel),
     ):
         assert scene << AskLedger(transaction=HOLD_ID) << State.CLOSING
 
@@ -214,7 +214,7 @@ def test_money_that_can_not_be_put_on_hold() -> None:
     )
     assert (
         confirmed_seller()
-        >> Hears(Failure(reason="the wallet is empty"))
+        >> Receives(Failure(reason="the wallet is empty"))
         << Ended(reason="the wallet is empty")
         << State.FAILED
     )
@@ -235,7 +235,7 @@ def test_a_cancel_sent_in_the_last_second_is_heard() -> None:
     """The seller keeps the place a little longer than promised, to give the hold back."""
     assert (
         (confirmed_seller() >> Waits(65)).played()
-        >> Hears(WITHDRAWN)
+        >> Receives(WITHDRAWN)
         << LookUpHold(hold=HOLD_ID)
         << State.CLOSING
     )
@@ -300,7 +300,7 @@ def test_a_release_that_is_refused_ends_as_released() -> None:
     """A hold that can not be released has gone back already, or will be reclaimed."""
     assert (
         confirmed_seller()
-        >> Hears(WITHDRAWN)
+        >> Receives(WITHDRAWN)
         << LookUpHold
         >> Does("hold_seen", HOLD)
         << Release

@@ -49,8 +49,8 @@ from tests.support.dialogues.scenes import (
 from tests.support.dialogues.transcript import (
     Does,
     Fails,
-    Hears,
-    HearsAgain,
+    Receives,
+    ReceivesAgain,
     Repeats,
     Says,
     Transcript,
@@ -141,9 +141,9 @@ def test_the_buyer_hears_that_the_seller_stops() -> None:
     """A stop is not answered by a word: the final chunk follows, and is vouched for."""
     assert (
         delivering_buyer()
-        >> Hears(Stop(reason="the agreed energy is delivered"))
+        >> Receives(Stop(reason="the agreed energy is delivered"))
         << State.STOPPING
-        >> Hears(meter(A, A, B, index=1, final=True))
+        >> Receives(meter(A, A, B, index=1, final=True))
         << asks_for(1, 200_000)
     )
 
@@ -152,17 +152,17 @@ def test_a_final_chunk_says_stop_as_well() -> None:
     """When the stop got lost or the device ended by itself, the final chunk is enough."""
     assert (
         delivering_buyer()
-        >> Hears(meter(A, A, B, index=1, final=True))
+        >> Receives(meter(A, A, B, index=1, final=True))
         << asks_for(1, 200_000)
         << State.STOPPING
-        >> Hears(Stop(reason="late"), number=0)
+        >> Receives(Stop(reason="late"), number=0)
     )
     assert (
         delivering_seller()
         >> Does("metered", B, final=True)
         << Says(meter(A, A, B, index=1, final=True))
         << State.STOPPING
-        >> Hears(pays(200_000, 1))
+        >> Receives(pays(200_000, 1))
         << Submit(record=voucher(200_000, 1))
     )
 
@@ -171,21 +171,21 @@ def test_stops_that_cross() -> None:
     """When both stop at once, each goes on as if it had heard the other first."""
     assert (
         (delivering_seller() >> Does("stop", "the site closes")).played()
-        >> Hears(Stop(reason="enough"))
+        >> Receives(Stop(reason="enough"))
         << State.STOPPING
-        >> HearsAgain()
+        >> ReceivesAgain()
         >> Does("metered", B, final=True)
         << Says(meter(A, A, B, index=1, final=True))
-        >> HearsAgain()
+        >> ReceivesAgain()
         << Repeats(Meter)
     )
     assert (
         stopping_buyer()
-        >> Hears(Stop(reason="the site closes"))
+        >> Receives(Stop(reason="the site closes"))
         << State.STOPPING
         >> Waits(0.5)
         << Repeats(Stop)
-        >> Hears(meter(A, A, B, index=1, final=True))
+        >> Receives(meter(A, A, B, index=1, final=True))
         << SignVoucher
     )
 
@@ -194,11 +194,11 @@ def test_a_chunk_that_crosses_the_stop() -> None:
     """It is not vouched for: the final message brings it once more."""
     assert (
         stopping_buyer()
-        >> Hears(meter(A, A, B, index=1))
+        >> Receives(meter(A, A, B, index=1))
         << State.STOPPING
         >> Waits(0.5)
         << Repeats(Stop)
-        >> Hears(meter(A, A, B, C, index=1, final=True))
+        >> Receives(meter(A, A, B, C, index=1, final=True))
         << asks_for(2, 400_000)
     )
 
@@ -241,9 +241,9 @@ def test_a_start_without_a_chunk_can_be_stopped() -> None:
     )
     assert (
         started_buyer()
-        >> Hears(Stop(reason="the outlet is broken"))
+        >> Receives(Stop(reason="the outlet is broken"))
         << State.STOPPING
-        >> Hears(meter(A, A, final=True))
+        >> Receives(meter(A, A, final=True))
         << asks_for(0, 0)
     )
 
@@ -252,7 +252,7 @@ def test_nothing_delivered_is_nothing_paid() -> None:
     """A bill of zero is vouched for, and the hold goes back."""
     transcript = (
         (stopping_seller() >> Does("metered", A, final=True)).played()
-        >> Hears(pays(0, 1, over=bill(A, A, A)))
+        >> Receives(pays(0, 1, over=bill(A, A, A)))
         << Release(hold=HOLD_ID)
         << State.CLOSING
         >> Does("submitted", b"R" * 32, 5)
@@ -287,20 +287,20 @@ def test_a_receipt_is_only_a_hint() -> None:
     for word in (receipt, failure):
         for scene in (started_buyer(), delivering_buyer(), stopping_buyer()):
             is_unused = word is failure and scene.memory.state is State.STARTED
-            reported = scene >> Hears(word)
+            reported = scene >> Receives(word)
             reported = reported << Says(Cancel) if is_unused else reported
             assert (
                 reported
                 << AskLedger(transaction=HOLD_ID)
                 << State.CLOSING
-                >> Hears(word)
+                >> Receives(word)
                 << State.CLOSING
             )
 
 
 def test_a_lost_receipt_is_no_complaint() -> None:
     """A buyer that has paid everything asks the ledger by itself, and has no reason to give."""
-    scene = delivering_buyer() >> Hears(meter(A, A, B, index=1, final=True))
+    scene = delivering_buyer() >> Receives(meter(A, A, B, index=1, final=True))
     scene = (scene >> Does("voucher_signed", voucher(200_000, 1))).played()
     assert scene >> Waits(30) << AskLedger(transaction=HOLD_ID) << State.CLOSING
     assert scene.memory.reason == ""
@@ -310,7 +310,9 @@ def test_a_voucher_that_was_not_asked_for_any_more() -> None:
     """Once the ledger is asked, nothing more is handed over."""
     assert closing_buyer() >> Does("voucher_signed", voucher(200_000, 1)) << State.CLOSING
     assert closing_buyer() >> Does("stop", "again") << Fails(IllegalMoveError, "sends stop")
-    assert closing_seller() >> Hears(pays(200_000, 1)) << Fails(IllegalMoveError, "hears voucher")
+    assert (
+        closing_seller() >> Receives(pays(200_000, 1)) << Fails(IllegalMoveError, "hears voucher")
+    )
 
 
 def test_a_last_voucher_tells_of_a_stop_that_was_lost() -> None:
@@ -319,6 +321,6 @@ def test_a_last_voucher_tells_of_a_stop_that_was_lost() -> None:
     unpaid = Does("stop", "no voucher came in time", why=StopReason.UNPAID)
     scene = (delivering_seller() >> unpaid >> Does("metered", B, final=True)).played()
     assert not scene.memory.wants_out
-    transcript = scene >> Hears(last)
+    transcript = scene >> Receives(last)
     assert transcript << Submit << State.CLOSING
     assert transcript.memory.wants_out

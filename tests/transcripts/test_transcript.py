@@ -20,9 +20,9 @@ from tests.support.dialogues.transcript import (
     Crashes,
     Does,
     Fails,
-    Hears,
-    HearsAgain,
     Play,
+    Receives,
+    ReceivesAgain,
     Repeats,
     Says,
     Transcript,
@@ -43,7 +43,7 @@ def test_what_is_true_passes() -> None:
         >> Does("accept")
         << Fails(IllegalMoveError, "has no terms yet")
         << State.CALLED
-        >> Hears(Propose(terms=TERMS))
+        >> Receives(Propose(terms=TERMS))
         << Offered
         >> Crashes()
         << Says(Reject)
@@ -119,5 +119,5 @@ def test_hearing_again_is_the_same_envelope() -> None:
     """A repeated message carries its old number, so it changes nothing."""
     scene = delivering_buyer()
     before = scene.memory.encode()
-    assert scene >> HearsAgain(back=2)
+    assert scene >> ReceivesAgain(back=2)
     assert scene.memory.encode() == before

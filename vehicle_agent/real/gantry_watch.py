@@ -59,7 +59,7 @@ class GantryWatch:
             self._slow_legs = self._slow_legs + 1 if leg.time_s > SLOW_LEG_S else 0
             # One slow leg after a quick one is a tunnel, which is bridged.
             is_slow_source = self._slow_legs >= min(2, self._leg_count)
-            for advert in self._adverts.with_heard():
+            for advert in self._adverts.with_latest_adverts():
                 if advert.gantry is None:
                     continue
                 at_us = leg.crossed_us(advert.gantry)
@@ -72,7 +72,7 @@ class GantryWatch:
         """Save the adverts of listed sellers, and warn of gantries that the car would miss."""
         await self._discovery.find("toll", within_s=ADVERTS_INTERVAL_S)
         while True:
-            for advert in self._adverts.with_heard():
+            for advert in self._adverts.with_latest_adverts():
                 if self._adverts.is_news(advert) and await self._sellers.has(advert):
                     await self._adverts.save(advert)
                 if advert.is_gantry and advert.agent not in self._warned_of:

@@ -59,7 +59,7 @@ class BarrierPlaces:
 
     def adverts(self) -> list[Advert]:
         """Return the latest advert of each seller that may be online."""
-        return self._buyer.toll_adverts.with_heard()
+        return self._buyer.toll_adverts.with_latest_adverts()
 
     def gate(self, seller: str) -> TollRoad:
         """Return the car's side of a toll gate."""

@@ -41,7 +41,7 @@ class SavedTollAdverts:
             del self._saved[advert.agent]
         await self._notes.set(advert.agent, self._saved.get(advert.agent))
 
-    def with_heard(self) -> list[Advert]:
+    def with_latest_adverts(self) -> list[Advert]:
         """Return the latest advert of each seller, from the broker or else from the journal."""
         adverts = [*self._saved.values(), *self._discovery.last_heard()]
         return list({each.public_key: each for each in adverts}.values())

@@ -343,8 +343,8 @@ class Socket:
     def __init__(self, connection: Connection, clock: DriverClock | None = None) -> None:
         self._connection = connection
         self._clock = clock
-        self._heard = asyncio.Event()
-        self._heard_at_us = clock.now_us() if clock else 0
+        self._received = asyncio.Event()
+        self._received_at_us = clock.now_us() if clock else 0
 
     @property
     def host(self) -> str:
@@ -357,13 +357,13 @@ class Socket:
             frame = await self._connection.recv()
         except ConnectionClosed as error:
             raise WireClosedError from error
-        self._heard.set()
-        self._heard_at_us = self._clock.now_us() if self._clock else 0
+        self._received.set()
+        self._received_at_us = self._clock.now_us() if self._clock else 0
         return frame
 
     async def is_in_use(self, clock: DriverClock) -> bool:
         """Return whether the station is online and has sent messages recently."""
-        if clock.now_us() - self._heard_at_us > LINGERING_S * US_PER_S:
+        if clock.now_us() - self._received_at_us > LINGERING_S * US_PER_S:
             return False
         with contextlib.suppress(TimeoutError, ConnectionClosed):
             async with clock.timeout(STILL_HERE_S):
@@ -380,20 +380,20 @@ class Socket:
         with contextlib.suppress(ConnectionClosed):
             # Once a station has answered a ping, a single silent round closes its connection.
             while silent_s < (PING_S if has_answered else SILENT_S):
-                self._heard.clear()
+                self._received.clear()
                 await clock.sleep(PING_S)
                 pong = asyncio.ensure_future(await self._connection.ping())
                 pong.add_done_callback(lambda done: done.cancelled() or done.exception())
-                heard = asyncio.create_task(self._heard.wait())
+                received = asyncio.create_task(self._received.wait())
                 with contextlib.suppress(TimeoutError):
                     async with clock.timeout(PONG_S):
-                        await asyncio.wait({pong, heard}, return_when=asyncio.FIRST_COMPLETED)
+                        await asyncio.wait({pong, received}, return_when=asyncio.FIRST_COMPLETED)
                 if pong.done():
                     pong.result()  # This raises an error if the connection was closed meanwhile.
                 has_answered = has_answered or pong.done()
-                silent_s = 0.0 if pong.done() or heard.done() else silent_s + PING_S + PONG_S
+                silent_s = 0.0 if pong.done() or received.done() else silent_s + PING_S + PONG_S
                 pong.cancel()
-                heard.cancel()
+                received.cancel()
             await self._connection.close(GONE, "nothing was heard")
 
     async def send(self, frame: str) -> None:

@@ -24,7 +24,7 @@ one. [real s]"""
 def check_paused(station: Station, connector: Connector) -> None:
     """End a session that is paused without a transaction, if its car may have left unseen."""
     connection = station.connection
-    off_s = (connection.connected_at_us - connection.heard_before_us) / US_PER_S
+    off_s = (connection.connected_at_us - connection.received_before_us) / US_PER_S
     if connector.connection is ConnectionState.AVAILABLE:
         connector.set_ended(StopReason.CABLE)
     elif connection.connected_at_us > connector.paused_at_us and off_s > OFF_MAX_S:
@@ -40,7 +40,7 @@ def check_rebooted(station: Station, connector: Connector) -> None:
     connection, now_us = station.connection, station.clock.now_us()
     waited_s = (now_us - max(connector.rebooted_at_us, station.booted_at_us)) / US_PER_S
     has_booted = station.booted_at_us > connector.meter.began_at_us
-    off_s = (connection.connected_at_us - connection.heard_before_us) / US_PER_S
+    off_s = (connection.connected_at_us - connection.received_before_us) / US_PER_S
     if has_booted and off_s > OFF_MAX_S:
         connector.set_ended(StopReason.FAULT)
         return

@@ -383,10 +383,10 @@ class StationConnection:
         """The OCPP version of the newest connection."""
         self.clock = clock
         self.log = log.bind(station=identity)
-        self.heard_at_us = 0
+        self.received_at_us = 0
         """When the station's last request or answer arrived. [µs since 1970]"""
-        self.heard_before_us = 0
-        """When the station was last heard before its present connection. [µs since 1970]"""
+        self.received_before_us = 0
+        """When the station last sent a message before its present connection. [µs since 1970]"""
         self.connected_at_us = 0
         """When the station last connected. [µs since 1970]"""
         self.has_answered = False
@@ -417,7 +417,7 @@ class StationConnection:
         before, self._link = self._link, link
         link.trace = self.trace
         self.dialect = link.dialect
-        self.heard_before_us = self.heard_at_us
+        self.received_before_us = self.received_at_us
         self.connected_at_us = self.clock.now_us()
         if before is not None:
             self.log.info("a new connection replaces the old one")
@@ -461,7 +461,7 @@ class StationConnection:
         If MicroOcpp misses the answer to a status, it sends no request until its next reboot.
         """
         for _ in range(QUIET_WAITS):
-            if not self.is_open or self.clock.now_us() - self.heard_at_us >= QUIET_S * US_PER_S:
+            if not self.is_open or self.clock.now_us() - self.received_at_us >= QUIET_S * US_PER_S:
                 return
             await self.clock.sleep(QUIET_S)
 
@@ -485,7 +485,7 @@ class StationConnection:
                 " address"
             )
         answer = await self._link.call(action, payload, within_s=within_s)
-        self.heard_at_us, self.has_answered = self.clock.now_us(), True
+        self.received_at_us, self.has_answered = self.clock.now_us(), True
         return answer
 
     async def require_accepted(self, action: str, payload: Payload) -> None:
@@ -546,7 +546,7 @@ class StationConnection:
             self.log.exception("a background task for the station failed")
 
     async def _answer(self, call: Call) -> Payload:
-        self.heard_at_us = self.clock.now_us()
+        self.received_at_us = self.clock.now_us()
         return await self._handler(call)
 
     def _add_task(self, task: asyncio.Task[None]) -> None:

@@ -104,7 +104,7 @@ async def watch_town(
             first, key = own.operators[0], own.trusted.log.public_key
             targets = Targets(
                 ledger=LedgerTarget(endpoint=first.node, node_key=key, policy_file=inner / POLICY),
-                broker=BrokerTarget(url=first.broker, network=own.network, hears_findings=False),
+                broker=BrokerTarget(url=first.broker, network=own.network, receives_findings=False),
             )
             watch = TownWatch(folder, targets, service=service, faults=faults, clock=SystemClock())
             await run_until_first_done(watch.run(), until_new_password(first.broker))

@@ -7,7 +7,7 @@ from hashlib import sha256
 
 from tangleway.cli.watching.alert_service import AlertService, serving_metrics
 from tangleway.dashboard import state_folder
-from tangleway.dashboard.headless import Heard, Targets, Wanted, listen
+from tangleway.dashboard.headless import ObservationHandler, Targets, Wanted, listen
 from tangleway.runtime import SystemClock, set_up_logging
 from tangleway.supervision.notification_book import NotificationBook
 from tangleway.supervision.notifier import Recipient
@@ -16,7 +16,7 @@ from tangleway.supervision.notifier import Recipient
 async def listen_and_notify(
     networks: Sequence[Targets],
     wanted: Wanted,
-    new_printer: Callable[[], Heard],
+    new_printer: Callable[[], ObservationHandler],
     *,
     notify: str,
     after_s: float,
@@ -35,7 +35,7 @@ async def listen_and_notify(
     with serving_metrics(prometheus, services):
         results = await asyncio.gather(
             *(
-                listen(targets, wanted, heard=new_printer(), clock=clock, beside=service.run)
+                listen(targets, wanted, received=new_printer(), clock=clock, beside=service.run)
                 for targets, service in zip(networks, services, strict=True)
             )
         )

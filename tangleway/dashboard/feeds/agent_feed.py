@@ -41,9 +41,9 @@ class BrokerTarget:
     """The broker's URL; if it contains a password, that is never shown."""
     network: str
     """The ledger's network, which is part of the topics."""
-    hears_telemetry: bool = True
+    receives_telemetry: bool = True
     """Whether to subscribe to telemetry; a run's own process already receives it."""
-    hears_findings: bool = True
+    receives_findings: bool = True
     """Whether to subscribe to the alerts of `ledger run`."""
 
 
@@ -91,8 +91,8 @@ class AgentFeed:
             self._target.url,
             network=self._target.network,
             clock=self._clock,
-            hears_telemetry=self._target.hears_telemetry,
-            hears_findings=self._target.hears_findings,
+            hears_telemetry=self._target.receives_telemetry,
+            hears_findings=self._target.receives_findings,
             follower=self._follower,
         )
 

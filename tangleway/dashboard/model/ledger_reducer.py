@@ -75,7 +75,7 @@ def apply_finality(model: Model, final: RecordsFinal) -> None:
     names = tuple(plain(name, NAME_LENGTH_MAX) for name in final.names)
     before = model.tangle.final_size
     new = model.tangle.finalize(
-        final.size, at_us=final.ledger_at_us, heard_us=final.at_us, names=names
+        final.size, at_us=final.ledger_at_us, seen_us=final.at_us, names=names
     )
     if final.size > before:
         model.ledger.unsigned_us = 0

@@ -125,7 +125,7 @@ class AlertsPane(Pane):
         def tone(row: RosterRow) -> Tone:
             return Tone.PLAIN if row.state == WELL else sign_of(row.alert, is_known=False).tone
 
-        def heard(row: RosterRow) -> str:
+        def received(row: RosterRow) -> str:
             return age_in_words((self.model.now_us - row.heard_us) / 1e6) if row.heard_us else "-"
 
         column, is_fleet = Column[RosterRow], self.model.is_fleet
@@ -151,7 +151,7 @@ class AlertsPane(Pane):
             column(
                 name="signal" if is_fleet else "heard",
                 width=7,
-                text=heard,
+                text=received,
                 key=lambda row: -row.heard_us,
                 tone=tone,
                 right=True,

@@ -223,13 +223,13 @@ class VisitorPurchases:
 
     async def follow(self, live: LiveSale, purchase: RunningPurchase) -> None:
         """Show the progress of a sale until its latest agreement has ended."""
-        heard = (-1, 0)  # Rises with each message of the seller.
+        received = (-1, 0)  # Rises with each message of the seller.
         async for progress in purchase.progress():
             *earlier, latest = live.purchases.agreements
             if not latest.bill.chunks or latest.final or latest.ended:
                 live.reading_due_us = None
-            elif heard < (latest.heard, progress.readings):
-                heard = latest.heard, progress.readings
+            elif received < (latest.heard, progress.readings):
+                received = latest.heard, progress.readings
                 live.reading_due_us = self._clock.now_us() + SILENT_US
 
             # The visitor sees their share of all agreements.

@@ -19,7 +19,7 @@ import msgspec
 from ledger_core import KeyPair
 from tangleway.extras.channels import Channel, Publisher, Reader, Subscriber
 from tangleway.lab.benchmarks.channel_tape import Tape
-from tangleway.lab.benchmarks.channel_traffic import ChannelTraffic, TrafficHeard
+from tangleway.lab.benchmarks.channel_traffic import ChannelTraffic, TrafficResults
 from tangleway.runtime import (
     SubscribeLink,
     SystemClock,
@@ -181,13 +181,13 @@ def _read_tapes(ears: list[_Ear]) -> None:
             ear.tape.read()
 
 
-def _summarize(results: list[tuple[list[int], int]], traffic: ChannelTraffic) -> TrafficHeard:
+def _summarize(results: list[tuple[list[int], int]], traffic: ChannelTraffic) -> TrafficResults:
     """Return the delays and losses of all readers. [ns]"""
     lost = sum(missing for _, missing in results)
     late_ms = sorted(late / NS_PER_MS for late_ns, _ in results for late in late_ns)
     late_ms += [traffic.seconds * 1_000] * lost  # a lost message counts as the slowest
     count = len(late_ms)
-    return TrafficHeard(
+    return TrafficResults(
         messages=count - lost,
         lost=lost,
         p50_ms=round(late_ms[count // 2], 3),

@@ -23,7 +23,7 @@ class ChannelTraffic(msgspec.Struct, frozen=True, kw_only=True):
     """Length of the measurement, once all readers are connected. [s]"""
 
 
-class TrafficHeard(msgspec.Struct, frozen=True, kw_only=True):
+class TrafficResults(msgspec.Struct, frozen=True, kw_only=True):
     """Results of all readers together."""
 
     messages: int

@@ -13,14 +13,14 @@ from typing import NamedTuple
 import msgspec
 
 from ledger_core import UnavailableError
-from tangleway.lab.benchmarks.channel_traffic import ChannelTraffic, TrafficHeard
+from tangleway.lab.benchmarks.channel_traffic import ChannelTraffic, TrafficResults
 from tangleway.lab.benchmarks.options import Options
 from tangleway.lab.benchmarks.report import Result, summarize
 
 SECONDS, SECONDS_QUICK = 10.0, 2.0
 """Length of each measurement. [s]"""
 
-HEAR_S = 120.0
+RUN_TIMEOUT_S = 120.0
 """Time limit for one run. [s]"""
 
 
@@ -69,7 +69,7 @@ def run(options: Options) -> list[Result]:
     ]
 
 
-def _measure(load: _Load, place: str, seconds: float) -> TrafficHeard:
+def _measure(load: _Load, place: str, seconds: float) -> TrafficResults:
     """Return the results of the readers in one run.
 
     Raises:
@@ -95,10 +95,10 @@ def _measure(load: _Load, place: str, seconds: float) -> TrafficHeard:
                 _process_command(sending),
                 stdin=readers.stdout,
                 capture_output=True,
-                timeout=HEAR_S,
+                timeout=RUN_TIMEOUT_S,
                 check=True,
             )
-            return msgspec.json.decode(done.stdout, type=TrafficHeard)
+            return msgspec.json.decode(done.stdout, type=TrafficResults)
         except (subprocess.SubprocessError, msgspec.DecodeError) as error:
             raise ChannelFailedError(
                 f"{load.readers} readers at {place} do not keep up: close other programs, and"

@@ -45,7 +45,7 @@ FIRST = 64
 """Number of transfers that are made final before the measurement, to check that every validator
 works."""
 
-HEARD_S = 0.5
+FINALITY_TIMEOUT_S = 0.5
 """How long to wait for finality before sending more records. [s]"""
 
 _POLL_MS = 100
@@ -64,7 +64,7 @@ class FinalWatch:
         self._is_over = False
         self._thread = threading.Thread(target=self._record_events)
 
-    def hears(self, timeout_s: float) -> bool:
+    def becomes_final(self, timeout_s: float) -> bool:
         """Return whether any record became final before the time limit.
 
         Args:
@@ -185,7 +185,9 @@ def _measure_finality(options: Options) -> list[tuple[float, float]]:
         ):
             site.wait_for_engines()
             load.send_all(traffic.funding(), in_flight=1)
-            while not watch.hears(HEARD_S):  # events before the subscription are lost
+            while not watch.becomes_final(
+                FINALITY_TIMEOUT_S
+            ):  # events before the subscription are lost
                 load.one_at_a_time(traffic.single_payments(1))
             watch.times(load.offered_each(traffic.single_payments(FIRST), rate=FIXED_RATE))
 

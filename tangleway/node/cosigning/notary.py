@@ -150,7 +150,7 @@ class Notary:
         """The number of records in the largest checkpoint that each validator has signed, by its
         name."""
         self._started_s = clock() // US_PER_S
-        self._heard_s: dict[str, int] = {}  # When each validator's latest signature arrived.
+        self._received_s: dict[str, int] = {}  # When each validator's latest signature arrived.
         self.sizes_since_start: dict[str, int] = {}
         """The number of records in the largest checkpoint that each validator has signed since this
         start of the node. Older signatures do not count, because anybody could send copies of
@@ -176,7 +176,9 @@ class Notary:
         """The validators that have stopped submitting their signatures."""
         since_s = self._clock() // US_PER_S - SILENT_AFTER_S
         names = (key.name for key in self.policy.validators)
-        return tuple(each for each in names if self._heard_s.get(each, self._started_s) < since_s)
+        return tuple(
+            each for each in names if self._received_s.get(each, self._started_s) < since_s
+        )
 
     @property
     def is_successor(self) -> bool:
@@ -246,7 +248,7 @@ class Notary:
         if checkpoint.root != self._tree.root_at(checkpoint.size):
             names = ", ".join(signature.name for signature in signatures)
             raise OtherTreeError(names, size=checkpoint.size)
-        self._heard_s |= {each.name: self._clock() // US_PER_S for each in signatures}
+        self._received_s |= {each.name: self._clock() // US_PER_S for each in signatures}
 
         pending = self._pending.get(checkpoint.size)
         if self._final is not None and self._final.size == checkpoint.size:

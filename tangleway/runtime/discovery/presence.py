@@ -129,8 +129,8 @@ class Presence:
     @property
     def has_rival(self) -> bool:
         """Whether another program publishes under this agent's name."""
-        heard_us = max(self._restored_us.values(), default=0)
-        is_recent = self._clock.now_us() - heard_us < RIVAL_S * US_PER_S
+        seen_us = max(self._restored_us.values(), default=0)
+        is_recent = self._clock.now_us() - seen_us < RIVAL_S * US_PER_S
         return self._foreign_messages >= FOREIGN_MESSAGES_MAX and is_recent
 
     def come(self) -> None:

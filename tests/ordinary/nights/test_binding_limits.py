@@ -14,7 +14,7 @@ from tangleway.dashboard.summary import summary
 from tests.ordinary.nights.garage import Garage
 from tests.ordinary.nights.plan import Night, Outage, Stay
 from tests.ordinary.nights.staffed_garage import watch
-from tests.support.dashboard.heard import model_of, news
+from tests.support.dashboard.received import model_of, news
 from tests.support.drivers.setups import fake_setup
 from tests.unit.tangleway.dashboard.still_site import site_picture
 from tests.visits.virtual_time import wait

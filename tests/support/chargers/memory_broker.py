@@ -59,7 +59,7 @@ class MemoryClient:
 
     def __init__(self, broker, will):
         self._broker, self._will = broker, will
-        self._heard = asyncio.Queue()
+        self._received = asyncio.Queue()
         self._disconnected = asyncio.get_running_loop().create_future()
         self.topics = []
         self.is_up = False
@@ -98,7 +98,7 @@ class MemoryClient:
     @property
     async def messages(self):
         """Yield what is heard, until the connection breaks."""
-        while (message := await self._heard.get()) is not None:
+        while (message := await self._received.get()) is not None:
             yield message
         self._check_up()
 
@@ -107,7 +107,7 @@ class MemoryClient:
         message = SimpleNamespace(
             topic=SimpleNamespace(value=topic), payload=payload, retain=is_kept
         )
-        asyncio.get_running_loop().call_later(LATENCY_S, self._heard.put_nowait, message)
+        asyncio.get_running_loop().call_later(LATENCY_S, self._received.put_nowait, message)
 
     def cut(self):
         """Lose the connection without a farewell: the broker publishes the will."""
@@ -115,7 +115,7 @@ class MemoryClient:
             return
         self.is_up = False
         self._broker.clients.remove(self)
-        self._heard.put_nowait(None)
+        self._received.put_nowait(None)
         if self._will is not None:
             self._broker.take(self._will.topic, self._will.payload, retain=self._will.retain)
 

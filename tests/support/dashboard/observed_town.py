@@ -14,7 +14,7 @@ from tangleway.dashboard.observed import (
     RecordsAccepted,
     StepBegan,
 )
-from tests.support.dashboard.heard import (
+from tests.support.dashboard.received import (
     BEGIN_US,
     at,
     began,
@@ -73,14 +73,14 @@ def town(*, is_lost: bool = False) -> Model:
         is_lost: The node has fallen silent.
     """
     model = new_model(BEGIN_US, sources=SOURCES)
-    for one in sorted(_heard(), key=lambda one: one.at_us):
+    for one in sorted(_received(), key=lambda one: one.at_us):
         if not is_lost or one.at_us < at(LOST_S) or isinstance(one, AgentNews):
             take(model, one)
     advance(model, at(NOW_S))
     return model
 
 
-def _heard() -> Iterator[Observation]:
+def _received() -> Iterator[Observation]:
     yield began(
         agents=tuple((role, name) for name, role in ROLES.items()),
         keys={key(name): name for name in ROLES},

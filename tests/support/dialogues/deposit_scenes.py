@@ -7,7 +7,7 @@ from tangleway.negotiation.bill import deposit_bill
 from tests.support.dialogues.bills import RESERVED, TERMS_KEPT
 from tests.support.dialogues.cast import HOLD, HOLD_ID, HOLD_UNTIL_US, SPEED, voucher
 from tests.support.dialogues.scenes import accepted_buyer, accepted_seller
-from tests.support.dialogues.transcript import Does, Hears, Transcript
+from tests.support.dialogues.transcript import Does, Receives, Transcript
 
 BILL = deposit_bill(RESERVED)
 CONFIRM = Confirm(terms_digest=TERMS_KEPT.digest(), deposit=RESERVED)
@@ -29,14 +29,16 @@ def asked_seller() -> Transcript:
 
 def secured_seller() -> Transcript:
     """Return a seller that has one."""
-    return (asked_seller() >> Hears(DEPOSIT, reply_s=60) >> Does("hold_seen", KEPT_HOLD)).played()
+    return (
+        asked_seller() >> Receives(DEPOSIT, reply_s=60) >> Does("hold_seen", KEPT_HOLD)
+    ).played()
 
 
 def held_buyer() -> Transcript:
     """Return a buyer that has put its money on hold for a deposit."""
     scene = accepted_buyer(TERMS_KEPT)
     scene.play.dialogue.speed = SPEED  # type: ignore[attr-defined]
-    scene = scene >> Hears(CONFIRM, reply_s=60) >> Does("prepared", HOLD_ID, HOLD_UNTIL_US)
+    scene = scene >> Receives(CONFIRM, reply_s=60) >> Does("prepared", HOLD_ID, HOLD_UNTIL_US)
     return (scene >> Does("held")).played()
 
 

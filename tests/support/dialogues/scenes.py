@@ -31,7 +31,7 @@ from tests.support.dialogues.cast import (
     toll_transfer,
     voucher,
 )
-from tests.support.dialogues.transcript import Does, Hears, Transcript
+from tests.support.dialogues.transcript import Does, Receives, Transcript
 
 A, B, C, D = reading(0, 0), reading(500, 150), reading(1_000, 300), reading(1_200, 360)
 """Readings of a charge at 12 kW: 0, 200,000, 400,000 and 480,000 base units."""
@@ -44,7 +44,7 @@ def called_buyer(service: Service = Service.CHARGE) -> Transcript:
 
 def offered_buyer(terms: Terms = TERMS) -> Transcript:
     """Return a buyer that has an offer."""
-    return (called_buyer(terms.service) >> Hears(Propose(terms=terms))).played()
+    return (called_buyer(terms.service) >> Receives(Propose(terms=terms))).played()
 
 
 def accepted_buyer(terms: Terms = TERMS) -> Transcript:
@@ -55,7 +55,7 @@ def accepted_buyer(terms: Terms = TERMS) -> Transcript:
 def confirmed_buyer(terms: Terms = TERMS) -> Transcript:
     """Return a buyer for which the place is kept."""
     confirm = Confirm(terms_digest=terms.digest())
-    return (accepted_buyer(terms) >> Hears(confirm, reply_s=60)).played()
+    return (accepted_buyer(terms) >> Receives(confirm, reply_s=60)).played()
 
 
 def holding_buyer() -> Transcript:
@@ -75,7 +75,7 @@ def started_buyer() -> Transcript:
 
 def delivering_buyer() -> Transcript:
     """Return a buyer that has vouched for the first chunk, which costs nothing."""
-    scene = started_buyer() >> Hears(meter(A, A))
+    scene = started_buyer() >> Receives(meter(A, A))
     return (scene >> Does("voucher_signed", voucher(0, 0))).played()
 
 
@@ -86,10 +86,10 @@ def stopping_buyer() -> Transcript:
 
 def closing_buyer() -> Transcript:
     """Return a buyer that has paid all, and heard the receipt."""
-    scene = stopping_buyer() >> Hears(meter(A, A, B, index=1, final=True))
+    scene = stopping_buyer() >> Receives(meter(A, A, B, index=1, final=True))
     scene = scene >> Does("voucher_signed", voucher(200_000, 1))
     return (
-        scene >> Hears(ReceiptMessage(transaction=b"T" * 32, position=9, amount=200_000))
+        scene >> Receives(ReceiptMessage(transaction=b"T" * 32, position=9, amount=200_000))
     ).played()
 
 
@@ -102,7 +102,7 @@ def paying_toll_buyer() -> Transcript:
 def called_seller(service: Service = Service.CHARGE) -> Transcript:
     """Return a seller that is asked for an offer."""
     call = CALL if service is Service.CHARGE else TOLL_CALL
-    return (Transcript(seller(service)) >> Hears(call)).played()
+    return (Transcript(seller(service)) >> Receives(call)).played()
 
 
 def offered_seller(terms: Terms = TERMS) -> Transcript:
@@ -112,7 +112,7 @@ def offered_seller(terms: Terms = TERMS) -> Transcript:
 
 def accepted_seller(terms: Terms = TERMS) -> Transcript:
     """Return a seller whose offer is taken."""
-    return (offered_seller(terms) >> Hears(Accept(terms_digest=terms.digest()))).played()
+    return (offered_seller(terms) >> Receives(Accept(terms_digest=terms.digest()))).played()
 
 
 def confirmed_seller(terms: Terms = TERMS) -> Transcript:
@@ -123,18 +123,18 @@ def confirmed_seller(terms: Terms = TERMS) -> Transcript:
 def started_seller() -> Transcript:
     """Return a seller that looks for the hold."""
     start = Start(hold=HOLD_ID, demand_w=11_000)
-    return (confirmed_seller() >> Hears(start, reply_s=30)).played()
+    return (confirmed_seller() >> Receives(start, reply_s=30)).played()
 
 
 def delivering_seller() -> Transcript:
     """Return a seller that has the voucher for its first chunk."""
     scene = started_seller() >> Does("hold_seen", HOLD) >> Does("metered", A)
-    return (scene >> Hears(pays(0, 0, demand_w=11_000))).played()
+    return (scene >> Receives(pays(0, 0, demand_w=11_000))).played()
 
 
 def stopping_seller() -> Transcript:
     """Return a seller that waits for its last reading; the first chunk is all that was sent."""
-    return (delivering_seller() >> Hears(Stop(reason="enough"))).played()
+    return (delivering_seller() >> Receives(Stop(reason="enough"))).played()
 
 
 def final_seller() -> Transcript:
@@ -144,7 +144,7 @@ def final_seller() -> Transcript:
 
 def closing_seller() -> Transcript:
     """Return a seller that submits its last voucher."""
-    return (final_seller() >> Hears(pays(200_000, 1))).played()
+    return (final_seller() >> Receives(pays(200_000, 1))).played()
 
 
 def settled_seller() -> Transcript:

@@ -6,7 +6,7 @@ assert (
     >> Does("call", NEEDS)
     << Says(CALL)
     << State.CALLED
-    >> Hears(Propose(terms=TERMS))
+    >> Receives(Propose(terms=TERMS))
     << Offered(terms=TERMS)
 )
 ```
@@ -99,7 +99,7 @@ class Does:
 
 
 @dataclass(frozen=True)
-class Hears:
+class Receives:
     """The partner says something."""
 
     body: Body
@@ -132,7 +132,7 @@ class Hears:
 
 
 @dataclass(frozen=True)
-class HearsAgain:
+class ReceivesAgain:
     """The network repeats a message of the partner."""
 
     back: int = 1
@@ -279,7 +279,7 @@ class Transcript:
         """Return what follows a happening, the state included where it is expected."""
         before = self.memory.encode()
         try:
-            follows: list[Expected] = [self._heard(each) for each in happening.happen(self.play)]
+            follows: list[Expected] = [self._received(each) for each in happening.happen(self.play)]
         except (IllegalMoveError, ImplausibleError) as error:
             assert self.memory.encode() == before, "a refused move has changed the memory"
             follows = [Fails(type(error), str(error))]
@@ -288,7 +288,7 @@ class Transcript:
                 follows.insert(place, self.memory.state)
         return follows
 
-    def _heard(self, command: Command) -> Expected:
+    def _received(self, command: Command) -> Expected:
         if not isinstance(command, Send):
             return command
         body = unseal(command.frame).body

@@ -17,7 +17,7 @@ class Line:
     """One end of a connection: what `charger_agent.drivers.ocpp.wire.Wire` asks for."""
 
     def __init__(self):
-        self._heard = asyncio.Queue()
+        self._received = asyncio.Queue()
         self._other = self
         self.is_open = True
         self.loses_packets = False
@@ -31,9 +31,9 @@ class Line:
         return one, two
 
     async def receive(self):
-        frame = await self._heard.get()
+        frame = await self._received.get()
         if frame is None:
-            self._heard.put_nowait(None)  # whoever asks again is told again
+            self._received.put_nowait(None)  # whoever asks again is told again
             raise WireClosedError
         return frame
 
@@ -48,14 +48,14 @@ class Line:
 
     def receive_from_peer(self, frame):
         if self.is_open and not self.loses_packets:
-            self._heard.put_nowait(frame)
+            self._received.put_nowait(frame)
 
     def cut(self):
         """Lose the connection: both ends notice at once, what is on its way is lost."""
         for end in (self, self._other):
             if end.is_open:
                 end.is_open = False
-                end._heard.put_nowait(None)
+                end._received.put_nowait(None)
 
 
 class Street:

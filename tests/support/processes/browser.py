@@ -63,12 +63,12 @@ class Page:
         call = {"id": number, "method": method, "params": parameters, "sessionId": self._session}
         await self._wire.send(json.dumps({name: value for name, value in call.items() if value}))
         while True:
-            heard = json.loads(await self._wire.recv())
-            if heard.get("method") in {"Runtime.exceptionThrown", "Log.entryAdded"}:
-                self.trouble.append(heard["params"])
-            if heard.get("id") == number:
-                assert "error" not in heard, heard
-                return heard["result"]
+            received = json.loads(await self._wire.recv())
+            if received.get("method") in {"Runtime.exceptionThrown", "Log.entryAdded"}:
+                self.trouble.append(received["params"])
+            if received.get("id") == number:
+                assert "error" not in received, received
+                return received["result"]
 
 
 @asynccontextmanager

@@ -60,12 +60,12 @@ async def selling(town: Town) -> AsyncIterator[tuple[Publisher, DataSeller]]:
 @asynccontextmanager
 async def reading(town: Town, channel, name: str) -> AsyncIterator[list[bytes]]:
     """Listen to the channel, paid or not."""
-    heard: list[bytes] = []
+    received: list[bytes] = []
     async with MemoryLink(town.broker) as link:
         Subscriber(
             channel,
-            heard=lambda message: heard.append(message.content),
+            heard=lambda message: received.append(message.content),
             told=lambda _sentence: None,
             reader=key_of(name),
         ).listen(link)
-        yield heard
+        yield received

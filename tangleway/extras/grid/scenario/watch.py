@@ -35,7 +35,7 @@ from tangleway.runtime import Clock
 AHEAD = 4
 """Each check looks at the bookings of this many quarter hours, starting with the current one."""
 
-HEARS_S = 60.0
+ARRIVAL_TIMEOUT_S = 60.0
 """How long a message from the control room may take to arrive; it is repeated every half minute.
 [simulated s]"""
 
@@ -97,7 +97,7 @@ class GridWatch:
     def _record_feeder_faults(self, feeder: AgentProcess, settings: FeederSettings) -> None:
         now_s = self._clock.story_s()
         others_w = sum([station.used_w(now_s) for station in self._stations])
-        obeys_s = settings.slice_s + HEARS_S
+        obeys_s = settings.slice_s + ARRIVAL_TIMEOUT_S
         limit_w = self._highest_limit_w(settings, since_s=now_s - obeys_s)
 
         allowed_w = device_limits_w = drawn_w = 0

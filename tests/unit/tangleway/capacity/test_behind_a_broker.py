@@ -69,11 +69,11 @@ async def test_a_meter_leaves_what_the_building_does_not_use(broker: str) -> Non
     place = BrokerSettings(url=broker)
     async with aiomqtt.Client(place.host, place.port) as client:
 
-        async def is_heard() -> bool:
+        async def is_answering() -> bool:
             await client.publish("house/meter", '{"grid": {"power": -42.5}}')
             return capacity.power_w() == 100_000 - 42_500 + 10_000
 
-        await until(is_heard)
+        await until(is_answering)
         await client.publish("house/meter", f'{{"grid": {{"power": {10**400}}}}}')  # Beyond floats.
         await client.publish("house/meter", '{"grid": {"power": -52.5}}')
         await until(lambda: capacity.power_w() == 100_000 - 52_500 + 10_000)

@@ -269,8 +269,8 @@ async def test_a_schedule_goes_on_while_its_server_is_silent(
     tmp_path: Path, reported_w: int | None, silent_w: int
 ) -> None:
     """A higher failsafe limit does not lift it; where nothing was told, that holds."""
-    async with serving() as fake, listening(fake, tmp_path, failsafe_w=50_000) as heard:
-        capacity, link = heard
+    async with serving() as fake, listening(fake, tmp_path, failsafe_w=50_000) as received:
+        capacity, link = received
         if reported_w:
             fake.announce(LIMIT, reported_w)
         await until(lambda: capacity.power_w() == (reported_w or 100_000))

@@ -154,7 +154,7 @@ def test_main_ends_the_process(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_agents_get_their_settings_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Every settings file reaches the module that is the process, whose exit code is kept."""
-    heard: list[list[str]] = []
+    received: list[list[str]] = []
 
     class Process:
         """Stands in for a process's module."""
@@ -162,7 +162,7 @@ def test_agents_get_their_settings_files(tmp_path: Path, monkeypatch: pytest.Mon
         @staticmethod
         def main(words: list[str]) -> int:
             """Note the words."""
-            heard.append(words)
+            received.append(words)
             return 4
 
     monkeypatch.setattr("tangleway.cli.processes.import_module", lambda _: Process)
@@ -172,7 +172,7 @@ def test_agents_get_their_settings_files(tmp_path: Path, monkeypatch: pytest.Mon
         Path(name).touch()
     assert run_command(["charger", "--config", "a.toml", "--config", "b.toml"]) == 4
     assert run_command(["node", "--config", "n.toml"]) == 4
-    assert heard == [["--config", "a.toml", "--config", "b.toml"], ["--config", "n.toml"]]
+    assert received == [["--config", "a.toml", "--config", "b.toml"], ["--config", "n.toml"]]
 
 
 @pytest.mark.parametrize(

@@ -5,7 +5,7 @@ from tangleway.basics.local_reports import LocalReport
 from tangleway.basics.town_findings import unreachable_alert
 from tangleway.dashboard.model import Owner, new_model, take
 from tangleway.dashboard.observed import CheckpointSigned, ReportRead
-from tests.support.dashboard.heard import at, final, ledger_state, news, records, until
+from tests.support.dashboard.received import at, final, ledger_state, news, records, until
 
 VALIDATORS = ("city", "college", "works")
 SOURCES = {"ledger": "tcp://127.0.0.1:7400", "broker": "127.0.0.1:7402"}

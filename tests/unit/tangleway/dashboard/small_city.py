@@ -2,7 +2,7 @@
 
 from tangleway.dashboard.model import Model, take
 from tangleway.dashboard.observed import AdvertSeen, AgentNews, MapPoint
-from tests.support.dashboard.heard import at, began, key, model_of, news, said, session
+from tests.support.dashboard.received import at, began, key, model_of, news, said, session
 
 PLACES = (MapPoint("west", -3000, 0), MapPoint("centre", 0, 0), MapPoint("north", 0, 4000))
 """A corner with a gate on its way to the north."""

@@ -17,7 +17,7 @@ from tangleway.dashboard.screens.help import KEYS, HelpScreen, help_lines
 from tangleway.dashboard.widgets.city_map import CityMap
 from tangleway.dashboard.widgets.live_table import LiveTable
 from tangleway.dashboard.widgets.painted import Painted
-from tests.support.dashboard.heard import (
+from tests.support.dashboard.received import (
     alarm,
     began,
     metrics,

@@ -6,8 +6,8 @@ from tangleway.dashboard.drawing.bar import banner, ending, status_bar
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.model import Model, new_model, take
 from tangleway.dashboard.observed import RunEnded
-from tests.support.dashboard.heard import BEGIN_US, alarm, at, began, model_of, news
 from tests.support.dashboard.page_text import text
+from tests.support.dashboard.received import BEGIN_US, alarm, at, began, model_of, news
 
 PLAYS = "REPLAY x4 01:21/10:00"
 

@@ -9,8 +9,8 @@ from tangleway.dashboard.app import PANES, DashboardApp
 from tangleway.dashboard.model import advance, new_model, take
 from tangleway.dashboard.observed import AdvertSeen, LedgerState, RunBegan
 from tangleway.dashboard.summary import summary
-from tests.support.dashboard.heard import BEGIN_US, at
 from tests.support.dashboard.observed_town import town
+from tests.support.dashboard.received import BEGIN_US, at
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
 UNREADABLE = re.compile(r"token|\d\.\d{5}")

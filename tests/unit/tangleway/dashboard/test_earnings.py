@@ -5,7 +5,7 @@ import pytest
 from tangleway.dashboard.model import Owner, OwnSeller
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
-from tests.support.dashboard.heard import model_of, news
+from tests.support.dashboard.received import model_of, news
 
 
 def sales(paid: int, **more: object) -> dict[str, object]:

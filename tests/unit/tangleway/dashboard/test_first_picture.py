@@ -12,8 +12,8 @@ from tangleway.dashboard.errors import RunFolderError
 from tangleway.dashboard.model import TOKEN, take
 from tangleway.dashboard.observed import RunEnded
 from tangleway.dashboard.viewer import OpeningViewer, Viewer
-from tests.support.dashboard.heard import began, model_of
 from tests.support.dashboard.observed_town import town
+from tests.support.dashboard.received import began, model_of
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
 LATER = {

@@ -4,7 +4,8 @@ from tangleway.dashboard.drawing.happenings import happenings
 from tangleway.dashboard.drawing.health import health
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.model import Model, take, update_alerts
-from tests.support.dashboard.heard import (
+from tests.support.dashboard.page_text import text
+from tests.support.dashboard.received import (
     SUPPLY,
     alarm,
     began,
@@ -17,7 +18,6 @@ from tests.support.dashboard.heard import (
     session,
     until,
 )
-from tests.support.dashboard.page_text import text
 
 
 def city(*, quorum: int = 0) -> Model:

@@ -5,7 +5,7 @@ from tangleway.dashboard.drawing.signs import ASCII, Signs
 from tangleway.dashboard.drawing.spans import Line
 from tangleway.dashboard.model import take
 from tangleway.dashboard.observed import ProcessChanged
-from tests.support.dashboard.heard import (
+from tests.support.dashboard.received import (
     SUPPLY,
     at,
     final,

@@ -14,7 +14,7 @@ from charger_agent.staff import (
 from ledger_core import RefusedError
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.site_link import SiteLink
-from tests.support.dashboard.heard import metrics, model_of, news
+from tests.support.dashboard.received import metrics, model_of, news
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 

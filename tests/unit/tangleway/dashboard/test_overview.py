@@ -19,8 +19,8 @@ from tangleway.dashboard.observed import MapPoint, ProcessChanged, RunEnded
 from tangleway.dashboard.recording import Recorder
 from tangleway.dashboard.run_files import RECORDING_FILE
 from tangleway.dashboard.run_window import RunWindowApp
-from tests.support.dashboard.heard import at, began, model_of, news, records, session, tx_id
 from tests.support.dashboard.page_text import text
+from tests.support.dashboard.received import at, began, model_of, news, records, session, tx_id
 from tests.support.patience import PATIENCE_S
 from tests.unit.tangleway.dashboard.small_city import AGREED_SESSION, advert, town
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
@@ -48,7 +48,7 @@ def highlighted(lines):
 
 
 @pytest.mark.parametrize(
-    ("heard", "expected"),
+    ("received", "expected"),
     [
         (AGREED_SESSION[:-2], "✓ Agree The charger asks 0.42. They agree on 0.38 a kWh. ▶ Hold"),
         (CHARGING, "✓ Hold The car sets 1.50 aside on the Tangle, as a deposit. ▶ Charge"),
@@ -64,8 +64,8 @@ def highlighted(lines):
         ),
     ],
 )
-def test_a_purchase_in_four_steps(heard, expected):
-    model = model_of(*heard)
+def test_a_purchase_in_four_steps(received, expected):
+    model = model_of(*received)
     [purchase] = followable(model)
     assert expected in words(purchase_lines(model, purchase, Signs(), columns=42, rows=15))
 
@@ -174,9 +174,9 @@ async def test_x_kills_the_seller_of_the_followed_purchase(tmp_path):
 @pytest.mark.heavy
 async def test_r_replays_a_finished_run_and_x_then_kills_nothing(tmp_path):
     recorder, model = Recorder(tmp_path / RECORDING_FILE), model_of()
-    for heard in (*AGREED_SESSION, RunEnded(at_us=at(600), ok=True)):
-        recorder.take(heard, model)
-        take(model, heard)
+    for received in (*AGREED_SESSION, RunEnded(at_us=at(600), ok=True)):
+        recorder.take(received, model)
+        take(model, received)
     recorder.close()
     advance(model, at(605))
 

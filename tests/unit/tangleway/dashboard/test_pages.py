@@ -14,7 +14,8 @@ from tangleway.dashboard.model import Model, take
 from tangleway.dashboard.observed import AccountSeen
 from tangleway.dashboard.screens.page import PAGES, PagePane
 from tangleway.dashboard.widgets.linked_text import LinkedText
-from tests.support.dashboard.heard import (
+from tests.support.dashboard.page_text import lines_of, text
+from tests.support.dashboard.received import (
     at,
     began,
     final,
@@ -28,7 +29,6 @@ from tests.support.dashboard.heard import (
     session,
     tx_id,
 )
-from tests.support.dashboard.page_text import lines_of, text
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
 

@@ -13,8 +13,8 @@ import pytest
 from ledger_core import Currency, using_currency
 from tangleway.dashboard.app import PANES, DashboardApp
 from tangleway.dashboard.model import Model, advance, new_model
-from tests.support.dashboard.heard import BEGIN_US, at
 from tests.support.dashboard.observed_town import SOURCES, town
+from tests.support.dashboard.received import BEGIN_US, at
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.evening_site import HISTORY, VIEW
 from tests.unit.tangleway.dashboard.still import StillViewer, picture

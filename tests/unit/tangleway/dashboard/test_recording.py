@@ -13,7 +13,7 @@ from tangleway.dashboard.observed import Observation, read_line
 from tangleway.dashboard.recording import MARK, PIECE_S, Recorder, Recording
 from tangleway.dashboard.replaying import SPEEDS, ReplayViewer
 from tangleway.runtime import ManualClock
-from tests.support.dashboard.heard import (
+from tests.support.dashboard.received import (
     BEGIN_US,
     alarm,
     at,
@@ -27,7 +27,7 @@ LENGTH_S = 35
 """Three pieces and a half."""
 
 
-def heard() -> list[Observation]:
+def received() -> list[Observation]:
     """Return what a viewer hears in a small city, twice a second."""
     reported: list[Observation] = [began(0), alarm(0.1)]
     for second in range(LENGTH_S):
@@ -40,7 +40,7 @@ def heard() -> list[Observation]:
 def model_at(second: float) -> Model:
     """Return what a live viewer knows at a moment."""
     model = new_model(BEGIN_US)
-    for one in heard():
+    for one in received():
         if one.at_us <= at(second):
             take(model, one)
     advance(model, at(second))
@@ -52,7 +52,7 @@ def file(tmp_path: Path) -> Path:
     """Return the recording of a small city."""
     path = tmp_path / "city.rec"
     recorder, model = Recorder(path), new_model(BEGIN_US)
-    for one in heard():
+    for one in received():
         recorder.take(one, model)
         take(model, one)
     recorder.close()
@@ -78,7 +78,7 @@ def test_it_is_lines_that_anybody_can_read(file: Path) -> None:
     lines = gzip.decompress(file.read_bytes()).splitlines()
     frames = [line for line in lines if json.loads(line)["type"] == "frame"]
     assert len(frames) == len(Recording(file).pieces) == -(-LENGTH_S // PIECE_S)
-    assert [one for line in lines if (one := read_line(line))] == heard()
+    assert [one for line in lines if (one := read_line(line))] == received()
 
 
 async def test_it_plays(file: Path) -> None:
@@ -186,7 +186,7 @@ def test_no_file(tmp_path: Path) -> None:
 def test_a_full_disk_ends_the_recording_alone() -> None:
     """The viewer goes on and says why there is not a recording."""
     recorder, model = Recorder(Path("/dev/full")), new_model(BEGIN_US)
-    for one in heard():
+    for one in received():
         recorder.take(one, model)
     recorder.close()
     assert "No space left" in recorder.trouble

@@ -1,7 +1,7 @@
 """What a viewer reads of records, without arrays, is what stands in them."""
 
 from ledger_core import ID_SIZE, Verdict, record_ids
-from tangleway.dashboard.feeds.records import Heard, observe, read_records
+from tangleway.dashboard.feeds.records import ReceivedEvent, observe, read_records
 from tangleway.dashboard.observed import RecordsAccepted, RecordsRefused
 from tangleway.node import AcceptedHeader, RefusedHeader
 from tests.support.node.street import joined, payments
@@ -27,7 +27,7 @@ def test_each_field_is_read_where_it_stands() -> None:
 def test_a_record_that_is_cut_short_is_not_told() -> None:
     """Those before it are."""
     header = AcceptedHeader(boot=1, number=0, first=7, at_us=2)
-    reported = observe(Heard(header, RECORDS.tobytes()[:-1]), 3)
+    reported = observe(ReceivedEvent(header, RECORDS.tobytes()[:-1]), 3)
     assert isinstance(reported, RecordsAccepted)
     assert (reported.count, [one.position for one in reported.records]) == (2, [7, 8])
 
@@ -36,7 +36,7 @@ def test_refused_records_keep_their_verdicts() -> None:
     """Issuers, ids and verdicts stand behind one another in the event."""
     body = b"".join(bytes([one]) * ID_SIZE for one in (1, 2, 3, 4))
     codes = bytes([Verdict.SEQUENCE_GAP, Verdict.BAD_SIGNATURE])
-    reported = observe(Heard(RefusedHeader(boot=1, number=0, at_us=2), body + codes), 3)
+    reported = observe(ReceivedEvent(RefusedHeader(boot=1, number=0, at_us=2), body + codes), 3)
     assert isinstance(reported, RecordsRefused)
     assert [(one.issuer[:2], one.id[:2], one.verdict) for one in reported.records] == [
         ("01", "03", "SEQUENCE_GAP"),

@@ -4,7 +4,7 @@ from tangleway.dashboard.activity_lines import ChangeLines
 from tangleway.dashboard.drawing.sales_lines import sales_lines
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.model import new_model, take
-from tests.support.dashboard.heard import BEGIN_US, model_of, news
+from tests.support.dashboard.received import BEGIN_US, model_of, news
 from tests.unit.tangleway.dashboard.small_city import AGREED_SESSION
 
 

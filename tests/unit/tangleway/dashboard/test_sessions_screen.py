@@ -7,8 +7,8 @@ import pytest
 from tangleway.dashboard.app import DashboardApp
 from tangleway.dashboard.drawing.sequence import sequence_lines
 from tangleway.dashboard.drawing.signs import ASCII
-from tests.support.dashboard.heard import began, model_of, news, records, said, session, tx_id
 from tests.support.dashboard.page_text import text
+from tests.support.dashboard.received import began, model_of, news, records, said, session, tx_id
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
 RECEIPT = "5f5db7b2bf0d"

@@ -12,8 +12,8 @@ from tangleway.dashboard.model import Owner, stage, take
 from tangleway.dashboard.site_sessions import merge_sessions
 from tangleway.dashboard.status import status_of
 from tangleway.dashboard.summary import summary
-from tests.support.dashboard.heard import metrics, model_of, news, session
 from tests.support.dashboard.page_text import text
+from tests.support.dashboard.received import metrics, model_of, news, session
 from tests.support.patience import until
 from tests.unit.tangleway.dashboard.evening_site import HISTORY, VIEW
 from tests.unit.tangleway.dashboard.still import picture

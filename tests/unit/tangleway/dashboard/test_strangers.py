@@ -9,7 +9,7 @@ from tangleway.dashboard.app import PANES, DashboardApp
 from tangleway.dashboard.drawing.spans import PageLink
 from tangleway.dashboard.model import Model
 from tangleway.dashboard.observed import AdvertSeen, AgentNews, Observation
-from tests.support.dashboard.heard import at, key, model_of
+from tests.support.dashboard.received import at, key, model_of
 from tests.unit.tangleway.dashboard.still import StillViewer, picture
 
 HUGE = 10**400

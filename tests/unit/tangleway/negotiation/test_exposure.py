@@ -33,7 +33,7 @@ from tangleway.negotiation.exposure import (
 from tests.support.dialogues.bought import ENERGY, bought, offer, price
 from tests.support.dialogues.cast import NOW_US, TERMS, buyer
 from tests.support.dialogues.scenes import called_buyer
-from tests.support.dialogues.transcript import Does, Hears, Transcript
+from tests.support.dialogues.transcript import Does, Receives, Transcript
 
 HOUR_US = 3_600 * 1_000_000
 
@@ -54,7 +54,7 @@ HOUR_US = 3_600 * 1_000_000
 )
 def test_an_offer_that_wants_its_money_first_is_not_taken(terms: Terms) -> None:
     """However it is put, a buyer signs for no more than its share ahead of the delivery."""
-    memory = (called_buyer() >> Hears(Propose(terms=terms))).played().memory
+    memory = (called_buyer() >> Receives(Propose(terms=terms))).played().memory
     assert (memory.state, memory.terms) == (State.REJECTED, None)
     assert memory.reason.endswith("in advance")
 
@@ -72,7 +72,7 @@ def test_an_offer_that_wants_its_money_first_is_not_taken(terms: Terms) -> None:
 )
 def test_an_ordinary_price_list_is_taken(terms: Terms) -> None:
     """Start fees, minimum and maximum are no fraud as such."""
-    assert called_buyer() >> Hears(Propose(terms=terms)) << Offered << State.OFFERED
+    assert called_buyer() >> Receives(Propose(terms=terms)) << Offered << State.OFFERED
 
 
 def test_a_small_charge_may_be_paid_at_once() -> None:
@@ -96,7 +96,7 @@ def test_the_rated_power_of_a_seller_makes_no_time_free() -> None:
 def test_a_hold_ends_soon_after_the_need(days: int, state: State) -> None:
     """Two days for an offline node and one to spare; beyond that a seller only keeps the money."""
     lasting = msgspec.structs.replace(TERMS, hold_until_us=NOW_US + days * 24 * HOUR_US)
-    assert (called_buyer() >> Hears(Propose(terms=lasting))).played().memory.state is state
+    assert (called_buyer() >> Receives(Propose(terms=lasting))).played().memory.state is state
 
 
 @pytest.mark.parametrize(
@@ -112,10 +112,10 @@ def test_a_deposit_is_no_larger_than_the_buyer_accepts(price_per_h: int, state: 
         slice_amount=TERMS.limits.amount_max,
     )
     scene = Transcript(buyer(Service.PARK)) >> Does("call", Needs(time_s=7_200))
-    scene = (scene >> Hears(Propose(terms=terms)) >> Does("accept")).played()
+    scene = (scene >> Receives(Propose(terms=terms)) >> Does("accept")).played()
     deposit = deposit_for(terms, reserved_s=60, at_us=NOW_US)
     confirm = Confirm(terms_digest=terms.digest(), deposit=deposit)
-    assert (scene >> Hears(confirm, reply_s=60)).played().memory.state == state
+    assert (scene >> Receives(confirm, reply_s=60)).played().memory.state == state
 
 
 tariffs = st.builds(

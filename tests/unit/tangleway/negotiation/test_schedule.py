@@ -25,7 +25,7 @@ from tangleway.records import charge_records, sales_receipt
 from tests.support.dialogues import finished_sessions as finished
 from tests.support.dialogues.cast import NOW_US, TERMS, reading
 from tests.support.dialogues.scenes import delivering_buyer, delivering_seller
-from tests.support.dialogues.transcript import Does, Hears, Waits
+from tests.support.dialogues.transcript import Does, Receives, Waits
 from tests.support.records.sold import SETTINGS, sold
 
 
@@ -81,7 +81,9 @@ def test_a_buyer_refuses_readings_that_are_dated_into_a_dear_hour(false_s, phase
     values = (reading(1, 1), reading(1_000, 400))
     dated = [replace(each, at_us=each.at_us + false_s * 10**6) for each in values]
     bill = bill_of([reading(0, 0), *dated], memory.terms)
-    (scene >> Waits(7) >> Hears(Meter(index=1, chunks=bill.chunks[1:], total=bill.total))).played()
+    (
+        scene >> Waits(7) >> Receives(Meter(index=1, chunks=bill.chunks[1:], total=bill.total))
+    ).played()
     assert memory.phase is phase
     assert ("other hours" in memory.reason) is bool(false_s)
 

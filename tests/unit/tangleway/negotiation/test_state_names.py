@@ -97,8 +97,8 @@ def test_both_sides_know_the_same_words() -> None:
     """What one role sends the other one hears somewhere, and nothing else."""
     for speaker, listener in (ROLES, ROLES[::-1]):
         sent = {what for _, (way, what), _ in moves(speaker) if way is EventKind.SENDS}
-        heard = {what for _, (way, what), _ in moves(listener) if way is EventKind.HEARS}
-        assert sent == heard
+        received = {what for _, (way, what), _ in moves(listener) if way is EventKind.HEARS}
+        assert sent == received
 
 
 def test_every_word_and_fact_is_used() -> None:

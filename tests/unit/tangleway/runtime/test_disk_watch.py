@@ -7,7 +7,7 @@ from types import SimpleNamespace
 from tangleway.dashboard.model import take
 from tangleway.runtime import disk_watch
 from tangleway.runtime.disk_watch import DAY_US, DiskSample, days_left, watch_disk
-from tests.support.dashboard.heard import model_of, news, until
+from tests.support.dashboard.received import model_of, news, until
 from tests.support.patience import beside
 from tests.support.town.shops import charger
 from tests.support.town.town import Town

@@ -175,15 +175,15 @@ def test_last_line_of_no_log(tmp_path: Path) -> None:
 
 async def test_what_else_it_says_is_heard(tmp_path: Path) -> None:
     """Lines of JSON with an event are passed on, but for the word that it is ready."""
-    heard: list[dict[str, object]] = []
+    received: list[dict[str, object]] = []
     alarm = {"event": "alarm", "position": 7}
     program = f"{READY}\nprint('{json.dumps(alarm)}')\nprint('{{}}')\nprint('no JSON')"
     child = await Child.start(
-        part(tmp_path, program), log_path=tmp_path / "log", folder=tmp_path, receive=heard.append
+        part(tmp_path, program), log_path=tmp_path / "log", folder=tmp_path, receive=received.append
     )
     await child.ready()
     assert await child.ended() == 0
-    assert heard == [alarm]
+    assert received == [alarm]
 
 
 async def test_a_long_log_is_put_aside(tmp_path: Path) -> None:

@@ -202,8 +202,8 @@ async def test_what_they_missed_is_told_when_they_are_back(monkeypatch: pytest.M
         await point.say("Heartbeat")
         async with their_back_end(port) as (back_end, _):
             await back_end.until("MeterValues")
-            heard = [action for action, _ in back_end.heard]
-            assert heard == ["BootNotification", "StatusNotification", "StartTransaction"]
+            received = [action for action, _ in back_end.heard]
+            assert received == ["BootNotification", "StatusNotification", "StartTransaction"]
 
 
 async def test_a_restart_of_the_agent_loses_nothing_that_they_missed(

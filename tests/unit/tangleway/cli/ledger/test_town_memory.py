@@ -11,7 +11,7 @@ from tangleway.cli.ledger.known_sellers import KnownSellers
 from tangleway.dashboard.model import take
 from tangleway.dashboard.observed import AdvertSeen, AlarmRaised
 from tangleway.runtime.links import ZmqTransport, shakes_hands
-from tests.support.dashboard.heard import at, key, model_of, presence, until
+from tests.support.dashboard.received import at, key, model_of, presence, until
 from tests.support.patience import PATIENCE_S
 
 

@@ -5,7 +5,7 @@ import pytest
 from tangleway.dashboard.model import ShownAgent, SourceState, activity_of, advance, take
 from tangleway.dashboard.model.agents import AGENTS_KEPT, KINDS_KEPT, LOST_AFTER_S, STALE_AFTER_S
 from tangleway.dashboard.observed import AdvertSeen
-from tests.support.dashboard.heard import at, key, model_of, news, presence
+from tests.support.dashboard.received import at, key, model_of, news, presence
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from tangleway.dashboard.observed import (
     SourceDown,
     SourceUp,
 )
-from tests.support.dashboard.heard import (
+from tests.support.dashboard.received import (
     SUPPLY,
     at,
     began,
@@ -37,10 +37,10 @@ ONLINE = presence(0, "mill", online=True)
 KILLED, STOPPED = presence(1, "mill", online=False), presence(1, "mill", online=False, ended=True)
 
 
-def watched(*heard, to, owner=None):
+def watched(*received, to, owner=None):
     """Return a viewer whose node and broker have answered until a second."""
     model = new_model(at(0), sources={"ledger": "", "broker": ""}, owner=owner)
-    for each in heard:
+    for each in received:
         take(until(model, (each.at_us - at(0)) / 1e6), each)
     return until(model, to)
 
@@ -178,9 +178,9 @@ CASES = {
 }
 
 
-@pytest.mark.parametrize(("owner", "heard", "second", "expected"), CASES.values(), ids=CASES)
-def test_present_alerts(owner, heard, second, expected):
-    assert keys(watched(*heard, to=second, owner=owner)) == expected
+@pytest.mark.parametrize(("owner", "received", "second", "expected"), CASES.values(), ids=CASES)
+def test_present_alerts(owner, received, second, expected):
+    assert keys(watched(*received, to=second, owner=owner)) == expected
 
 
 def test_a_silent_broker_blames_nobody_else_and_ends_nothing():
@@ -241,7 +241,7 @@ def test_what_is_over_is_a_line_in_the_log():
 
 
 @pytest.mark.parametrize(
-    ("heard", "words"),
+    ("received", "words"),
     [
         (session(0, "offered"), "for an answer"),
         (session(0, "delivering", billed=301, vouched=100, slice=100), "unpaid"),
@@ -249,8 +249,8 @@ def test_what_is_over_is_a_line_in_the_log():
         (session(0, "delivering", billed=300, vouched=100, slice=100), None),
     ],
 )
-def test_a_doubtful_session_is_logged_once(heard, words):
-    warnings = [each.text for each in watched(heard, to=40).log.lines if each.level == "WARN"]
+def test_a_doubtful_session_is_logged_once(received, words):
+    warnings = [each.text for each in watched(received, to=40).log.lines if each.level == "WARN"]
 
     assert [words in each for each in warnings] == ([True] if words else [])
 

@@ -3,7 +3,7 @@
 from tangleway.dashboard.model import advance, purchase_step_words, stage, take
 from tangleway.dashboard.model.purchase_steps import selling_words
 from tangleway.dashboard.observed import AdvertSeen
-from tests.support.dashboard.heard import at, began, key, model_of, news, said, session
+from tests.support.dashboard.received import at, began, key, model_of, news, said, session
 
 SOLD = {"unit": "Wh", "sold_wh": 5_000, "lost_wh": 5_882, "earned": 2_600_000}
 

@@ -5,7 +5,7 @@ import pytest
 from tangleway.dashboard.model import take
 from tangleway.dashboard.model.ledger import percentile
 from tangleway.dashboard.observed import AccountSeen, AlarmRaised, EventsLost
-from tests.support.dashboard.heard import (
+from tests.support.dashboard.received import (
     SUPPLY,
     at,
     began,

@@ -13,7 +13,7 @@ from tangleway.dashboard.observed import (
     read_line,
     write_line,
 )
-from tests.support.dashboard.heard import (
+from tests.support.dashboard.received import (
     at,
     began,
     final,
@@ -29,7 +29,7 @@ from tests.support.dashboard.heard import (
     until,
 )
 
-HEARD = (
+RECEIVED = (
     SourceUp(at_us=at(0), source=BROKER, place="127.0.0.1:1883"),
     began(),
     ledger_state(0.1, quorum=2),
@@ -51,13 +51,13 @@ HEARD = (
 
 def test_a_model_is_plain_data() -> None:
     """All of it goes into a key frame and comes back the same."""
-    model = model_of(*HEARD)
+    model = model_of(*RECEIVED)
     assert msgspec.json.decode(msgspec.json.encode(model), type=Model) == model
 
 
 def test_observations_are_lines() -> None:
     """Every kind is one line of JSON and comes back the same; garbage is none."""
-    for one in HEARD:
+    for one in RECEIVED:
         line = write_line(one)
         assert line.count(b"\n") == 1
         assert read_line(line) == one
@@ -67,10 +67,10 @@ def test_observations_are_lines() -> None:
 
 def test_a_replay_comes_to_the_same_picture() -> None:
     """Whoever takes the same observations has the same model, key frame in between or not."""
-    live = until(model_of(*HEARD), 20)
-    half = model_of(*HEARD[:8])
+    live = until(model_of(*RECEIVED), 20)
+    half = model_of(*RECEIVED[:8])
     copy = msgspec.json.decode(msgspec.json.encode(half), type=Model)
-    for one in HEARD[8:]:
+    for one in RECEIVED[8:]:
         take(copy, one)
     assert until(copy, 20) == live
 
@@ -101,7 +101,7 @@ def test_each_source_has_its_own_state() -> None:
 
 def test_the_end_of_a_run_ends_its_sources() -> None:
     """The picture stays, and a new run takes over."""
-    model = model_of(*HEARD)
+    model = model_of(*RECEIVED)
     assert {model.state(name) for name in model.sources} == {SourceState.ENDED}
     take(model, began(9, title="Again"))
     assert model.run.title == "Again"
@@ -111,7 +111,7 @@ def test_the_end_of_a_run_ends_its_sources() -> None:
 def test_who_is_sent_home_is_not_missed() -> None:
     """When a run closes, silence and broken connections are no loss; before, they are."""
     for closes, state in ((True, SourceState.ENDED), (False, SourceState.LOST)):
-        model = model_of(*HEARD[:-1], StepBegan(at_us=at(4), text="closing", closes=closes))
+        model = model_of(*RECEIVED[:-1], StepBegan(at_us=at(4), text="closing", closes=closes))
         take(model, SourceDown(at_us=at(5), source=LEDGER))
         take(model, presence(5, "anna", online=False))
         advance(model, at(40))

@@ -5,7 +5,7 @@ from tangleway.dashboard.model import Model, ShownSession, purchase_step_words, 
 from tangleway.dashboard.model.purchase_steps import price_words
 from tangleway.dashboard.model.sessions import MOVES_KEPT, SESSIONS_KEPT, STAGES
 from tangleway.negotiation import State
-from tests.support.dashboard.heard import at, began, key, model_of, news, said, session
+from tests.support.dashboard.received import at, began, key, model_of, news, said, session
 
 
 def only(model: Model) -> ShownSession:

@@ -4,10 +4,10 @@ import pytest
 
 from tangleway.dashboard.model import ShownSource, SourceState
 from tangleway.dashboard.model.sources import LOST_AFTER_S, QUIET_AFTER_S, STALE_AFTER_S
-from tests.support.dashboard.heard import at
+from tests.support.dashboard.received import at
 
 
-def heard(*, news: float | None = 0, beat: float = 0) -> ShownSource:
+def received(*, news: float | None = 0, beat: float = 0) -> ShownSource:
     """Return a source that was heard at these seconds."""
     source = ShownSource(name="ledger")
     if news is not None:
@@ -36,12 +36,12 @@ def test_nothing_was_heard() -> None:
 )
 def test_silence_is_told_by_its_age(age_s: float, state: SourceState) -> None:
     """Live, then stale, then lost, at exactly the times that are promised."""
-    assert heard().state(at(age_s)) is state
+    assert received().state(at(age_s)) is state
 
 
 def test_quiet_is_not_lost() -> None:
     """With heartbeats and nothing else a source is quiet; the first news makes it live."""
-    source = heard(news=0, beat=QUIET_AFTER_S + 1)
+    source = received(news=0, beat=QUIET_AFTER_S + 1)
     assert source.state(at(QUIET_AFTER_S + 1)) is SourceState.QUIET
     assert source.quiet_s(at(QUIET_AFTER_S + 1)) == QUIET_AFTER_S + 1
     source.record_message(at(QUIET_AFTER_S + 2), is_news=True)
@@ -50,7 +50,7 @@ def test_quiet_is_not_lost() -> None:
 
 def test_a_broken_connection_is_lost_at_once() -> None:
     """Nobody waits for an age where the connection is known to be broken; a word mends it."""
-    source = heard()
+    source = received()
     source.record_loss(at(0.1), "refused")
     source.record_loss(at(1.1), "refused again")
     assert source.state(at(0.2)) is SourceState.LOST
@@ -62,6 +62,6 @@ def test_a_broken_connection_is_lost_at_once() -> None:
 
 def test_what_is_over_has_no_age() -> None:
     """The end of a run is a state of its own."""
-    source = heard()
+    source = received()
     source.ended = True
     assert source.state(at(99)) is SourceState.ENDED

@@ -2,7 +2,15 @@
 
 from tangleway.dashboard.model import TransactionStage
 from tangleway.dashboard.model.tangle import CHECKPOINTS_KEPT, TRANSACTIONS_KEPT
-from tests.support.dashboard.heard import at, final, ledger_state, model_of, records, refused, tx_id
+from tests.support.dashboard.received import (
+    at,
+    final,
+    ledger_state,
+    model_of,
+    records,
+    refused,
+    tx_id,
+)
 
 
 def test_whom_nobody_names_is_a_tip() -> None:

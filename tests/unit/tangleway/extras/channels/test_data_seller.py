@@ -13,7 +13,9 @@ from tests.support.town.town import GRANT, Town
 pytestmark = pytest.mark.heavy
 
 
-async def buy(town: Town, heard: list[bytes], name: str, *, count: int, pays: bool = True) -> State:
+async def buy(
+    town: Town, received: list[bytes], name: str, *, count: int, pays: bool = True
+) -> State:
     """Buy messages as they come; return how it has ended. Who does not pay signs once."""
     async with shopper(town, name) as buyer:
         adverts = await buyer.runtime.discovery.find("publisher", within_s=5)
@@ -27,7 +29,7 @@ async def buy(town: Town, heard: list[bytes], name: str, *, count: int, pays: bo
             )
         assert await session.begin(0)
         async for _ in session.progress():
-            session.heard(len(heard))
+            session.heard(len(received))
         return (await session.result()).state
 
 
@@ -49,17 +51,17 @@ async def test_who_pays_reads_and_nobody_else() -> None:
 
             assert await town.play(both()) == [State.SETTLED, State.SETTLED]
             assert eves == []
-            for name, heard, count in (("anna", annas, 100), ("ben", bens, 200)):
+            for name, received, count in (("anna", annas, 100), ("ben", bens, 200)):
                 (entry,) = await town.entries(name)
                 paid = GRANT - town.balance(name)
                 assert entry.quantity == paid // PER_MESSAGE
                 assert count <= entry.quantity <= count + 2 * MESSAGES_PER_SLICE
-                assert abs(len(heard) - entry.quantity) <= MESSAGES_PER_SLICE
+                assert abs(len(received) - entry.quantity) <= MESSAGES_PER_SLICE
 
 
-def unpaid(town: Town, name: str, heard: list[bytes]) -> int:
+def unpaid(town: Town, name: str, received: list[bytes]) -> int:
     """Return how many messages somebody has read and not paid."""
-    return len(heard) - (GRANT - town.balance(name)) // PER_MESSAGE
+    return len(received) - (GRANT - town.balance(name)) // PER_MESSAGE
 
 
 async def test_who_does_not_pay_gets_one_slice() -> None:
@@ -67,11 +69,11 @@ async def test_who_does_not_pay_gets_one_slice() -> None:
     town = await Town.of("eve", speed=1)
     async with (
         selling(town) as (publisher, _),
-        reading(town, publisher.channel, "eve") as heard,
+        reading(town, publisher.channel, "eve") as received,
     ):
-        await town.play(buy(town, heard, "eve", count=500, pays=False))
-        assert heard
-        assert unpaid(town, "eve", heard) <= SLICES_OPEN * MESSAGES_PER_SLICE
+        await town.play(buy(town, received, "eve", count=500, pays=False))
+        assert received
+        assert unpaid(town, "eve", received) <= SLICES_OPEN * MESSAGES_PER_SLICE
 
 
 @pytest.mark.parametrize("pays", [True, False])
@@ -81,21 +83,21 @@ async def test_a_publisher_that_stalls_risks_no_more(pays: bool) -> None:
     await town.grant("eve")
     async with (
         selling(town) as (publisher, seller),
-        reading(town, publisher.channel, "eve") as heard,
+        reading(town, publisher.channel, "eve") as received,
     ):
 
         async def stall() -> None:
-            while not heard:
+            while not received:
                 await town.clock.sleep(0.1)
             for _ in range(10 * most):
                 seller.publish(publisher, b"at once")
 
         stalling = asyncio.create_task(stall())
-        state = await town.play(buy(town, heard, "eve", count=300, pays=pays))
+        state = await town.play(buy(town, received, "eve", count=300, pays=pays))
         await stalling
-    assert b"at once" in heard
-    assert unpaid(town, "eve", heard) <= most
-    assert (state is State.SETTLED, len(heard) >= 300) == (True, pays)
+    assert b"at once" in received
+    assert unpaid(town, "eve", received) <= most
+    assert (state is State.SETTLED, len(received) >= 300) == (True, pays)
 
 
 @pytest.mark.parametrize(("times", "count", "pause_s"), [(6, 20, 5), (2, 200, 42)])
@@ -106,17 +108,17 @@ async def test_one_account_reads_no_more_for_nothing_by_calling_again(
     town = await Town.of("eve", speed=1)
     async with (
         selling(town) as (publisher, _),
-        reading(town, publisher.channel, "eve") as heard,
+        reading(town, publisher.channel, "eve") as received,
     ):
 
         async def read_on() -> None:
             async with asyncio.TaskGroup() as group:
                 for _ in range(times):
-                    group.create_task(buy(town, heard, "eve", count=count, pays=False))
+                    group.create_task(buy(town, received, "eve", count=count, pays=False))
                     await town.clock.sleep(pause_s)
 
         await town.play(read_on(), limit_s=900)
-        assert unpaid(town, "eve", heard) <= SLICES_OPEN * MESSAGES_PER_SLICE
+        assert unpaid(town, "eve", received) <= SLICES_OPEN * MESSAGES_PER_SLICE
 
 
 async def test_who_leaves_reads_no_further() -> None:
@@ -124,16 +126,16 @@ async def test_who_leaves_reads_no_further() -> None:
     town = await Town.of("eve", speed=1)
     async with (
         selling(town) as (publisher, _),
-        reading(town, publisher.channel, "eve") as heard,
+        reading(town, publisher.channel, "eve") as received,
     ):
 
         async def buy_little() -> None:
             for _ in range(5):
-                await buy(town, heard, "eve", count=1)
+                await buy(town, received, "eve", count=1)
                 await town.clock.sleep(3)
 
         await town.play(buy_little(), limit_s=900)
-    assert len(heard) * PER_MESSAGE <= GRANT - town.balance("eve")
+    assert len(received) * PER_MESSAGE <= GRANT - town.balance("eve")
 
 
 async def test_who_buys_one_message_reads_one() -> None:
@@ -141,16 +143,16 @@ async def test_who_buys_one_message_reads_one() -> None:
     town = await Town.of("eve", speed=1)
     async with (
         selling(town) as (publisher, seller),
-        reading(town, publisher.channel, "eve") as heard,
+        reading(town, publisher.channel, "eve") as received,
     ):
 
         async def burst() -> None:
-            while not heard:
+            while not received:
                 await town.clock.sleep(0.1)
             for _ in range(MESSAGES_PER_SLICE):
                 seller.publish(publisher, b"at once")
 
         bursting = asyncio.create_task(burst())
-        await town.play(buy(town, heard, "eve", count=1))
+        await town.play(buy(town, received, "eve", count=1))
         await bursting
-    assert len(heard) == 1
+    assert len(received) == 1

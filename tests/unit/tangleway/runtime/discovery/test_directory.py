@@ -40,10 +40,10 @@ PLACE_M = (1.0, 2.0)
 """Where a seller is, unless a test says otherwise."""
 
 
-def directory(*heard: Advert) -> Directory:
+def directory(*received: Advert) -> Directory:
     """Return a directory that has heard some adverts."""
     found = Directory("test")
-    for each in heard:
+    for each in received:
         key_pair = SELLER if each.public_key == SELLER.public_key else STRANGER
         assert found.receive(each.address.topic(TopicKind.ADVERT), seal(each, key_pair), NOW_US)
     return found
@@ -674,12 +674,12 @@ async def test_a_failure_is_no_orderly_end(world: World) -> None:
 async def test_telemetry_is_told(world: World) -> None:
     """News reach whoever watches, with both times; they are not kept."""
     north = await world.member("north")
-    heard: list[tuple[str, bytes]] = []
+    received: list[tuple[str, bytes]] = []
     watcher = await world.member("watcher")
-    watcher.link.listen("tangleway/1/test/+/+/telemetry", lambda *each: heard.append(each))
+    watcher.link.listen("tangleway/1/test/+/+/telemetry", lambda *each: received.append(each))
     await world.clock.advance(1.5)
     north.telemetry.publish("meter", power_w=11_000, role="seller")
-    [(topic, payload)] = heard
+    [(topic, payload)] = received
     assert read_news(topic, payload) == News(
         role="charger",
         agent="north",
@@ -697,12 +697,12 @@ async def test_telemetry_is_told(world: World) -> None:
 async def test_ids_of_dialogues_stay_secret(world: World) -> None:
     """Watchers can tell dialogues apart, but cannot name the stay of a parked car."""
     north = await world.member("north")
-    heard: list[bytes] = []
-    north.link.listen("tangleway/1/test/+/+/telemetry", lambda _, payload: heard.append(payload))
+    received: list[bytes] = []
+    north.link.listen("tangleway/1/test/+/+/telemetry", lambda _, payload: received.append(payload))
     for dialogue in ("ab" * 16, "ab" * 16, "cd" * 16):
         north.telemetry.publish("session", dialogue=dialogue)
     await world.clock.advance(1)
-    reported = [json.loads(payload)["dialogue"] for payload in heard]
+    reported = [json.loads(payload)["dialogue"] for payload in received]
     assert reported == [public_id("ab" * 16), reported[0], public_id("cd" * 16)]
     assert len({*reported, "ab" * 16, "cd" * 16}) == 4
 
@@ -710,11 +710,11 @@ async def test_ids_of_dialogues_stay_secret(world: World) -> None:
 async def test_large_telemetry_is_not_told(world: World) -> None:
     """What nobody would read is dropped and logged, and the agent goes on."""
     north = await world.member("north")
-    heard: list[tuple[str, bytes]] = []
-    north.link.listen("tangleway/1/test/+/+/telemetry", lambda *each: heard.append(each))
+    received: list[tuple[str, bytes]] = []
+    north.link.listen("tangleway/1/test/+/+/telemetry", lambda *each: received.append(each))
     with structlog.testing.capture_logs() as lines:
         north.telemetry.publish("meter", text="x" * 20_000)
-    assert heard == []
+    assert received == []
     assert [line["event"] for line in lines] == ["telemetry is too large and was not sent"]
 
 

@@ -158,11 +158,11 @@ def test_every_sensor_stays_as_it_is_at_other_news(role: str, news: dict[str, An
 async def test_it_is_said_anew_when_home_assistant_starts() -> None:
     """Retained, at first and at each birth; at its death nothing is said."""
     broker = MemoryBroker()
-    heard: list[tuple[str, Any]] = []
+    received: list[tuple[str, Any]] = []
     async with MemoryLink(broker) as watcher, MemoryLink(broker) as link:
-        watcher.listen(TOPIC, lambda topic, payload: heard.append((topic, json.loads(payload))))
+        watcher.listen(TOPIC, lambda topic, payload: received.append((topic, json.loads(payload))))
         announce(link, ADDRESS)
         watcher.publish(BIRTH_TOPIC, b"offline")
-        assert [topic for topic, _ in heard] == [discovery_topic(ADDRESS)] == [TOPIC]
+        assert [topic for topic, _ in received] == [discovery_topic(ADDRESS)] == [TOPIC]
         watcher.publish(BIRTH_TOPIC, b"online")
-        assert heard == [(TOPIC, discovery(ADDRESS))] * 2
+        assert received == [(TOPIC, discovery(ADDRESS))] * 2

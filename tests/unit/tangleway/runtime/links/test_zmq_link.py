@@ -15,9 +15,9 @@ ANY = "tcp://127.0.0.1:*"
 
 def ear(link: ZmqSubscriber, topics: str) -> list[tuple[str, bytes]]:
     """Return what is heard there."""
-    heard: list[tuple[str, bytes]] = []
-    link.listen(topics, lambda topic, payload: heard.append((topic, payload)))
-    return heard
+    received: list[tuple[str, bytes]] = []
+    link.listen(topics, lambda topic, payload: received.append((topic, payload)))
+    return received
 
 
 async def test_what_is_kept_is_told_to_who_comes() -> None:
@@ -49,14 +49,14 @@ async def test_it_is_found_again() -> None:
         endpoint = speaker.endpoint
         hearer = ZmqSubscriber(endpoint, SENSOR.public_key)
         await hearer.__aenter__()
-        heard = ear(hearer, "topic")
+        received = ear(hearer, "topic")
         await until(lambda: hearer.is_up, "the link")
     try:
         await until(lambda: not hearer.is_up, "the loss")
         async with ZmqPublisher(endpoint, SENSOR) as speaker:
             speaker.retain("topic", b"again")
-            await until(lambda: heard, "what is kept")
-        assert heard == [("topic", b"again")]
+            await until(lambda: received, "what is kept")
+        assert received == [("topic", b"again")]
     finally:
         await hearer.__aexit__()
 
@@ -70,10 +70,10 @@ async def test_nobody_passes_for_another() -> None:
             ZmqSubscriber(impostor.endpoint, SENSOR.public_key) as deceived,
             ZmqSubscriber(genuine.endpoint, SENSOR.public_key) as hearer,
         ):
-            heard, nothing = ear(hearer, "topic"), ear(deceived, "topic")
-            await until(lambda: heard, "the genuine one")
+            received, nothing = ear(hearer, "topic"), ear(deceived, "topic")
+            await until(lambda: received, "the genuine one")
             assert not deceived.is_up
-    assert (heard, nothing) == ([("topic", b"true")], [])
+    assert (received, nothing) == ([("topic", b"true")], [])
 
 
 async def test_a_flood_arrives_in_order() -> None:
@@ -82,13 +82,15 @@ async def test_a_flood_arrives_in_order() -> None:
         speaker.retain("topic", b"first")
         hearer = ZmqSubscriber(speaker.endpoint, SENSOR.public_key)
         await hearer.__aenter__()
-        heard = ear(hearer, "topic")
-        await until(lambda: heard, "the first")
+        received = ear(hearer, "topic")
+        await until(lambda: received, "the first")
         for number in range(1_000):
             speaker.publish("topic", b"%d" % number)
     try:
-        await until(lambda: len(heard) >= 1_001, "the flood")
-        assert [payload for _, payload in heard][-1_000:] == [b"%d" % one for one in range(1_000)]
+        await until(lambda: len(received) >= 1_001, "the flood")
+        assert [payload for _, payload in received][-1_000:] == [
+            b"%d" % one for one in range(1_000)
+        ]
     finally:
         await hearer.__aexit__()
 

@@ -70,13 +70,13 @@ def dial(anna: Shopper, shop: Shop) -> Connection:
 
 async def answers(town: Town, connection: Connection) -> list[str]:
     """Return what arrives within a moment."""
-    heard = []
+    received = []
     try:
         async with town.clock.timeout(0.3):
             while True:
-                heard.append(str(unseal(await connection.receive()).body.performative))
+                received.append(str(unseal(await connection.receive()).body.performative))
     except TimeoutError:
-        return heard
+        return received
 
 
 async def test_garbage_and_strangers_change_nothing(town: Town) -> None:

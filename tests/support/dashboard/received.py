@@ -30,10 +30,10 @@ def at(second: float) -> int:
     return BEGIN_US + round(second * 1_000_000)
 
 
-def model_of(*heard: Observation) -> Model:
+def model_of(*received: Observation) -> Model:
     """Return a model that began at second 0 and has heard these."""
     model = new_model(BEGIN_US)
-    for one in heard:
+    for one in received:
         take(model, one)
     return model
 
