@@ -5,7 +5,7 @@ from typing import TypeVar
 
 from ledger_core import UnavailableError
 from ledger_core.units import US_PER_S
-from tangleway.runtime import LedgerAwayError, Runtime
+from tangleway.runtime import LedgerUnavailableError, Runtime
 
 NODE_OUTAGE_S = 3_600.0
 """How long a car waits for the node before it skips a step. [real s]"""
@@ -35,14 +35,14 @@ async def outlast_outage(runtime: Runtime, question: Callable[[], Awaitable[_Ans
         question: Sends the request to the node; one attempt may take half a minute.
 
     Raises:
-        LedgerAwayError: The node was offline for longer than NODE_OUTAGE_S.
+        LedgerUnavailableError: The node was offline for longer than NODE_OUTAGE_S.
     """
     began_us = runtime.clock.now_us()
     is_logged = False
     while True:
         try:
             return await question()
-        except LedgerAwayError as error:
+        except LedgerUnavailableError as error:
             if runtime.clock.now_us() - began_us >= NODE_OUTAGE_S * US_PER_S:
                 raise
             if not is_logged:

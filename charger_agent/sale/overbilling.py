@@ -8,7 +8,7 @@ from charger_agent.station_outlet import OVERBILLED, OverbilledEnergy
 from ledger_core import TanglewayError, UnavailableError
 from ledger_core.units import WH_PER_KWH, ceil_div
 from tangleway.negotiation import DialogueState, ElementKind, unearned
-from tangleway.runtime import Entry, LedgerAwayError, Refunds, Runtime
+from tangleway.runtime import Entry, LedgerUnavailableError, Refunds, Runtime
 
 SALES_SEARCHED = 500
 """Among how many of the latest sales the one of a late message is looked for."""
@@ -43,7 +43,7 @@ async def _refund_when_paid(excess: OverbilledEnergy, refunds: Refunds) -> None:
                     await refunds.give_back(sale, amount, within_s=LEDGER_TIMEOUT_S)
                     log.info("refunded energy that did not flow")
                 return
-        except LedgerAwayError:
+        except LedgerUnavailableError:
             log.info("overbilled energy will be refunded when the node answers")
             return
         except UnavailableError as error:

@@ -237,12 +237,12 @@ def _count_during_disturbances(evidence: TrustEvidence) -> Iterator[tuple[str, i
     These are the records that the ledger accepted during that time, and those that became final.
     Outages of the same validator are added up, because in a short one there may be nothing to sign.
     """
-    away: dict[str, list[tuple[int, int]]] = {}
+    offline: dict[str, list[tuple[int, int]]] = {}
     for outage in evidence.outages:
         if outage.wanted and outage.name in {books.name for books in evidence.books} - {NODE}:
             numbers = _count_accepted_and_final(evidence.waits, outage.from_us, outage.until_us)
-            away.setdefault(outage.name, []).append(numbers)
-    for name, outages in away.items():
+            offline.setdefault(outage.name, []).append(numbers)
+    for name, outages in offline.items():
         times = f", {len(outages)} times" if len(outages) > 1 else ""
         accepted, final = (sum(numbers) for numbers in zip(*outages, strict=True))
         yield f"{name} was offline{times}", accepted, final

@@ -1,6 +1,6 @@
 """Earlier names, which programs may still import from the package."""
 
-from scenarios.errors import ScenarioError
+from scenarios.errors import BrokerUnavailableError, ScenarioError
 from scenarios.old_names.moved import ScenarioPortError
 from scenarios.run.events import Reporter, ScenarioBegan, ScenarioStepBegan
 from scenarios.run.runner import run_scenario
@@ -25,3 +25,4 @@ run_story = run_scenario
 story_files = scenario_files
 story_from = scenario_from
 Tell = Reporter
+BrokerAwayError = BrokerUnavailableError

@@ -4,7 +4,7 @@ import asyncio
 
 import msgspec
 
-from scenarios.errors import BrokerAwayError, ScenarioError
+from scenarios.errors import BrokerUnavailableError, ScenarioError
 from tangleway.runtime import BrokerSettings
 
 ANSWER_S = 5.0
@@ -19,7 +19,7 @@ async def check_broker(url: str) -> None:
 
     Raises:
         ScenarioError: The address is invalid.
-        BrokerAwayError: There is no answer.
+        BrokerUnavailableError: There is no answer.
     """
     try:
         broker = msgspec.convert({"url": url}, BrokerSettings)
@@ -30,7 +30,7 @@ async def check_broker(url: str) -> None:
             _, writer = await asyncio.open_connection(broker.host, broker.port)
     except OSError as error:  # includes TimeoutError
         reason = error.strerror or "no answer"
-        raise BrokerAwayError(
+        raise BrokerUnavailableError(
             f"there is no MQTT broker at {broker.place} ({reason}): start it, or leave --broker"
             " out to use the built-in one"
         ) from error

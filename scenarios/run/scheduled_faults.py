@@ -87,23 +87,23 @@ class ScheduledFaults:
 
     def _kill(self, fault: FaultTable) -> None:
         """Kill a process, and restart it later."""
-        away_s, whom = fault.away_s / self._scenario.speed, fault.whom
+        offline_s, whom = fault.away_s / self._scenario.speed, fault.whom
         if whom == NODE and len(self._nodes) > 1:
             serving = self._supervisor.serving(self._nodes)
             whom = whom if serving is None else serving.name
-        self._report(ProcessStruck(whom, away_s))
-        self._supervisor.strike(whom, away_s)
+        self._report(ProcessStruck(whom, offline_s))
+        self._supervisor.strike(whom, offline_s)
 
     def _schedule_database_loss(self, fault: FaultTable) -> None:
         """Stop the database's primary, let its replica take over, and add a new replica later."""
         task = asyncio.create_task(self._replace_database(fault.away_s / self._scenario.speed))
         self._replacing.add(task)
 
-    async def _replace_database(self, away_s: float) -> None:
+    async def _replace_database(self, offline_s: float) -> None:
         assert self._database is not None, "a scenario with this fault has two nodes"
-        self._report(DatabaseStruck(away_s))
+        self._report(DatabaseStruck(offline_s))
         await asyncio.to_thread(self._database.replace_primary)
-        await asyncio.sleep(away_s)
+        await asyncio.sleep(offline_s)
         await asyncio.to_thread(self._database.repair)
         self._report(DatabaseFollowed())
 

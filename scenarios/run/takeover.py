@@ -61,9 +61,9 @@ class ScenarioTakeover:
         founder = OperatorAddress(name="founder", node=addresses.ledger, broker=addresses.broker)
         self._write_invitation(self._cast.folder, founder, self._address)
 
-    def begin(self, away_s: float) -> None:
+    def begin(self, offline_s: float) -> None:
         """Lose the operator now, and take over after some time. [real s]"""
-        self._task = asyncio.create_task(self._lose_and_replace(away_s))
+        self._task = asyncio.create_task(self._lose_and_replace(offline_s))
 
     def cancel(self) -> None:
         if self._task is not None:
@@ -80,13 +80,13 @@ class ScenarioTakeover:
             save_change(self._cast.folder, note)
             copy(self._folder / POLICY_FILE, self._cast.policy_file)
 
-    async def _lose_and_replace(self, away_s: float) -> None:
+    async def _lose_and_replace(self, offline_s: float) -> None:
         cast, supervisor = self._cast, self._supervisor
         next(each for each in supervisor.keepers if each.part == cast.node).kill()
         await supervisor.stop(cast.nodes)
         await self._broker.aclose()
         self._report(ProcessDied(NODE, "its operator is gone for good, with the broker", ""))
-        await asyncio.sleep(away_s)
+        await asyncio.sleep(offline_s)
 
         await supervisor.stop(cast.validators)
         successor = max(cast.operators, key=lambda each: int(stored_facts(each.data)["records"]))

@@ -16,10 +16,10 @@ from .errors import (
     EmptyCardError as EmptyCardError,
     OfferRefusedError as OfferRefusedError,
     OverLimitError as OverLimitError,
-    SellerAwayError as SellerAwayError,
     SellerNameError as SellerNameError,
+    SellerUnavailableError as SellerUnavailableError,
 )
-from .old_names import trip_purse as trip_purse
+from .old_names import SellerAwayError as SellerAwayError, trip_purse as trip_purse
 from .orders import (
     InterruptedPurchase as InterruptedPurchase,
     PricedOffer as PricedOffer,

@@ -4,7 +4,7 @@
 InputError (ledger_core)
 └── SellerNameError     several sellers have this name
 UnavailableError (ledger_core)
-└── SellerAwayError     no seller with this name was found, or it does not answer
+└── SellerUnavailableError     no seller with this name was found, or it does not answer
 RefusedError (ledger_core)
 ├── EmptyCardError      the account is empty
 └── OfferRefusedError   the seller makes no offer for this order
@@ -21,7 +21,7 @@ class SellerNameError(InputError):
     """Several sellers have this name."""
 
 
-class SellerAwayError(UnavailableError):
+class SellerUnavailableError(UnavailableError):
     """No seller with this name was found, or the seller does not answer."""
 
     is_busy = False

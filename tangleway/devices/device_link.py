@@ -22,7 +22,7 @@ from structlog.typing import FilteringBoundLogger
 from ledger_core import TanglewayError
 from tangleway.basics.old_names.renamed import with_old_names
 from tangleway.runtime import (
-    BROKER_AWAY,
+    BROKER_OFFLINE_ERRORS,
     BrokerSettings,
     DeviceUnansweredError,
     LinkDownError,
@@ -215,7 +215,7 @@ class DeviceLink:
             refusal = await self._refusals.publish(
                 client, topic, payload, qos=qos, properties=properties
             )
-        except BROKER_AWAY as error:
+        except BROKER_OFFLINE_ERRORS as error:
             # Tasks that wait for the broker now must wait for the next connection.
             if client is self.client:
                 self._connected.clear()

@@ -26,7 +26,7 @@ from .desk import (
     desk_socket as desk_socket,
 )
 from .errors import (
-    PaymentServiceAwayError as PaymentServiceAwayError,
+    PaymentServiceUnavailableError as PaymentServiceUnavailableError,
     ReservationDeclinedError as ReservationDeclinedError,
 )
 from .kiosk import (
@@ -37,6 +37,7 @@ from .offers.quotes import (
     ShownPrice as ShownPrice,
 )
 from .old_copy import stored_gaps as stored_gaps
+from .old_names.aliases import PaymentServiceAwayError as PaymentServiceAwayError
 from .payments import (
     ForgettingPayments as ForgettingPayments,
     Payments as Payments,

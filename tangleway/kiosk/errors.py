@@ -10,7 +10,7 @@ RefusedError (ledger_core)
     ├── NotAsAgreedError      the price or the car is not the one that the visitor has agreed to
     └── KioskEmptyError       the kiosk's own account cannot pay
 UnavailableError (ledger_core)
-└── PaymentServiceAwayError   the payment service did not answer
+└── PaymentServiceUnavailableError   the payment service did not answer
 ```
 """
 
@@ -52,5 +52,5 @@ class NoBalanceError(ReservationDeclinedError):
     """A prepaid card has no money beyond what is reserved: use another card."""
 
 
-class PaymentServiceAwayError(UnavailableError):
+class PaymentServiceUnavailableError(UnavailableError):
     """The payment service did not answer; the request may or may not have had an effect."""

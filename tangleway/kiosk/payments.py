@@ -17,7 +17,7 @@ class Payments(Protocol):
     Requests are repeated until they are answered, even after a crash. So if the service gets a
     second request for the same sale, it must change nothing, and give the first answer again.
 
-    Each method raises `PaymentServiceAwayError` if the service did not answer.
+    Each method raises `PaymentServiceUnavailableError` if the service did not answer.
     """
 
     async def reserve(self, sale: str, payer: str, amount: int) -> int:

@@ -12,8 +12,8 @@ from tangleway.buying import (
     OfferRefusedError,
     OverLimitError,
     PurchaseProgress,
-    SellerAwayError,
     SellerNameError,
+    SellerUnavailableError,
 )
 from tangleway.kiosk.old_names.sentences import obstacle_in, reason_named_in
 from tangleway.negotiation import Cause, Ending, StopReason, cause_of
@@ -217,9 +217,9 @@ def reason_of(why: TanglewayError | str, *, stopped: str = "") -> Reason | None:
     if stopped in _STOPS:
         return _STOPS[stopped]
     match why:
-        case SellerAwayError(is_busy=True):
+        case SellerUnavailableError(is_busy=True):
             return Reason.SITE_BUSY
-        case SellerAwayError() | SellerNameError():
+        case SellerUnavailableError() | SellerNameError():
             return Reason.SITE_OFFLINE
         case OverLimitError():
             return Reason.OVER_LIMIT

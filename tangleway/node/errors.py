@@ -19,7 +19,7 @@
     ├── NodeClosedError        this client was closed before the answer arrived
     ├── PortInUseError         another program uses the port
     ├── DataInUseError         another node uses the same data
-    ├── StoreAwayError         the database server cannot be reached
+    ├── StoreUnavailableError         the database server cannot be reached
     ├── WrongClockError        the machine's clock is wrong: set it
     └── LogWriteError          the log cannot be written: no client got a verdict
     RefusedError
@@ -80,8 +80,8 @@ __all__ = [
     "RequestError",
     "RequestRefusedError",
     "SnapshotDamagedError",
-    "StoreAwayError",
     "StoreError",
+    "StoreUnavailableError",
     "WrongClockError",
 ]
 
@@ -134,7 +134,7 @@ class DataInUseError(UnavailableError):
     """Another node uses the same data directory or schema."""
 
 
-class StoreAwayError(UnavailableError):
+class StoreUnavailableError(UnavailableError):
     """The database server that stores the ledger cannot be reached."""
 
 

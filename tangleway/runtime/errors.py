@@ -12,7 +12,7 @@ UnavailableError
 ├── EndpointInUseError       another program uses the address
 ├── PeerUnreachableError     no encrypted connection was made in time
 ├── ConnectionClosedError    the socket was closed while a call was waiting
-├── LedgerAwayError          the node did not answer in time
+├── LedgerUnavailableError          the node did not answer in time
 ├── RecordMissingError       the node does not have a record
 ├── PaymentLostError         the node's disk has lost a payment that was not final
 ├── DeviceFailedError        a seller's device did not carry out a call
@@ -80,7 +80,7 @@ class ConnectionClosedError(UnavailableError):
     """The socket was closed while a task was waiting for it."""
 
 
-class LedgerAwayError(UnavailableError):
+class LedgerUnavailableError(UnavailableError):
     """The node did not answer in time, so it is unknown whether a submitted record was accepted.
 
     Submitting the same record again is harmless, and returns the answer.

@@ -368,8 +368,8 @@ async def restart(town: Town, script: Script) -> str | None:
         await cash_all(town, honest)
     billed = sum(talk.bill.total for talk in honest.talks.values())
     unpaid = billed - paid_to(town, "honest")
-    was_away = any(what == "the node is away" for what, _ in script.points)
-    return f"unpaid: {unpaid} of {billed}" if unpaid > was_away * FAIR // 10 else None
+    was_offline = any(what == "the node is away" for what, _ in script.points)
+    return f"unpaid: {unpaid} of {billed}" if unpaid > was_offline * FAIR // 10 else None
 
 
 SCENES: dict[str, Scene] = {

@@ -62,10 +62,10 @@ CHEAP = (
 BEGAN_US = 1_800_000_000_000_000
 """When each play begins. [µs since 1970]"""
 
-AWAY = 10**9
+OFFLINE = 10**9
 """Requests that a node does not answer while it is away: all."""
 
-AWAY_MAX_S = 1_200
+OFFLINE_MAX_S = 1_200
 """How long the node is away in all: the time that partners may wait contains this. [s]"""
 
 LOOK_S = 5
@@ -157,19 +157,19 @@ async def happens(holds: Callable[[], bool], *, within_s: float) -> bool:
 
 async def cash_all(town: Town, *sellers: AnySeller) -> None:
     """Let sellers hand in all that was signed for them, as who steals does in the end."""
-    town.ledger.away = 0
+    town.ledger.offline = 0
     for seller in sellers:
         await seller.cash_all()
 
 
 async def _node_in_trouble(town: Town, script: Script) -> None:
     """Let the node be away when the script says so."""
-    outages, left_s = {"for 20 s": 20, "for 2 min": 120, "for 20 min": AWAY_MAX_S}, AWAY_MAX_S
+    outages, left_s = {"for 20 s": 20, "for 2 min": 120, "for 20 min": OFFLINE_MAX_S}, OFFLINE_MAX_S
     while True:
-        away_s = min(left_s, script.strikes("the node is away", outages) or 0)
-        left_s -= away_s
-        town.ledger.away = AWAY if away_s else 0
-        await town.clock.sleep(away_s or TROUBLE_S)
+        offline_s = min(left_s, script.strikes("the node is away", outages) or 0)
+        left_s -= offline_s
+        town.ledger.offline = OFFLINE if offline_s else 0
+        await town.clock.sleep(offline_s or TROUBLE_S)
 
 
 class FrailJournal(MemoryJournal):

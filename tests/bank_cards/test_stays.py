@@ -186,14 +186,14 @@ async def test_a_car_leaves_while_the_ledger_is_offline(street: Street) -> None:
     await street.until_ended()
     await street.town.clock.sleep(30)
 
-    street.town.ledger.away, street.stripe.authorisation_s = FOREVER, 86_400 + 30
+    street.town.ledger.offline, street.stripe.authorisation_s = FOREVER, 86_400 + 30
     await visitor.choose_bank("/at/square")
     await visitor.pay()
     await visitor.until("You have left")
     while (await street.stripe.money())[1][0] != "succeeded":
         await street.town.clock.sleep(10)
 
-    street.town.ledger.away = 0
+    street.town.ledger.offline = 0
     await check_left(street, visitor)
 
 
@@ -265,7 +265,7 @@ def exit_code(text: str) -> str:
 
 async def test_the_exit_code_can_be_typed_while_the_ledger_is_offline(street: Street) -> None:
     code = exit_code((await parked(street)).text)
-    street.town.ledger.away = FOREVER
+    street.town.ledger.offline = FOREVER
     other = await street.visitor()
     await other.load("/at/square")
     assert "I am at the exit" in await other.tap("Show my parking session", code=code)
@@ -318,7 +318,7 @@ async def test_a_payment_that_waits_for_the_ledger_keeps_no_car_inside(
         street.town.clock.timeout(3_600),
     ):
         visitor, gate = await parked(street), street.shop.trade._exit
-        street.town.ledger.away = FOREVER
+        street.town.ledger.offline = FOREVER
         await visitor.tap("I am at the exit")
         if is_late:
             await street.town.clock.sleep(180)
@@ -334,7 +334,7 @@ async def test_a_payment_that_waits_for_the_ledger_keeps_no_car_inside(
             assert "The exit opens again" in await visitor.tap("Open it again")
             await leaving
 
-        street.town.ledger.away = 0
+        street.town.ledger.offline = 0
         await street.until_ended()
         await visitor.load(f"/sale/{(await street.sale()).number}")
         await check_left(street, visitor)
@@ -377,7 +377,7 @@ async def test_a_bank_reserves_only_the_rest_beside_a_stuck_payment(
         if then == "expiry":
             await clock.sleep(200)
             assert {status for status, _ in await street.stripe.money()} == {"succeeded"}
-        street.town.ledger.away = 0
+        street.town.ledger.offline = 0
         await street.until_ended()
         await check_left(street, visitor)
         late, earned = await street.sale(2), street.earned()
@@ -415,7 +415,7 @@ async def test_a_crash_while_money_is_taken_over_leaves_none_counted_twice(
 ) -> None:
     """Otherwise the next form would ask the bank for too little."""
     async with car_that_owes(localstripe, tmp_path) as (street, visitor):
-        street.town.ledger.away = FOREVER
+        street.town.ledger.offline = FOREVER
         await visitor.choose_bank("/at/square")
         await visitor.pay()
         await visitor.until("You have left")
@@ -448,7 +448,7 @@ async def test_a_crash_while_money_is_taken_over_leaves_none_counted_twice(
         async with street.town.clock.timeout(60):
             await street.shop.trade._exit.drive_through()
         monkeypatch.undo()
-        street.town.ledger.away = 0
+        street.town.ledger.offline = 0
         await street.until_ended()
 
         # Each sale is rounded to whole cents by itself.

@@ -243,9 +243,9 @@ async def test_a_car_leaves_while_the_ledger_is_offline_and_pays_later(road, lim
     await anna.pass_barrier("entry")
     entered_s = now()
     await wait(5 * MINUTE)
-    road.town.ledger.away = 10**9
+    road.town.ledger.offline = 10**9
     await anna.pass_barrier("exit", within_s=60)
-    price, road.town.ledger.away = price_since(entered_s), 0
+    price, road.town.ledger.offline = price_since(entered_s), 0
     await wait(3 * MINUTE)
     assert anna.spent == road.earned("square") == price
 

@@ -96,7 +96,7 @@ async def test_a_crash_and_an_outage_during_the_payment_cost_one_toll(road, is_a
     await drive(car, to_m=GANTRY_M + 200)
     await car.restart()
     await wait(2 * MINUTE)
-    gantry.link.is_cut, road.town.ledger.away = False, 0
+    gantry.link.is_cut, road.town.ledger.offline = False, 0
     await wait(2 * MINUTE)
     assert (car.spent, gantry.unpaid) == (TOLL, [])
 

@@ -56,7 +56,9 @@ class NodeLink:
 
     @property
     def trouble(self):
-        return "the node is offline" if self.notices and (self.is_cut or self._ledger.away) else ""
+        return (
+            "the node is offline" if self.notices and (self.is_cut or self._ledger.offline) else ""
+        )
 
     async def submit(self, records):
         if self.is_cut:
@@ -146,11 +148,11 @@ async def outage(town, *, of_broker=True):
         waiting.remove(link)
 
     without_broker = {"find_again": lambda link: waiting.append(link), "__aexit__": leave}
-    town.ledger.away = math.inf
+    town.ledger.offline = math.inf
     with patch.multiple(MemoryLink, **without_broker) if of_broker else nullcontext():
         try:
             yield
         finally:
-            town.ledger.away = 0
+            town.ledger.offline = 0
     for link in waiting:
         link.find_again()

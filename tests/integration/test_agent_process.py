@@ -206,8 +206,8 @@ async def test_a_port_in_use_is_told(street: Street) -> None:
 
 async def test_a_broker_away_is_no_reason_not_to_start(street: Street) -> None:
     """Without its broker an agent starts, says so in its log, and works."""
-    away = f"mqtt://127.0.0.1:{free_port()}"
-    agents = street.start(street.config("north", broker=away))
+    offline = f"mqtt://127.0.0.1:{free_port()}"
+    agents = street.start(street.config("north", broker=offline))
     assert (await line(agents))["event"] == "ready"
     assert (await line(agents))["event"] == "facts"
     words = "the broker is away; trying again for ever"

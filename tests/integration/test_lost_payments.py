@@ -70,7 +70,7 @@ async def booked(town: Town, name: str) -> int:
 def lose(town: Town) -> None:
     """Lose what no quorum had signed; the node is away, and what it takes then is final."""
     town.ledger.lose(town.ledger.final_size or 0)
-    town.ledger.final_size, town.ledger.away = None, 1_000_000
+    town.ledger.final_size, town.ledger.offline = None, 1_000_000
 
 
 async def charged(anna: Shopper) -> BuyerSession:
@@ -81,16 +81,16 @@ async def charged(anna: Shopper) -> BuyerSession:
     return session
 
 
-@pytest.mark.parametrize("away_s", [1, 200])
-async def test_a_lost_toll_is_paid_once(town: Town, away_s: int) -> None:
+@pytest.mark.parametrize("offline_s", [1, 200])
+async def test_a_lost_toll_is_paid_once(town: Town, offline_s: int) -> None:
     """While it is valid the same record comes back; later the buyer signs it anew."""
     async with town.playing(limit_s=2_000), open_shop(town, gate()), shopper(town) as anna:
         session = await paid(anna)
         lose(town)
-        await town.clock.sleep(away_s)
-        town.ledger.away = 0
+        await town.clock.sleep(offline_s)
+        town.ledger.offline = 0
         assert [await proved(town, name) for name in ("anna", "gate")] == [Kind.TRANSFER] * 2
-        assert (session.memory.hold in town.ledger.records) == (away_s == 1)
+        assert (session.memory.hold in town.ledger.records) == (offline_s == 1)
 
     assert (town.balance("anna"), town.balance("gate")) == (GRANT - TOLL, GRANT + TOLL)
 
@@ -115,7 +115,7 @@ async def test_a_number_that_was_used_since_lets_the_buyer_pay(
         await paid(anna)
         lose(town)
         await town.clock.sleep(200)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await anna.runtime.wallet.void(0)
         town.ledger.final_size = 4
         await town.clock.sleep(1_000)
@@ -133,7 +133,7 @@ async def test_a_lost_toll_is_booked_as_lost_until_its_buyer_pays_again(town: To
             await paid(anna)
         lose(town)
         await town.clock.sleep(200)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         while not (found := await note(town, "gate")).reason:
             await town.clock.sleep(1)
         assert found.state is ReceiptState.DUE
@@ -167,7 +167,7 @@ async def test_a_long_account_is_read_from_its_end(
                 await paid(anna)
                 await town.clock.sleep(1_000)
         lose(town)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         while not any(
             msgspec.json.decode(each, type=ReceiptNote).reason
             for each in (await town.journals["gate"].notes(RECEIPT_NOTE)).values()
@@ -183,7 +183,7 @@ async def test_a_lost_charge_comes_back(town: Town) -> None:
         session = await charged(anna)
         lose(town)
         await town.clock.sleep(1)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert [await proved(town, name) for name in ("anna", "mill")] == [Kind.SETTLE] * 2
         cost = session.memory.paid
 
@@ -195,7 +195,7 @@ async def test_a_seller_brings_back_the_lost_hold_of_a_buyer_that_has_gone(town:
         async with shopper(town) as anna:
             cost = (await charged(anna)).memory.paid
         lose(town)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert await proved(town, "mill") is Kind.SETTLE
 
     assert (town.balance("anna"), town.balance("mill")) == (GRANT - cost, GRANT + cost)
@@ -207,7 +207,7 @@ async def test_a_charge_whose_hold_has_ended_is_paid_by_transfer(town: Town) -> 
         session = await charged(anna)
         lose(town)
         await town.clock.sleep(4_000)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         for name in ("anna", "mill"):
             while (found := await note(town, name)).state is not ReceiptState.GONE:
                 await town.clock.sleep(0.5)
@@ -225,7 +225,7 @@ async def test_a_buyer_that_ends_at_once_pays_first(town: Town) -> None:
             await anna.runtime.wallet_of(key_of("gate")).void(0)
             cost = (await charged(anna)).memory.paid
         lose(town)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         async with shopper(town):
             pass
         assert town.balance("mill") == GRANT + cost
@@ -233,8 +233,8 @@ async def test_a_buyer_that_ends_at_once_pays_first(town: Town) -> None:
     assert town.balance("anna") == GRANT - cost
 
 
-@pytest.mark.parametrize("away_s", [1, 100_000])
-async def test_a_lost_refund_is_given_once(town: Town, away_s: int) -> None:
+@pytest.mark.parametrize("offline_s", [1, 100_000])
+async def test_a_lost_refund_is_given_once(town: Town, offline_s: int) -> None:
     """While it is valid the same record comes back; later the seller signs it anew."""
     async with town.playing(limit_s=200), open_shop(town, gate()), shopper(town) as anna:
         await paid(anna)
@@ -257,10 +257,10 @@ async def test_a_lost_refund_is_given_once(town: Town, away_s: int) -> None:
 
     refund = await town.play(give_back())
     lose(town)
-    town.ledger.away = 0
-    await town.clock.advance(away_s)
+    town.ledger.offline = 0
+    await town.clock.advance(offline_s)
     await town.play(go_on())
-    assert (refund.transaction in town.ledger.records) == (away_s == 1)
+    assert (refund.transaction in town.ledger.records) == (offline_s == 1)
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
 
 
@@ -276,7 +276,7 @@ async def test_a_refund_that_was_lost_with_another_record_is_given_once(town: To
             await runtime.wallet.void(0)
             refund = await refunds.give_back((await town.entries("gate"))[0], None, within_s=30)
             lose(town)
-            town.ledger.away = 0
+            town.ledger.offline = 0
             await town.clock.sleep(60)
             assert town.balance("anna") < GRANT
             await runtime.wallet.void(0)
@@ -304,7 +304,7 @@ async def test_a_lost_payment_is_not_refunded(town: Town) -> None:
             await refunds.close()
 
     lose(town)
-    town.ledger.away = 0
+    town.ledger.offline = 0
     await town.play(refund())
     assert (town.balance("anna"), town.balance("gate")) == (GRANT, GRANT)
 
@@ -322,7 +322,7 @@ async def test_a_lost_credit_note_comes_back(town: Town) -> None:
             town.ledger.final_size = len(town.ledger.records) - 1  # The payment, not the credit.
             await town.until_idle(shop.desk)
         lose(town)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         while (await note(town, "gate")).state is ReceiptState.DUE:
             await town.clock.sleep(1)
 

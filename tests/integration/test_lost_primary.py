@@ -17,7 +17,7 @@ from structlog.testing import capture_logs
 
 from ledger_core import KeyPair, UnavailableError, genesis
 from scenarios.run.database_pair import DatabasePair
-from tangleway.node.errors import DataInUseError, LogWriteError, StoreAwayError, StoreError
+from tangleway.node.errors import DataInUseError, LogWriteError, StoreError, StoreUnavailableError
 from tangleway.node.log import LogEntry, PostgresLog
 from tangleway.node.store import (
     DataDirectory,
@@ -184,10 +184,14 @@ async def test_without_a_primary_there_is_a_sentence(servers: DatabasePair) -> N
     with closing(PostgresLog(opened(servers.store("street")))) as log:
         await log.append(entry(0))
     servers.lose_primary()
-    with pytest.raises(StoreAwayError, match=r"None of 2 .* promote a replica.* is a replica"):
+    with pytest.raises(
+        StoreUnavailableError, match=r"None of 2 .* promote a replica.* is a replica"
+    ):
         opened(servers.store("street"))
     alone = f"{servers.replica.url}&schema=street"
-    with pytest.raises(StoreAwayError, match="is a replica and accepts no writes: promote it"):
+    with pytest.raises(
+        StoreUnavailableError, match="is a replica and accepts no writes: promote it"
+    ):
         opened(alone)
     address = parse_store(servers.store("street"), schema="street")
     with closing(PostgresLog(open_for_reading(address))) as log:
@@ -207,7 +211,7 @@ async def test_a_primary_that_was_replaced_is_refused(
     with closing(opened(servers.store("street"), note)) as database:
         assert str(servers.primary.folder) in database.place
     servers.primary.stop()
-    with pytest.raises(StoreAwayError, match="was replaced by a promoted replica"):
+    with pytest.raises(StoreUnavailableError, match="was replaced by a promoted replica"):
         opened(servers.store("street"), note)
 
 
@@ -342,5 +346,5 @@ async def test_a_cancelled_read_is_no_damage(postgres_server: PostgresServer) ->
         reading = asyncio.create_task(asyncio.to_thread(lambda: list(reader.entries())))
         with postgres_server.connect("public") as other:
             await until(lambda: other.execute(CANCEL_WAITING).fetchone() is not None, "a reader")
-        with pytest.raises(StoreAwayError, match="interrupted the node's last write"):
+        with pytest.raises(StoreUnavailableError, match="interrupted the node's last write"):
             await reading

@@ -72,7 +72,7 @@ class Weather:
         while True:
             await self.town.clock.sleep(0.5)
             if self.chance.random() < self.outages:
-                self.town.ledger.away = self.chance.randrange(60)
+                self.town.ledger.offline = self.chance.randrange(60)
             if self.chance.random() < self.outages:
                 self.town.ledger.lost_answers = self.chance.randrange(3)
 

@@ -239,8 +239,8 @@ def test_a_queue_that_comes_newest_first_is_paid_once():
                 await self.report("TransactionEvent", self.kept.pop())
             return await self.report("TransactionEvent", payload)
 
-    async def away(bench):
+    async def offline(bench):
         await bench.until(lambda: bench.plug.delivered_wh > 50)
         bench.station.stay_away(20)
 
-    play(NewestFirst, away).check()
+    play(NewestFirst, offline).check()

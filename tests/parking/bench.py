@@ -31,7 +31,7 @@ class Relay(SimulatedGate):
     """A barrier that remembers its pulses, and can lose its power."""
 
     pulses: ClassVar = {}
-    away: ClassVar = set()
+    offline: ClassVar = set()
 
     def __init__(self, setup):
         super().__init__(setup)
@@ -50,7 +50,7 @@ class Relay(SimulatedGate):
         self.pulses.setdefault(self._name, []).append(asyncio.get_running_loop().time())
 
     def _look(self):
-        if self._name in self.away:
+        if self._name in self.offline:
             raise DriverSilentError(f"gate {self._name!r} is without power")
 
 
@@ -158,7 +158,7 @@ def car(name, duration_s, *, after_s=0, overstay_s=0, budget=50_000_000, **chang
 
 def play(*cars, story=None, tariff=None, bays=3, **site):
     """Play a car park, and return the bench as it was at the end."""
-    Relay.pulses, Relay.away = {}, set()
+    Relay.pulses, Relay.offline = {}, set()
     elements = [{"kind": "time", "price": HOUR}, {"kind": "parking_time", "price": 2 * HOUR}]
     gate = {"driver": "tests.parking.bench:Relay"}
     table = {

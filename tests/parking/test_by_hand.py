@@ -171,12 +171,12 @@ def test_an_exit_without_power_is_the_alert():
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
-        Relay.away.add("exit")
+        Relay.offline.add("exit")
         await bench.until(lambda: bench.trade.status["faults"])
         assert bench.trade.status["faults"] == {
             "exit": "does not open for cars that may leave (bay-1): go there"
         }
-        Relay.away.clear()
+        Relay.offline.clear()
         await bench.until(lambda: bench.exits)
         assert bench.trade.status["faults"] == {}
 

@@ -30,15 +30,15 @@ def test_in_and_out():
     assert bench.bills == [about(60)]
 
 
-@pytest.mark.parametrize("away_s", [40, 150])
-def test_the_node_is_away_when_a_car_wants_out(away_s):
+@pytest.mark.parametrize("offline_s", [40, 150])
+def test_the_node_is_away_when_a_car_wants_out(offline_s):
     """It has signed for all: the way out opens at once, the money follows with the node."""
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(20)
         await bench.world.ledger.crash()
-        await bench.sleep(away_s)
+        await bench.sleep(offline_s)
         assert len(bench.exits) == 1
         assert bench.taken == []
         await bench.world.ledger.start()
@@ -202,15 +202,15 @@ def test_whoever_overstays_beyond_its_hold_gets_out():
 
 
 @pytest.mark.parametrize("tariff", [None, BY_THE_HOUR])
-@pytest.mark.parametrize("away_s", [3, 60])
-def test_the_car_park_restarts_with_cars_inside(tariff, away_s):
+@pytest.mark.parametrize("offline_s", [3, 60])
+def test_the_car_park_restarts_with_cars_inside(tariff, offline_s):
     """Both stays go on: no barrier moves, no hour is billed twice, no time is free."""
 
     async def scenario(bench):
         await bench.until(lambda: len(bench.entries) == 2)
         await bench.sleep(20)
         await bench.site.crash()
-        await bench.sleep(away_s)
+        await bench.sleep(offline_s)
         bench.site.start()
         await bench.sleep(10)
         assert (len(bench.entries), len(bench.exits)) == (2, 0)
@@ -262,7 +262,7 @@ def test_a_relay_that_comes_back_owes_a_pulse(restarts):
 
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
-        Relay.away = {"exit"}
+        Relay.offline = {"exit"}
         await bench.sleep(40)
         for _ in range(restarts):
             await bench.site.crash()
@@ -270,7 +270,7 @@ def test_a_relay_that_comes_back_owes_a_pulse(restarts):
             bench.site.start()
             await bench.sleep(10)
         assert (bench.exits, bench.taken) == ([], ["bay-1"])
-        Relay.away = set()
+        Relay.offline = set()
         await bench.until(lambda: bench.exits, within_s=SOON_S)
 
     bench = play(car("anna", 20), story=scenario)
@@ -284,7 +284,7 @@ def test_a_way_in_without_power_locks_nobody_in():
     async def scenario(bench):
         await bench.until(lambda: bench.entries)
         await bench.sleep(10)
-        Relay.away = {"entry"}
+        Relay.offline = {"entry"}
         await bench.site.crash()
         bench.site.start()
         await bench.until(lambda: bench.exits, within_s=30)

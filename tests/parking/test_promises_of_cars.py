@@ -189,13 +189,13 @@ def test_a_car_pays_its_promise_although_the_exit_was_slow(*, node_is_first: boo
     async def scenario(park: bench.Bench) -> None:
         await park.lose_agent("anna", after_s=10, for_s=150)
         await park.world.ledger.crash()
-        bench.Relay.away.add("exit")
+        bench.Relay.offline.add("exit")
         park.world.process("anna").start()
         await park.until(lambda: park.trade.status["promised"])
         if node_is_first:
             await park.world.ledger.start()
         await park.sleep(20)
-        bench.Relay.away.clear()
+        bench.Relay.offline.clear()
         await park.until(lambda: park.exits)
         if not node_is_first:
             await park.world.ledger.start()

@@ -116,10 +116,10 @@ class Ledger:
 
     Args:
         clock: Virtual time.
-        away_s: How long it does not answer, once, at a time by chance. [real s]
+        offline_s: How long it does not answer, once, at a time by chance. [real s]
     """
 
-    def __init__(self, clock: Clock, away_s: float) -> None:
+    def __init__(self, clock: Clock, offline_s: float) -> None:
         self._clock = clock
         network_key = KeyPair.from_seed(b"N" * 32)
         self.state = PlainLedger(
@@ -137,7 +137,7 @@ class Ledger:
         first, second, *_ = self.records
         self.parents = (first, second)
         since_us = NOW_US + int(clock.chance.uniform(0, 90) * US_PER_S)
-        self._away = (since_us, since_us + int(away_s * US_PER_S))
+        self._offline = (since_us, since_us + int(offline_s * US_PER_S))
 
     def _begin(self, network_key: KeyPair) -> None:
         for sequence, key in enumerate((BUYER.public_key, SELLER.public_key)):
@@ -190,7 +190,7 @@ class Ledger:
         """Let a request arrive, once the ledger is there, unless its client has died before."""
         if not alive():
             return
-        if self._away[0] <= self._clock.now_us < self._away[1]:
+        if self._offline[0] <= self._clock.now_us < self._offline[1]:
             self._clock.after(RETRY_S, lambda: self._reach(alive, happening))
             return
         self._clock.after(self._clock.chance.uniform(*LATENCY_S) / 2, happening)

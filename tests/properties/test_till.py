@@ -66,7 +66,7 @@ class World:
             await self.chance.choice((*acts, self.forget, self.restore, self.restore, self.wait))()
         live_again(self.town, "till")
         live_again(self.town, "anna")
-        self.town.ledger.away = self.town.ledger.lost_answers = 0
+        self.town.ledger.offline = self.town.ledger.lost_answers = 0
         await self.play(self.cash_in)
 
     async def play(self, act: Callable[[TillAgent], Awaitable[None]]) -> None:
@@ -155,10 +155,10 @@ class World:
     async def cut(self) -> None:
         """Let the node be away for a while, and some of its answers be lost."""
         ledger = self.town.ledger
-        ledger.away = self.chance.choice((0, 3, 200))
+        ledger.offline = self.chance.choice((0, 3, 200))
         ledger.lost_answers = self.chance.choice((0, 1, 1))
         await self.drive()
-        ledger.away = ledger.lost_answers = 0
+        ledger.offline = ledger.lost_answers = 0
 
     async def forget(self) -> None:
         """Let the ledger forget what has happened until now.

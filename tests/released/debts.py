@@ -67,10 +67,10 @@ def fail_at_transfer(town, name, *, is_accepted):
 
     async def submit_or_fail(records):
         is_own = records[0]["issuer"].tobytes() == key_of(name).public_key
-        if is_own and records[0]["kind"] == Kind.TRANSFER and not town.ledger.away:
+        if is_own and records[0]["kind"] == Kind.TRANSFER and not town.ledger.offline:
             if is_accepted:
                 await submit(records)
-            town.ledger.away = FOREVER
+            town.ledger.offline = FOREVER
         return await submit(records)
 
     town.ledger.submit = submit_or_fail
@@ -84,7 +84,7 @@ async def until(town, reached):
 async def kill_when_offline(town, work):
     """End a case one second after its node has gone offline during some work."""
     async with beside(work):
-        await until(town, lambda: town.ledger.away)
+        await until(town, lambda: town.ledger.offline)
         await town.clock.sleep(1)
         kill(town)
 
@@ -101,7 +101,7 @@ async def ordered_refund(town, *, is_accepted):
         await pay_toll(anna)
         await town.until_idle(shop.desk)
         fail_at_transfer(town, "gate", is_accepted=is_accepted)
-        town.ledger.away = FOREVER if is_accepted is None else 0
+        town.ledger.offline = FOREVER if is_accepted is None else 0
         refunds, (entry,) = Refunds(shop.runtime), await town.entries("gate")
         with suppress(UnavailableError):
             await refunds.give_back(entry, None, within_s=1)
@@ -159,12 +159,12 @@ async def cars_promise(town, *, is_paying):
         async with beside(drive(town)):
             await town.clock.sleep(10)
         await town.clock.sleep(60)
-        town.ledger.away = FOREVER
+        town.ledger.offline = FOREVER
         async with beside(drive(town)):
             await until(town, has_promised)
             if is_paying:
-                town.ledger.away, town.ledger.lost_hold = 0, FOREVER
-                await until(town, lambda: town.ledger.away)
+                town.ledger.offline, town.ledger.lost_hold = 0, FOREVER
+                await until(town, lambda: town.ledger.offline)
             await town.clock.sleep(1)
             kill(town)
 
@@ -179,7 +179,7 @@ async def kiosks_promise(town):
             while (sale := await at.kiosk.sale(number)).stage is not SaleStage.ENDED:
                 await town.clock.sleep(0.1)
             await town.clock.sleep(60)
-            town.ledger.away = FOREVER
+            town.ledger.offline = FOREVER
             leaving = await at.kiosk.begin("leaving", card, await at.kiosk.way_out(sale))
             await until(town, lambda: leaving.sale.stage is SaleStage.OWING)
             await town.clock.sleep(1)

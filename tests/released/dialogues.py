@@ -40,7 +40,7 @@ from tests.support.dialogues.transcript import (
     unseal,
 )
 
-AWAY_S = 1
+OFFLINE_S = 1
 """The downtime of the process before it resumes. [real s]"""
 
 PARK = msgspec.structs.replace(TERMS, service=type(TERMS.service)("park"), place="bay 1")
@@ -112,7 +112,7 @@ def reported(command):
 
 def resumed(play):
     """Return the commands and the state of a dialogue that resumes after a crash."""
-    follows = Crashes(AWAY_S).happen(play)
+    follows = Crashes(OFFLINE_S).happen(play)
     return [[reported(each) for each in follows], str(play.dialogue.state)]
 
 

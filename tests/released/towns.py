@@ -13,7 +13,7 @@ from contextlib import chdir, suppress
 from pathlib import Path
 
 import tangleway as tw
-from tangleway.buying import SellerAwayError
+from tangleway.buying import SellerUnavailableError
 from tests.integration.town_owners import TownOwners
 from tests.integration.whole_site import Owner
 from tests.released.sites import PASSING, as_json
@@ -55,7 +55,7 @@ async def buy_a_pack():
     try:
         async with asyncio.timeout(PATIENCE_S):
             while True:
-                with suppress(SellerAwayError):
+                with suppress(SellerUnavailableError):
                     return (await tw.buy_async("swap", at_most="5", card="ben.toml")).paid
     finally:
         selling.cancel()

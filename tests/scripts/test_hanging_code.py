@@ -16,7 +16,7 @@ import pytest
 
 import tangleway as tw
 from ledger_core import RefusedError
-from tangleway.buying.errors import SellerAwayError
+from tangleway.buying.errors import SellerUnavailableError
 from tangleway.pricing.own_seller import METHODS
 from tangleway.scripting.scenario_tables import OWN_CODE_KEYS
 from tests.support.patience import until
@@ -206,7 +206,7 @@ class Site:
 def first_purchase(seller, card):
     """Return the price of an item from a seller that is just starting."""
     for _ in range(10):
-        with suppress(SellerAwayError):
+        with suppress(SellerUnavailableError):
             return tw.buy(seller, card=card).paid
     return None
 

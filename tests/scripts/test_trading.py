@@ -12,7 +12,7 @@ import pytest
 
 import tangleway as tw
 from ledger_core import InputError, RefusedError
-from tangleway.buying.errors import SellerAwayError
+from tangleway.buying.errors import SellerUnavailableError
 from tangleway.cli.example import examples_folder
 from tests.support.processes.running_command import COMMAND, run_command, run_here
 from tests.support.processes.servers import free_port
@@ -178,7 +178,7 @@ tw.sell(Swap, name="swap", card="foam.toml")
 def buy_once_online(seller):
     while True:
         assert seller.poll() is None
-        with suppress(SellerAwayError):
+        with suppress(SellerUnavailableError):
             return tw.buy("swap", at_most="20", card="anna.toml")
 
 

@@ -127,11 +127,11 @@ async def test_a_restarted_car_stops_all_its_old_charges(town: Town, silent: str
     """One seller is offline, and the car does not wait for it before it stops the other charge."""
     await town.grant("plaza")
     shops = {name: charger(name, pricing=MILL.pricing) for name in ("mill", "plaza")}
-    away = shops.pop(silent)
+    offline = shops.pop(silent)
     ((name, here),) = shops.items()
     async with town.playing(limit_s=7_200, step_s=0.25), open_shop(town, here) as shop:
         async with AsyncExitStack() as stack:
-            await stack.enter_async_context(open_shop(town, away))
+            await stack.enter_async_context(open_shop(town, offline))
             anna = await stack.enter_async_context(shopper(town))
             anna.desk.fee_max, anna.desk.goes_on = 10_000, True
             for session in (await anna.offers(Service.CHARGE, WANTED)).values():
@@ -314,10 +314,10 @@ async def test_an_ended_charge_takes_no_outlet_from_the_next_car(town: Town) -> 
             await town.clock.sleep(60)
             assert shop.trade.site.outlets["left"].state is PlaceState.FREE
             session = await begin(ben)
-        town.ledger.away = 1_000_000
+        town.ledger.offline = 1_000_000
         async with open_shop(town, MILL) as shop:
             await town.clock.sleep(400)
-            town.ledger.away = 0
+            town.ledger.offline = 0
             silent.stop()
             assert (await session.result()).bill.usage.energy_wh >= WANTED.energy_wh
             await town.until_idle(shop.desk)

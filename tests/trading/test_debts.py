@@ -24,7 +24,7 @@ from tangleway.runtime import (
     Address,
     DeviceFailedError,
     JournalDamagedError,
-    LedgerAwayError,
+    LedgerUnavailableError,
     MemoryLink,
     Refunds,
     TopicKind,
@@ -128,13 +128,13 @@ async def test_a_voucher_is_shown_while_the_node_is_offline(town: Town) -> None:
         session = await anna.agree(Service.CHARGE, CHARGE)
         assert await session.begin(11_000)
         await town.clock.sleep(3)
-        town.ledger.away = 10**6
+        town.ledger.offline = 10**6
         await session.stop("enough")
         await town.clock.sleep(20)
         (debt,) = status_of(model).debts
         assert (debt.kind, debt.creditor) == ("voucher", "mill")
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await session.result()
         await town.until_idle(shop.desk)
         assert town.balance("mill") == GRANT + debt.amount
@@ -158,11 +158,11 @@ async def test_a_refund_that_was_promised_outlasts_an_empty_account(town: Town) 
         money, until_us = town.balance("gate"), town.clock.now_us() + 10**7
         await runtime.wallet.pay(trip(1), money, digest=bytes(32), deadline_us=until_us)
         refunds, (entry,) = Refunds(runtime), await town.entries("gate")
-        town.ledger.away = 10**6
-        with pytest.raises(LedgerAwayError):
+        town.ledger.offline = 10**6
+        with pytest.raises(LedgerUnavailableError):
             await refunds.give_back(entry, None, within_s=1)
 
-        town.ledger.away, size = 0, len(town.ledger.records)
+        town.ledger.offline, size = 0, len(town.ledger.records)
         await town.clock.sleep(60)
         assert await debts_of(town, "gate")
         assert len(town.ledger.records) == size
@@ -195,8 +195,8 @@ async def test_a_released_refund_is_paid_once(town: Town, state: str) -> None:
     assert not await town.journals["gate"].notes("refund/", DEBT_NOTE)
 
 
-@pytest.mark.parametrize("away_s", [1, 1_000], ids=["valid", "expired"])
-async def test_a_released_tills_requests_are_completed(town: Town, away_s: int) -> None:
+@pytest.mark.parametrize("offline_s", [1, 1_000], ids=["valid", "expired"])
+async def test_a_released_tills_requests_are_completed(town: Town, offline_s: int) -> None:
     """It has stopped after signing a payout, and before submitting a car's payment."""
     async with town.playing(), open_till(town), token_store(town) as (tokens, anna):
         await tokens.buy(anna.wallet, 2)
@@ -217,7 +217,7 @@ async def test_a_released_tills_requests_are_completed(town: Town, away_s: int) 
         asked = {f"till/asked/{request_id_of(frame).hex()}": frame}
         await till.journal.note_all(asked | notes_of_sale(payment, TokenSale(epoch, False)))
 
-    await town.clock.advance(away_s)
+    await town.clock.advance(offline_s)
     async with town.playing(), open_till(town):
         await town.clock.sleep(6)
     assert (town.balance("trip 1"), town.balance("till")) == (2 * VALUE, VALUE)
@@ -232,11 +232,11 @@ async def test_a_till_pays_what_it_owes_if_the_car_never_asks_again(town: Town) 
     ):
         await tokens.buy(anna.wallet, 1)
         (held,) = (await anna.journal.notes(HELD_NOTE)).values()
-        town.ledger.away = 10**6
+        town.ledger.offline = 10**6
         with pytest.raises(UnavailableError):
             await ask(till, Redemption((msgspec.msgpack.decode(held, type=Token),), trip(1)))
         assert await debts_of(town, "till")
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(10)
     assert town.balance("trip 1") == VALUE
 

@@ -175,7 +175,7 @@ class Scenario:
                 assert not program.task.done(), program.task.result()
             if station.faults or not station.is_online:
                 self.failed_s = self.lost_sight_s = self.now_s
-            if self.kiosk.current is None or self.town.ledger.away:
+            if self.kiosk.current is None or self.town.ledger.offline:
                 self.failed_s = self.now_s
 
     # Trouble.
@@ -194,9 +194,9 @@ class Scenario:
                 case "line":
                     self.station.stay_away(lasts_s)
                 case "node":
-                    self.town.ledger.away = 10**9
+                    self.town.ledger.offline = 10**9
                     await self.clock.sleep(lasts_s)
-                    self.town.ledger.away = 0
+                    self.town.ledger.offline = 0
                 case _:
                     self.station.set_fault(bay, is_faulted=True)
                     await self.clock.sleep(lasts_s)

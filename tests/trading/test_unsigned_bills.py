@@ -24,7 +24,7 @@ async def test_an_outage_opens_the_exit_only_for_a_signature(
         assert await session.begin(0)
         await town.clock.sleep_story(1_800)
         assert session.memory.vouched
-        town.ledger.away = FOREVER
+        town.ledger.offline = FOREVER
 
         async def sign_nothing(_: object) -> None:
             """Let the car park wait for the last voucher."""
@@ -38,4 +38,4 @@ async def test_an_outage_opens_the_exit_only_for_a_signature(
             await town.clock.sleep(0.1)
         await town.clock.sleep(10)
         assert len(shop.trade.cars) == (0 if signs and leaves else 1)
-        town.ledger.away = 0
+        town.ledger.offline = 0

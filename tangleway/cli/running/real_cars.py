@@ -17,7 +17,7 @@ import structlog
 
 from ledger_core import InputError, TanglewayError
 from tangleway.basics.private_files import write_new_private
-from tangleway.buying import SOLD_BY, SellerAwayError, find_sellers, read_card
+from tangleway.buying import SOLD_BY, SellerUnavailableError, find_sellers, read_card
 from tangleway.cli.terminal.lines import remark, say
 from tangleway.cli.wallet.node import node_of_card
 from tangleway.negotiation import SERVICES
@@ -85,7 +85,7 @@ def write_car_file(
     try:
         paid_by = read_card(card)
         online = asyncio.run(find_sellers(paid_by, policy_file=node_of_card(paid_by).policy_file))
-    except SellerAwayError as error:
+    except SellerUnavailableError as error:
         if not all("@" in each for each in sellers):
             raise
         remark(f"tangleway: {error}")

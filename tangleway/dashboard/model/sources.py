@@ -97,8 +97,8 @@ class ShownSource(msgspec.Struct, kw_only=True):
             at_us: When the message arrived. [µs]
             is_news: Whether the message is more than a heartbeat.
         """
-        away_us = at_us - (self.heard_us or self.lost_us or at_us)
-        if (self.heard_us and self.lost_us) or away_us > LOST_AFTER_S * US_PER_S:
+        offline_us = at_us - (self.heard_us or self.lost_us or at_us)
+        if (self.heard_us and self.lost_us) or offline_us > LOST_AFTER_S * US_PER_S:
             self.expect_reconnections(at_us)
         self.settled_us = self.settled_us or at_us + FIRST_NEWS_US
         self.heard_us = at_us

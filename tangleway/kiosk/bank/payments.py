@@ -31,7 +31,7 @@ from tangleway.kiosk.bank.provider import (
 from tangleway.kiosk.bank.records import ARCHIVE_NOTE, PAYMENT_NOTE, BankPayment
 from tangleway.kiosk.bank.refunds import BankRefunds
 from tangleway.kiosk.cards.prepaid import PrepaidCards
-from tangleway.kiosk.errors import PaymentServiceAwayError, ReservationDeclinedError
+from tangleway.kiosk.errors import PaymentServiceUnavailableError, ReservationDeclinedError
 from tangleway.kiosk.payments import TakenPayment
 from tangleway.kiosk.reasons import Reason
 from tangleway.kiosk.sales.saved_sales import SaleStage, load_sale, store_sale
@@ -108,7 +108,9 @@ class BankPayments:
             if (payment := await self.records.get(sale)) is None:
                 await self._cards.refund(sale, amount)
             elif not payment.closed_us:
-                raise PaymentServiceAwayError("the provider has not completed the payment yet")
+                raise PaymentServiceUnavailableError(
+                    "the provider has not completed the payment yet"
+                )
             elif (total := min(amount, payment.taken)) > payment.refunded:
                 with self._backing_off(sale):
                     await self._refund_parts(payment, total)
@@ -251,7 +253,7 @@ class BankPayments:
         """Capture at least an amount, or cancel if it is 0; return what the provider has captured.
 
         Raises:
-            PaymentServiceAwayError: The money is still authorised, or its state is unknown.
+            PaymentServiceUnavailableError: The money is still authorised, or its state is unknown.
         """
         assert payment.page is not None, "only a payment page authorises money"
         state = await self.provider.state(payment.page)
@@ -260,7 +262,7 @@ class BankPayments:
             state = await self.provider.state(payment.page)
 
         if state.status not in {PaymentStatus.CAPTURED, PaymentStatus.CLOSED}:
-            raise PaymentServiceAwayError("the provider has not completed the payment yet")
+            raise PaymentServiceUnavailableError("the provider has not completed the payment yet")
         return state.captured
 
     async def _capture_or_cancel(self, payment: BankPayment, amount: int) -> None:
@@ -301,7 +303,7 @@ class BankPayments:
         now_us = self._clock.now_us()
         since_us, until_us, reason = self._failing.get(sale, (now_us, now_us, ""))
         if since_us <= now_us < until_us:
-            raise PaymentServiceAwayError(reason)
+            raise PaymentServiceUnavailableError(reason)
         try:
             yield
         except ProviderError as error:

@@ -14,7 +14,7 @@ import msgspec
 
 from ledger_core import RefusedError
 from ledger_core.units import S_PER_MINUTE, US_PER_S
-from tangleway.kiosk.errors import PaymentServiceAwayError
+from tangleway.kiosk.errors import PaymentServiceUnavailableError
 
 PAGE_US = 35 * S_PER_MINUTE * US_PER_S
 """How long a visitor has to pay; Stripe demands at least 30 minutes for a page. [µs]"""
@@ -23,7 +23,7 @@ PAID_PAGE = "page"
 """The query parameter with which a visitor returns from a link: the id of the page that is paid."""
 
 
-class ProviderError(PaymentServiceAwayError):
+class ProviderError(PaymentServiceUnavailableError):
     """The provider has answered with an error. Unlike a lost request, that uses up its limits."""
 
 
@@ -95,7 +95,7 @@ class PaymentState(msgspec.Struct, frozen=True, kw_only=True):
 class BankProvider(Protocol):
     """The interface of a provider with a payment page and a later capture.
 
-    Amounts are whole cents in base units. Each request raises `PaymentServiceAwayError` if it
+    Amounts are whole cents in base units. Each request raises `PaymentServiceUnavailableError` if it
     should be repeated: there was no answer, or the operator must correct the key. The times of
     payments are by the kiosk's clock: a provider converts them if its own differs.
     """

@@ -94,7 +94,7 @@ class BankRefunds:
 
         Raises:
             RefusedError: The provider will not pay it.
-            PaymentServiceAwayError: The order must be repeated.
+            PaymentServiceUnavailableError: The order must be repeated.
         """
         refund = self._followed.get((payment_id, purpose))
         if refund is None:

@@ -23,8 +23,8 @@ from tangleway.buying import (
     OverLimitError,
     PricedOffer,
     PurchaseOrder,
-    SellerAwayError,
     SellerNameError,
+    SellerUnavailableError,
     follow_seller,
 )
 from tangleway.kiosk.errors import KioskEmptyError
@@ -326,7 +326,9 @@ class SellerOffers:
                 advert = await self._buyer.find(self._sellers[seller])
             except SellerNameError as error:  # Its text is for the owner, not for visitors.
                 self._report_other_keys(seller)
-                raise SellerAwayError(f"{seller} is not online with its known key") from error
+                raise SellerUnavailableError(
+                    f"{seller} is not online with its known key"
+                ) from error
             self._advertised_keys[seller] = advert.public_key
             self._sellers[seller] = f"{seller}@{advert.public_key.hex()[:KEY_DIGITS]}"
             return advert

@@ -13,7 +13,7 @@ from .device import (
     Reporter as Reporter,
 )
 from .errors import (
-    FakeAwayError as FakeAwayError,
+    FakeOfflineError as FakeOfflineError,
     FakeOptionError as FakeOptionError,
     UnknownFakeError as UnknownFakeError,
 )

@@ -5,7 +5,7 @@ InputError (ledger_core)
 ├── UnknownFakeError   there is no fake device with this name
 └── FakeOptionError    an option or command of a fake device is invalid
 UnavailableError (ledger_core)
-└── FakeAwayError      a fake device is not connected
+└── FakeOfflineError      a fake device is not connected
 ```
 """
 
@@ -20,5 +20,5 @@ class FakeOptionError(InputError):
     """An option or a command of a fake device is invalid."""
 
 
-class FakeAwayError(UnavailableError):
+class FakeOfflineError(UnavailableError):
     """A fake device has no connection now; it reconnects by itself."""

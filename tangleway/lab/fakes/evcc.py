@@ -18,7 +18,7 @@ from collections.abc import Sequence
 
 from ledger_core.units import US_PER_S, WH_PER_KWH
 from tangleway.lab.fakes.device import Control, FakeSetup
-from tangleway.lab.fakes.errors import FakeAwayError, FakeOptionError
+from tangleway.lab.fakes.errors import FakeOfflineError, FakeOptionError
 from tangleway.lab.fakes.mqtt_charger import MqttFakeCharger
 from tangleway.runtime import run_until_first_done
 
@@ -150,7 +150,7 @@ class FakeEvcc(MqttFakeCharger):
     async def _restart(self, _words: Sequence[str]) -> None:
         """Stop in good order, as for an update, and start again."""
         self._is_starting = True
-        with contextlib.suppress(FakeAwayError):
+        with contextlib.suppress(FakeOfflineError):
             await self._erase_topics()
         await self._crash(())
 
@@ -316,7 +316,7 @@ class FakeEvcc(MqttFakeCharger):
 
     async def _publish(self, **values: str) -> None:
         """Publish values of the loadpoint. Without a broker they are lost, and evcc goes on."""
-        with contextlib.suppress(FakeAwayError):
+        with contextlib.suppress(FakeOfflineError):
             if self._now_s - self._updated_s >= min(UPDATED_EVERY_S, self._beat_s / 2):
                 self._updated_s = self._now_s
                 await self._publish_topic(f"{self._root}/updated", str(int(self._now_s)))

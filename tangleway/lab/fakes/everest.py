@@ -128,7 +128,7 @@ class FakeEverest(MqttFakeCharger):
         """Publish events, the state if a session requires it, and the meter.
 
         Raises:
-            FakeAwayError: There is no connection.
+            FakeOfflineError: There is no connection.
         """
         async with self._publish_lock:
             self._update_simulation()

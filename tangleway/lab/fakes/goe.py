@@ -123,7 +123,7 @@ class FakeGoe(MqttFakeCharger):
         """Publish `rbt` and the keys that have changed.
 
         Raises:
-            FakeAwayError: There is no connection.
+            FakeOfflineError: There is no connection.
         """
         async with self._publish_lock:
             uptime = {"rbt": self.since_boot_ms}

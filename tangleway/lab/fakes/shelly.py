@@ -16,7 +16,7 @@ import msgspec
 from ledger_core.units import US_PER_S
 from tangleway.lab.fakes.broker_connection import BrokerConnection
 from tangleway.lab.fakes.device import Control, FakeSetup
-from tangleway.lab.fakes.errors import FakeAwayError, FakeOptionError
+from tangleway.lab.fakes.errors import FakeOfflineError, FakeOptionError
 from tangleway.lab.fakes.gate_controls import contact_control, gate_controls, print_moves
 from tangleway.lab.fakes.gate_physics import NEVER_S, GatePhysics
 from tangleway.runtime import run_until_first_done
@@ -156,7 +156,7 @@ class FakeShelly:
         except RpcError as error:
             frame["error"] = {"code": error.code, "message": str(error)}
         if isinstance(source, str) and source and call_id is not None:
-            with contextlib.suppress(FakeAwayError):
+            with contextlib.suppress(FakeOfflineError):
                 await self.link.publish(f"{source}/rpc", _encode_json(frame), qos=1)
         if self.gate.is_on != was_on:
             await self._publish_status()
@@ -225,7 +225,7 @@ class FakeShelly:
         await self._publish_notification(
             {"switch:0": {key: status[key] for key in ("id", "source", "output")}}
         )
-        with contextlib.suppress(FakeAwayError):
+        with contextlib.suppress(FakeOfflineError):
             await self.link.publish(f"{self._setup.name}/status/switch:0", _encode_json(status))
 
     async def _publish_notification(self, changed: Params) -> None:
@@ -237,7 +237,7 @@ class FakeShelly:
             "method": "NotifyStatus",
             "params": {"ts": round(self._now_s, 2), **changed},
         }
-        with contextlib.suppress(FakeAwayError):
+        with contextlib.suppress(FakeOfflineError):
             await self.link.publish(f"{name}/events/rpc", _encode_json(event))
 
     @property

@@ -22,7 +22,7 @@ from tangleway.basics.boot import boot_id
 from tangleway.node.errors import (
     DataInUseError,
     LogDamagedError,
-    StoreAwayError,
+    StoreUnavailableError,
 )
 from tangleway.node.store.database import FAILURES, Database, let_go, reason
 from tangleway.node.store.postgres_lag import FOR_REPLICA, LagWatch
@@ -246,7 +246,7 @@ class PostgresDatabase(Database):
         engine: The source of connections.
 
     Raises:
-        StoreAwayError: The server cannot be reached.
+        StoreUnavailableError: The server cannot be reached.
     """
 
     def __init__(self, engine: Engine, address: StoreAddress) -> None:
@@ -287,7 +287,7 @@ class PostgresDatabase(Database):
         """Return a connection for reading, without transactions.
 
         Raises:
-            StoreAwayError: The server is offline.
+            StoreUnavailableError: The server is offline.
         """
         try:
             return super().reader()
@@ -318,23 +318,23 @@ class PostgresDatabase(Database):
                 self.session.execute(text("ROLLBACK"))
             raise
 
-    def lost(self, error: Exception) -> StoreAwayError | None:
+    def lost(self, error: Exception) -> StoreUnavailableError | None:
         """Return the error to raise if the server is offline, or None for any other error."""
         if getattr(reason(error), "sqlstate", None) in INTERRUPTED:
-            return StoreAwayError(
+            return StoreUnavailableError(
                 f"{self.place} interrupted the node's last write ({first_line(error)}), which"
                 " was not answered yet: end what blocks the tables, then start again."
             )
         if not _means_lost(error):
             return None
         if self._lag is not None and self._lag.trouble:
-            return StoreAwayError(f"{self.place}: {self._lag.trouble}")
+            return StoreUnavailableError(f"{self.place}: {self._lag.trouble}")
         if self.deadline.missed_s:
-            return StoreAwayError(
+            return StoreUnavailableError(
                 f"{self.place} has not answered for {self.deadline.missed_s:g} s: restart the"
                 " server, promote its replica, or end what blocks the tables; then start again."
             )
-        return StoreAwayError(
+        return StoreUnavailableError(
             f"{self.place} is offline ({first_line(error)}), and clients will repeat their"
             " unanswered transactions: start the server, then start again."
         )
@@ -346,8 +346,8 @@ class PostgresDatabase(Database):
         let_go(self.session)
         self.engine.dispose()
 
-    def _refused_error(self, error: DBAPIError) -> StoreAwayError:
-        return StoreAwayError(
+    def _refused_error(self, error: DBAPIError) -> StoreUnavailableError:
+        return StoreUnavailableError(
             f"{self.place} cannot be used ({first_line(error)}): start the server, or correct"
             " `store`. Put its password into PGPASSFILE."
         )
@@ -378,7 +378,7 @@ class _Shared(Database):
         with self._owner.writing() as connection:
             yield connection
 
-    def lost(self, error: Exception) -> StoreAwayError | None:
+    def lost(self, error: Exception) -> StoreUnavailableError | None:
         """Return the error that the shared database would raise."""
         return self._owner.lost(error)
 

@@ -11,7 +11,7 @@ from sqlalchemy import Engine, create_engine, event, text
 from sqlalchemy.exc import DBAPIError
 
 from tangleway.basics.command_name import install_advice
-from tangleway.node.errors import NoLedgerError, StoreAwayError, StoreError
+from tangleway.node.errors import NoLedgerError, StoreError, StoreUnavailableError
 from tangleway.node.store.postgres_database import (
     LOOK_AGAIN_S,
     NAME_MAX,
@@ -77,7 +77,7 @@ def open_for_writing(
             the latest data.
 
     Raises:
-        StoreAwayError: The server cannot be reached, or the driver is not installed.
+        StoreUnavailableError: The server cannot be reached, or the driver is not installed.
         StoreError: The server could lose committed data, or does not allow creating tables.
         DataInUseError: Another node uses the schema.
     """
@@ -110,7 +110,7 @@ async def open_as_standby(
             the latest data.
 
     Raises:
-        StoreAwayError: The server cannot be reached, or the driver is not installed.
+        StoreUnavailableError: The server cannot be reached, or the driver is not installed.
         StoreError: The server could lose committed data, or does not allow creating tables.
     """
     database = open_primary(address, _connector(address, SETTINGS), note=note, promoted=promoted)
@@ -136,7 +136,7 @@ def open_beside_node(address: StoreAddress) -> PostgresDatabase:
     """Connect to the primary without locking the schema, which may not exist yet.
 
     Raises:
-        StoreAwayError: No server accepts writes now, or the driver is not installed.
+        StoreUnavailableError: No server accepts writes now, or the driver is not installed.
         StoreError: The role may only read.
     """
     return open_primary(address, _connector(address, SETTINGS), is_patient=False)
@@ -146,7 +146,7 @@ def open_for_reading(address: StoreAddress) -> PostgresDatabase:
     """Open a schema for reading; a node may be using it.
 
     Raises:
-        StoreAwayError: The server cannot be reached, or the driver is not installed.
+        StoreUnavailableError: The server cannot be reached, or the driver is not installed.
         NoLedgerError: There is no ledger.
     """
     database = open_any(address, _connector(address, READING_SETTINGS))
@@ -181,7 +181,7 @@ def _create_engine(
             hide_parameters=True,
         )
     except ImportError as error:
-        raise StoreAwayError(
+        raise StoreUnavailableError(
             f"PostgreSQL needs a driver that is not installed: {install_advice('postgres')}"
         ) from error
 
@@ -207,7 +207,9 @@ def _check_has_ledger(database: PostgresDatabase, schema: str) -> None:
         raise NoLedgerError(f"{database.place} has no ledger: name another schema.")
 
 
-def _refused_error(database: PostgresDatabase, error: DBAPIError) -> StoreAwayError | StoreError:
+def _refused_error(
+    database: PostgresDatabase, error: DBAPIError
+) -> StoreUnavailableError | StoreError:
     return database.lost(error) or StoreError(
         f"{database.place} cannot be used ({first_line(error)}); correct `store` or the rights "
         "of its user."

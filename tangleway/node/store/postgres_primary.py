@@ -15,7 +15,7 @@ import structlog
 from sqlalchemy import text
 from sqlalchemy.exc import DBAPIError
 
-from tangleway.node.errors import StoreAwayError, StoreError
+from tangleway.node.errors import StoreError, StoreUnavailableError
 from tangleway.node.store.postgres_database import PostgresDatabase
 from tangleway.node.store.store_url import StoreAddress
 
@@ -69,7 +69,7 @@ def open_primary(
         is_patient: Whether to wait for the promotion of a replica.
 
     Raises:
-        StoreAwayError: No server accepts writes, or only one that was replaced.
+        StoreUnavailableError: No server accepts writes, or only one that was replaced.
         StoreError: The role may only read.
     """
     addresses = address.by_server()
@@ -79,7 +79,7 @@ def open_primary(
     while True:
         try:
             return _connect_to_latest(addresses, connect, note, promoted=promoted)
-        except StoreAwayError as error:
+        except StoreUnavailableError as error:
             if time.monotonic() >= end_s:
                 raise
             if not has_warned:
@@ -98,7 +98,7 @@ def open_any(
         connect: Opens the store on one server.
 
     Raises:
-        StoreAwayError: No server can be reached.
+        StoreUnavailableError: No server can be reached.
     """
     addresses = address.by_server()
     if len(addresses) == 1:
@@ -110,7 +110,7 @@ def open_any(
         for server in addresses:
             try:
                 database = connect(server)
-            except StoreAwayError as error:
+            except StoreUnavailableError as error:
                 errors.append(error)
                 continue
             if not database.session.execute(_SERVER_STATE).one().replica:
@@ -171,7 +171,7 @@ def _connect_if_writable(
 def _check_takes_writes(database: PostgresDatabase) -> None:
     row = database.session.execute(_SERVER_STATE).one()
     if row.replica:
-        raise StoreAwayError(
+        raise StoreUnavailableError(
             f"{database.place} is a replica and accepts no writes: promote it if its primary is"
             " lost, or name the primary in `store` as well."
         )
@@ -198,11 +198,11 @@ def _no_primary_error(errors: list[BaseException | None]) -> BaseException:
     first = errors[0]
     assert first is not None, "every server has failed"
     for error in errors:
-        if error is not None and not isinstance(error, StoreAwayError):
+        if error is not None and not isinstance(error, StoreUnavailableError):
             return error
     if len(errors) == 1:
         return first
-    return StoreAwayError(
+    return StoreUnavailableError(
         f"None of {len(errors)} PostgreSQL servers accepts writes: wait for Patroni, or promote a"
         f" replica, then start again. {' '.join(str(error) for error in errors)}"
     )
@@ -222,7 +222,7 @@ def _check_and_save_timeline(
     if saved == timeline or (not saved.number and timeline.number == 1):
         return  # no timeline is lower than the first
     if saved.cluster == timeline.cluster and saved.number > timeline.number:
-        raise StoreAwayError(
+        raise StoreUnavailableError(
             f"{database.place} was replaced by a promoted replica and lacks the latest"
             " transactions: start that one, and make this one its replica."
         )

@@ -3,7 +3,7 @@
 from sqlalchemy import delete
 
 from tangleway.node.cosigning import CheckpointStore
-from tangleway.node.errors import StoreAwayError
+from tangleway.node.errors import StoreUnavailableError
 from tangleway.node.index import Index
 from tangleway.node.log import PostgresLog
 from tangleway.node.store.database import FAILURES, reason
@@ -19,7 +19,7 @@ class PostgresStores(Stores):
         database: The open schema, which is closed together with this object.
 
     Raises:
-        StoreAwayError: The server cannot be reached.
+        StoreUnavailableError: The server cannot be reached.
         DamagedError: The log is damaged.
     """
 
@@ -37,7 +37,7 @@ class PostgresStores(Stores):
 
         Raises:
             IndexDamagedError: The indexes are damaged.
-            StoreAwayError: The server cannot be reached.
+            StoreUnavailableError: The server cannot be reached.
         """
         return Index(self.database.shared())
 
@@ -45,13 +45,13 @@ class PostgresStores(Stores):
         """Remove the closed look-up indexes, so that they are rebuilt from the log.
 
         Raises:
-            StoreAwayError: The server cannot be reached.
+            StoreUnavailableError: The server cannot be reached.
         """
         try:
             with self.database.deadline.extended(), self.database.writing() as connection:
                 connection.execute(delete(INDEX_PAGE))
         except FAILURES as error:
-            raise StoreAwayError(
+            raise StoreUnavailableError(
                 f"{self.database.place}: the look-up indexes cannot be removed "
                 f"({reason(error)}): repair the server, then start again."
             ) from error

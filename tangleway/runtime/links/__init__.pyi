@@ -6,7 +6,7 @@ from .broker_choice import (
     local_broker as local_broker,
 )
 from .broker_dialing import (
-    BROKER_AWAY as BROKER_AWAY,
+    BROKER_OFFLINE_ERRORS as BROKER_OFFLINE_ERRORS,
     WaitingClock as WaitingClock,
     client_of as client_of,
     cut_client as cut_client,

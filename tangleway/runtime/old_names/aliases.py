@@ -7,9 +7,11 @@ from tangleway.runtime.endpoint_exposure import (
     is_loopback,
     publishes_telemetry,
 )
+from tangleway.runtime.errors import LedgerUnavailableError
 from tangleway.runtime.journal.journal import PaymentFinality
 from tangleway.runtime.ledger import AccountLike, AnswerLike, HoldStatusLike, TransactionLike
 from tangleway.runtime.links import (
+    BROKER_OFFLINE_ERRORS,
     PublishLink,
     Receiver,
     SubscribeLink,
@@ -44,3 +46,5 @@ ZmqSpeaker = ZmqPublisher
 ZmqHearer = ZmqSubscriber
 CarWords = RefusalTexts
 SeenCars = PlaceAccess
+BROKER_AWAY = BROKER_OFFLINE_ERRORS
+LedgerAwayError = LedgerUnavailableError

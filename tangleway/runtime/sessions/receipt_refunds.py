@@ -7,7 +7,7 @@ from ledger_core import Currency, InputError, RefusedError
 from tangleway.negotiation import DialogueState, unearned
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime.debts import DebtKind
-from tangleway.runtime.errors import LedgerAwayError
+from tangleway.runtime.errors import LedgerUnavailableError
 from tangleway.runtime.journal.journal import Entry
 from tangleway.runtime.runtime import Runtime
 from tangleway.runtime.sessions.refunds import Refunds
@@ -73,7 +73,7 @@ async def _pay(refunds: Refunds, shares: list[tuple[_Part, int]]) -> list[str]:
     """Refund some parts, and return the ids of the transactions.
 
     Raises:
-        LedgerAwayError: All refunds are saved, and the site pays them when its node answers.
+        LedgerUnavailableError: All refunds are saved, and the site pays them when its node answers.
     """
     transactions, delay = list[str](), None
     for part, share in shares:
@@ -81,10 +81,10 @@ async def _pay(refunds: Refunds, shares: list[tuple[_Part, int]]) -> list[str]:
             within_s = 0 if delay else LEDGER_TIMEOUT_S
             paid = await refunds.give_back(part.entry, share, within_s=within_s)
             transactions.append(paid.transaction.hex())
-        except LedgerAwayError as error:
+        except LedgerUnavailableError as error:
             delay = error
     if delay:
-        raise LedgerAwayError(
+        raise LedgerUnavailableError(
             "the ledger's node does not answer: the refund is saved, and is paid when it does"
         ) from delay
     return transactions

@@ -70,13 +70,13 @@ def fail_during_payment(ledger: TownLedger, step: str, monkeypatch: pytest.Monke
 
     async def submit_until_hold(records: Records) -> Sequence[object]:
         nonlocal has_hold
-        if has_hold and not ledger.away:
-            has_hold, ledger.away = False, FOREVER
+        if has_hold and not ledger.offline:
+            has_hold, ledger.offline = False, FOREVER
             monkeypatch.undo()
         has_hold = Kind(int(records[0]["kind"])) is Kind.HOLD
         return await submit(records)
 
-    ledger.away = 0
+    ledger.offline = 0
     if step == "collected":
         monkeypatch.setattr(ledger, "submit", submit_until_hold)
     else:
@@ -162,7 +162,7 @@ async def leave_without_ledger(at: TownKiosk, card: str, number: str) -> None:
     """Ask for the way out of a car whose kiosk was killed, while the ledger is offline."""
     sale = await ended(at, number)
     await at.town.clock.sleep(60)
-    at.town.ledger.away = FOREVER
+    at.town.ledger.offline = FOREVER
     shown = await at.kiosk.way_out(sale)
     assert shown is not None
     await at.kiosk.begin("leaving", card, shown)

@@ -145,9 +145,9 @@ class Scenario:
                 case "kiosk" | "mill" | "square":
                     getattr(self, victim).kill(off_s=lasts_s)
                 case "node":
-                    town.ledger.away = 10**9
+                    town.ledger.offline = 10**9
                     await self.clock.sleep(lasts_s)
-                    town.ledger.away = 0
+                    town.ledger.offline = 0
                 case "answer":
                     lost = chance.choice(("lost_hold", "dropped_hold", "lost_transfer"))
                     setattr(town.ledger, lost, chance.choice((1, 5)))
@@ -181,7 +181,7 @@ class Scenario:
             for program in (self.kiosk, self.mill, self.square):
                 assert not program.task.done(), program.task.result()
             now_s = self.clock.story_s()
-            fails_all = self._is_cut or self.town.ledger.away or self.kiosk.current is None
+            fails_all = self._is_cut or self.town.ledger.offline or self.kiosk.current is None
             for (site, what), since_s in self._waits_since_s.items():
                 if fails_all or site.current is None:
                     self._waits_since_s[site, what] = now_s

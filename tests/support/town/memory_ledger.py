@@ -64,7 +64,7 @@ class MemoryLedger:
     """
 
     clock: ManualClock
-    away: int = 0
+    offline: int = 0
     lost_answers: int = 0
     door: list[Answer] = field(default_factory=list)
     submitted: list[bytes] = field(default_factory=list)
@@ -183,8 +183,8 @@ class MemoryLedger:
 
     def _answer(self) -> None:
         """Be away for as long as the test asked for."""
-        if self.away:
-            self.away -= 1
+        if self.offline:
+            self.offline -= 1
             raise UnavailableError("the node is away")
 
     def _judge(self, records: Records, *, at: int | None = None) -> list[Answer]:

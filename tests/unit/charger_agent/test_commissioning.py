@@ -96,7 +96,7 @@ async def test_without_a_car_no_limit_is_measured() -> None:
     )
 
 
-class Away(SimulatedCharger):
+class Offline(SimulatedCharger):
     """A device that is not there."""
 
     async def open(self) -> None:
@@ -144,7 +144,7 @@ async def test_one_that_does_not_call_is_away() -> None:
 
 async def test_one_that_is_away_is_away() -> None:
     """Nothing else is tried, and nothing has failed."""
-    found = await look_over(Away(setup()), with_car=False)
+    found = await look_over(Offline(setup()), with_car=False)
     assert verdicts(found) == {"reach": CheckVerdict.AWAY}
     assert found.is_away
     assert not found.has_failed

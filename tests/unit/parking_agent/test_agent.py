@@ -47,11 +47,11 @@ async def test_a_car_park_lacks_its_network_only_without_both_broker_and_node(to
         await town.clock.sleep(1)
         link.lose()
         assert not await agent._backend.lacks_network()
-        town.ledger.away = 10**9
+        town.ledger.offline = 10**9
         assert await agent._backend.lacks_network()
         link.find_again()
         assert not await agent._backend.lacks_network()
-        town.ledger.away = 0
+        town.ledger.offline = 0
         serving.cancel()
         await asyncio.gather(serving, return_exceptions=True)
 

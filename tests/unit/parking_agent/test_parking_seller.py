@@ -394,11 +394,11 @@ async def test_who_has_paid_gets_out_once_the_barrier_obeys(*, opens_on_fault: b
     terms = await park.enter()
     gate = park.trade._exit
 
-    async def away(seconds: float) -> None:
+    async def offline(seconds: float) -> None:
         raise DriverSilentError("the relay is away")
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(gate, "pulse_open", away)
+        patch.setattr(gate, "pulse_open", offline)
         with pytest.raises(DriverSilentError):
             await park.trade.free(terms, State.SETTLED)
         await park.clock.advance(60)
@@ -414,14 +414,14 @@ async def test_a_gate_that_is_away_at_the_start_is_out_of_service() -> None:
     gate = park.trade._entry
     attempts: list[str] = []
 
-    async def away() -> None:
+    async def offline() -> None:
         attempts.append("entry")
         if len(attempts) < 4:
             raise DriverSilentError("the relay is away: see to its power")
 
     memory = memory_of(Service.PARK, NEEDS, 2)
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(gate, "open", away)
+        patch.setattr(gate, "open", offline)
         await park.trade.open()
         await settle()
         assert park.trade.status["faults"] == {"entry": "the relay is away: see to its power"}

@@ -238,7 +238,7 @@ async def test_the_purse_is_kept_to(town: Town) -> None:
 
 async def test_a_node_that_is_away_when_the_car_wants_to_know_its_balance(town: Town) -> None:
     """Nothing crashes: the car waits for it."""
-    town.ledger.away = 50
+    town.ledger.offline = 50
     agent, _ = await run_car(town, (CHARGE,), *SHOPS)
     assert await services(town) == [("charge", "settled")]
     assert agent._car.doing == "done"

@@ -32,7 +32,7 @@ async def test_a_payment_whose_answer_is_lost_in_a_crash_is_not_repeated(town: T
     async with town.playing(), living(town, gate(gantry=True), "toll"):
         async with living(town, ANNA, "vehicle"):
             await town.clock.sleep(20)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         async with living(town, ANNA, "vehicle") as trip:
             await trip
     assert town.balance("anna") == GRANT - 2 * TOLL

@@ -57,7 +57,7 @@ async def test_a_node_that_is_offline_for_a_minute_leaves_no_car_empty(
         town.ledger.dropped_hold = 1_000_000
         async with car.living():
             await town.clock.sleep(60)
-            town.ledger.away = 0
+            town.ledger.offline = 0
             await car.until_charged()
 
 

@@ -84,9 +84,9 @@ async def test_no_step_is_left_out_for_an_outage_of_the_node() -> None:
             life = asyncio.create_task(lived(town, day, place="square"))
             while not any(entry.paid for entry in await town.entries("anna")):
                 await town.clock.sleep(0.2)
-            town.ledger.away = 10**9
+            town.ledger.offline = 10**9
             await town.clock.sleep(120)
-            town.ledger.away = 0
+            town.ledger.offline = 0
             return await life
 
     assert await town.play(scenario(), limit_s=1_800, step_s=0.25) is None
@@ -107,12 +107,12 @@ async def test_a_charged_car_does_not_wait_for_the_node() -> None:
             life = asyncio.create_task(agent.run())
             while agent._car.battery.energy_wh < 25_000 + 1_000:
                 await town.clock.sleep(0.05)
-            town.ledger.away = 10**9
+            town.ledger.offline = 10**9
             offline_us = town.clock.now_us()
             while agent._car.doing != "driving to home":
                 await town.clock.sleep(0.2)
             waited_s = (town.clock.now_us() - offline_us) / 1_000_000
-            town.ledger.away = 0
+            town.ledger.offline = 0
             assert await life is None
             return waited_s
 

@@ -118,15 +118,15 @@ async def test_an_outlet_that_does_not_fall_keeps_its_share(site: Site) -> None:
 
 async def test_an_outlet_that_is_away_holds_up_no_other(site: Site) -> None:
     """Once its limit has died and nobody wants power there, it is asked no more, until one does."""
-    away = site.devices["a"]
+    offline = site.devices["a"]
     await site.share("a", a=20_000, b=10_000)
-    away.broken = True
+    offline.broken = True
     await site.share("b", a=0, b=10_000)
-    assert (away.asked, set(site.sharing.faults)) == (2, {"a"})
+    assert (offline.asked, set(site.sharing.faults)) == (2, {"a"})
     await site.clock.advance(91)
     assert await site.share("b", a=0, b=10_000) == [("b", 10_000)]
-    assert (away.asked, site.sharing.faults) == (2, {})
-    away.broken = False
+    assert (offline.asked, site.sharing.faults) == (2, {})
+    offline.broken = False
     assert await site.share("a", a=5_000, b=10_000) == [("a", 5_000)]
 
 

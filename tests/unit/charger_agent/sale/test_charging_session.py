@@ -501,12 +501,12 @@ async def test_a_device_that_vanishes_comes_back_into_service(rig: Rig) -> None:
     """Nobody is offered its outlet meanwhile, and nobody has to do anything."""
     memory = memory_of(Service.CHARGE, Needs(energy_wh=10_000), 2)
     watching = asyncio.create_task(rig.trade.watch())
-    for is_away in (True, False, True, False):
-        rig.device.is_away = is_away
+    for is_far in (True, False, True, False):
+        rig.device.is_away = is_far
         await settle()
         await rig.clock.advance(WATCH_S)
         offer = rig.trade.quote(memory, call_of(memory), None)
-        assert isinstance(offer, str) is is_away, offer
+        assert isinstance(offer, str) is is_far, offer
     watching.cancel()
 
 

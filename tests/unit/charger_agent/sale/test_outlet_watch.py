@@ -239,14 +239,14 @@ async def test_a_car_that_finds_a_dead_outlet_is_the_last_one(site: Site) -> Non
 async def test_a_site_waits_only_once_for_a_device_that_is_away() -> None:
     """Its devices are opened before it says "ready", and again when it begins to sell."""
     site = Site(2)
-    away = site.devices["000"]
-    away.answer_s, away.is_away = 2, True
+    offline = site.devices["000"]
+    offline.answer_s, offline.is_away = 2, True
     await site.lasts(site.trade.open())
 
     assert await site.lasts(site.trade.open()) < 0.1
     assert site.offer().place == "001"
 
-    away.answer_s, away.is_away = 0, False
+    offline.answer_s, offline.is_away = 0, False
     async with beside(site.trade.watch()):
         await site.lasts(site.clock.sleep(2 * WATCH_S))
         assert not site.trade.site.outlets["000"].fault

@@ -189,17 +189,17 @@ def test_receipt_that_fails(evidence: TrustEvidence, change: dict[str, Any], wor
 def test_nobody_signs_while_the_node_is_away(evidence: TrustEvidence) -> None:
     """The time in which the node itself was away does not count against its validators."""
     long = (*evidence.waits, FinalityDelay(8, 8 * SECOND_US, 6 * SECOND_US))
-    away = Outage(name="node", from_us=8 * SECOND_US, until_us=10 * SECOND_US)
+    offline = Outage(name="node", from_us=8 * SECOND_US, until_us=10 * SECOND_US)
     late = replace(evidence, waits=long)
     assert not check_trust(late)[0].ok
-    assert check_trust(replace(late, outages=(*evidence.outages, away)))[0].ok
+    assert check_trust(replace(late, outages=(*evidence.outages, offline)))[0].ok
 
 
 def test_no_quorum_while_one_is_away_and_another_lies(evidence: TrustEvidence) -> None:
     """Time in which too few honest validators were there does not count against them."""
     long = (*evidence.waits, FinalityDelay(8, 8 * SECOND_US, 7 * SECOND_US))
-    away = Outage(name="city", from_us=9 * SECOND_US, until_us=14 * SECOND_US)
-    both = replace(evidence, waits=long, outages=(*evidence.outages, away))
+    offline = Outage(name="city", from_us=9 * SECOND_US, until_us=14 * SECOND_US)
+    both = replace(evidence, waits=long, outages=(*evidence.outages, offline))
     assert check_trust(both)[0].ok
     assert not check_trust(replace(both, lies_from_us={"toll": 13 * SECOND_US}))[0].ok
 

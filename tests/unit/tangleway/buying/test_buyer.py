@@ -3,7 +3,7 @@
 import pytest
 
 from ledger_core import KeyPair
-from tangleway.buying import CardBuyer, SellerAwayError, SellerNameError
+from tangleway.buying import CardBuyer, SellerNameError, SellerUnavailableError
 from tangleway.buying.buyer import SELLER_NOTE
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.negotiation import Counter, Service
@@ -56,6 +56,6 @@ async def test_an_unanswered_counter_offer_means_that_the_site_is_busy(
     monkeypatch.setattr(OfferDesk, "receive", too_slow_for_counters)
     kiosk = town_kiosk(town, "mill", up_to=1_000)
     async with town.playing(), open_shop(town, charger()), kiosk as at:
-        with pytest.raises(SellerAwayError, match="the site is busy") as refusal:
+        with pytest.raises(SellerUnavailableError, match="the site is busy") as refusal:
             await at.kiosk.quote("mill", "left")
     assert reason_of(refusal.value) is Reason.SITE_BUSY

@@ -261,7 +261,7 @@ async def test_a_payment_whose_answer_is_lost_is_found_again(town: Town) -> None
 
     await town.play(first())
     assert town.ledger.ledger.balance(fresh(1)) == 5_000
-    town.ledger.away = 0
+    town.ledger.offline = 0
     await town.play(run(town, ()))
     assert town.balance("anna") == GRANT
     await check_all_is_back(town)
@@ -291,10 +291,10 @@ async def test_a_node_that_stays_away_does_not_hold_the_car_for_ever(town: Town)
     async with town.playing(limit_s=10_000, step_s=5), town.runtime(mine, "vehicle") as runtime:
         accounts = await accounts_of(town, runtime)
         await accounts.fund(5_000)
-        town.ledger.away = 10**9
+        town.ledger.offline = 10**9
         await accounts.close()
         assert list(accounts.wallets) == [fresh(1)]
 
-    town.ledger.away = 0
+    town.ledger.offline = 0
     await town.play(run(town, ()))
     await check_all_is_back(town)

@@ -30,4 +30,4 @@ async def test_each_token_is_somewhere() -> None:
 async def test_a_node_that_is_away_says_nothing() -> None:
     """Nobody is told a number that nobody knows."""
     with pytest.raises(UnavailableError):
-        await circulation(MemoryLedger(away=1), TREASURY.public_key)
+        await circulation(MemoryLedger(offline=1), TREASURY.public_key)

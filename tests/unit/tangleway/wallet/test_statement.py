@@ -171,6 +171,6 @@ async def test_pages(ledger: MemoryLedger) -> None:
 
 async def test_a_node_that_is_away(ledger: MemoryLedger) -> None:
     """Half a statement is none."""
-    ledger.away = 1
+    ledger.offline = 1
     with pytest.raises(UnavailableError):
         await statement(ledger, ANN.public_key)

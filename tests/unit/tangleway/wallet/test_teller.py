@@ -159,7 +159,7 @@ async def test_an_answer_that_never_comes(ledger: MemoryLedger, teller: Teller) 
 
 async def test_a_node_that_is_away(ledger: MemoryLedger, teller: Teller) -> None:
     """Away from the beginning, nothing was signed and nothing is in doubt."""
-    ledger.away = 1
+    ledger.offline = 1
     with pytest.raises(UnavailableError) as caught:
         await teller.pay(TREASURY, ANN.public_key, 10)
     assert not isinstance(caught.value, PaymentUnknownError)

@@ -24,7 +24,7 @@ Output = pytest.CaptureFixture[str]
 
 FINE = MachineFinding("all there", name="versions")
 WARNED = MachineFinding("nobody sets it", "set it", CheckStatus.WARNING, name="clock")
-AWAY = MachineFinding("it is away", "start it", CheckStatus.AWAY, name="broker")
+OFFLINE = MachineFinding("it is away", "start it", CheckStatus.AWAY, name="broker")
 FAILED = MachineFinding("it is full", "empty it", CheckStatus.FAILED, name="disk")
 
 
@@ -41,8 +41,8 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     [
         ((FINE, FINE), 0, "Ready: 2 checks passed (-v shows them)."),
         ((FINE, WARNED), 0, "Ready: 1 warning, 1 check passed (-v shows them)."),
-        ((AWAY, WARNED), 3, "Not ready: 1 problem, 1 warning."),
-        ((AWAY, FAILED, FINE), 6, "Not ready: 2 problems, 1 check passed (-v shows them)."),
+        ((OFFLINE, WARNED), 3, "Not ready: 1 problem, 1 warning."),
+        ((OFFLINE, FAILED, FINE), 6, "Not ready: 2 problems, 1 check passed (-v shows them)."),
     ],
 )
 def test_the_last_line_and_the_exit_code(

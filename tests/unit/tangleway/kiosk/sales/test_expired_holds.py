@@ -26,12 +26,12 @@ async def test_the_visitor_pays_what_the_car_park_gets_after_a_long_outage(
         before = town.balance("square")
         live = await at.park(card := await at.card())
         await town.clock.sleep(10)
-        town.ledger.away = FOREVER
+        town.ledger.offline = FOREVER
         live.stop()
         await town.clock.sleep(S_PER_HOUR)
         assert not shop.trade.cars
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await live.is_over.wait()
         assert live.purchases.latest.state is end
         earned = town.balance("square") - before

@@ -127,11 +127,11 @@ async def test_a_car_that_comes_while_the_ledger_is_offline_charges_later(
             answer = await Desk(at.cards, readers, at.kiosk).answer(msgspec.json.encode(car), 0)
             return msgspec.json.decode(answer, type=DeskAnswer)
 
-        town.ledger.away = 10**9
+        town.ledger.offline = 10**9
         await plug(shop)
         assert (await send(0)).is_outage
         await town.clock.sleep(300)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert not (await send(330)).error
         await until_charging(at, at.kiosk.sales.sales_at("mill", "left")[0])
 

@@ -36,14 +36,14 @@ async def test_a_visitor_who_signed_for_a_stay_pays_exactly_that(town: Town) -> 
             before, earned = await at.cards.balance(card), town.balance("square")
             live = await at.park(card)
             await town.clock.sleep(10)
-            town.ledger.away = FOREVER
+            town.ledger.offline = FOREVER
             live.stop()
             while shop.trade.cars:
                 await town.clock.sleep(0.1)
         async with town_kiosk(town, "square") as at:
             await town.clock.sleep(5)
             assert at.kiosk.live(live.sale.number) is not None
-            town.ledger.away = 0
+            town.ledger.offline = 0
             sale = await ended(at, live.sale.number)
             earned = town.balance("square") - earned
             assert before - await at.cards.balance(card) == sale.paid == earned > 0
@@ -69,7 +69,7 @@ async def test_a_promise_is_kept_when_the_ledger_is_back(
             assert sale.stay
             first = sale.paid
             await town.clock.sleep(60)
-            town.ledger.away = FOREVER
+            town.ledger.offline = FOREVER
             shown = await at.kiosk.way_out(sale)
             assert shown is not None
             leaving = await at.kiosk.begin("leaving", card, shown)
@@ -85,11 +85,11 @@ async def test_a_promise_is_kept_when_the_ledger_is_back(
                 assert at.kiosk.sale_at("square", shown.place) is None
                 with pytest.raises(OfferRefusedError, match="being paid already"):
                     await at.kiosk.begin("again", await at.card(), shown)
-                town.ledger.away = 0
+                town.ledger.offline = 0
                 await ended(at, "leaving")
         assert not shop.trade.cars
         async with town_kiosk(town, "square") as at:
-            town.ledger.away = 0
+            town.ledger.offline = 0
             last = await ended(at, "leaving")
             owed = last.paid
             assert owed > first
@@ -111,7 +111,7 @@ async def test_a_promise_is_kept_although_nobody_heard_the_answer(
             await leave_without_ledger(at, card, number)
             while not shop.trade.status["promised"]:
                 await town.clock.sleep(0.1)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         async with town_kiosk(town, "square") as at:
             await town.clock.sleep(120)
             assert at.kiosk.live("leaving") is not None
@@ -137,7 +137,7 @@ async def test_a_car_park_that_refuses_a_promised_payment_locks_no_card(
             await promise(at, card, number)
             reserved = GRANT - await at.cards.balance(card)
             monkeypatch.setattr(shop.trade, "quote", lambda *_: "the register is broken")
-            town.ledger.away = 0
+            town.ledger.offline = 0
             shown = await at.kiosk.quote("plaza", "", time_s=3_600)
             other = await at.kiosk.begin("other", card, shown)
             while other.progress is None or not other.progress.has_begun:
@@ -175,7 +175,7 @@ async def test_an_outage_between_two_refusals_ends_no_promise(
             async with town_kiosk(town, "square") as at:
                 await promise(at, card, number)
                 fault.setattr(shop.trade, "quote", lambda *_: "the register is broken")
-                town.ledger.away = 0
+                town.ledger.offline = 0
                 while not (await at.kiosk.sale("leaving")).refused_us:
                     await town.clock.sleep(0.1)
             await town.clock.sleep(110)
@@ -199,7 +199,7 @@ async def test_a_promise_is_kept_although_the_exit_was_broken(
         async with town_kiosk(town, "square") as at:
             monkeypatch.setattr(shop.trade, "_open_barrier", fail)
             await promise(at, card, number)
-            town.ledger.away = 0
+            town.ledger.offline = 0
             await town.clock.sleep(60)
             assert len(shop.trade.cars) == 1
             monkeypatch.undo()
@@ -230,7 +230,7 @@ async def test_an_exit_opens_once_more_without_the_ledger(
             await town.clock.sleep(10)
             assert not await at.kiosk.open_again(await at.kiosk.sale("leaving"))
             assert opened == [shop.trade._exit]
-            town.ledger.away = 0
+            town.ledger.offline = 0
             assert (await ended(at, "leaving")).paid > 0
 
 
@@ -244,12 +244,12 @@ async def test_a_promise_from_the_bay_keeps_no_car_inside(town: Town, is_back: b
             while not shop.trade.status["promised"]:
                 await town.clock.sleep(0.1)
             if is_back:
-                town.ledger.away = 0
+                town.ledger.offline = 0
             sale = await ended(at, "leaving")
             assert (sale.reason, sale.paid) == (Reason.STILL_SHUT, 0)
 
             leaving = asyncio.create_task(shop.trade._exit.drive_through())
-            town.ledger.away = 0
+            town.ledger.offline = 0
             (inside,) = await at.kiosk.stays_of(card, "square")
             await at.kiosk.begin("leaving late", card, await at.kiosk.way_out(inside))
             assert (await ended(at, "leaving late")).paid > 0

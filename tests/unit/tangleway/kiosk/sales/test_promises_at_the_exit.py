@@ -56,7 +56,7 @@ async def test_the_exit_opens_for_a_promise_although_its_sensor_misses_the_car(t
         assert await at.kiosk.open_again(await at.kiosk.sale("leaving"))
         await town.clock.sleep(5)
         assert shop.trade._exit.pulses == 1
-        town.ledger.away = 0
+        town.ledger.offline = 0
 
 
 @pytest.mark.parametrize("outage_s", [5, 40 * S_PER_MINUTE])
@@ -66,7 +66,7 @@ async def test_a_promise_is_paid_although_the_sensor_has_missed_the_car(
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         amount = shop.trade.status["promised"]
         await miss_car(at, outage_s=outage_s)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert (await ended(at, "leaving")).paid == amount > 0
         assert (shop.trade.status["promised"], shop.trade._exit.pulses) == (0, 1)
 
@@ -80,7 +80,7 @@ async def test_a_driver_whose_promise_was_paid_in_doubt_frees_the_bay(
             card = await at.cards.find(code)
             await promise(at, card, number)
             await miss_car(at, outage_s=5)
-            town.ledger.away = 0
+            town.ledger.offline = 0
             await ended(at, "leaving")
             balance = await at.cards.balance(card)
 
@@ -96,7 +96,7 @@ async def test_a_driver_whose_promise_was_paid_in_doubt_frees_the_bay(
 async def test_a_driver_who_has_stayed_gets_out_after_the_promise_is_paid(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED)) as (shop, at):
         await miss_car(at, outage_s=5)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         card, (parked_car,) = (await ended(at, "leaving")).payer, shop.trade.cars
 
         (inside,) = await at.kiosk.stays_of(card, "square")
@@ -119,7 +119,7 @@ async def test_a_driver_who_has_stayed_gets_out_before_the_ledger_is_back(town: 
 
         await at.kiosk.begin("late", sale.payer, await at.kiosk.way_out(sale))
         await shop.trade._exit.drive_through()
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert (await ended(at, "late")).paid > first
         assert (shop.trade.cars, shop.trade.status["promised"]) == ((), 0)
 
@@ -139,7 +139,7 @@ async def test_a_driver_who_has_stayed_gets_out_while_only_the_car_park_lacks_th
         connection.is_broken = True
         await promise(at, card, number)
         await miss_car(at, outage_s=5)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(20 * S_PER_MINUTE)
 
         async with town.clock.timeout(5 * S_PER_MINUTE):
@@ -172,7 +172,7 @@ async def test_a_driver_gets_out_if_the_ledger_fails_again_during_the_payment(
         await miss_car(at, outage_s=5)
         fail_during_payment(town.ledger, step, monkeypatch)
         await town.clock.sleep(20 * S_PER_MINUTE)
-        assert town.ledger.away
+        assert town.ledger.offline
         if restarts:
             await kiosk.aclose()
             at = await kiosk.enter_async_context(town_kiosk(town, "square"))
@@ -189,7 +189,7 @@ async def test_a_driver_gets_out_if_the_ledger_fails_again_during_the_payment(
         await shop.trade._exit.drive_through()
         due = parked_car.paid + parked_car.promised
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await ended(at, "late")
         await ended(at, "leaving")
         await town.clock.sleep(S_PER_MINUTE)
@@ -216,7 +216,7 @@ async def test_the_exit_opens_for_a_second_promise_although_its_sensor_misses_th
         assert await at.kiosk.open_again(await at.kiosk.sale("late"))
         await town.clock.sleep(5)
         assert shop.trade._exit.pulses == 2
-        town.ledger.away = 0
+        town.ledger.offline = 0
 
 
 @pytest.mark.parametrize("step", ["dropped_hold", "lost_hold"])
@@ -227,7 +227,7 @@ async def test_a_promise_keeps_no_money_once_another_sale_has_paid_it(
         await promise_again(at, step, monkeypatch)
         (parked_car,) = shop.trade.cars
         await shop.trade._exit.drive_through()
-        due, town.ledger.away = parked_car.paid + parked_car.promised, 0
+        due, town.ledger.offline = parked_car.paid + parked_car.promised, 0
         await town.clock.sleep(5 * S_PER_MINUTE)
 
         card = (await at.kiosk.sale("late")).payer
@@ -244,7 +244,7 @@ async def test_a_promise_that_another_sale_has_paid_blocks_no_way_out(
     async with promised(town, settings) as (shop, at):
         await promise_again(at, "dropped_hold", monkeypatch)
         assert await at.kiosk.open_again(await at.kiosk.sale("late"))
-        (parked_car,), town.ledger.away = shop.trade.cars, 0
+        (parked_car,), town.ledger.offline = shop.trade.cars, 0
         await town.clock.sleep(20 * S_PER_MINUTE)
 
         card = (await at.kiosk.sale("late")).payer
@@ -262,7 +262,7 @@ async def test_a_driver_who_has_missed_a_short_pass_gets_out(town: Town) -> None
         assert await at.kiosk.is_inside(sale)
         await at.kiosk.begin("late", sale.payer, await at.kiosk.way_out(sale))
         await shop.trade._exit.drive_through()
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert (sale.paid, shop.trade.cars) == (0, ())
         assert (await ended(at, "late")).paid > 0
 
@@ -276,7 +276,7 @@ async def test_no_tap_ends_a_promise_that_can_be_paid(
         if number == "late":
             await promise_again(at, "dropped_hold", monkeypatch)
         assert await at.kiosk.open_again(await at.kiosk.sale(number))
-        amount, town.ledger.away = shop.trade.status["promised"], 0
+        amount, town.ledger.offline = shop.trade.status["promised"], 0
         (parked_car,) = shop.trade.cars
         while parked_car.exit_by_us:
             await town.clock.sleep(1)
@@ -300,7 +300,7 @@ async def test_a_driver_who_ends_a_promise_just_before_its_payment_keeps_the_way
             monkeypatch.undo()
             with pytest.raises(OfferRefusedError, match="more is due"):
                 await at.kiosk.open_again(await at.kiosk.sale("leaving"))
-            town.ledger.away = 0
+            town.ledger.offline = 0
             return await accounts._create_account()
 
         monkeypatch.setattr(accounts, "_create_account", create_account_after_tap)
@@ -316,7 +316,7 @@ async def test_a_lost_answer_ends_no_promise_of_a_car_in_doubt(
         await miss_car(at, outage_s=59 * S_PER_MINUTE)
         monkeypatch.setattr(at.kiosk._offers, "promise_status", fail)
         await town.clock.sleep(2 * S_PER_MINUTE)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(S_PER_MINUTE)
         monkeypatch.undo()
         assert (await ended(at, "leaving")).paid > 0
@@ -328,7 +328,7 @@ async def test_a_lost_answer_lets_no_tap_end_a_promise(
     """The pass expires, and the kiosk cannot find out why its payment is refused."""
     async with promised(town, car_park(exit=SENSED)) as (_, at):
         await miss_car(at, outage_s=5)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         monkeypatch.setattr(at.kiosk._offers, "promise_status", fail)
         await town.clock.sleep(15 * S_PER_MINUTE + 15)
         monkeypatch.undo()
@@ -350,7 +350,7 @@ async def test_the_exit_opens_for_a_second_promise_after_two_failed_payments(
                 deliver()
 
         monkeypatch.setattr(town.network, "carry", carry)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         while not parked_car.billed_in:
             await town.clock.sleep(1)
         town.ledger.dropped_hold = FOREVER
@@ -364,13 +364,13 @@ async def test_the_exit_opens_for_a_second_promise_after_two_failed_payments(
         assert await at.kiosk.open_again(await at.kiosk.sale("late"))
         await town.clock.sleep(5)
         assert shop.trade._exit.pulses == 2
-        town.ledger.away = 0
+        town.ledger.offline = 0
 
 
 async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
     """The vehicle at the exit may be another car, whose driver is about to pay."""
     async with promised(town, car_park(exit=SENSED)) as (shop, _):
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(2 * NEXT_DRIVER_S)
         shop.trade._exit.vehicle_comes()
         await town.clock.sleep(NEXT_DRIVER_S - 2)
@@ -380,7 +380,7 @@ async def test_attempts_to_pay_do_not_hurry_the_exit(town: Town) -> None:
 async def test_a_lost_answer_ends_no_promise(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
     """The exit is broken, and the car park's answer about the promise does not arrive."""
     async with promised(town, car_park(), breaks_exit=monkeypatch) as (_, at):
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(59 * S_PER_MINUTE)
         monkeypatch.setattr(at.kiosk._offers, "promise_status", fail)
         await town.clock.sleep(3 * S_PER_MINUTE)
@@ -390,7 +390,7 @@ async def test_a_lost_answer_ends_no_promise(town: Town, monkeypatch: pytest.Mon
 
 async def test_a_promise_is_kept_if_the_car_park_allows_more_time(town: Town) -> None:
     async with promised(town, car_park(exit=SENSED, leave_within_s=S_PER_HOUR / 2)) as (shop, at):
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(29 * S_PER_MINUTE)
         await shop.trade._exit.drive_through()
         assert (await ended(at, "leaving")).paid > 0
@@ -402,12 +402,12 @@ async def test_a_promise_is_kept_if_the_exit_is_broken_for_long(
 ) -> None:
     async with promised(town, car_park(), breaks_exit=monkeypatch) as (shop, at):
         if is_ledger_back:
-            town.ledger.away = 0
+            town.ledger.offline = 0
         await town.clock.sleep(70 * S_PER_MINUTE)
         monkeypatch.undo()
         await town.clock.sleep(2 * S_PER_MINUTE)
         assert not shop.trade.cars
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert (await ended(at, "leaving")).paid > 0
 
 
@@ -423,7 +423,7 @@ async def test_a_promise_is_kept_if_the_kiosk_restarts_before_the_car_leaves(
             while not shop.trade.status["promised"]:
                 await town.clock.sleep(0.1)
         monkeypatch.undo()
-        town.ledger.away = 0
+        town.ledger.offline = 0
         async with town_kiosk(town, "square") as at:
             await town.clock.sleep(5 * S_PER_MINUTE)
             await shop.trade._exit.drive_through()

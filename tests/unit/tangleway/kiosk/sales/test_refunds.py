@@ -5,7 +5,7 @@ from structlog.testing import capture_logs
 
 from charger_agent import Pricing
 from ledger_core import UnavailableError, Verdict
-from tangleway.kiosk import PaymentServiceAwayError, PrepaidCards
+from tangleway.kiosk import PaymentServiceUnavailableError, PrepaidCards
 from tangleway.kiosk.sales import refunds
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.sessions import buying
@@ -118,7 +118,7 @@ async def test_a_refund_that_fails_delays_no_other(
 
         async def refund_others(sale: str, amount: int) -> None:
             if sale == f"sale of {first} at square":
-                raise PaymentServiceAwayError("no answer")
+                raise PaymentServiceUnavailableError("no answer")
             await give_back(sale, amount)
 
         monkeypatch.setattr(at.cards, "refund", refund_others)

@@ -43,7 +43,7 @@ async def test_one_tap_at_the_exit_gets_the_money_of_a_charge_and_of_a_stuck_pay
         async with town.clock.timeout(S_PER_MINUTE):
             await stay.shop.trade._exit.drive_through()
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert (await ended(at, "leaving")).paid == 0 < (await ended(at, "late")).paid
         assert charge.stop_reason is Reason.EXIT_FIRST
         assert (await at.cards.book()).totals.difference == 0

@@ -45,7 +45,7 @@ async def test_a_card_that_covers_the_stay_once_opens_the_exit_beside_a_stuck_pr
         if restarts:
             await stay.start_kiosk()
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(5 * S_PER_MINUTE)
         assert await stay.check_books(earned) == due
         assert await stay.at.kiosk.stays_of(stay.card) == []
@@ -65,7 +65,7 @@ async def test_a_card_that_covers_the_stay_once_opens_the_exit_beside_a_stuck_wa
         async with town.clock.timeout(S_PER_MINUTE):
             await stay.shop.trade._exit.drive_through()
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(5 * S_PER_MINUTE)
         await stay.check_books(earned)
         assert (await kiosk.sale("leaving")).paid == 0 < (await kiosk.sale("late")).paid
@@ -90,7 +90,7 @@ async def test_a_phone_opens_the_exit_although_most_money_of_its_card_is_reserve
             assert "The entry opens" not in await phone.tap()
         async with town.clock.timeout(S_PER_MINUTE):
             await stay.shop.trade._exit.drive_through()
-        town.ledger.away = 0
+        town.ledger.offline = 0
 
 
 @pytest.mark.parametrize("failure", ["offline", "killed", "old price"])
@@ -117,7 +117,7 @@ async def test_a_sale_that_takes_over_the_money_and_fails_still_pays_the_promise
         await town.clock.sleep(S_PER_MINUTE)
         monkeypatch.undo()
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert (await ended(stay.at, "late")).paid == amount
         assert (await ended(stay.at, "leaving")).paid == 0
         await stay.check_books(earned)
@@ -131,7 +131,7 @@ async def test_another_card_takes_over_nothing(town: Town, monkeypatch: pytest.M
         await stay.shop.trade._exit.drive_through()
         assert (await at.kiosk.sale("leaving")).reserved == stuck.reserved
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(5 * S_PER_MINUTE)
         await stay.check_books(earned)
 
@@ -158,7 +158,7 @@ async def test_a_driver_gets_out_if_the_sale_that_has_taken_over_is_stuck_too(
         await kiosk.begin("last", stay.card, await kiosk.way_out(late))
         async with town.clock.timeout(S_PER_MINUTE):
             await stay.shop.trade._exit.drive_through()
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await town.clock.sleep(5 * S_PER_MINUTE)
         await stay.check_books(earned)
 
@@ -178,7 +178,7 @@ async def test_an_outage_during_the_payment_lets_no_tap_end_a_promise(
     """The payment has failed because of the ledger, which is no refusal of the car park."""
     async with long_stay(town) as (stay, _):
         await stay.get_stuck("dropped_hold", monkeypatch)
-        amount, town.ledger.away = stay.shop.trade.status["promised"], 0
+        amount, town.ledger.offline = stay.shop.trade.status["promised"], 0
         assert await tap_until_ended(stay.at, "leaving") == amount
 
 
@@ -190,14 +190,14 @@ async def test_an_old_refusal_lets_no_tap_end_a_promise(
         amount = shop.trade.status["promised"]
         await miss_car(at, outage_s=16 * S_PER_MINUTE)
         monkeypatch.setattr(shop.trade, "reserve", lambda _: "the register is broken")
-        town.ledger.away = 0
+        town.ledger.offline = 0
         while not (await at.kiosk.sale("leaving")).refused_us:
             await town.clock.sleep(1)
 
-        town.ledger.away = FOREVER
+        town.ledger.offline = FOREVER
         monkeypatch.undo()
         await town.clock.sleep(5 * S_PER_MINUTE)
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert await tap_until_ended(at, "leaving") == amount
         assert (await at.kiosk.sale("leaving")).refused_us == 0
 
@@ -230,7 +230,7 @@ async def test_a_crash_during_a_takeover_leaves_no_money_to_take_over_twice(
         assert (await ended(at, "last")).was_refused
         assert stay.shop.trade.status["promised"] == 0
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await ended(at, "leaving")
         await stay.check_books(earned)
 
@@ -259,7 +259,7 @@ async def test_a_bill_that_arrives_after_the_takeover_is_not_paid(
         await kiosk.begin("leaving", stay.card, shown)
         while not waiting:
             await town.clock.sleep(0)
-        town.ledger.away = FOREVER
+        town.ledger.offline = FOREVER
         await town.clock.sleep(5 * S_PER_MINUTE)
 
         await kiosk.begin("late", stay.card, shown)
@@ -268,7 +268,7 @@ async def test_a_bill_that_arrives_after_the_takeover_is_not_paid(
         monkeypatch.undo()
         for deliver in waiting:
             deliver()
-        town.ledger.away = 0
+        town.ledger.offline = 0
         assert (await ended(stay.at, "leaving")).paid == 0
         await ended(stay.at, "late")
         await stay.check_books(earned)
@@ -292,4 +292,4 @@ async def test_the_exit_opens_for_a_promise_after_a_failed_payment_is_forgotten(
         assert await kiosk.open_again(await kiosk.sale("leaving"))
         await town.clock.sleep(5)
         assert stay.shop.trade._exit.pulses == 1
-        town.ledger.away = 0
+        town.ledger.offline = 0

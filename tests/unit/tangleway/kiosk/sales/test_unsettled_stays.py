@@ -30,7 +30,7 @@ async def test_the_rest_of_the_reserved_money_pays_for_the_exit() -> None:
         card = await at.cards.find(await at.cards.issue(price))
         live = await at.park(card)
         await town.clock.sleep(30)
-        town.ledger.away = FOREVER
+        town.ledger.offline = FOREVER
         live.stop()
         await town.clock.sleep(180)
 
@@ -40,7 +40,7 @@ async def test_the_rest_of_the_reserved_money_pays_for_the_exit() -> None:
         assert leaving.has_left, leaving.sale.reason
         await shop.trade._exit.drive_through()
 
-        town.ledger.away = 0
+        town.ledger.offline = 0
         await live.is_over.wait()
         await leaving.is_over.wait()
         assert price - await at.cards.balance(card) == town.balance("square") > 0
@@ -63,7 +63,7 @@ async def test_a_card_whose_car_has_left_pays_for_another(tmp_path: Path) -> Non
             full = await at.cards.issue(GRANT)
             first_out = await at.park(await at.cards.find(full))
             await town.clock.sleep(30)
-            town.ledger.away = FOREVER
+            town.ledger.offline = FOREVER
             first_out.stop()
             await town.clock.sleep(180)
             assert len(shop.trade.cars) == 1

@@ -292,16 +292,16 @@ async def test_random_outages_cost_no_seller_anything(tmp_path: Path) -> None:
     for seed in range(8):
         chance = random.Random(seed)
         clock, folder = HandClock(), tmp_path / str(seed)
-        away_s = chance.randint(60, 6_000)
-        ends_s = [chance.randint(30, 2 * away_s) for _ in range(12)]
+        offline_s = chance.randint(60, 6_000)
+        ends_s = [chance.randint(30, 2 * offline_s) for _ in range(12)]
         holds = [held(number, ends_s=each) for number, each in enumerate(ends_s)]
         async with running(folder, clock=clock) as node:
             await submit(node, holds)
-        clock.now_us += (away_s + 1) * MICROSECONDS
+        clock.now_us += (offline_s + 1) * MICROSECONDS
         async with running(folder, clock=clock) as node:
             answers: list[list[Verdict]] = []
             for number in chance.sample(range(12), 12):
-                at_s = chance.randint(0, min(ends_s[number], away_s))
+                at_s = chance.randint(0, min(ends_s[number], offline_s))
                 node.receive(request([voucher_of(holds[number], at_s=at_s)], number=number))
                 if chance.random() < 0.3:
                     answers += await judged(node)

@@ -16,8 +16,8 @@ from tangleway.node.errors import (
     LogDamagedError,
     LogWriteError,
     NoLedgerError,
-    StoreAwayError,
     StoreError,
+    StoreUnavailableError,
 )
 from tangleway.node.index.pages import IndexKind
 from tangleway.node.log import LogEntry, PostgresLog
@@ -205,17 +205,17 @@ async def test_a_server_that_is_gone_is_named(
         with pytest.raises(LogWriteError, match="is offline"):
             await stores.log.append(LogEntry(first=1, at_us=1, records=ENTRY.records))
         for _ in range(2):
-            with pytest.raises(StoreAwayError, match="is offline"):
+            with pytest.raises(StoreUnavailableError, match="is offline"):
                 stores.log.stored(0)
-        with pytest.raises(StoreAwayError, match="is offline"):
+        with pytest.raises(StoreUnavailableError, match="is offline"):
             next(stores.log.entries())
-        with pytest.raises(StoreAwayError):
+        with pytest.raises(StoreUnavailableError):
             stores.open_index()
-        with pytest.raises(StoreAwayError):
+        with pytest.raises(StoreUnavailableError):
             stores.checkpoints.read_all()
         index.close()
         stores.close()
-        with pytest.raises(StoreAwayError, match="cannot be used"):
+        with pytest.raises(StoreUnavailableError, match="cannot be used"):
             open_stores(directory, server.url)
 
 
@@ -224,7 +224,7 @@ def test_a_missing_driver_names_what_to_install(
 ) -> None:
     """PostgreSQL is an extra."""
     monkeypatch.setitem(sys.modules, "psycopg", None)
-    with pytest.raises(StoreAwayError, match=r"install .*\[postgres\]"):
+    with pytest.raises(StoreUnavailableError, match=r"install .*\[postgres\]"):
         open_stores(directory, "postgresql://ann@127.0.0.1/ledgers")
     assert noted_store(directory.path) is None
 

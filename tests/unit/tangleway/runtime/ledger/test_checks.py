@@ -96,7 +96,7 @@ async def pair() -> Pair:
 async def test_an_open_hold_is_found(pair: Pair) -> None:
     """With all that the terms are checked against, also after an outage."""
     hold = await pair.hold()
-    pair.town.ledger.away = 20
+    pair.town.ledger.offline = 20
     found = await pair.town.play(pair.sells.open_hold(hold, pair.in_s(60)))
     assert found is not None
     assert (found.amount, found.digest) == (1_000, DIGEST)
@@ -129,7 +129,7 @@ async def test_collecting_goes_on_until_the_ledger_has_judged(pair: Pair) -> Non
     voucher = await pair.buyer.voucher(
         hold_id=hold, amount=300, number=0, digest=bytes(32), valid_for_s=60
     )
-    pair.town.ledger.lost_answers, pair.town.ledger.away = 1, 100
+    pair.town.ledger.lost_answers, pair.town.ledger.offline = 1, 100
     outcome = await pair.town.play(pair.sells.collect(voucher.tobytes()))
     assert (outcome.transaction, outcome.refusal) == (id_of(voucher), "")
     assert outcome.position is not None
@@ -148,7 +148,7 @@ async def test_a_refused_payment_says_why(pair: Pair) -> None:
 async def test_a_hold_is_given_back_once(pair: Pair) -> None:
     """In spite of an outage; a second time says that it is closed."""
     hold = await pair.hold()
-    pair.town.ledger.away = 150
+    pair.town.ledger.offline = 150
     outcome = await pair.town.play(pair.sells.give_back(hold))
     assert outcome.position is not None
     again = await pair.sells.give_back(hold)
@@ -202,7 +202,7 @@ async def test_the_fate_of_a_hold_is_what_closed_it(pair: Pair) -> None:
 async def test_an_expired_hold_is_reclaimed(pair: Pair) -> None:
     """As soon as it has expired, outages included."""
     record = await pair.open_hold()
-    pair.town.ledger.away = 50
+    pair.town.ledger.offline = 50
     fate = await pair.town.play(pair.asks.fate_of_hold(record.tobytes()))
     assert fate.fact is ExternalEvent.RECLAIMED
     assert pair.town.balance("anna") == GRANT
@@ -267,7 +267,7 @@ class TestKnownParents:
         """So a delivery goes on while the node is away."""
         known, voucher = KnownParents(pair.town.ledger), await self.voucher(pair)
         assert await known.are_known(voucher)
-        pair.town.ledger.away = 1_000
+        pair.town.ledger.offline = 1_000
         assert await known.are_known(voucher)
         with pytest.raises(UnavailableError):
             await KnownParents(pair.town.ledger).are_known(voucher)
@@ -367,10 +367,10 @@ async def test_a_hold_that_its_payer_has_closed_is_seen(pair: Pair) -> None:
         hold_id=hold, amount=5, number=0, digest=DIGEST, valid_for_s=HOLD_S
     )
     assert (await pair.buyer.submit(record)).verdict is Verdict.ACCEPTED
-    pair.town.ledger.away = 1
+    pair.town.ledger.offline = 1
     assert not await pair.sells.is_closed(hold)
     assert await pair.sells.is_closed(hold)
-    pair.town.ledger.away = 3
+    pair.town.ledger.offline = 3
     found = await pair.town.play(pair.sells.settle_that_closed(hold))
     assert found is not None
     assert found.record.tobytes() == record.tobytes()

@@ -123,7 +123,7 @@ async def ended(world: World, waiting: Awaitable[str], limit_s: float) -> str:
 
 async def test_waiting_ends_when_it_is_final(world: World) -> None:
     """However the node's absence and the quorum's silence fall together."""
-    world.ledger.final_size, world.ledger.away = 1, 3
+    world.ledger.final_size, world.ledger.offline = 1, 3
     waiting = asyncio.ensure_future(world.proofs().until_final(world.payment))
     await settle()
     await world.clock.advance(2)
@@ -140,9 +140,9 @@ def not_final(world: World) -> Policy:
     return POLICY
 
 
-def away(world: World) -> Policy:
+def offline(world: World) -> Policy:
     """Let the node vanish."""
-    world.ledger.away = 10**9
+    world.ledger.offline = 10**9
     return POLICY
 
 
@@ -155,7 +155,7 @@ def lying(_: World) -> Policy:
     ("trouble", "words"),
     [
         (not_final, "no quorum stands"),
-        (away, "the node is away"),
+        (offline, "the node is away"),
         (lying, "is not signed with the trusted key of the log"),
     ],
 )

@@ -8,7 +8,7 @@ import pytest
 
 from ledger_core import KeyPair, Records, Verdict, record_ids
 from tangleway.node import Answer, HoldStatus
-from tangleway.runtime import LedgerAwayError, LedgerChecks, ManualClock, Wallet, settle
+from tangleway.runtime import LedgerChecks, LedgerUnavailableError, ManualClock, Wallet, settle
 from tangleway.runtime.ledger.checks import LOOK_S
 from tangleway.runtime.ledger.wallet import PATIENCE_S, TRY_AGAIN_S, VOUCHER_PARENTS_S
 from tests.support.town.memory_ledger import NETWORK, SUPPLY, TREASURY, MemoryLedger
@@ -107,7 +107,7 @@ async def test_a_lost_answer_pays_once(world: World) -> None:
 async def test_an_outage_is_waited_for(world: World) -> None:
     """A node that comes back within the time judges the record."""
     record = await world.transfer()
-    world.node.away = 12
+    world.node.offline = 12
     answer = await world.patiently(world.buyer.submit(record, deadline_us=world.in_s(10)))
     assert answer.verdict is Verdict.ACCEPTED
 
@@ -115,14 +115,16 @@ async def test_an_outage_is_waited_for(world: World) -> None:
 async def test_a_long_outage_ends_in_an_error_that_keeps_the_record(world: World) -> None:
     """After the deadline the record is handed back; sending it later tells what became of it."""
     record = await world.transfer()
-    world.node.lost_answers, world.node.away = 1, 1_000_000
+    world.node.lost_answers, world.node.offline = 1, 1_000_000
     deadline_us = world.in_s(10)
-    with pytest.raises(LedgerAwayError, match=r"in time .*: submit the record again") as reported:
+    with pytest.raises(
+        LedgerUnavailableError, match=r"in time .*: submit the record again"
+    ) as reported:
         await world.patiently(world.buyer.submit(record, deadline_us=deadline_us))
     assert world.clock.now_us() <= deadline_us
     assert reported.value.record is not None
     assert reported.value.record.tobytes() == record.tobytes()
-    world.node.away = 0
+    world.node.offline = 0
     again = await world.buyer.submit(reported.value.record, deadline_us=world.in_s(10))
     assert again.verdict is Verdict.ALREADY_ACCEPTED
     assert await world.seller.balance() == 100
@@ -149,7 +151,7 @@ async def test_the_door_may_stay_shut(world: World) -> None:
     """A record that is turned away beyond its deadline ends in an error that says so."""
     record = await world.transfer()
     world.node.door = [Answer(Verdict.BUSY, None, retry_after_s=30.0)]
-    with pytest.raises(LedgerAwayError, match="BUSY"):
+    with pytest.raises(LedgerUnavailableError, match="BUSY"):
         await world.buyer.submit(record, deadline_us=world.in_s(10))
     assert await world.seller.balance() == 0
 
@@ -167,13 +169,13 @@ async def test_a_refusal_is_an_answer(world: World) -> None:
 
 async def test_signing_waits_for_a_node_that_is_away(world: World) -> None:
     """Numbers and parents are asked for again during a short outage; a long one signs nothing."""
-    world.node.away = 10
+    world.node.offline = 10
     record = await world.patiently(world.transfer())
     assert int(record["sequence"]) == 0
     fresh = World()
-    fresh.node.away = 1_000_000
+    fresh.node.offline = 1_000_000
     patience_us = fresh.in_s(PATIENCE_S)
-    with pytest.raises(LedgerAwayError, match=r"the node is offline .*: start it"):
+    with pytest.raises(LedgerUnavailableError, match=r"the node is offline .*: start it"):
         await fresh.patiently(fresh.transfer())
     assert fresh.clock.now_us() <= patience_us
     assert fresh.node.submitted == []
@@ -215,14 +217,14 @@ async def test_vouchers_settle_a_hold(world: World) -> None:
 async def test_vouchers_go_on_while_the_node_is_away(world: World) -> None:
     """With parents known from before, vouchers need no node, so delivery need not stop."""
     hold = await world.hold()
-    world.node.away = 1_000_000
+    world.node.offline = 1_000_000
     vouchers = [
         await world.buyer.voucher(
             hold_id=hold, amount=amount, number=amount, digest=DIGEST, valid_for_s=60
         )
         for amount in (1, 2, 3)
     ]
-    world.node.away = 0
+    world.node.offline = 0
     answer = await world.seller.submit(vouchers[-1], deadline_us=world.in_s(10))
     assert answer.verdict is Verdict.ACCEPTED
     assert await world.seller.balance() == 3
@@ -242,7 +244,7 @@ async def test_vouchers_over_a_hold_name_parents_that_the_payee_knows(world: Wor
     await world.buyer.pay(SELLER.public_key, 1, digest=DIGEST, deadline_us=world.in_s(10))
     assert await parents() == first
     await world.clock.advance(VOUCHER_PARENTS_S)
-    world.node.away = 1
+    world.node.offline = 1
     assert await parents() == first
     assert await parents() != first
 
@@ -329,7 +331,7 @@ async def test_voiding_outlasts_a_node_that_is_away(world: World) -> None:
     """It is asked again; an answer that is lost voids the number once."""
     record = await world.transfer()
     sequence = int(record["sequence"])
-    world.node.away, world.node.lost_answers = 3, 1
+    world.node.offline, world.node.lost_answers = 3, 1
     await world.patiently(world.buyer.void(sequence))
     assert world.node.ledger.next_sequence(TREASURY.public_key) == sequence + 1
     assert len({bytes(each) for each in world.node.submitted}) == 1
@@ -338,6 +340,6 @@ async def test_voiding_outlasts_a_node_that_is_away(world: World) -> None:
 async def test_voiding_gives_up_on_a_node_that_stays_away(world: World) -> None:
     """Then nothing was voided, and the error says so."""
     record = await world.transfer()
-    world.node.away = 10_000
-    with pytest.raises(LedgerAwayError):
+    world.node.offline = 10_000
+    with pytest.raises(LedgerUnavailableError):
         await world.patiently(world.buyer.void(int(record["sequence"])))

@@ -10,7 +10,14 @@ from ledger_core import InputError, Kind, RefusedError, Verdict
 from tangleway.negotiation import DialogueState, Service
 from tangleway.node import Transaction
 from tangleway.records import FinishedSession
-from tangleway.runtime import Entry, LedgerAwayError, PaymentRefusedError, Runtime, Wallet, settle
+from tangleway.runtime import (
+    Entry,
+    LedgerUnavailableError,
+    PaymentRefusedError,
+    Runtime,
+    Wallet,
+    settle,
+)
 from tangleway.runtime.debts import DEBT_NOTE
 from tangleway.runtime.discovery import public_id
 from tangleway.runtime.ledger.wallet import ACCOUNT_NOTE
@@ -137,18 +144,18 @@ async def test_never_more_than_was_paid(town: Town, amount: int) -> None:
 
 async def test_a_node_that_is_away_gets_it_later(town: Town) -> None:
     """The operator is told so at once; a restart meanwhile makes neither two of it nor none."""
-    town.ledger.away = 10_000
+    town.ledger.offline = 10_000
 
     async def asks(refunds: Refunds, entry: Entry, runtime: Runtime) -> None:
         with pytest.raises(
-            LedgerAwayError, match="tokens will be refunded automatically when it does"
+            LedgerUnavailableError, match="tokens will be refunded automatically when it does"
         ):
             await refunds.give_back(entry, 10, within_s=WITHIN_S)
         with pytest.raises(RefusedError, match="which is possible only once"):
             await refunds.give_back(entry, 10, within_s=WITHIN_S)
 
     await refunding(town, asks)
-    town.ledger.away = 0
+    town.ledger.offline = 0
 
     await refunding(town, until_given_back)
     await refunding(town, until_given_back)

@@ -374,7 +374,7 @@ async def test_a_toll_is_given_back_once(town: Town, trouble: str) -> None:
                 await session.pay()
                 while town.balance("anna") < GRANT or not backup:
                     await town.clock.sleep(0.1)
-            town.ledger.away = 0
+            town.ledger.offline = 0
 
     async def restarts() -> None:
         async with open_shop(town, gate()) as shop:
