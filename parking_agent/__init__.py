@@ -12,7 +12,7 @@ access through a barrier:
 - *drivers*: `parking_agent.drivers`: one interface, a simulated barrier, drivers for real ones, and
   vehicle sensors (`VehiclePresence` stores a sensor's messages);
 - *operators*: an `OperatorCommand` for a running site, its `Reply`, and the socket that receives
-  commands (`door_of`);
+  commands (`operator_socket_path`);
 - *settings*: `ParkingSettings`, `TollSettings`;
 - *agents*: `parking_agent.agent` for car parks, with the decisions during a sale in
   `parking_agent.parking_seller`, and `parking_agent.toll` for toll gates.

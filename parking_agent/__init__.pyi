@@ -51,6 +51,7 @@ from .old_names.aliases import (
     Order as Order,
     TollPassage as TollPassage,
     UnknownPassageError as UnknownPassageError,
+    door_of as door_of,
 )
 from .operator_console import (
     ALL_BARRIERS as ALL_BARRIERS,
@@ -58,7 +59,7 @@ from .operator_console import (
     OperatorCommand as OperatorCommand,
     Reply as Reply,
     Verb as Verb,
-    door_of as door_of,
+    operator_socket_path as operator_socket_path,
 )
 from .policy import (
     ParkingPricing as ParkingPricing,

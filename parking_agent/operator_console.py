@@ -144,7 +144,7 @@ def check_barrier(name: str, known: Collection[str]) -> None:
         raise InputError(f"there is no barrier {name!r}: choose {names}")
 
 
-def door_of(site: ParkingSettings | TollSettings) -> Path:
+def operator_socket_path(site: ParkingSettings | TollSettings) -> Path:
     """Return the path of a site's operator socket.
 
     It is in `operator_folder`, or next to the journal.

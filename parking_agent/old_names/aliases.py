@@ -1,7 +1,7 @@
 """The names that earlier releases have offered for today's classes."""
 
 from parking_agent.errors import UnknownCrossingError
-from parking_agent.operator_console import OperatorCommand
+from parking_agent.operator_console import OperatorCommand, operator_socket_path
 from parking_agent.stays import AntiPassback
 from parking_agent.toll_seller import TollCrossing
 from tangleway.runtime import PlaceState, PlaceTakenError
@@ -12,3 +12,4 @@ Inside = AntiPassback
 Order = OperatorCommand
 TollPassage = TollCrossing
 UnknownPassageError = UnknownCrossingError
+door_of = operator_socket_path

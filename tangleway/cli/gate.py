@@ -17,7 +17,7 @@ from typer import Argument, Option
 
 from ledger_core import Currency, InputError, currency_in_use, format_money, format_sum
 from ledger_core.units import US_PER_S
-from parking_agent import ALL_BARRIERS, OperatorCommand, Reply, door_of
+from parking_agent import ALL_BARRIERS, OperatorCommand, Reply, operator_socket_path
 from tangleway.cli.arguments.options import Json, user_name
 from tangleway.cli.files.network_currency import adopt_currency, settings_currency
 from tangleway.cli.processes import settings_class
@@ -238,11 +238,13 @@ def _socket(config: Path) -> Path:
     """Return the operator socket of a car park, a toll gate, or the car park of a whole site."""
     layout = whole_site(config)
     if layout is not None and "car_park" in layout.sellers:
-        return door_of(layout.load("car_park", settings_class("parking")))
+        return operator_socket_path(layout.load("car_park", settings_class("parking")))
     table = layout.table if layout else read_table(config)
     if "outlets" in table:
         raise InputError(f"{config} is a charging site: use tangleway site instead of gate")
-    return door_of(load(config, settings_class("parking" if "bays" in table else "toll")))
+    return operator_socket_path(
+        load(config, settings_class("parking" if "bays" in table else "toll"))
+    )
 
 
 def _reason_or_ask(reason: str) -> str:

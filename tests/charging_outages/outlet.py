@@ -32,7 +32,7 @@ from tests.support.modbus.modbus_site import Wires
 from tests.support.ocpp import ocpp_site
 from tests.support.ocpp.charge_point import ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
-from tests.support.ocpp.memory_link import Door, Street
+from tests.support.ocpp.memory_link import Endpoint, Street
 
 START_FEE = 100_000
 """[base units]"""
@@ -230,8 +230,8 @@ class OcppOutlet(Outlet):
 
     def shared_parts(self, clock, log):
         shared = SharedParts()
-        self.door = Door(ocpp_site.URL, clock=clock, log=log)
-        self.street.open(shared.part(("ocpp listener", ocpp_site.URL), lambda: self.door))
+        self.endpoint = Endpoint(ocpp_site.URL, clock=clock, log=log)
+        self.street.open(shared.part(("ocpp listener", ocpp_site.URL), lambda: self.endpoint))
         return shared
 
     def lives(self):
@@ -246,7 +246,7 @@ class OcppOutlet(Outlet):
         self.street.shut()
 
     async def reconnect(self):
-        self.street.open(self.door)
+        self.street.open(self.endpoint)
 
     def cut_from_site(self):
         self.street.shut()

@@ -156,16 +156,16 @@ class Street:
             await phone.until("Receipt")
         return time.monotonic() - began_s
 
-    async def buy_during_flood(self, door, habits, *, connections, seconds):
+    async def buy_during_flood(self, endpoint, habits, *, connections, seconds):
         """Buy again and again; then check memory, logs and money."""
         purchases = {"ocpp": self.station_boots_and_car_buys, "kiosk": self.visitor_buys}
-        buy = purchases.get(door, self.car_buys)
+        buy = purchases.get(endpoint, self.car_buys)
         quiet_s = await buy()
-        target = self.bank.node.pid if door == "node" else self._started[TARGETS[door]].pid
+        target = self.bank.node.pid if endpoint == "node" else self._started[TARGETS[endpoint]].pid
         before_mb = peak_memory_mb(target)
 
-        key = self.bank.node.node_key if door == "node" else SITE_KEY.public_key
-        arguments = (self.ports[door], key.hex(), connections, seconds, *habits)
+        key = self.bank.node.node_key if endpoint == "node" else SITE_KEY.public_key
+        arguments = (self.ports[endpoint], key.hex(), connections, seconds, *habits)
         flood = await self.start("flood", "tests.integration.flood", *arguments)
         times_s, memory_mb = [], []
         while flood.poll() is None:
@@ -174,7 +174,7 @@ class Street:
 
         assert flood.returncode == 0, (self.folder / "flood.log").read_text()
         print(  # noqa: T201  (the figures of the manual)
-            f"\n{door}: {flood.stdout.readline().strip()} requests;"
+            f"\n{endpoint}: {flood.stdout.readline().strip()} requests;"
             f" {len(times_s)} purchases, quiet {quiet_s:.2f} s,"
             f" median {median(times_s):.2f} s, slowest {max(times_s):.2f} s; memory {before_mb} MB,"
             f" halfway {memory_mb[len(memory_mb) // 2]} MB, at the end {memory_mb[-1]} MB"
@@ -200,7 +200,7 @@ def peak_memory_mb(pid):
 async def open_street(folder, server_program, *, has_kiosk, other_places=()):
     async with mosquitto(server_program("mosquitto"), folder, free_port()) as broker:
         with live_node(folder / "node", settings=AS_NEW_LEDGERS) as node, ExitStack() as processes:
-            ports = {door: free_port() for door in ("site", "ocpp", "kiosk")}
+            ports = {endpoint: free_port() for endpoint in ("site", "ocpp", "kiosk")}
             ports["node"] = int(node.endpoint.rpartition(":")[2])
             grants = [Grant(each.public_key, STAKE.most) for each in ACCOUNTS]
             bank = await Bank.open(node, others=grants)

@@ -44,8 +44,11 @@ async def closing_broker(forbidden: bytes) -> AsyncIterator[str]:
         writer.close()
         requests.close()
 
-    async with embedded_broker() as url, await asyncio.start_server(serve, "127.0.0.1", 0) as door:
-        yield f"mqtt://anna@127.0.0.1:{door.sockets[0].getsockname()[1]}"
+    async with (
+        embedded_broker() as url,
+        await asyncio.start_server(serve, "127.0.0.1", 0) as endpoint,
+    ):
+        yield f"mqtt://anna@127.0.0.1:{endpoint.sockets[0].getsockname()[1]}"
 
 
 @pytest.fixture

@@ -49,20 +49,22 @@ HABITS = {
 
 async def test_purchases_go_on_during_a_short_flood_at_each_port(tmp_path, server_program):
     async with open_street(tmp_path, server_program, has_kiosk=True) as street:
-        for door, habits in HABITS.items():
-            await street.buy_during_flood(door, habits, connections=300, seconds=1)
+        for endpoint, habits in HABITS.items():
+            await street.buy_during_flood(endpoint, habits, connections=300, seconds=1)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("door", HABITS)
+@pytest.mark.parametrize("endpoint", HABITS)
 async def test_purchases_go_on_during_a_flood_of_a_thousand_connections(
-    tmp_path, server_program, door
+    tmp_path, server_program, endpoint
 ):
     seconds = float(os.environ.get("FLOOD_S", "60"))
     async with open_street(
-        tmp_path, server_program, has_kiosk=door == "kiosk", other_places=OTHER_PLACES
+        tmp_path, server_program, has_kiosk=endpoint == "kiosk", other_places=OTHER_PLACES
     ) as street:
-        await street.buy_during_flood(door, HABITS[door], connections=1_000, seconds=seconds)
+        await street.buy_during_flood(
+            endpoint, HABITS[endpoint], connections=1_000, seconds=seconds
+        )
 
 
 def memory_mb(pid):

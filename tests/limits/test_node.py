@@ -179,10 +179,10 @@ def is_open(connection: socket.socket) -> bool:
     return False
 
 
-async def fund(door, flood) -> None:
+async def fund(endpoint, flood) -> None:
     """Give each of the flood's keys some base units: far less than a stake."""
     payments = [pay(EVE, key(each), sequence=each, amount=100) for each in range(flood.keys)]
-    assert set((await submit(door.node, payments)).verdicts) == {Verdict.ACCEPTED}
+    assert set((await submit(endpoint.node, payments)).verdicts) == {Verdict.ACCEPTED}
 
 
 def lent_to(flood) -> int:
@@ -203,11 +203,11 @@ async def accepted_of(flood, send) -> int:
 @repeated(limits.FREE_ACCOUNTS, limits.STAKE, short=50)
 async def test_new_accounts(flood, tmp_path) -> None:
     fresh = map(key, range(-1, -2 * flood.times, -1))
-    async with metered(tmp_path, accounts_per_day=2 + flood.keys + 10) as door:
-        await fund(door, flood)
+    async with metered(tmp_path, accounts_per_day=2 + flood.keys + 10) as endpoint:
+        await fund(endpoint, flood)
 
         async def open_account(payer, sequence):
-            return await door.send(pay(payer, next(fresh), sequence=sequence))
+            return await endpoint.send(pay(payer, next(fresh), sequence=sequence))
 
         assert await accepted_of(flood, open_account) == 10 + lent_to(flood)
         assert await open_account(BEN, 0) is Verdict.ACCEPTED
@@ -215,29 +215,33 @@ async def test_new_accounts(flood, tmp_path) -> None:
 
 @repeated(limits.FREE_HOLDS, short=50)
 async def test_small_holds(flood, tmp_path) -> None:
-    async with metered(tmp_path, open_holds=10) as door:
-        await fund(door, flood)
+    async with metered(tmp_path, open_holds=10) as endpoint:
+        await fund(endpoint, flood)
 
-        accepted = await accepted_of(flood, lambda *signer: door.send(held(*signer)))
+        accepted = await accepted_of(flood, lambda *signer: endpoint.send(held(*signer)))
         assert accepted == 10 + lent_to(flood)
-        assert await door.send(held(BEN, 0)) is Verdict.ACCEPTED
+        assert await endpoint.send(held(BEN, 0)) is Verdict.ACCEPTED
 
 
 @repeated(limits.STAKED_HOLDS, short=50)
 async def test_small_holds_with_one_stake_for_hours(flood, tmp_path, monkeypatch) -> None:
     """Eve tries once a minute. After each hold, she passes her money on to her next key."""
     monkeypatch.setattr(stakes, "STAKED_HOLDS", limits.STAKED_HOLDS._replace(most=3))
-    async with metered(tmp_path, open_holds=0) as door:
-        ledger, payer = door.node._ledger, EVE
+    async with metered(tmp_path, open_holds=0) as endpoint:
+        ledger, payer = endpoint.node._ledger, EVE
 
         def wait_a_minute():
-            door.clock.now_us += MINUTE_US
-            door.node.gate.check()  # Otherwise the node takes it for an outage.
+            endpoint.clock.now_us += MINUTE_US
+            endpoint.node.gate.check()  # Otherwise the node takes it for an outage.
 
         async def send(build, issuer, target, amount):
-            fields = {"target": target.public_key, "amount": amount, "issued_at": door.clock.now_us}
+            fields = {
+                "target": target.public_key,
+                "amount": amount,
+                "issued_at": endpoint.clock.now_us,
+            }
             sequence = ledger.next_sequence(issuer.public_key)
-            return await door.send(signed(build, issuer, sequence=sequence, **fields))
+            return await endpoint.send(signed(build, issuer, sequence=sequence, **fields))
 
         for owner in flood.owners():
             wait_a_minute()
@@ -258,37 +262,37 @@ async def test_small_holds_with_one_stake_for_hours(flood, tmp_path, monkeypatch
 async def test_holds_of_accounts_that_a_till_has_paid(flood, tmp_path, monkeypatch) -> None:
     """Ann is the till. Ben's kiosk pays for a stay, which returns the rest to a new account."""
     monkeypatch.setattr(period_stakes, "STAKE", limits.STAKE._replace(most=1_000))
-    async with metered(tmp_path, open_holds=0, accounts_per_day=2) as door:
+    async with metered(tmp_path, open_holds=0, accounts_per_day=2) as endpoint:
         for owner in range(flood.keys):
-            await door.send(pay(ANN, key(owner), sequence=2 + owner, amount=100))
+            await endpoint.send(pay(ANN, key(owner), sequence=2 + owner, amount=100))
 
-        accepted = await accepted_of(flood, lambda *signer: door.send(held(*signer)))
+        accepted = await accepted_of(flood, lambda *signer: endpoint.send(held(*signer)))
         assert accepted == (8 if flood.keys == 1 else min(flood.times, limits.LENT_STAKES.most))
 
         stay = key(-1)
         records = pay(BEN, stay, amount=500), held(stay, 0), pay(stay, key(-2), sequence=1)
         for record in (*records, held(BEN, 1)):
-            assert await door.send(record) is Verdict.ACCEPTED
-        assert await door.send(held(key(-2), 0)) is Verdict.BUSY
+            assert await endpoint.send(record) is Verdict.ACCEPTED
+        assert await endpoint.send(held(key(-2), 0)) is Verdict.BUSY
 
 
 @repeated(limits.FREE_PAYLOAD_BYTES, short=50)
 async def test_payloads(flood, tmp_path) -> None:
-    async with metered(tmp_path, payload_bytes_per_day=10_000) as door:
-        await fund(door, flood)
+    async with metered(tmp_path, payload_bytes_per_day=10_000) as endpoint:
+        await fund(endpoint, flood)
 
-        assert await accepted_of(flood, door.store) == 10
-        assert await door.store(BEN, 0) is Verdict.ACCEPTED
+        assert await accepted_of(flood, endpoint.store) == 10
+        assert await endpoint.store(BEN, 0) is Verdict.ACCEPTED
 
 
 @repeated(limits.DISK_KEPT_FREE, short=50)
 async def test_payloads_on_a_small_disk(flood, tmp_path) -> None:
-    async with metered(tmp_path) as door:
-        door.spare_bytes = 10_000
-        await fund(door, flood)
+    async with metered(tmp_path) as endpoint:
+        endpoint.spare_bytes = 10_000
+        await fund(endpoint, flood)
 
-        assert 0 < await accepted_of(flood, door.store) <= 10
-        assert await door.send(pay(BEN, ANN)) is Verdict.ACCEPTED
+        assert 0 < await accepted_of(flood, endpoint.store) <= 10
+        assert await endpoint.send(pay(BEN, ANN)) is Verdict.ACCEPTED
 
 
 @repeated(limits.FULL_DISK_RECORDS, short=50)
@@ -296,19 +300,19 @@ async def test_payments_on_a_nearly_full_disk(flood, tmp_path, monkeypatch) -> N
     """An account with money still pays, a seller without any closes a hold, and room ends it."""
     monkeypatch.setattr(stakes, "FULL_DISK_RECORDS", limits.FULL_DISK_RECORDS._replace(most=10))
     monkeypatch.setattr(stakes, "RECOUNT_RECORDS", 1)
-    async with metered(tmp_path) as door:
-        await fund(door, flood)
-        door.is_disk_nearly_full = True
+    async with metered(tmp_path) as endpoint:
+        await fund(endpoint, flood)
+        endpoint.is_disk_nearly_full = True
 
         async def pay_eve(payer, sequence):
-            return await door.send(pay(payer, EVE, sequence=sequence))
+            return await endpoint.send(pay(payer, EVE, sequence=sequence))
 
         assert await accepted_of(flood, pay_eve) == 10 + lent_to(flood)
         purchase = signed(hold, BEN, target=key(0).public_key, amount=50_000, sequence=0)
         for record in (purchase, signed(release, key(0), hold_id=id_of(purchase))):
-            assert await door.send(record) is Verdict.ACCEPTED
+            assert await endpoint.send(record) is Verdict.ACCEPTED
 
         sequence = 10 if flood.keys == 1 else 1
         assert await pay_eve(key(0), sequence) is Verdict.BUSY
-        door.is_disk_nearly_full = False
+        endpoint.is_disk_nearly_full = False
         assert await pay_eve(key(0), sequence) is Verdict.ACCEPTED

@@ -16,7 +16,7 @@ from ledger_core.units import US_PER_S
 from tangleway.runtime import DevicePorts, SellerSessions
 from tangleway.wallet import encode_address
 from tests.support.ocpp.charge_point import CONNECTION_S, ChargePoint
-from tests.support.ocpp.memory_link import Door, Street
+from tests.support.ocpp.memory_link import Endpoint, Street
 from tests.support.ocpp.ocpp_site import URL
 from tests.support.ocpp.plug import Plug
 from tests.support.patience import beside
@@ -143,8 +143,10 @@ async def open_station_site(town: Town, station: ReaderStation) -> AsyncIterator
     )
     async with town.runtime(settings, "charger") as runtime:
         shared, log = SharedParts(), structlog.get_logger()
-        door = shared.part(("ocpp listener", URL), lambda: Door(URL, clock=town.clock, log=log))
-        station.street.open(door)
+        endpoint = shared.part(
+            ("ocpp listener", URL), lambda: Endpoint(URL, clock=town.clock, log=log)
+        )
+        station.street.open(endpoint)
         ports = DevicePorts(clock=town.clock, random=runtime.random, journal=runtime.journal)
         seller = ChargingSeller(settings, ports, account=key_of("mill").public_key, shared=shared)
         await seller.open()

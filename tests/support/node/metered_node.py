@@ -31,7 +31,7 @@ DAY_US = 86_400_000_000
 
 
 @dataclass
-class Door:
+class Endpoint:
     """A node with a meter, and a disk whose free space a test sets."""
 
     node: Node
@@ -54,9 +54,9 @@ class Door:
 
 
 @asynccontextmanager
-async def metered(path: Path, **limits: int) -> AsyncIterator[Door]:
+async def metered(path: Path, **limits: int) -> AsyncIterator[Endpoint]:
     """Run a node at which Eve and Ben have two stakes each; Ann's next number is 2."""
-    clock, door = HandClock(), None
+    clock, endpoint = HandClock(), None
     async with opened(path, clock) as state:
         with notary_of(state, path, clock=clock) as notary:
             stakes = StakeMeter(
@@ -64,8 +64,8 @@ async def metered(path: Path, **limits: int) -> AsyncIterator[Door]:
                 LimitSettings(**limits),
                 lookups=state.lookups,
                 clock=clock,
-                spare_bytes=lambda: door.spare_bytes,
-                is_disk_nearly_full=lambda: door is not None and door.is_disk_nearly_full,
+                spare_bytes=lambda: endpoint.spare_bytes,
+                is_disk_nearly_full=lambda: endpoint is not None and endpoint.is_disk_nearly_full,
             )
             node = Node(
                 state,
@@ -75,11 +75,11 @@ async def metered(path: Path, **limits: int) -> AsyncIterator[Door]:
                 random=random.Random(1),
                 stakes=stakes,
             )
-            door = Door(node, clock)
+            endpoint = Endpoint(node, clock)
             for number, payee in enumerate((EVE, BEN)):
                 paid = pay(ANN, payee, sequence=number, amount=2 * STAKE.most)
-                assert await door.send(paid) is Verdict.ACCEPTED
-            yield door
+                assert await endpoint.send(paid) is Verdict.ACCEPTED
+            yield endpoint
 
 
 def held(payer: KeyPair, sequence: int, *, amount: int = 1) -> Records:

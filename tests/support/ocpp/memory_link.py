@@ -1,6 +1,6 @@
 """The way between scripted stations and a site, in memory: no socket, and all of it virtual time.
 
-A site's drivers take their listener from what they share, so `Door` stands where the socket would
+A site's drivers take their listener from what they share, so `Endpoint` stands where the socket would
 be. Stations know the `Street` alone, which stays when the site's agent has to start again.
 """
 
@@ -62,32 +62,32 @@ class Street:
     """Where stations find their site, as long as its agent lives."""
 
     def __init__(self):
-        self.door = None
+        self.endpoint = None
         self._opened = asyncio.Event()
 
-    def open(self, door):
+    def open(self, endpoint):
         """Let stations in at a new door: the site's agent has started."""
-        self.door = door
+        self.endpoint = endpoint
         self._opened.set()
 
     def shut(self):
         """Lose all connections: the agent has gone."""
-        self.door, door = None, self.door
+        self.endpoint, endpoint = None, self.endpoint
         self._opened.clear()
-        if door is not None:
-            door.cut()
+        if endpoint is not None:
+            endpoint.cut()
 
     async def dial(self, identity, subprotocol):
         """Return a station's end of a connection; while nobody listens, wait for the site."""
         while True:
             await self._opened.wait()
-            if self.door is not None and (line := self.door.admit(identity, subprotocol)):
+            if self.endpoint is not None and (line := self.endpoint.admit(identity, subprotocol)):
                 return line
-            if self.door is not None:
-                await self.door.joined.wait()
+            if self.endpoint is not None:
+                await self.endpoint.joined.wait()
 
 
-class Door:
+class Endpoint:
     """What stations call at, as `charger_agent.drivers.ocpp.listener.StationListener` is."""
 
     def __init__(self, url, *, clock, log):

@@ -1,7 +1,7 @@
 """Whole paid sessions in virtual time: a site's live agent, cars, a ledger, scripted stations.
 
 Agents, client and node are those of `scenarios.simulation`, and the site's OCPP driver is the real
-one; only the listener is `street.Door`. The site has an outlet for each station. The first car goes
+one; only the listener is `street.Endpoint`. The site has an outlet for each station. The first car goes
 to a neighbour's plain station, where there is one, and the other to the station with the habit.
 """
 
@@ -19,7 +19,7 @@ from tests.support.chargers.virtual_site import (
     site_scenario,
     virtual_loop,
 )
-from tests.support.ocpp.memory_link import Door, Street
+from tests.support.ocpp.memory_link import Endpoint, Street
 
 URL = "ws://127.0.0.1:9/ocpp"
 """Where the stations call; nothing ever listens there."""
@@ -99,7 +99,7 @@ class Bench(VirtualSite):
         AT_SITE.set(True)
         shared = SharedParts()
         self.street.open(
-            shared.part(("ocpp listener", URL), lambda: Door(URL, clock=clock, log=log))
+            shared.part(("ocpp listener", URL), lambda: Endpoint(URL, clock=clock, log=log))
         )
         return shared
 

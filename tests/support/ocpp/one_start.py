@@ -15,7 +15,7 @@ from tests.support.kiosk.cables import MILL
 from tests.support.kiosk.town_kiosk import TownKiosk, town_kiosk
 from tests.support.ocpp.charge_point import CONNECTION_S, ChargePoint
 from tests.support.ocpp.charging_station import ChargingStation
-from tests.support.ocpp.memory_link import Door, Street
+from tests.support.ocpp.memory_link import Endpoint, Street
 from tests.support.ocpp.ocpp_site import DRIVERS, URL
 from tests.support.ocpp.scripted_station import US_PER_S
 from tests.support.patience import beside
@@ -154,8 +154,8 @@ async def open_kerb(town: Town, monkeypatch, kind, **options):
     kerb = Kerb(town, kind, msgspec.structs.replace(MILL, outlets=(outlet,)))
 
     def listener(url, *, clock, log, **_):
-        kerb.street.open(Door(url, clock=clock, log=log))
-        return kerb.street.door
+        kerb.street.open(Endpoint(url, clock=clock, log=log))
+        return kerb.street.endpoint
 
     monkeypatch.setattr("charger_agent.drivers.ocpp.charger.StationListener", listener)
     monkeypatch.setattr("tests.support.ocpp.memory_link.LATENCY_S", 0)

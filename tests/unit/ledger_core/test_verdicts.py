@@ -27,7 +27,7 @@ from tests.support.ledger.world import (
     id_of,
 )
 
-DOOR = [
+ENDPOINT = [
     Verdict.RATE_LIMITED,
     Verdict.BUSY,
     Verdict.PAYLOAD_MISMATCH,
@@ -181,14 +181,14 @@ def test_others_get_their_verdict(subject: Subject) -> None:
 
 def test_every_verdict_has_a_row() -> None:
     """Whatever the ledger can say stands in the table above."""
-    assert {verdict for verdict, _, _ in ROWS} == set(Verdict) - set(DOOR)
+    assert {verdict for verdict, _, _ in ROWS} == set(Verdict) - set(ENDPOINT)
 
 
 def test_numbers_are_fixed() -> None:
     """Numbers go over the wire: they count from 0 in order of precedence, the door's last."""
     assert [verdict.value for verdict in Verdict] == list(range(23))
     assert [verdict for verdict, _ in RULES] == list(Verdict)[2:-4]
-    assert list(Verdict)[-4:] == DOOR
+    assert list(Verdict)[-4:] == ENDPOINT
 
 
 WORST = OfferConditions(

@@ -125,7 +125,7 @@ async def test_money_on_hold_is_asked_for_until_it_comes(town: Town) -> None:
             )
             await runtime.wallet.submit(hold)
         await town.clock.sleep(61)
-        town.ledger.door = [late]
+        town.ledger.endpoint = [late]
         for balance in (GRANT - 500, GRANT):
             await reclaim_lost_holds(runtime)
             assert town.balance("anna") == balance

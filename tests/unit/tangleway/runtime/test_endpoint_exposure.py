@@ -37,15 +37,19 @@ def site(listen: str = "ws://0.0.0.0:9016/ocpp", **options: str) -> ChargerSetti
 )
 def test_an_open_door_beyond_the_machine_has_advice(settings, advice):
     """It names the line that shuts the door; on this machine all stays as simple as it is."""
-    reported = [door for door in exposed_endpoints(settings) if door.advice]
+    reported = [endpoint for endpoint in exposed_endpoints(settings) if endpoint.advice]
     assert bool(reported) == bool(advice)
-    assert all(advice in door.warning and door.name in door.warning for door in reported)
+    assert all(
+        advice in endpoint.warning and endpoint.name in endpoint.warning for endpoint in reported
+    )
     assert "secret" not in repr(exposed_endpoints(settings))
 
 
 def test_all_doors_of_a_site_are_named():
     """Partners, broker, devices, stations and the operator's commands."""
-    names = [door.name for door in (*exposed_endpoints(site()), *exposed_endpoints(car_park()))]
+    names = [
+        endpoint.name for endpoint in (*exposed_endpoints(site()), *exposed_endpoints(car_park()))
+    ]
     assert names == [
         *("partners", "adverts and telemetry", "station CP1"),
         *("partners", "adverts and telemetry", "tangleway gate"),
@@ -65,7 +69,7 @@ def test_all_doors_of_a_site_are_named():
 def test_a_car_that_can_be_followed_is_told_so(host, telemetry, tells):
     """Whoever signs in at a broker on another machine sees where it is, password or not."""
     settings = car(broker=BrokerSettings(url=f"mqtts://joe:secret@{host}"), **telemetry)
-    reported = [door.warning for door in exposed_endpoints(settings) if door.advice]
+    reported = [endpoint.warning for endpoint in exposed_endpoints(settings) if endpoint.advice]
     assert publishes_telemetry(settings) is tells
     assert [' telemetry = "local"' in each for each in reported] == [True] * (
         tells and host == "hub"

@@ -91,7 +91,7 @@ async def test_another_program_on_the_same_key(ledger: MemoryLedger, teller: Tel
 
 async def test_it_does_not_sign_for_ever(ledger: MemoryLedger, teller: Teller) -> None:
     """When others are quicker each time, the payment is given up and nothing was paid."""
-    ledger.door = [Answer(Verdict.SEQUENCE_USED, None)] * SIGNINGS_MAX
+    ledger.endpoint = [Answer(Verdict.SEQUENCE_USED, None)] * SIGNINGS_MAX
     with pytest.raises(PaymentDeclinedError, match=r"SEQUENCE_USED.*try again") as caught:
         await teller.pay(TREASURY, BEN.public_key, 10)
     assert caught.value.verdict is Verdict.SEQUENCE_USED
@@ -120,7 +120,7 @@ async def test_a_refusal_after_a_lost_answer_is_looked_into(
 ) -> None:
     """A node that has pruned the payment takes it for a new one: nobody pays again for that."""
     ledger.lost_answers = 1
-    ledger.door = [Answer(Verdict.SEQUENCE_USED, None)]
+    ledger.endpoint = [Answer(Verdict.SEQUENCE_USED, None)]
     if is_pruned:
         monkeypatch.setattr(ledger, "history", AsyncMock(side_effect=PrunedError(first=9)))
     with pytest.raises(PaymentUnknownError, match="before you pay again"):
@@ -168,7 +168,7 @@ async def test_a_node_that_is_away(ledger: MemoryLedger, teller: Teller) -> None
 
 async def test_a_short_rush(ledger: MemoryLedger, teller: Teller) -> None:
     """Turned away at the door, the payment comes again when the node said."""
-    ledger.door = [BUSY, Answer(Verdict.RATE_LIMITED, None)]
+    ledger.endpoint = [BUSY, Answer(Verdict.RATE_LIMITED, None)]
     await teller.pay(TREASURY, ANN.public_key, 10)
     assert ledger.clock.slept == [0.5, 0.25]
     assert balances(ledger) == (SUPPLY - 10, 10, 0)
@@ -176,7 +176,7 @@ async def test_a_short_rush(ledger: MemoryLedger, teller: Teller) -> None:
 
 async def test_a_long_rush(ledger: MemoryLedger, teller: Teller) -> None:
     """Turned away time and again, nothing was paid, and the error says when to come back."""
-    ledger.door = [BUSY] * 1000
+    ledger.endpoint = [BUSY] * 1000
     with pytest.raises(NodeBusyError, match=r"Nothing was paid.*in 0.5 s") as caught:
         await teller.pay(TREASURY, ANN.public_key, 10)
     assert caught.value.retry_after_s == 0.5
@@ -186,7 +186,7 @@ async def test_a_long_rush(ledger: MemoryLedger, teller: Teller) -> None:
 async def test_a_rush_after_a_lost_answer(ledger: MemoryLedger, teller: Teller) -> None:
     """Once an answer got lost, a busy node leaves it open whether the payment was made."""
     ledger.lost_answers = 1
-    ledger.door = [BUSY] * 1000
+    ledger.endpoint = [BUSY] * 1000
     with pytest.raises(PaymentUnknownError):
         await teller.pay(TREASURY, ANN.public_key, 10)
 
@@ -224,7 +224,7 @@ async def test_refusals(
     ledger: MemoryLedger, teller: Teller, verdict: Verdict, advice: str
 ) -> None:
     """The ledger's word is named with what to do, and is not argued with."""
-    ledger.door = [Answer(verdict, None)]
+    ledger.endpoint = [Answer(verdict, None)]
     with pytest.raises(PaymentDeclinedError, match=rf"\({verdict.name}\): .*{advice}") as caught:
         await teller.pay(TREASURY, ANN.public_key, 1)
     assert caught.value.verdict is verdict

@@ -8,7 +8,7 @@ import pytest
 from ledger_core import KeyPair, Verdict, release
 from tangleway.basics.limits import STAKE
 from tangleway.node.server.stakes import PERIOD_US, SMALL_HOLD
-from tests.support.node.metered_node import DAY_US, EVE, Door, held, metered
+from tests.support.node.metered_node import DAY_US, EVE, Endpoint, held, metered
 from tests.support.node.street import ANN, BEN, id_of, pay, signed, submit
 
 ATTEMPTS = 1_000
@@ -18,63 +18,65 @@ def key(number: int) -> KeyPair:
     return KeyPair.from_seed(sha256(b"%d" % number).digest())
 
 
-async def open_without_stakes(door: Door, account: KeyPair) -> None:
+async def open_without_stakes(endpoint: Endpoint, account: KeyPair) -> None:
     """Let Eve pay an account, and keep too little to lend it a stake."""
     for payment in (pay(EVE, BEN, amount=STAKE.most), pay(EVE, account, sequence=1, amount=5)):
-        assert await door.send(payment) is Verdict.ACCEPTED
+        assert await endpoint.send(payment) is Verdict.ACCEPTED
 
 
 @pytest.mark.heavy
 async def test_one_key_opens_only_the_accounts_of_its_stake(tmp_path: Path) -> None:
-    async with metered(tmp_path, accounts_per_day=5) as door:
+    async with metered(tmp_path, accounts_per_day=5) as endpoint:
         opened_count = 0
         for number in range(ATTEMPTS):
-            verdict = await door.send(pay(EVE, key(number), sequence=opened_count))
+            verdict = await endpoint.send(pay(EVE, key(number), sequence=opened_count))
             assert verdict in (Verdict.ACCEPTED, Verdict.BUSY)
             opened_count += verdict is Verdict.ACCEPTED
 
         assert opened_count == 3 + 1, "the rest of the free ones; she has less than two stakes left"
-        assert await door.send(pay(BEN, key(-1))) is Verdict.ACCEPTED
-        assert await door.send(pay(EVE, BEN, sequence=opened_count)) is Verdict.ACCEPTED
+        assert await endpoint.send(pay(BEN, key(-1))) is Verdict.ACCEPTED
+        assert await endpoint.send(pay(EVE, BEN, sequence=opened_count)) is Verdict.ACCEPTED
 
 
 async def test_money_that_is_passed_on_is_no_new_stake(tmp_path: Path) -> None:
     """Each new account would open the next; an honest one may do so in the next period."""
-    async with metered(tmp_path, accounts_per_day=2) as door:
-        assert await door.send(pay(EVE, key(0), amount=2 * STAKE.most)) is Verdict.ACCEPTED
+    async with metered(tmp_path, accounts_per_day=2) as endpoint:
+        assert await endpoint.send(pay(EVE, key(0), amount=2 * STAKE.most)) is Verdict.ACCEPTED
         borrowing = pay(key(0), key(1), amount=2 * STAKE.most)
-        assert await door.send(borrowing) is Verdict.ACCEPTED
+        assert await endpoint.send(borrowing) is Verdict.ACCEPTED
         onward = pay(key(1), key(2), amount=2 * STAKE.most)
-        assert await door.send(onward) is Verdict.BUSY
-        door.clock.now_us += PERIOD_US
-        assert await door.send(onward) is Verdict.ACCEPTED
+        assert await endpoint.send(onward) is Verdict.BUSY
+        endpoint.clock.now_us += PERIOD_US
+        assert await endpoint.send(onward) is Verdict.ACCEPTED
 
 
 async def test_a_fresh_account_borrows_although_the_index_was_behind(tmp_path: Path) -> None:
-    async with metered(tmp_path, open_holds=0) as door:
-        door.node._indexer._count_max = 100  # as with a window of the usual size
-        await door.send(pay(BEN, key(0), amount=5))
-        assert await door.send(held(key(0), 0)) is Verdict.BUSY
-        assert await door.send(held(key(0), 0)) is Verdict.ACCEPTED
+    async with metered(tmp_path, open_holds=0) as endpoint:
+        endpoint.node._indexer._count_max = 100  # as with a window of the usual size
+        await endpoint.send(pay(BEN, key(0), amount=5))
+        assert await endpoint.send(held(key(0), 0)) is Verdict.BUSY
+        assert await endpoint.send(held(key(0), 0)) is Verdict.ACCEPTED
 
 
 async def test_nothing_is_lent_for_payloads(tmp_path: Path) -> None:
     """A till pays anybody, and would lend to a flood of them."""
-    async with metered(tmp_path, open_holds=0, payload_bytes_per_day=0) as door:
-        await door.send(pay(BEN, key(0), amount=5))
-        assert await door.store(key(0), 0) is Verdict.BUSY
-        assert await door.send(held(key(0), 0, amount=6)) is Verdict.INSUFFICIENT_FUNDS
-        assert await door.store(key(0), 0) is Verdict.BUSY, "although that number has a loan now"
-        assert await door.send(held(key(0), 0)) is Verdict.ACCEPTED
+    async with metered(tmp_path, open_holds=0, payload_bytes_per_day=0) as endpoint:
+        await endpoint.send(pay(BEN, key(0), amount=5))
+        assert await endpoint.store(key(0), 0) is Verdict.BUSY
+        assert await endpoint.send(held(key(0), 0, amount=6)) is Verdict.INSUFFICIENT_FUNDS
+        assert await endpoint.store(key(0), 0) is Verdict.BUSY, (
+            "although that number has a loan now"
+        )
+        assert await endpoint.send(held(key(0), 0)) is Verdict.ACCEPTED
 
 
 async def test_each_day_has_its_free_accounts(tmp_path: Path) -> None:
-    async with metered(tmp_path, accounts_per_day=3) as door:
-        await open_without_stakes(door, key(0))
-        assert await door.send(pay(key(0), key(1))) is Verdict.BUSY
-        door.clock.now_us += DAY_US
+    async with metered(tmp_path, accounts_per_day=3) as endpoint:
+        await open_without_stakes(endpoint, key(0))
+        assert await endpoint.send(pay(key(0), key(1))) is Verdict.BUSY
+        endpoint.clock.now_us += DAY_US
         for _ in range(2):  # After such a pause, the ledger's time follows with the second batch.
-            verdict = await door.send(pay(key(0), key(1), issued_at=door.clock.now_us))
+            verdict = await endpoint.send(pay(key(0), key(1), issued_at=endpoint.clock.now_us))
         assert verdict in (Verdict.ACCEPTED, Verdict.ALREADY_ACCEPTED)
 
 
@@ -82,60 +84,60 @@ async def test_each_day_has_its_free_accounts(tmp_path: Path) -> None:
 async def test_a_thousand_keys_get_only_the_holds_of_their_money(tmp_path: Path) -> None:
     """A fleet's real holds need no stake, and a small hold of an account with money gets one."""
     keys = [key(number) for number in range(ATTEMPTS)]
-    async with metered(tmp_path, open_holds=10) as door:
-        await submit(door.node, [pay(EVE, each, sequence=at) for at, each in enumerate(keys)])
-        verdicts = [await door.send(held(each, 0)) for each in keys]
+    async with metered(tmp_path, open_holds=10) as endpoint:
+        await submit(endpoint.node, [pay(EVE, each, sequence=at) for at, each in enumerate(keys)])
+        verdicts = [await endpoint.send(held(each, 0)) for each in keys]
         assert verdicts == [Verdict.ACCEPTED] * 11 + [Verdict.BUSY] * (ATTEMPTS - 11), (
             "Eve lends one"
         )
 
         fleet = [held(ANN, 2 + number, amount=SMALL_HOLD) for number in range(50)]
-        assert set((await submit(door.node, fleet)).verdicts) == {Verdict.ACCEPTED}
-        assert await door.send(held(BEN, 0)) is Verdict.ACCEPTED
+        assert set((await submit(endpoint.node, fleet)).verdicts) == {Verdict.ACCEPTED}
+        assert await endpoint.send(held(BEN, 0)) is Verdict.ACCEPTED
 
 
 async def test_closed_holds_make_room(tmp_path: Path) -> None:
-    async with metered(tmp_path, open_holds=1) as door:
-        await open_without_stakes(door, key(0))
+    async with metered(tmp_path, open_holds=1) as endpoint:
+        await open_without_stakes(endpoint, key(0))
         first, second = held(key(0), 0), held(key(0), 1)
-        assert [await door.send(each) for each in (first, second, first)] == [
+        assert [await endpoint.send(each) for each in (first, second, first)] == [
             Verdict.ACCEPTED,
             Verdict.BUSY,
             Verdict.ALREADY_ACCEPTED,
         ]
-        assert await door.send(signed(release, ANN, hold_id=id_of(first))) is Verdict.ACCEPTED
-        assert await door.send(second) is Verdict.ACCEPTED
+        assert await endpoint.send(signed(release, ANN, hold_id=id_of(first))) is Verdict.ACCEPTED
+        assert await endpoint.send(second) is Verdict.ACCEPTED
 
 
 async def test_nobody_uses_up_the_stake_of_another(tmp_path: Path) -> None:
     """Neither forged records nor copies of real ones count."""
-    async with metered(tmp_path, open_holds=0) as door:
+    async with metered(tmp_path, open_holds=0) as endpoint:
         first = held(BEN, 0)
-        assert await door.send(first) is Verdict.ACCEPTED
+        assert await endpoint.send(first) is Verdict.ACCEPTED
         for number in range(1, 20):
             forged = first.copy()
             forged["sequence"] = number
-            assert await door.send(forged) is Verdict.BUSY
-            assert await door.send(first) is Verdict.ALREADY_ACCEPTED
+            assert await endpoint.send(forged) is Verdict.BUSY
+            assert await endpoint.send(first) is Verdict.ALREADY_ACCEPTED
 
-        assert await door.send(held(BEN, 1)) is Verdict.ACCEPTED
-        assert await door.send(held(BEN, 2)) is Verdict.BUSY
+        assert await endpoint.send(held(BEN, 1)) is Verdict.ACCEPTED
+        assert await endpoint.send(held(BEN, 2)) is Verdict.BUSY
 
 
 async def test_payloads_beyond_the_free_ones_need_a_stake(tmp_path: Path) -> None:
-    async with metered(tmp_path, payload_bytes_per_day=3_000) as door:
-        verdicts = [await door.store(EVE, min(number, 5)) for number in range(ATTEMPTS)]
+    async with metered(tmp_path, payload_bytes_per_day=3_000) as endpoint:
+        verdicts = [await endpoint.store(EVE, min(number, 5)) for number in range(ATTEMPTS)]
         assert verdicts == [Verdict.ACCEPTED] * 5 + [Verdict.BUSY] * (ATTEMPTS - 5)
-        assert await door.store(BEN, 0) is Verdict.ACCEPTED
+        assert await endpoint.store(BEN, 0) is Verdict.ACCEPTED
 
 
 async def test_payloads_stop_before_the_disk_is_full(tmp_path: Path) -> None:
     """Payments go on, a repeated record gets its verdict, and free space ends the stop."""
-    async with metered(tmp_path) as door:
-        door.spare_bytes = 3_000
-        verdicts = [await door.store(EVE, number) for number in (0, 1, 2, 1)]
+    async with metered(tmp_path) as endpoint:
+        endpoint.spare_bytes = 3_000
+        verdicts = [await endpoint.store(EVE, number) for number in (0, 1, 2, 1)]
         assert verdicts == [*[Verdict.ACCEPTED] * 2, Verdict.BUSY, Verdict.ALREADY_ACCEPTED]
-        assert await door.send(pay(BEN, EVE)) is Verdict.ACCEPTED
+        assert await endpoint.send(pay(BEN, EVE)) is Verdict.ACCEPTED
 
-        door.clock.now_us += 1_000_000
-        assert await door.store(EVE, 2) is Verdict.ACCEPTED
+        endpoint.clock.now_us += 1_000_000
+        assert await endpoint.store(EVE, 2) is Verdict.ACCEPTED

@@ -238,7 +238,7 @@ async def test_the_fate_of_a_transfer(pair: Pair, way: str) -> None:
 async def test_a_busy_door_is_no_refusal(pair: Pair) -> None:
     """A record that is turned away comes back until it is judged."""
     record = await pair.sign_transfer()
-    pair.town.ledger.door = [Answer(Verdict.BUSY, None, retry_after_s=1.0)] * 3
+    pair.town.ledger.endpoint = [Answer(Verdict.BUSY, None, retry_after_s=1.0)] * 3
     outcome = await pair.town.play(pair.sells.collect(record.tobytes()))
     assert outcome.position is not None
 
@@ -249,7 +249,7 @@ async def test_a_voucher_waits_for_a_node_whose_clock_is_behind(pair: Pair) -> N
     voucher = await pair.buyer.voucher(
         hold_id=hold, amount=1, number=0, digest=bytes(32), valid_for_s=600
     )
-    pair.town.ledger.door = [Answer(Verdict.NOT_YET_VALID, None)] * 3
+    pair.town.ledger.endpoint = [Answer(Verdict.NOT_YET_VALID, None)] * 3
     outcome = await pair.town.play(pair.sells.collect(voucher.tobytes()))
     assert outcome.position is not None
 

@@ -133,7 +133,7 @@ async def test_a_long_outage_ends_in_an_error_that_keeps_the_record(world: World
 async def test_the_door_is_obeyed(world: World) -> None:
     """A record that is turned away comes back when it was told to, not before."""
     record = await world.transfer()
-    world.node.door = [
+    world.node.endpoint = [
         Answer(Verdict.RATE_LIMITED, None, retry_after_s=3.0),
         Answer(Verdict.BUSY, None, retry_after_s=2.0),
     ]
@@ -150,7 +150,7 @@ async def test_the_door_is_obeyed(world: World) -> None:
 async def test_the_door_may_stay_shut(world: World) -> None:
     """A record that is turned away beyond its deadline ends in an error that says so."""
     record = await world.transfer()
-    world.node.door = [Answer(Verdict.BUSY, None, retry_after_s=30.0)]
+    world.node.endpoint = [Answer(Verdict.BUSY, None, retry_after_s=30.0)]
     with pytest.raises(LedgerUnavailableError, match="BUSY"):
         await world.buyer.submit(record, deadline_us=world.in_s(10))
     assert await world.seller.balance() == 0

@@ -25,7 +25,7 @@ KEY = "4f43415f4f4354545f61646d696e5f74657374"
 
 
 @asynccontextmanager
-async def door(scheme="ws", **options):
+async def endpoint(scheme="ws", **options):
     """Let station CP1 in; yield where it calls, without its name."""
     shared = SharedParts()
     driver = load_driver("ocpp16")(
@@ -65,14 +65,14 @@ async def test_an_address_that_can_mean_one_station_is_its_own(path):
 
     lbbrhzn/ocpp issues 442 and 1414; 2.0.1, Part 4, 4.1: an identity knows no case.
     """
-    async with door() as url:
+    async with endpoint() as url:
         assert (await heartbeat(url + path))[0] == 3
 
 
 @pytest.mark.parametrize("offered", [["ocpp1.5", "ocpp1.6"], ["ocpp2.0.1", "ocpp1.6"]])
 async def test_one_version_in_common_is_enough(offered):
     """A station offers all that it speaks."""
-    async with door() as url:
+    async with endpoint() as url:
         assert (await heartbeat(f"{url}/CP1", subprotocols=offered))[0] == 3
 
 
@@ -80,7 +80,7 @@ async def test_one_version_in_common_is_enough(offered):
 async def test_a_key_is_sent_as_digits_or_bytes(secret):
     """OCA test case TC_085: HTTP Basic of security profile 1."""
     coded = base64.b64encode(b"CP1:" + secret).decode()
-    async with door(password=KEY) as url:
+    async with endpoint(password=KEY) as url:
         headers = {"Authorization": f"Basic {coded}"}
         assert (await heartbeat(f"{url}/CP1", additional_headers=headers))[0] == 3
 
@@ -117,5 +117,5 @@ async def test_the_suites_that_stations_may_have_alone_are_taken(suite, certifie
     client.check_hostname, client.verify_mode = False, ssl.CERT_NONE
     client.maximum_version = ssl.TLSVersion.TLSv1_2
     client.set_ciphers(suite)
-    async with door("wss", **certified) as url:
+    async with endpoint("wss", **certified) as url:
         assert (await heartbeat(f"{url}/CP1", ssl=client))[0] == 3
