@@ -11,7 +11,7 @@ import msgspec
 from ledger_core.units import US_PER_S
 from tangleway.buying import BOOKING_MAX_S
 from tangleway.negotiation import (
-    DEARER_MAX,
+    PRICE_FACTOR_MAX,
     START_PERCENT,
     DialogueState,
     Instant,
@@ -67,7 +67,7 @@ def expected_cost(terms: Terms, usage: Usage) -> int:
     return max(cost, min(terms.tariff.cost(late), terms.limits.amount_max))
 
 
-def is_dearer_than_offered(
+def costs_more_than_offered(
     memory: DialogueState, *, charge_s: int = 0, start_percent: int = 0
 ) -> bool:
     """Return whether a charge costs much more than the offer promised.
@@ -86,7 +86,7 @@ def is_dearer_than_offered(
     fair = share_of_price(terms, needed, memory.bill.usage)
     fee = start_fee(terms, reserved_s=memory.bill.usage.reserved_s)
     advance = start_max(terms, needed, percent=max(START_PERCENT, start_percent))
-    return memory.bill.total > DEARER_MAX * fair + advance + fee
+    return memory.bill.total > PRICE_FACTOR_MAX * fair + advance + fee
 
 
 def stay_cost_max(stay: DialogueState, now: Instant, *, left_s: float, speed: float) -> int | None:
@@ -115,7 +115,7 @@ def stay_cost_max(stay: DialogueState, now: Instant, *, left_s: float, speed: fl
 
     booked_s = min(inside_s, terms.limits.time_s_max)
     usage = Usage(time_s=booked_s, idle_s=inside_s - booked_s)
-    return agreements * DEARER_MAX * terms.tariff.cost(usage)
+    return agreements * PRICE_FACTOR_MAX * terms.tariff.cost(usage)
 
 
 def sells_enough(terms: Terms, usage: Usage) -> bool:

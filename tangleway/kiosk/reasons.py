@@ -90,7 +90,7 @@ class Reason(StrEnum):
     NEW_PRICE = translatable("this page was too old: check the price, then tap again")
     OLD_SCAN = translatable("this page is too old: scan your card again")
     SALE_IS_OVER = translatable("this purchase has ended: begin a new one")
-    DEARER = translatable("the price has changed: check the new one")
+    PRICE_CHANGED = translatable("the price has changed: check the new one")
     MORE_IS_DUE = translatable("more is due by now: check the new price")
     OVER_LIMIT = translatable(
         "this costs more than one purchase may: choose a shorter parking session"

@@ -41,7 +41,7 @@ whole. [base units]"""
 SHOWN_FEES = {ElementKind.FLAT, ElementKind.RESERVATION}
 """What a car pays besides, if the whole offer is the best one."""
 
-DEARER = 2
+PRICE_CHANGED = 2
 """How much more it pays for a slow delivery than the offer has made it look."""
 
 SLACK_S = 7
@@ -186,7 +186,7 @@ def fees_of(seller: AnySeller) -> int:
 
 def most_due(seller: AnySeller) -> float:
     """Return what a car may have paid to a charger. [base units]"""
-    return min(DEARER * (worth_of(seller) + AHEAD) + fees_of(seller), agreed_price(seller))
+    return min(PRICE_CHANGED * (worth_of(seller) + AHEAD) + fees_of(seller), agreed_price(seller))
 
 
 async def crowd(town: Town, script: Script) -> str | None:

@@ -76,7 +76,7 @@ async def test_power_flows_within_seconds_of_plugging_in(mill: Mill) -> None:
 
 
 async def test_at_most_buys_what_it_pays_for(mill: Mill) -> None:
-    """An order that is dearer than its limit is delivered as far as the money lasts."""
+    """An order that is more expensive than its limit is delivered as far as the money lasts."""
     await mill.plug(2)
     at_most = 200 * ENERGY_PRICE // 1_000
     async with mill.buyer(mill.card()) as anna:

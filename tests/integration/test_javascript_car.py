@@ -208,13 +208,13 @@ def test_it_refuses_altered_terms_bills_and_payments(car, number):
     bill, other_bill = random_bill(chance, terms), random_bill(chance, terms)
     good, other = (receipt_of(terms, each, is_packed=number > 1) for each in (bill, other_bill))
     *chunks, last = bill.chunks
-    dearer = Bill(chunks=(*chunks, replace(last, cost=last.cost + 1)))
+    more_expensive = Bill(chunks=(*chunks, replace(last, cost=last.cost + 1)))
     elsewhere = sessions.Conversation().says(SELLER, Propose(terms=replace(terms, place="2")))
     altered = {
         "message is forged": replace(good, propose=good.propose.replace(b"outlet 1", b"outlet 2")),
         "accepted other terms": replace(good, propose=elsewhere),
         "another bill": replace(good, meters=other.meters),
-        "wrong cost": receipt_of(terms, dearer, is_packed=False),
+        "wrong cost": receipt_of(terms, more_expensive, is_packed=False),
         "not the total": receipt_of(terms, bill, is_packed=False, overpaid=1),
         "was changed": replace(good, ledger=good.ledger.replace("index 1", "index 0")),
         "payment is for other terms": replace(good, ledger=sessions.SETTLED.ledger),

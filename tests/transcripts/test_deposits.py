@@ -108,10 +108,10 @@ def test_a_buyer_hands_it_over_before_it_sets_off() -> None:
 
 def test_a_deposit_that_can_not_be_is_not_paid() -> None:
     """A buyer that is asked for more than the tariff says goes elsewhere; nothing is at stake."""
-    dear = Confirm(
+    expensive = Confirm(
         terms_digest=TERMS_KEPT.digest(), deposit=msgspec.structs.replace(RESERVED, cost=60_001)
     )
-    scene = accepted_buyer(TERMS_KEPT) >> Receives(dear, reply_s=60) << Says(Cancel) << Ended
+    scene = accepted_buyer(TERMS_KEPT) >> Receives(expensive, reply_s=60) << Says(Cancel) << Ended
     assert scene << State.CANCELLED
     assert "deposit" in scene.memory.reason
 

@@ -178,7 +178,7 @@ def test_a_fee_for_data_that_begins_late() -> None:
 
 
 def test_a_stay_has_no_overstay_before_its_end() -> None:
-    """A car park cannot charge the dearer time from the first second on."""
+    """A car park cannot charge the more expensive time from the first second on."""
     terms = msgspec.structs.replace(TERMS, service=Service.PARK)
     scene = Transcript(buyer(Service.PARK)) >> Does("call", Needs(time_s=20_000))
     scene = scene >> Receives(Propose(terms=terms)) >> Does("accept")

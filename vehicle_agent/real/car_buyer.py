@@ -256,7 +256,7 @@ def _is_minimum_too_expensive(offer: PricedOffer, budget: CarBudget) -> bool:
 
 
 def _allowed_for(offer: PricedOffer, budget: CarBudget) -> int:
-    """Return the most that an offer may cost; raise an `OverLimitError` if it is too dear."""
+    """Return the most that an offer may cost; raise an `OverLimitError` if it is too expensive."""
     terms, left = offer.terms, budget.left()
     kwh_price = offer.planned_terms.tariff.price(ElementKind.ENERGY)
     if budget.kwh_price_max is not None and kwh_price > budget.kwh_price_max:

@@ -102,7 +102,7 @@ class ShownPrice(msgspec.Struct, frozen=True, kw_only=True):
         return msgspec.structs.replace(self, ready_by_us=ready_by_us, expected_wh=energy_wh)
 
 
-def is_dearer(tariff: Tariff, shown: Tariff, *, may_shift: bool = False) -> bool:
+def is_more_expensive(tariff: Tariff, shown: Tariff, *, may_shift: bool = False) -> bool:
     """Return whether any part of a tariff is more expensive than in the one shown.
 
     Args:

@@ -407,9 +407,9 @@ class SellerOffers:
             is_cut = debt > expected_debt and offer.terms.limits.amount_max >= at_most
             if terms.limits.amount_max <= reserved and not is_cut:
                 return offer
-            await buyer.decline(offer, Reason.DEARER)  # The debt is another one: ask again.
+            await buyer.decline(offer, Reason.PRICE_CHANGED)  # The debt is another one: ask again.
             expected_debt = debt
-        raise OfferRefusedError(Reason.DEARER)
+        raise OfferRefusedError(Reason.PRICE_CHANGED)
 
     async def request_offer(
         self, buyer: CardBuyer, order: PurchaseOrder, *, stay: str = ""

@@ -21,7 +21,7 @@ from tangleway.buying import (
 )
 from tangleway.kiosk.errors import KioskEmptyError, NotAsAgreedError
 from tangleway.kiosk.offers.own_debts import debt_to, owed_max, split_offer, unpaid_max
-from tangleway.kiosk.offers.quotes import ShownPrice, is_dearer
+from tangleway.kiosk.offers.quotes import ShownPrice, is_more_expensive
 from tangleway.kiosk.offers.seller_offers import SellerOffers
 from tangleway.kiosk.reasons import Reason, obstacle_of
 from tangleway.kiosk.sales.deferred_payments import DeferredPayments
@@ -112,7 +112,7 @@ class VisitorPurchases:
         if live.purchases.energy_wh:
             return NotAsAgreedError(Reason.AMOUNT_REACHED)
         if reserved >= quote.at_most:
-            return NotAsAgreedError(Reason.DEARER)
+            return NotAsAgreedError(Reason.PRICE_CHANGED)
         await save_changes(self._journal, live, too_little=reserved)
         return NotAsAgreedError(Reason.LOW_CARD)
 
@@ -190,8 +190,8 @@ class VisitorPurchases:
             return live.stop_reason
 
         # A car that leaves pays for a time that has grown since, within the limit that was shown.
-        if not quote.stay and is_dearer(offer.terms.tariff, quote.tariff, may_shift=True):
-            return Reason.DEARER
+        if not quote.stay and is_more_expensive(offer.terms.tariff, quote.tariff, may_shift=True):
+            return Reason.PRICE_CHANGED
 
         if plugged_us is None:
             return ""

@@ -1,5 +1,6 @@
 """Earlier names, which programs may still import from the package."""
 
+from tangleway.negotiation.exposure import PRICE_FACTOR_MAX
 from tangleway.negotiation.memory import DialogueState
 from tangleway.negotiation.messages import STAYS_ALL_THE_SAME, ReceiptMessage
 from tangleway.negotiation.seller import SellerDialogue
@@ -15,3 +16,4 @@ Fact = ExternalEvent
 INTERRUPTIONS = STAYS_ALL_THE_SAME | {"", "the seller has restarted"}
 """Reasons for the end of a delivery that neither side has chosen: a program or a connection has
 failed. A seller that restarts may send its last bill without a reason."""
+DEARER_MAX = PRICE_FACTOR_MAX

@@ -51,7 +51,7 @@ PRICING = Pricing(
     ],
 )
 def test_energy_follows_load_and_hour(load: float, hour: float, price: int) -> None:
-    """A busy site and a dear hour make energy dearer, and nothing else."""
+    """A busy site and a dear hour make energy more expensive, and nothing else."""
     tariff = present_tariff(PRICING, load=load, at_s=hour * 3_600)
     assert tariff.price(ElementKind.ENERGY) == price
     assert tariff.price(ElementKind.PARKING_TIME) == 6_000_000

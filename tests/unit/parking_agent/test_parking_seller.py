@@ -34,7 +34,7 @@ async def park() -> Park:
 
 
 async def test_offers_free_bays_only(park: Park) -> None:
-    """One after the other, each a little dearer, then none."""
+    """One after the other, each a little more expensive, then none."""
     _, first = park.agree(1)
     _, second = park.agree(2)
     assert (first.place, second.place) == ("bay-1", "bay-2")

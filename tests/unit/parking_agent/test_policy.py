@@ -44,7 +44,7 @@ PRICING = ParkingPricing(tariff=tariff(1_000, 3_000, flat=50), hours=(RUSH,))
 def test_time_follows_occupancy_and_hour(
     occupancy: float, hour: float, prices: tuple[int, int, int]
 ) -> None:
-    """A full park and a busy hour make time and overstay dearer, the flat fee stays."""
+    """A full park and a busy hour make time and overstay more expensive, the flat fee stays."""
     offered = parking_tariff(PRICING, occupancy=occupancy, at_s=hour * 3_600)
     assert tuple(element.price for element in offered.elements) == prices
 
@@ -81,7 +81,7 @@ def test_what_can_be_sold(time_s: int, cap: int | None, amount_max: int | None) 
 
 @pytest.mark.parametrize(("slice_s", "worth"), [(600, 500), (1, 1), (86_400, 9_000)])
 def test_a_slice_has_a_worth(slice_s: int, worth: int) -> None:
-    """It follows the dearer of the two times and never exceeds the whole."""
+    """It follows the more expensive of the two times and never exceeds the whole."""
     limits = Limits(amount_max=9_000)
     assert slice_worth(tariff(1_000, 3_000), limits, slice_s=slice_s) == worth
 

@@ -164,12 +164,12 @@ async def test_an_unpaid_agreement_deletes_no_debt_of_another(park: SensedPark) 
     await pays_and_stays(park, stay)
     cheap = await agrees(park, stay, 2)
     await park.clock.advance(PAY_WITHIN_S - 10)
-    dear = await agrees(park, stay, 3)
+    expensive = await agrees(park, stay, 3)
     owed = park.trade.status["owed"]
 
-    both = (park.trade.deliver(each, 0) for each in (cheap, dear))
+    both = (park.trade.deliver(each, 0) for each in (cheap, expensive))
     await asyncio.gather(*both, return_exceptions=True)
-    await park.trade.free(dear, State.FAILED)
+    await park.trade.free(expensive, State.FAILED)
     await pays_and_stays(park, cheap)
     assert park.trade.status["owed"] >= owed - 5
 

@@ -125,7 +125,7 @@ async def test_a_stay_is_compared_by_the_time_that_the_car_needs() -> None:
 
 
 class EndsLate(SellsNothing):
-    """It ends a session when its dearest price begins, and takes its money for that."""
+    """It ends a session when its most expensive price begins, and takes its money for that."""
 
     amount_max, late = 4_900, dict[str, int]()
 

@@ -65,7 +65,7 @@ async def bargaining(
         yield Bargaining(runtime, Car(settings), sessions=desk, policy=policy)
 
 
-def dear(name: str, energy: int, position_m: tuple[float, float]) -> ChargerSettings:
+def expensive(name: str, energy: int, position_m: tuple[float, float]) -> ChargerSettings:
     """Return a charger with a price and a place."""
     return charger(name, pricing=Pricing(tariff=tariff(energy=energy)), position_m=position_m)
 
@@ -94,13 +94,13 @@ async def taken(
 
 async def test_the_cheapest_takes_the_lower_price(town: Town) -> None:
     """Money alone counts: the farther charger wins."""
-    shops = (dear("mill", 500, MILL), dear("port", 400, FAR))
+    shops = (expensive("mill", 500, MILL), expensive("port", 400, FAR))
     assert await taken(town, CHARGE, CHEAPEST, *shops) == "port"
 
 
 async def test_a_detour_counts(town: Town) -> None:
     """On the way to the square, a charger beyond it is a detour, and one before it is none."""
-    shops = (dear("mill", 500, MILL), dear("port", 400, FAR))
+    shops = (expensive("mill", 500, MILL), expensive("port", 400, FAR))
     assert await taken(town, CHARGE, WALKS, *shops) == "mill"
     onward = replace(CHARGE, onward="far")
     assert await taken(town, onward, WALKS, *shops) == "port"
@@ -117,8 +117,8 @@ async def test_a_dead_seller_delays_nobody(town: Town) -> None:
 
     async def scenario() -> str:
         async with (
-            open_shop(town, dear("mill", 400, MILL)) as mill,
-            open_shop(town, dear("port", 500, MILL)),
+            open_shop(town, expensive("mill", 400, MILL)) as mill,
+            open_shop(town, expensive("port", 500, MILL)),
             bargaining(town, BALANCED) as anna,
         ):
             mill.serving.cancel()
@@ -143,7 +143,7 @@ async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
             alone = await anna.make_agreement(CHARGE, frozenset({key_of("mill").public_key}))
             assert alone is not None
             await alone.deal.withdraw("it was only a test")
-            async with open_shop(town, dear("port", 900, MILL)):
+            async with open_shop(town, expensive("port", 900, MILL)):
                 other = await anna.make_agreement(CHARGE, frozenset({key_of("mill").public_key}))
                 assert other is not None
                 await other.deal.withdraw("it was only a test")
@@ -171,7 +171,7 @@ async def test_waits_for_its_charger_though_a_dearer_one_is_online(town: Town) -
 
     async with (
         town.playing(),
-        open_shop(town, dear("port", 3_000, MILL)),
+        open_shop(town, expensive("port", 3_000, MILL)),
         bargaining(town, CHEAPEST) as anna,
     ):
         asking = asyncio.create_task(
@@ -223,7 +223,7 @@ async def test_a_promise_that_falls_through_leads_to_the_next(town: Town) -> Non
     async with (
         town.playing(),
         open_shop(town, charger("mill", position_m=MILL)) as mill,
-        open_shop(town, dear("port", 900, MILL)),
+        open_shop(town, expensive("port", 900, MILL)),
         bargaining(town, CHEAPEST) as anna,
     ):
         mill.trade.reserve = lambda terms: "somebody else was faster"

@@ -105,7 +105,7 @@ async def test_a_barrier_that_stays_shut_earns_no_more_than_a_late_stay() -> Non
     assert 0 < sum(earned) <= 2 * (600 + 2 * 300)
 
 
-class SellsDearData(ScriptedSeller):
+class SellsExpensiveData(ScriptedSeller):
     """Messages cost next to nothing; the first one costs a fortune."""
 
     role, service, position_m = "publisher", Service.DATA, SQUARE
@@ -120,12 +120,12 @@ class SellsDearData(ScriptedSeller):
 @pytest.mark.parametrize("fee", [90_000, 50])
 async def test_data_about_bays_keeps_to_its_limit(fee: int, monkeypatch: Any) -> None:
     """A fee counts like the price of messages, whether it is large or small."""
-    monkeypatch.setattr(SellsDearData, "fee", fee)
+    monkeypatch.setattr(SellsExpensiveData, "fee", fee)
     town = await town_of(speed=10.0)
 
     async def scenario() -> list[int]:
         async with AsyncExitStack() as stack:
-            mallory = await stack.enter_async_context(scripted_seller(town, SellsDearData))
+            mallory = await stack.enter_async_context(scripted_seller(town, SellsExpensiveData))
             await lived(
                 town,
                 stack,

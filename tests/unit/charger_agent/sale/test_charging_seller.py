@@ -73,7 +73,7 @@ async def test_nonsense_is_no_offer(site: Site) -> None:
 
 
 async def test_the_price_follows_the_load(site: Site) -> None:
-    """A busy site is dearer for the next one; who has agreed keeps its price."""
+    """A busy site is more expensive for the next one; who has agreed keeps its price."""
     await site.charge(1, demand_w=11_000)
     memory = memory_of(Service.CHARGE, NEEDS, 2)
     terms = agreed(memory, site.trade.offer_or_refuse(memory, call_of(memory), None))

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from charger_agent.policy import Pricing
 from charger_agent.sale.coming_prices import ComingPrices
 from tangleway.capacity import QuarterClock
-from tangleway.kiosk.offers.quotes import is_dearer
+from tangleway.kiosk.offers.quotes import is_more_expensive
 from tangleway.negotiation import Element, ElementKind, HourPrice, Tariff
 from tangleway.pricing import priced
 from tangleway.runtime import DevicePorts, ManualClock
@@ -90,11 +90,11 @@ async def test_a_visitor_keeps_the_prices_that_were_shown(tmp_path):
     prices, clock = site(**write(tmp_path / "p.csv", {"18:00": 900, "19:00": 10, "20:00": 20}))
     shown, shown_us = prices.tariff(load=0.5), clock.now_us()
     await clock.advance(3_700)
-    assert not is_dearer(prices.tariff(load=0.5), shown)
+    assert not is_more_expensive(prices.tariff(load=0.5), shown)
 
     write(tmp_path / "p.csv", {"19:00": 10, "20:00": 21})
-    assert is_dearer(prices.tariff(load=0.5), shown)
-    assert not is_dearer(prices.tariff(load=0.5, shown_at_us=shown_us), shown)
+    assert is_more_expensive(prices.tariff(load=0.5), shown)
+    assert not is_more_expensive(prices.tariff(load=0.5, shown_at_us=shown_us), shown)
 
 
 async def test_settings_refuse_a_schedule_and_wholesale_prices():

@@ -61,7 +61,7 @@ async def test_a_charge_waits_until_the_price_shown_is_back(monkeypatch):
     async with mill(monkeypatch) as (town, shop, at):
         anna, ben = await plug_in_after_a_neighbour(shop, at)
         await town.clock.sleep(700)
-        assert (anna.purchases.energy_wh, reason_of(anna.obstacle)) == (0, Reason.DEARER)
+        assert (anna.purchases.energy_wh, reason_of(anna.obstacle)) == (0, Reason.PRICE_CHANGED)
 
         ben.stop()
         await until_charging(at, anna)

@@ -1,9 +1,9 @@
-"""What counts as dearer than the price that a visitor was shown."""
+"""What counts as more expensive than the price that a visitor was shown."""
 
 import msgspec
 import pytest
 
-from tangleway.kiosk.offers.quotes import is_dearer
+from tangleway.kiosk.offers.quotes import is_more_expensive
 from tangleway.negotiation import Element, ElementKind, Tariff
 
 ENERGY = Element(kind=ElementKind.ENERGY, price=400_000)
@@ -28,7 +28,7 @@ def priced(element, price):
     ],
 )
 def test_dearer(now, expected):
-    assert is_dearer(now, SHOWN) is expected
+    assert is_more_expensive(now, SHOWN) is expected
 
 
 @pytest.mark.parametrize(("price", "expected"), [(300_000, False), (300_001, True)])
@@ -36,5 +36,5 @@ def test_an_evening_price_may_begin_earlier_in_a_later_stay(price, expected):
     """It begins at the same time of day."""
     evening = Element(kind=ElementKind.TIME, price=300_000, from_s=3_600)
     later = Tariff(elements=(msgspec.structs.replace(evening, price=price, from_s=3_000),))
-    assert is_dearer(later, Tariff(elements=(evening,)))
-    assert is_dearer(later, Tariff(elements=(evening,)), may_shift=True) is expected
+    assert is_more_expensive(later, Tariff(elements=(evening,)))
+    assert is_more_expensive(later, Tariff(elements=(evening,)), may_shift=True) is expected
