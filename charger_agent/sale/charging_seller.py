@@ -434,7 +434,7 @@ class ChargingSeller(BaseSeller):
                 await self.power.watch_unsold(name, status)
             await self._record_cable(outlet, status)
         if outlet.state is not PlaceState.OCCUPIED:
-            await catch_up(driver, self._parts.chores[name], self._ports)
+            await catch_up(driver, self._parts.pending_commands[name], self._ports)
 
     async def _record_cable(self, outlet: Outlet, status: ChargerStatus) -> None:
         if status.connection is ConnectionState.FAULTED:

@@ -1,7 +1,7 @@
 """Commands to a device beside power and meter: the end of a session, and optional capabilities.
 
 If a reservation, the display or a signature fails, this is only logged. A command that a device has
-missed at the end of a sale is a `Chore`, which it gets when it answers again.
+missed at the end of a sale is a `PendingCommand`, which it gets when it answers again.
 """
 
 import contextlib
@@ -45,7 +45,7 @@ async def finish_session(driver: ChargerDriver, why: StopReason) -> None:
             await lock.lock(False)  # The cable must be unlocked even if the device has a fault.
 
 
-class Chore(Enum):
+class PendingCommand(Enum):
     """A command that an outlet may still need."""
 
     SWITCH_OFF = auto()
@@ -57,19 +57,21 @@ class Chore(Enum):
     """The cable may still be locked."""
 
 
-async def catch_up(driver: ChargerDriver, chores: set[Chore], ports: DevicePorts) -> None:
-    """Send its chores to an outlet that no sale uses; those that fail stay in the set."""
-    for chore in Chore:
-        if chore in chores:
+async def catch_up(
+    driver: ChargerDriver, pending_commands: set[PendingCommand], ports: DevicePorts
+) -> None:
+    """Send its pending commands to an outlet that no sale uses; those that fail stay in the set."""
+    for command in PendingCommand:
+        if command in pending_commands:
             with contextlib.suppress(*DEVICE_ERRORS):
-                await DeviceCallQueue(ports.clock, ports.log).call(partial(_send, driver, chore))
-                chores.discard(chore)
+                await DeviceCallQueue(ports.clock, ports.log).call(partial(_send, driver, command))
+                pending_commands.discard(command)
 
 
-async def _send(driver: ChargerDriver, chore: Chore) -> None:
-    if chore is Chore.SWITCH_OFF:
+async def _send(driver: ChargerDriver, command: PendingCommand) -> None:
+    if command is PendingCommand.SWITCH_OFF:
         await driver.enable(False)  # Its session goes on, so that its car can charge again.
-    elif chore is Chore.END_SESSION:
+    elif command is PendingCommand.END_SESSION:
         await finish_session(driver, StopReason.SELLER)
     elif lock := lock_of(driver):
         await lock.lock(False)

@@ -73,10 +73,10 @@ class StaffDesk:
         await site.closures.load()
         await monitor.open()
 
-        chores = [monitor.run, site.kiosk.run, monitor.follow_runner, site.closures.run]
+        jobs = [monitor.run, site.kiosk.run, monitor.follow_runner, site.closures.run]
         if settings.notify:
-            chores.append(monitor.send_alerts)
-        tasks = [asyncio.create_task(self._keep_running(each)) for each in chores]
+            jobs.append(monitor.send_alerts)
+        tasks = [asyncio.create_task(self._keep_running(each)) for each in jobs]
 
         path = site_socket(Path(settings.journal), settings.name)
         async with contextlib.AsyncExitStack() as stack:
@@ -157,11 +157,11 @@ class StaffDesk:
         except TanglewayError as error:
             return SiteReply(text=str(error), exit_code=error.exit_code)
 
-    async def _keep_running(self, chore: Callable[[], Awaitable[None]]) -> None:
+    async def _keep_running(self, job: Callable[[], Awaitable[None]]) -> None:
         """Run a background task; its failure must not end the site's sales."""
         while True:
             try:
-                return await chore()
+                return await job()
             except Exception:
                 self._site.ports.log.exception("background task failed; restarting it")
             await self._site.ports.clock.sleep(RESTART_S)

@@ -6,8 +6,8 @@ from contextlib import AsyncExitStack
 import pytest
 
 from tests.support.town.cars import car
-from tests.support.town.errands import CHARGE, PARK, SHOPS
 from tests.support.town.shops import open_shop
+from tests.support.town.tasks import CHARGE, PARK, SHOPS
 from tests.support.town.town import GRANT, Town
 from tests.trading.busy_node import refuse_once
 from vehicle_agent import Drive

@@ -7,8 +7,8 @@ from msgspec.structs import replace
 
 from ledger_core import RefusedError
 from tangleway.settings import settings_warnings
-from tests.support.town.errands import town_of
 from tests.support.town.shops import car_park, charger, open_shop
+from tests.support.town.tasks import town_of
 from tests.support.town.visits import ORDER, anna
 
 HOUR = 3_600

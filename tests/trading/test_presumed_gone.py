@@ -9,8 +9,8 @@ from tangleway.buying import OfferRefusedError, PurchaseOrder, Visit
 from tangleway.cli.buy import steps as buy_steps
 from tangleway.cli.buy.left import report_left, take_back_left
 from tests.support.town.cars import SQUARE
-from tests.support.town.errands import lived, town_of
 from tests.support.town.shops import HOUR_PRICE, Shop, car_park, open_shop
+from tests.support.town.tasks import lived, town_of
 from tests.support.town.town import GRANT
 from tests.support.town.visits import anna, begin
 from vehicle_agent import Park

@@ -16,8 +16,8 @@ from tangleway.extras.till.token_store import HELD_NOTE, TokenStore
 from tangleway.runtime import MemoryJournal
 from tests.support.patience import beside
 from tests.support.town.cars import car
-from tests.support.town.errands import CHARGE, PARK, SHOPS
 from tests.support.town.shops import open_shop
+from tests.support.town.tasks import CHARGE, PARK, SHOPS
 from tests.support.town.till import (
     TILL,
     VALUE,

@@ -58,8 +58,8 @@ class OwnerReport:
                 await runtime.clock.sleep(REPORT_INTERVAL_S if self._balance is not None else 1)
 
         recipient = Recipient(self._title, settings.notify, settings.notify_after_s)
-        chores = (keep_writing, self._follow_balance, self._checks.run)
-        tasks = [asyncio.create_task(chore()) for chore in chores]
+        jobs = (keep_writing, self._follow_balance, self._checks.run)
+        tasks = [asyncio.create_task(job()) for job in jobs]
         try:
             async with posting(runtime, recipient, self.faults):
                 yield

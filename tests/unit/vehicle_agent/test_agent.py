@@ -12,8 +12,8 @@ from tangleway.negotiation import Instant, SellerDialogue, State
 from tangleway.runtime import BuyerSession
 from tangleway.wallet import decode_address
 from tests.support.town.cars import FAR, MILL, car
-from tests.support.town.errands import CHARGE, NAMES, PARK, SHOPS, services
 from tests.support.town.shops import Settings, Shop, charger, open_shop
+from tests.support.town.tasks import CHARGE, NAMES, PARK, SHOPS, services
 from tests.support.town.town import GRANT, Town, key_of
 from vehicle_agent import Charge, Drive, Itinerary, Park, SpendingLimits
 from vehicle_agent.agent import VehicleAgent

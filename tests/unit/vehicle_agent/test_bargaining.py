@@ -71,13 +71,13 @@ def expensive(name: str, energy: int, position_m: tuple[float, float]) -> Charge
 
 
 async def taken(
-    town: Town, errand: PurchaseRequest, policy: BuyingPolicy, *shops: Settings
+    town: Town, task: PurchaseRequest, policy: BuyingPolicy, *shops: Settings
 ) -> str | None:
     """Return which of some sellers a car takes."""
 
     async def scenario() -> str | None:
         async with bargaining(town, policy) as anna:
-            bargain = await anna.make_agreement(errand, NOBODY)
+            bargain = await anna.make_agreement(task, NOBODY)
             if bargain is None:
                 return None
             await bargain.deal.withdraw("it was only a test")
@@ -157,8 +157,8 @@ async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
 )
 async def test_goes_without_after_its_rounds(town: Town, within_m: float, budget: int) -> None:
     """Nobody is taken who is out of reach or above the budget, and nothing stays promised."""
-    errand = replace(CHARGE, within_m=within_m, wish=OfferConditions(budget=budget))
-    assert await taken(town, errand, CHEAPEST, charger("mill", position_m=MILL)) is None
+    task = replace(CHARGE, within_m=within_m, wish=OfferConditions(budget=budget))
+    assert await taken(town, task, CHEAPEST, charger("mill", position_m=MILL)) is None
     entries = await town.entries("anna")
     assert {entry.state for entry in entries} <= {"rejected"}
     assert len(entries) in {0, 2}
@@ -167,7 +167,7 @@ async def test_goes_without_after_its_rounds(town: Town, within_m: float, budget
 
 async def test_waits_for_its_charger_though_a_dearer_one_is_online(town: Town) -> None:
     """The site at which it charged comes back after the quick rounds."""
-    errand = replace(CHARGE, waits_until_s=math.inf)
+    task = replace(CHARGE, waits_until_s=math.inf)
 
     async with (
         town.playing(),
@@ -175,7 +175,7 @@ async def test_waits_for_its_charger_though_a_dearer_one_is_online(town: Town) -
         bargaining(town, CHEAPEST) as anna,
     ):
         asking = asyncio.create_task(
-            anna.make_agreement(errand, frozenset({key_of("mill").public_key}))
+            anna.make_agreement(task, frozenset({key_of("mill").public_key}))
         )
         while len(await town.entries("anna")) <= ROUNDS_MAX:
             assert not asking.done()

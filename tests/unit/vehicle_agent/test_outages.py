@@ -8,9 +8,9 @@ import pytest
 
 from ledger_core import TanglewayError
 from tests.support.town.cars import MILL, SQUARE, car
-from tests.support.town.errands import lived, town_of
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller, scripted_seller
 from tests.support.town.shops import TOLL, Settings, car_park, charger, gate, open_shop, tariff
+from tests.support.town.tasks import lived, town_of
 from tests.support.town.town import GRANT, Town
 from vehicle_agent import Charge, Drive, Gate, Park, Place, Road, RoadMap
 from vehicle_agent.agent import VehicleAgent

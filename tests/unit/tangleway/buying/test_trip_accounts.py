@@ -12,8 +12,8 @@ from tangleway.buying.trip_accounts import NOTE
 from tangleway.runtime import MemoryJournal, Runtime
 from tests.support.shares import one_in
 from tests.support.town.cars import car
-from tests.support.town.errands import CHARGE, NAMES, PARK, SHOPS, services
 from tests.support.town.shops import open_shop
+from tests.support.town.tasks import CHARGE, NAMES, PARK, SHOPS, services
 from tests.support.town.town import GRANT, Town, key_of
 from tests.support.town.visits import CrashError
 from vehicle_agent import Drive, Itinerary
