@@ -18,7 +18,7 @@ from scenarios.books.invariants import Finding
 from scenarios.books.observer import Linked
 from scenarios.books.skipped import SkippedStep
 from scenarios.errors import ResultFileError
-from scenarios.run.diary import Alarm
+from scenarios.run.event_log import Alarm
 from tangleway.basics.whole_files import replaceable, write_whole
 
 SCHEMA = "tangleway.run/1"

@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from scenarios.books.finality import FinalityDelay
-from scenarios.run.diary import Alarm, Outage
+from scenarios.run.event_log import Alarm, Outage
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -23,7 +23,7 @@ from scenarios.books.finality import FinalityWatch
 from scenarios.books.receipt_trials import failed_trial, trial_of
 from scenarios.books.trust_evidence import JudgedStore, ReceiptTrial, TrustEvidence
 from scenarios.run.cast import POLICY_FILE, Cast
-from scenarios.run.diary import RunDiary
+from scenarios.run.event_log import RunEventLog
 from scenarios.schema.node_names import NODE
 from tangleway.node import read_policy
 from tangleway.node.audit import audit, stored_facts, stored_receipt
@@ -32,14 +32,14 @@ from tangleway.node.store import DataDirectory
 
 
 def gather_trust(
-    cast: Cast, *, watch: FinalityWatch, diary: RunDiary, records: Sequence[LedgerRecord]
+    cast: Cast, *, watch: FinalityWatch, event_log: RunEventLog, records: Sequence[LedgerRecord]
 ) -> TrustEvidence:
     """Return the evidence of a finished run.
 
     Args:
         cast: The run's agents.
         watch: The measured finality.
-        diary: Outages, lies and alarms.
+        event_log: Outages, lies and alarms.
         records: The ledger's records in their order.
     """
     policy = read_policy(cast.policy_file)
@@ -60,9 +60,9 @@ def gather_trust(
             audit_store(name, data, policy=policy, size=watch.size, lies=lies)
             for name, data, lies in stores
         ),
-        outages=tuple(diary.outages),
-        lies_from_us=dict(diary.lies_from_us),
-        alarms=diary.alarms,
+        outages=tuple(event_log.outages),
+        lies_from_us=dict(event_log.lies_from_us),
+        alarms=event_log.alarms,
         receipt=_try_last_receipt(cast, records),
     )
 

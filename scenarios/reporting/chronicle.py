@@ -1,7 +1,7 @@
 """Records faults and alarms of a running scenario, with their times, for the report."""
 
 from scenarios.reporting.picture import Incident, PlotPoint
-from scenarios.run.diary import RunDiary
+from scenarios.run.event_log import RunEventLog
 from scenarios.run.events import FinalityMoved, RunEvent, TimeIsUp
 from tangleway.supervision.events import LieFound
 
@@ -12,7 +12,7 @@ class Chronicle:
     def __init__(self) -> None:
         self.finals: list[PlotPoint] = []
         self.final_sizes: list[PlotPoint] = []
-        self._diary = RunDiary()
+        self._event_log = RunEventLog()
         self._alarms: dict[tuple[str, str], Incident] = {}
         self._ends: list[Incident] = []
 
@@ -23,7 +23,7 @@ class Chronicle:
             happening: Any event.
             at_us: The event's time. [µs since the Unix epoch]
         """
-        self._diary.take(happening, at_us)
+        self._event_log.take(happening, at_us)
         match happening:
             case LieFound(by=by, about=about, reason=reason):
                 words = f"alarm about {about}: {reason}"
@@ -48,11 +48,11 @@ class Chronicle:
                 from_us=outage.from_us,
                 until_us=outage.until_us,
             )
-            for outage in self._diary.outages
+            for outage in self._event_log.outages
         ]
         lies = [
             Incident(kind="lie", whom=name, words="begins to lie", from_us=at_us)
-            for name, at_us in self._diary.lies_from_us.items()
+            for name, at_us in self._event_log.lies_from_us.items()
         ]
         found = [*outages, *lies, *self._alarms.values(), *self._ends]
         return tuple(sorted(found, key=lambda moment: moment.from_us))

@@ -16,7 +16,7 @@ from scenarios.books.finality import FinalityWatch
 from scenarios.books.invariants import Finding, finding_of
 from scenarios.books.receipt_trials import failed_trial, trial_of
 from scenarios.books.trust_evidence import JudgedStore, ReceiptTrial, TrustEvidence
-from scenarios.run.diary import Outage, RunDiary
+from scenarios.run.event_log import Outage, RunEventLog
 from scenarios.run.events import LieBegan
 from scenarios.run.last_checkpoint import wait_for_last_checkpoint
 from scenarios.simulation.client import NODE
@@ -43,7 +43,7 @@ class TrustWatch:
     ) -> None:
         self.now_us = now_us
         """Returns the time. [µs]"""
-        self.diary = RunDiary()
+        self.event_log = RunEventLog()
         """Outages, lies and alarms."""
         self._world = world
         self._validators = validators
@@ -73,20 +73,20 @@ class TrustWatch:
                     alarm = LieFound(
                         NODE, published.names or NODE, published.size, published.reason
                     )
-                    self.diary.take(alarm, self.now_us())
+                    self.event_log.take(alarm, self.now_us())
 
     def record_alarm(self, name: str, error: DivergedError) -> None:
         """Record a validator's alarm about the node."""
-        self.diary.take(LieFound(name, NODE, error.position or 0, str(error)), self.now_us())
+        self.event_log.take(LieFound(name, NODE, error.position or 0, str(error)), self.now_us())
 
     def record_lie(self, name: str) -> None:
         """Record that a validator has started to lie."""
-        self.diary.take(LieBegan(name), self.now_us())
+        self.event_log.take(LieBegan(name), self.now_us())
 
     def record_outage(self, name: str, from_us: int, *, wanted: bool) -> None:
         """Record an outage that has just ended."""
         outage = Outage(name=name, from_us=from_us, until_us=self.now_us(), wanted=wanted)
-        self.diary.outages.append(outage)
+        self.event_log.outages.append(outage)
 
     async def audit(self) -> None:
         """Audit the storage of all validators, after they have ended."""
@@ -144,9 +144,9 @@ class TrustWatch:
                 )
                 for name, log, signed_size, lies in stores
             ),
-            outages=tuple(self.diary.outages),
-            lies_from_us=dict(self.diary.lies_from_us),
-            alarms=self.diary.alarms,
+            outages=tuple(self.event_log.outages),
+            lies_from_us=dict(self.event_log.lies_from_us),
+            alarms=self.event_log.alarms,
             receipt=self._receipt,
         )
 

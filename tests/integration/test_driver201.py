@@ -61,10 +61,10 @@ async def test_a_back_end_judges_its_own_customers() -> None:
         await charger.open()
         stack.push_async_callback(charger.close)
         async with fake_station("ocpp2.0.1", url) as station:
-            await theirs.diary.heard("BootNotification")
+            await theirs.event_log.heard("BootNotification")
             station.plug_in(1, 11_000)
             station.tap(1, "CARD")
-            await theirs.diary.until(lambda: "Started" in kinds(theirs))
+            await theirs.event_log.until(lambda: "Started" in kinds(theirs))
             connector = charger._connector
             await connector.wait_until(
                 lambda: bool(connector.back_end_transaction), within_s=PATIENCE_S
@@ -72,22 +72,22 @@ async def test_a_back_end_judges_its_own_customers() -> None:
             assert "another back end" in (await charger.status()).fault
             await charger._station.provisioning.wait_until_done()
             await charger.set_limit(11_000, valid_for_s=86_400)
-            await theirs.diary.until(lambda: kinds(theirs).count("Updated") > 1)
+            await theirs.event_log.until(lambda: kinds(theirs).count("Updated") > 1)
             assert station.connectors[1].outlet.power_w == charger.unconfirmed_w == 11_000
             station.unplug(1)
-            await theirs.diary.until(lambda: "Ended" in kinds(theirs))
+            await theirs.event_log.until(lambda: "Ended" in kinds(theirs))
             await connector.wait_until(
                 lambda: not connector.back_end_transaction, within_s=PATIENCE_S
             )
             assert (await charger.status()).fault == ""
-            theirs.diary.id_tag_status = "Blocked"
+            theirs.event_log.id_tag_status = "Blocked"
             station.plug_in(1, 11_000)
             station.tap(1, "THIEF")
-            await theirs.diary.heard("Authorize", 2)
+            await theirs.event_log.heard("Authorize", 2)
             assert station.connectors[1].transaction is None
             assert not charger._connector.back_end_transaction
 
 
 def kinds(office: Central) -> list[str]:
     """Return which pieces of transactions a back end has heard."""
-    return [each["eventType"] for each in office.diary.all("TransactionEvent")]
+    return [each["eventType"] for each in office.event_log.all("TransactionEvent")]

@@ -40,7 +40,7 @@ def profile(number: int, limit_w: float, **changes: Any) -> dict[str, Any]:
 
 async def start(office: Central, **changes: Any) -> Any:
     """Start remotely at the first connector; return the station at the central system."""
-    await office.diary.status(1, "Available")
+    await office.event_log.status(1, "Available")
     station = office.stations["CP1"]
     answer = await station.call(call.RemoteStartTransaction(TAG, connector_id=1, **changes))
     assert answer.status == "Accepted"
@@ -52,27 +52,27 @@ async def test_a_whole_charge(office: Central, plugs_first: bool) -> None:
     """Plugged before or after the start: one transaction, metered, ended by the car."""
     async with fake_station("ocpp1.6", office.url, options={"energy_wh": 1_234}) as station:
         if plugs_first:
-            await office.diary.status(1, "Available")
+            await office.event_log.status(1, "Available")
             station.plug_in(1, 11_000, needs_wh=550)
-            await office.diary.status(1, "Preparing")
+            await office.event_log.status(1, "Preparing")
         await start_anyway(office)
         if not plugs_first:
-            await office.diary.status(1, "Preparing")
+            await office.event_log.status(1, "Preparing")
             station.plug_in(1, 11_000, needs_wh=550)
-        await office.diary.status(1, "SuspendedEV")
+        await office.event_log.status(1, "SuspendedEV")
         station.unplug(1)
-        (stopped,) = await office.diary.heard("StopTransaction")
-    (started,) = office.diary.all("StartTransaction")
+        (stopped,) = await office.event_log.heard("StopTransaction")
+    (started,) = office.event_log.all("StartTransaction")
     assert (started["idTag"], started["meterStart"]) == (TAG, 1_234)
     assert (stopped["reason"], stopped["meterStop"]) == ("EVDisconnected", 1_784)
-    meters = office.diary.all("MeterValues")
+    meters = office.event_log.all("MeterValues")
     assert meters
     assert {each["transactionId"] for each in meters} == {stopped["transactionId"]} == {42}
 
 
 async def start_anyway(office: Central) -> None:
     """Start remotely as soon as the station is there."""
-    await office.diary.heard("StatusNotification", 2)
+    await office.event_log.heard("StatusNotification", 2)
     answer = await office.stations["CP1"].call(call.RemoteStartTransaction(TAG, connector_id=1))
     assert answer.status == "Accepted"
 
@@ -85,7 +85,7 @@ async def test_limits_die_by_themselves(office: Central) -> None:
         default = call.SetChargingProfile(0, profile(1, 5_000.0))
         assert (await office_station.call(default)).status == "Accepted"
         station.plug_in(1, 22_000)
-        await office.diary.heard("StartTransaction")
+        await office.event_log.heard("StartTransaction")
         own = profile(
             2, 9_000.0, duration=240, charging_profile_purpose="TxProfile", transaction_id=42
         )
@@ -107,22 +107,22 @@ async def test_offline_messages_come_in_order(office: Central) -> None:
     async with fake_station("ocpp1.6", office.url, options={"sample_s": 120}) as station:
         await start(office)
         station.plug_in(1, 11_000)
-        await office.diary.heard("MeterValues")
+        await office.event_log.heard("MeterValues")
         station.link.cut()
         transaction = station.connectors[1].transaction
         assert transaction is not None
         await station.clock.sleep_story(400)
         station.unplug(1)
         station.link.restore()
-        await office.diary.heard("StopTransaction")
-    kept = [(name, each) for name, each in office.diary.said if "transactionId" in each]
+        await office.event_log.heard("StopTransaction")
+    kept = [(name, each) for name, each in office.event_log.said if "transactionId" in each]
     times = [
         each["timestamp"] if name == "StopTransaction" else each["meterValue"][0]["timestamp"]
         for name, each in kept
     ]
     assert times == sorted(times)
     assert len(times) >= 4
-    assert len(office.diary.all("BootNotification")) == 1
+    assert len(office.event_log.all("BootNotification")) == 1
 
 
 async def test_a_lost_acknowledgement_repeats_the_start(office: Central) -> None:
@@ -131,7 +131,7 @@ async def test_a_lost_acknowledgement_repeats_the_start(office: Central) -> None
         await start(office)
         station.link.lose_answer("StartTransaction")
         station.plug_in(1, 11_000)
-        first, second = await office.diary.heard("StartTransaction", 2)
+        first, second = await office.event_log.heard("StartTransaction", 2)
         assert first == second
 
 
@@ -146,8 +146,8 @@ async def test_an_error_lets_it_try_again_and_then_go_on(office: Central) -> Non
         station.link.retries.interval_s = 0.01
         office_station.route_map["StartTransaction"] = {"_on_action": fail}
         station.plug_in(1, 11_000)
-        await office.diary.heard("StartTransaction", 3)
-        await office.diary.heard("MeterValues")
+        await office.event_log.heard("StartTransaction", 3)
+        await office.event_log.heard("MeterValues")
         assert [each.action for each in station.link.dropped] == ["StartTransaction"]
 
 
@@ -156,25 +156,25 @@ async def test_a_power_cut_stops_with_its_reason(office: Central) -> None:
     async with fake_station("ocpp1.6", office.url) as station:
         await start(office)
         station.plug_in(1, 11_000)
-        await office.diary.heard("MeterValues")
+        await office.event_log.heard("MeterValues")
         station.power_off()
         before_wh = station.connectors[1].energy_wh()
         await station.clock.sleep_story(600)
         station.power_on()
-        (stopped,) = await office.diary.heard("StopTransaction")
+        (stopped,) = await office.event_log.heard("StopTransaction")
         assert (stopped["reason"], stopped["meterStop"]) == ("PowerLoss", before_wh)
-        assert len(office.diary.all("BootNotification")) == 2
+        assert len(office.event_log.all("BootNotification")) == 2
 
 
 async def test_a_reservation_keeps_others_away(office: Central) -> None:
     """Only its own id tag starts, the start names it; nobody coming sets the connector free."""
     async with fake_station("ocpp1.6", office.url) as station:
-        await office.diary.status(1, "Available")
+        await office.event_log.status(1, "Available")
         office_station = office.stations["CP1"]
         reserve = call.ReserveNow(1, station.time.now(), TAG, 7)
         assert (await office_station.call(reserve)).status == "Accepted"
-        await office.diary.until(lambda: "Reserved" in office.diary.statuses(1))
-        await office.diary.status(1, "Available")
+        await office.event_log.until(lambda: "Reserved" in office.event_log.statuses(1))
+        await office.event_log.status(1, "Available")
         late = station.time.now().replace("20", "21", 1)
         assert (await office_station.call(call.ReserveNow(1, late, TAG, 8))).status == "Accepted"
         other = call.RemoteStartTransaction("SOMEBODY", connector_id=1)
@@ -182,7 +182,7 @@ async def test_a_reservation_keeps_others_away(office: Central) -> None:
         own = call.RemoteStartTransaction(TAG, connector_id=1)
         assert (await office_station.call(own)).status == "Accepted"
         station.plug_in(1, 11_000)
-        (started,) = await office.diary.heard("StartTransaction")
+        (started,) = await office.event_log.heard("StartTransaction")
         assert started["reservationId"] == 8
 
 
@@ -202,9 +202,9 @@ async def test_stop_reasons(office: Central, happens: str, reason: str) -> None:
     ) as station:
         office_station = await start(office)
         if happens == "invalid":
-            office.diary.id_tag_status = "Invalid"
+            office.event_log.id_tag_status = "Invalid"
         station.plug_in(1, 11_000)
-        await office.diary.heard("StartTransaction")
+        await office.event_log.heard("StartTransaction")
         match happens:
             case "stop":
                 station.press_stop(1)
@@ -218,23 +218,23 @@ async def test_stop_reasons(office: Central, happens: str, reason: str) -> None:
                 await office_station.call(call.UnlockConnector(1))
             case "hard" | "soft":
                 await office_station.call(call.Reset(happens.capitalize()))
-        (stopped,) = await office.diary.heard("StopTransaction")
+        (stopped,) = await office.event_log.heard("StopTransaction")
         assert stopped["reason"] == reason
         if happens == "energy":
             assert stopped["meterStop"] == limit_wh
         if happens == "fault":
-            await office.diary.status(1, "Faulted")
+            await office.event_log.status(1, "Faulted")
             station.repair(1)
-            await office.diary.status(1, "Finishing")
+            await office.event_log.status(1, "Finishing")
 
 
 async def test_its_clock_can_be_wrong(office: Central) -> None:
     """A station that takes local time for UTC says so in all its dates; one stays in 1970."""
     dates = []
     for habit in ({"clock_offset_s": 3_600}, {"clock_settable": "false"}, {}):
-        office.diary.said.clear()
+        office.event_log.said.clear()
         async with fake_station("ocpp1.6", office.url, options=habit):
-            dates.append((await office.diary.heard("StatusNotification"))[0]["timestamp"])
+            dates.append((await office.event_log.heard("StatusNotification"))[0]["timestamp"])
     late, old, right = dates
     assert old.startswith("1970-01-01T00:00")
     assert late > right
@@ -243,22 +243,22 @@ async def test_its_clock_can_be_wrong(office: Central) -> None:
 async def test_what_a_person_types(office: Central) -> None:
     """A card charges and ends it; words by connector do what they say."""
     async with fake_station("ocpp1.6", office.url) as station:
-        await office.diary.status(2, "Available")
+        await office.event_log.status(2, "Available")
         await station.controls["plug"].act(["2", "7000"])
         await station.controls["tap"].act(["2", "CARD"])
-        (started,) = await office.diary.heard("StartTransaction")
+        (started,) = await office.event_log.heard("StartTransaction")
         assert (started["connectorId"], started["idTag"]) == (2, "CARD")
         await station.controls["tap"].act(["2", "CARD"])
-        (stopped,) = await office.diary.heard("StopTransaction")
+        (stopped,) = await office.event_log.heard("StopTransaction")
         assert stopped["reason"] == "Local"
         await station.controls["unplug"].act(["2"])
-        await office.diary.status(2, "Available")
+        await office.event_log.status(2, "Available")
 
 
 async def test_configuration(office: Central) -> None:
     """Keys are told, unknown ones named, changes obeyed, secrets kept."""
     async with fake_station("ocpp1.6", office.url) as station:
-        await office.diary.status(1, "Available")
+        await office.event_log.status(1, "Available")
         office_station = office.stations["CP1"]
         asked = call.GetConfiguration(["NumberOfConnectors", "Nonsense", "AuthorizationKey"])
         reported = await office_station.call(asked)

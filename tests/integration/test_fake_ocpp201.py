@@ -28,7 +28,7 @@ async def office() -> AsyncIterator[Central]:
 
 async def start(office: Central, **changes: Any) -> Any:
     """Start remotely at the first EVSE; return the station at the central system."""
-    await office.diary.heard("StatusNotification", 2)
+    await office.event_log.heard("StatusNotification", 2)
     station = office.stations["CP1"]
     request = call.RequestStartTransaction(TOKEN, 5, evse_id=1, **changes)
     assert (await station.call(request)).status == "Accepted"
@@ -39,13 +39,13 @@ def events(office: Central) -> list[tuple[str, str, int]]:
     """Return what happened to transactions, why, and under which numbers."""
     return [
         (each["eventType"], each["triggerReason"], each["seqNo"])
-        for each in office.diary.all("TransactionEvent")
+        for each in office.event_log.all("TransactionEvent")
     ]
 
 
 async def ended(office: Central) -> dict[str, Any]:
     """Wait for the end of a transaction and return its last event."""
-    reported = office.diary
+    reported = office.event_log
 
     def last() -> list[dict[str, Any]]:
         return [each for each in reported.all("TransactionEvent") if each["eventType"] == "Ended"]
@@ -63,7 +63,7 @@ async def test_a_whole_charge(office: Central, plugs_first: bool) -> None:
         await start(office)
         if not plugs_first:
             station.plug_in(1, 11_000, needs_wh=550)
-        reported = office.diary
+        reported = office.event_log
 
         def is_full() -> bool:
             info = [each["transactionInfo"] for each in reported.all("TransactionEvent")]
@@ -72,7 +72,7 @@ async def test_a_whole_charge(office: Central, plugs_first: bool) -> None:
         await reported.until(is_full)
         station.unplug(1)
         last = await ended(office)
-    first = office.diary.all("TransactionEvent")[0]
+    first = office.event_log.all("TransactionEvent")[0]
     trigger = "RemoteStart" if plugs_first else "CablePluggedIn"
     assert events(office)[0] == ("Started", trigger, 0)
     assert first["idToken"] == TOKEN
@@ -90,15 +90,15 @@ async def test_a_transaction_may_begin_with_the_cable(office: Central) -> None:
     """With TxStartPoint and TxStopPoint EVConnected it lasts as long as the cable is in."""
     points = {"start_points": "EVConnected", "stop_points": "EVConnected"}
     async with fake_station("ocpp2.0.1", office.url, options={"sample_s": 0, **points}) as station:
-        await office.diary.heard("StatusNotification", 2)
+        await office.event_log.heard("StatusNotification", 2)
         station.plug_in(1, 11_000)
-        await office.diary.heard("TransactionEvent", 1)
+        await office.event_log.heard("TransactionEvent", 1)
         office_station = await start(office)
-        key = office.diary.all("TransactionEvent")[0]["transactionInfo"]["transactionId"]
-        await office.diary.heard("TransactionEvent", 3)
+        key = office.event_log.all("TransactionEvent")[0]["transactionInfo"]["transactionId"]
+        await office.event_log.heard("TransactionEvent", 3)
         stop = call.RequestStopTransaction(key)
         assert (await office_station.call(stop)).status == "Accepted"
-        await office.diary.heard("TransactionEvent", 5)
+        await office.event_log.heard("TransactionEvent", 5)
         assert station.connectors[1].outlet.power_w == 0
         station.unplug(1)
         info = (await ended(office))["transactionInfo"]
@@ -118,8 +118,8 @@ async def test_what_happened_offline_says_so(office: Central) -> None:
     async with fake_station("ocpp2.0.1", office.url, options={"sample_s": 120}) as station:
         await start(office)
         station.plug_in(1, 11_000)
-        await office.diary.heard("TransactionEvent", 2)
-        key = office.diary.all("TransactionEvent")[0]["transactionInfo"]["transactionId"]
+        await office.event_log.heard("TransactionEvent", 2)
+        key = office.event_log.all("TransactionEvent")[0]["transactionInfo"]["transactionId"]
         station.link.cut()
         await station.clock.sleep_story(400)
         station.unplug(1)
@@ -128,7 +128,7 @@ async def test_what_happened_offline_says_so(office: Central) -> None:
         station.link.restore()
         last = await ended(office)
     assert last["offline"] is True
-    assert "offline" not in office.diary.all("TransactionEvent")[0]
+    assert "offline" not in office.event_log.all("TransactionEvent")[0]
     numbers = [number for _, _, number in events(office)]  # one may come twice: its answer was lost
     assert sorted(set(numbers)) == list(range(max(numbers) + 1))
 
@@ -139,7 +139,7 @@ async def test_a_lost_answer_repeats_the_event(office: Central) -> None:
         await start(office)
         station.link.lose_answer("TransactionEvent")
         station.plug_in(1, 11_000)
-        first, second = (await office.diary.heard("TransactionEvent", 2))[:2]
+        first, second = (await office.event_log.heard("TransactionEvent", 2))[:2]
         assert first == second
 
 
@@ -164,12 +164,14 @@ async def test_stop_reasons(
     ) as station:
         office_station = await start(office)
         station.plug_in(1, 11_000)
-        key = (await office.diary.heard("TransactionEvent"))[0]["transactionInfo"]["transactionId"]
+        key = (await office.event_log.heard("TransactionEvent"))[0]["transactionInfo"][
+            "transactionId"
+        ]
         match happens:
             case "no credit":
-                office.diary.id_tag_status = "NoCredit"
+                office.event_log.id_tag_status = "NoCredit"
             case "total cost":
-                office.diary.total_cost = 4.2
+                office.event_log.total_cost = 4.2
             case "cost updated":
                 await office_station.call(call.CostUpdated(4.2, key))
             case "remote":
@@ -190,7 +192,9 @@ async def test_profiles_and_what_is_wrong_with_them(office: Central) -> None:
     async with fake_station("ocpp2.0.1", office.url, options={"sample_s": 0}) as station:
         office_station = await start(office)
         station.plug_in(1, 22_000)
-        key = (await office.diary.heard("TransactionEvent"))[0]["transactionInfo"]["transactionId"]
+        key = (await office.event_log.heard("TransactionEvent"))[0]["transactionInfo"][
+            "transactionId"
+        ]
         for transaction, limit_w, status in ((key, 7_000.0, "Accepted"), ("x", 9.0, "Rejected")):
             reported = {
                 "id": 3,
@@ -214,19 +218,19 @@ async def test_profiles_and_what_is_wrong_with_them(office: Central) -> None:
 async def test_reservations_end(office: Central) -> None:
     """Nobody comes: the station says that the reservation has expired."""
     async with fake_station("ocpp2.0.1", office.url) as station:
-        await office.diary.heard("StatusNotification", 2)
+        await office.event_log.heard("StatusNotification", 2)
         request = call.ReserveNow(9, station.time.now(), TOKEN, evse_id=2)
         assert (await office.stations["CP1"].call(request)).status == "Accepted"
-        (reported,) = await office.diary.heard("ReservationStatusUpdate")
+        (reported,) = await office.event_log.heard("ReservationStatusUpdate")
         assert reported == {"reservationId": 9, "reservationUpdateStatus": "Expired"}
-        await office.diary.status(2, "Available")
+        await office.event_log.status(2, "Available")
 
 
 async def test_variables(office: Central) -> None:
     """Variables are told in any spelling, unknown ones named, changes obeyed, secrets kept."""
     secret = "0123456789abcdef"
     async with fake_station("ocpp2.0.1", office.url, options={"password": secret}) as station:
-        await office.diary.heard("StatusNotification", 2)
+        await office.event_log.heard("StatusNotification", 2)
         asked = [
             {"component": {"name": component}, "variable": {"name": variable}}
             for component, variable in (
@@ -253,7 +257,7 @@ async def test_variables(office: Central) -> None:
         assert done.set_variable_result[0]["attribute_status"] == "Accepted"
         assert station.sample_s == 5
         await office.stations["CP1"].call(call.GetBaseReport(1, "FullInventory"))
-        (report,) = await office.diary.heard("NotifyReport")
+        (report,) = await office.event_log.heard("NotifyReport")
         assert secret not in str(report)
 
 

@@ -20,7 +20,7 @@ Json = dict[str, Any]
 
 
 @dataclass
-class Diary:
+class EventLog:
     """What stations have said to a central system, and what it answers."""
 
     said: list[tuple[str, Json]] = field(default_factory=list)
@@ -69,30 +69,34 @@ def now() -> str:
     return datetime.now(UTC).isoformat()
 
 
-ANSWERS16: dict[str, Callable[[Diary], object]] = {
+ANSWERS16: dict[str, Callable[[EventLog], object]] = {
     "BootNotification": lambda _: result16.BootNotification(
         current_time=now(), interval=300, status="Accepted"
     ),
     "Heartbeat": lambda _: result16.Heartbeat(current_time=now()),
     "StatusNotification": lambda _: result16.StatusNotification(),
-    "Authorize": lambda diary: result16.Authorize(id_tag_info={"status": diary.id_tag_status}),
-    "StartTransaction": lambda diary: result16.StartTransaction(
-        transaction_id=diary.next_transaction(), id_tag_info={"status": diary.id_tag_status}
+    "Authorize": lambda event_log: result16.Authorize(
+        id_tag_info={"status": event_log.id_tag_status}
+    ),
+    "StartTransaction": lambda event_log: result16.StartTransaction(
+        transaction_id=event_log.next_transaction(), id_tag_info={"status": event_log.id_tag_status}
     ),
     "MeterValues": lambda _: result16.MeterValues(),
     "StopTransaction": lambda _: result16.StopTransaction(),
 }
 """What it answers in 1.6."""
 
-ANSWERS201: dict[str, Callable[[Diary], object]] = {
+ANSWERS201: dict[str, Callable[[EventLog], object]] = {
     "BootNotification": lambda _: result201.BootNotification(
         current_time=now(), interval=300, status="Accepted"
     ),
     "Heartbeat": lambda _: result201.Heartbeat(current_time=now()),
     "StatusNotification": lambda _: result201.StatusNotification(),
-    "Authorize": lambda diary: result201.Authorize(id_token_info={"status": diary.id_tag_status}),
-    "TransactionEvent": lambda diary: result201.TransactionEvent(
-        total_cost=diary.total_cost, id_token_info={"status": diary.id_tag_status}
+    "Authorize": lambda event_log: result201.Authorize(
+        id_token_info={"status": event_log.id_tag_status}
+    ),
+    "TransactionEvent": lambda event_log: result201.TransactionEvent(
+        total_cost=event_log.total_cost, id_token_info={"status": event_log.id_tag_status}
     ),
     "MeterValues": lambda _: result201.MeterValues(),
     "NotifyEvent": lambda _: result201.NotifyEvent(),
@@ -105,19 +109,19 @@ ANSWERS201: dict[str, Callable[[Diary], object]] = {
 class _NotingStation:
     """Lets the library answer, and notes what was said once it has been answered."""
 
-    diary: Diary
+    event_log: EventLog
     route_map: dict[str, Any]
 
-    def serve(self, diary: Diary, answers: dict[str, Callable[[Diary], object]]) -> None:
-        """Answer these actions from a diary."""
-        self.diary = diary
+    def serve(self, event_log: EventLog, answers: dict[str, Callable[[EventLog], object]]) -> None:
+        """Answer these actions from an event log."""
+        self.event_log = event_log
         for action, answer in answers.items():
-            self.route_map[action] = {"_on_action": lambda answer=answer, **_: answer(diary)}
+            self.route_map[action] = {"_on_action": lambda answer=answer, **_: answer(event_log)}
 
     async def _handle_call(self, message: Any) -> None:
         await super()._handle_call(message)  # type: ignore[misc] # that of the library
-        self.diary.said.append((message.action, message.payload))
-        self.diary.news.set()
+        self.event_log.said.append((message.action, message.payload))
+        self.event_log.news.set()
 
 
 class Station16(_NotingStation, ChargePoint16):  # type: ignore[misc] # the library has no types
@@ -145,7 +149,7 @@ class Central:
     """A central system that runs."""
 
     protocol: str
-    diary: Diary = field(default_factory=Diary)
+    event_log: EventLog = field(default_factory=EventLog)
     stations: dict[str, Any] = field(default_factory=dict)
     url: str = ""
 
@@ -155,9 +159,9 @@ class Central:
         name = connection.request.path.rsplit("/", 1)[-1]
         make, answers = KINDS[self.protocol]
         station: Any = make(name, connection)
-        station.serve(self.diary, answers)
+        station.serve(self.event_log, answers)
         self.stations[name] = station
-        self.diary.news.set()
+        self.event_log.news.set()
         try:
             await station.start()
         except ConnectionClosed:

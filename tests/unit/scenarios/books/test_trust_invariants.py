@@ -8,7 +8,7 @@ import pytest
 from scenarios.books.finality import FinalityDelay
 from scenarios.books.trust_evidence import JudgedStore, ReceiptTrial, TrustEvidence
 from scenarios.books.trust_invariants import TRUST_CHECKS, check_trust
-from scenarios.run.diary import Alarm, Outage
+from scenarios.run.event_log import Alarm, Outage
 
 SECOND_US = 1_000_000
 ROOT = "ab" * 32

@@ -57,7 +57,7 @@ async def test_the_back_end_chooses_the_version(spoken):
     ):
         assert socket.subprotocol == spoken
         await ask(socket, 2, "a", "BootNotification", BOOT)
-        assert await theirs.diary.heard("BootNotification") == [BOOT]
+        assert await theirs.event_log.heard("BootNotification") == [BOOT]
 
 
 async def test_a_station_reconnects_for_a_back_end_that_was_offline(monkeypatch):

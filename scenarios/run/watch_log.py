@@ -20,7 +20,7 @@ from tangleway.dashboard import HAPPENINGS_FILE, MapPoint, Observation, RunCard,
 from vehicle_agent import Gate, RoadMap
 
 
-class WatchDiary:
+class WatchEventLog:
     """Writes events for programs that display the run.
 
     Args:

@@ -51,7 +51,7 @@ class Alarm:
     """The number of alarms."""
 
 
-class RunDiary:
+class RunEventLog:
     """Records the events of a run that its final checks need.
 
     Args:
