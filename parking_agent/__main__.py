@@ -6,7 +6,7 @@ import tangleway.basics.plain_structlog  # noqa: F401 (before anything imports s
 
 import sys
 
-from parking_agent.agent import ParkingAgent, parking_household
+from parking_agent.agent import ParkingAgent, parking_device_host
 from parking_agent.settings import ParkingSettings
 from tangleway.runtime import AgentKind
 
@@ -14,7 +14,7 @@ KIND = AgentKind(
     role="car_park",
     settings_type=ParkingSettings,
     agent_type=ParkingAgent,
-    household=parking_household,
+    household=parking_device_host,
 )
 
 main = KIND.run

@@ -8,7 +8,7 @@ import pytest
 import structlog
 
 from ledger_core import KeyPair
-from parking_agent.agent import ParkingAgent, parking_household
+from parking_agent.agent import ParkingAgent, parking_device_host
 from parking_agent.drivers.simulated import SimulatedGate
 from parking_agent.toll import TollAgent
 from tangleway.negotiation import Needs, Service, State
@@ -74,7 +74,7 @@ async def test_a_car_park_is_ready_only_when_its_barriers_are_connected(
         journal=MemoryJournal(),
         log=structlog.get_logger(),
     )
-    async with parking_household(car_park(key_file=str(tmp_path / "site.key"))).open(early):
+    async with parking_device_host(car_park(key_file=str(tmp_path / "site.key"))).open(early):
         assert len(connected) == 2
 
 

@@ -12,7 +12,7 @@ import structlog
 
 from ledger_core import KeyPair
 from parking_agent import ParkingSettings, Position
-from parking_agent.agent import parking_household
+from parking_agent.agent import parking_device_host
 from parking_agent.parking_seller import ParkingSeller
 from tangleway.cli.command import run_command
 from tangleway.devices import DeviceMessage
@@ -40,7 +40,7 @@ elements = [{ kind = "time", price = "6" }, { kind = "parking_time", price = "12
 async def running(config: Path, journal: MemoryJournal) -> AsyncIterator[ParkingSeller]:
     """Let a car park live that has neither node nor broker; yield its seller, the barriers open."""
     settings = load(config, ParkingSettings)
-    household = parking_household(settings)
+    device_host = parking_device_host(settings)
     early = EarlyPorts(
         KeyPair.generate(),
         clock=SystemClock(speed=60),
@@ -48,8 +48,8 @@ async def running(config: Path, journal: MemoryJournal) -> AsyncIterator[Parking
         journal=journal,
         log=structlog.get_logger(),
     )
-    async with household.open(early):
-        seller = household._backend
+    async with device_host.open(early):
+        seller = device_host._backend
         assert isinstance(seller, ParkingSeller)
         async with asyncio.timeout(PATIENCE_S):
             await seller.open()
