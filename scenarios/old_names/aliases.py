@@ -2,7 +2,13 @@
 
 from scenarios.errors import BrokerUnavailableError, ScenarioError
 from scenarios.old_names.moved import ScenarioPortError
-from scenarios.run.events import Reporter, ScenarioBegan, ScenarioStepBegan
+from scenarios.run.events import (
+    DatabaseFaultInjected,
+    ProcessFaultInjected,
+    Reporter,
+    ScenarioBegan,
+    ScenarioStepBegan,
+)
 from scenarios.run.runner import run_scenario
 from scenarios.schema.document import Scenario
 from scenarios.schema.loading import (
@@ -26,3 +32,5 @@ story_files = scenario_files
 story_from = scenario_from
 Tell = Reporter
 BrokerAwayError = BrokerUnavailableError
+DatabaseStruck = DatabaseFaultInjected
+ProcessStruck = ProcessFaultInjected

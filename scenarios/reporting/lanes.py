@@ -22,7 +22,7 @@ LANES_MAX = 60
 """Maximum number of agents with their own row."""
 
 
-def struck_figure(picture: Picture) -> Figure | None:
+def faults_figure(picture: Picture) -> Figure | None:
     """Return the chart with the run's faults and alarms; None if there were none."""
     moments = picture.moments
     if not moments:

@@ -6,7 +6,7 @@ from scenarios.books.result import earnings
 from scenarios.books.skipped import LINES_MAX, steps_given_up
 from scenarios.reporting.charts import shape
 from scenarios.reporting.figures import Figure
-from scenarios.reporting.lanes import serving_figure, struck_figure
+from scenarios.reporting.lanes import faults_figure, serving_figure
 from scenarios.reporting.picture import Picture
 from scenarios.reporting.planning import answers, load_figures
 from scenarios.reporting.playback import SCRIPT_DIGEST, STAGE_STYLE, playback
@@ -141,15 +141,15 @@ def _key_numbers(picture: Picture) -> str:
     rows = [session.row for session in picture.sessions]
     settled = sum(row.state == "settled" for row in rows)
     energy_wh = sum(row.delivered.quantity for row in rows if row.delivered.unit == "Wh")
-    struck = sum(moment.kind != "alarm" for moment in picture.moments)
-    alarms = len(picture.moments) - struck
+    faulted = sum(moment.kind != "alarm" for moment in picture.moments)
+    alarms = len(picture.moments) - faulted
 
     tiles = (
         ("sessions settled", f"{settled:,}", f"of {len(rows):,}"),
         ("paid", f"{earnings(rows).total() / TOKEN:,.2f}", currency_in_use().unit),
         ("energy", f"{energy_wh / WH_PER_KWH:,.1f}", "kWh"),
         ("on the ledger", f"{len(picture.records_us):,}", "transactions"),
-        ("struck", f"{struck:,}", "times"),
+        ("struck", f"{faulted:,}", "times"),
         ("alarms", f"{alarms:,}", "about others"),
     )
     cells = (
@@ -161,7 +161,7 @@ def _key_numbers(picture: Picture) -> str:
 
 def _details(picture: Picture) -> str:
     """Return the charts, then the tables."""
-    wide = [figure for figure in (struck_figure(picture), serving_figure(picture)) if figure]
+    wide = [figure for figure in (faults_figure(picture), serving_figure(picture)) if figure]
 
     parts = [f"{_run_details(picture)}{_key_numbers(picture)}<h3>Faults and uptime</h3>"]
     if not picture.moments:

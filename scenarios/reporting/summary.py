@@ -38,10 +38,10 @@ def sentences(picture: Picture) -> str:
         else "the ledger does not add up"
     )
 
-    struck = sum(moment.kind != "alarm" for moment in picture.moments)
+    faulted = sum(moment.kind != "alarm" for moment in picture.moments)
     faults_text = (
-        f"{count(struck, 'fault')} occurred meanwhile, planned or by accident"
-        if struck
+        f"{count(faulted, 'fault')} occurred meanwhile, planned or by accident"
+        if faulted
         else "There were no faults"
     )
     money_text = "no money is missing" if picture.ok else "not everything was paid, see below"

@@ -6,10 +6,10 @@ from scenarios.books.evidence import BrokerWord
 from scenarios.run.events import (
     DATABASE,
     AgentSaid,
+    DatabaseFaultInjected,
     DatabaseFollowed,
-    DatabaseStruck,
     LieBegan,
-    ProcessStruck,
+    ProcessFaultInjected,
     RunEvent,
 )
 from tangleway.supervision.events import LieFound, ProcessDied, ProcessReady
@@ -64,7 +64,7 @@ class RunEventLog:
         self.outages: list[Outage] = []
         self.lies_from_us: dict[str, int] = {}
         self._alarms: dict[tuple[str, str], Alarm] = {}
-        self._struck: set[str] = set()
+        self._faulted: set[str] = set()
 
     @property
     def alarms(self) -> tuple[Alarm, ...]:
@@ -84,16 +84,16 @@ class RunEventLog:
             at_us: The event's time. [µs since the Unix epoch]
         """
         match happening:
-            case ProcessStruck(name):
-                self._struck.add(name)
+            case ProcessFaultInjected(name):
+                self._faulted.add(name)
             case ProcessDied(name) if not self._open_outage_indexes(name):
-                wanted = name in self._struck
-                self._struck.discard(name)
+                wanted = name in self._faulted
+                self._faulted.discard(name)
                 self.outages.append(Outage(name=name, from_us=at_us, wanted=wanted))
             case ProcessReady(name):
                 for index in self._open_outage_indexes(name):
                     self.outages[index] = replace(self.outages[index], until_us=at_us)
-            case DatabaseStruck():
+            case DatabaseFaultInjected():
                 self.outages.append(Outage(name=DATABASE, from_us=at_us, wanted=True))
             case DatabaseFollowed():
                 for index in self._open_outage_indexes(DATABASE):

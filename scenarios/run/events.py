@@ -42,7 +42,7 @@ class ScenarioStepBegan:
 
 
 @dataclass(frozen=True, slots=True)
-class DatabaseStruck:
+class DatabaseFaultInjected:
     """The scenario stops the database's primary, and its replica takes over."""
 
     away_s: float
@@ -55,7 +55,7 @@ class DatabaseFollowed:
 
 
 @dataclass(frozen=True, slots=True)
-class ProcessStruck:
+class ProcessFaultInjected:
     """The scenario kills a process."""
 
     name: str
@@ -119,8 +119,8 @@ RunEvent: TypeAlias = (
     ScenarioBegan
     | ScenarioStepBegan
     | ProcessEvent
-    | ProcessStruck
-    | DatabaseStruck
+    | ProcessFaultInjected
+    | DatabaseFaultInjected
     | DatabaseFollowed
     | LieBegan
     | FinalityMoved

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 
 from scenarios.run.events import (
     DATABASE,
+    DatabaseFaultInjected,
     DatabaseFollowed,
-    DatabaseStruck,
     LieBegan,
-    ProcessStruck,
+    ProcessFaultInjected,
     RunEvent,
     ScenarioStepBegan,
     TimeIsUp,
@@ -52,7 +52,7 @@ def observed(happening: RunEvent, at_us: int) -> Iterator[Observation]:
             yield _process_event(at_us, name, state, text=text, process_id=process_id)
         case NodeTookOver(name):
             yield _process_event(at_us, name, "serves")
-        case DatabaseStruck(offline_s):
+        case DatabaseFaultInjected(offline_s):
             yield _process_event(at_us, DATABASE, "struck", text=f"for {offline_s:.1f} s")
         case DatabaseFollowed():
             yield _process_event(at_us, DATABASE, "ready", text="with a replica again")
@@ -66,7 +66,7 @@ def observed(happening: RunEvent, at_us: int) -> Iterator[Observation]:
             )
         case ProcessRestarts(name, wait_s):
             yield _process_event(at_us, name, "restarts", text=f"in {wait_s:.1f} s")
-        case ProcessStruck(name, offline_s):
+        case ProcessFaultInjected(name, offline_s):
             yield _process_event(at_us, name, "struck", text=f"for {offline_s:.1f} s")
         case LieBegan(name):
             yield _process_event(at_us, name, "lies")

@@ -8,7 +8,13 @@ from functools import partial
 from ledger_core.units import US_PER_S
 from scenarios.run.cast import Cast
 from scenarios.run.database_pair import DatabasePair
-from scenarios.run.events import DatabaseFollowed, DatabaseStruck, LieBegan, ProcessStruck, Reporter
+from scenarios.run.events import (
+    DatabaseFaultInjected,
+    DatabaseFollowed,
+    LieBegan,
+    ProcessFaultInjected,
+    Reporter,
+)
 from scenarios.run.operators import Operator
 from scenarios.run.supervisor import Supervisor
 from scenarios.run.takeover import ScenarioTakeover
@@ -91,7 +97,7 @@ class ScheduledFaults:
         if whom == NODE and len(self._nodes) > 1:
             serving = self._supervisor.serving(self._nodes)
             whom = whom if serving is None else serving.name
-        self._report(ProcessStruck(whom, offline_s))
+        self._report(ProcessFaultInjected(whom, offline_s))
         self._supervisor.strike(whom, offline_s)
 
     def _schedule_database_loss(self, fault: FaultTable) -> None:
@@ -101,7 +107,7 @@ class ScheduledFaults:
 
     async def _replace_database(self, offline_s: float) -> None:
         assert self._database is not None, "a scenario with this fault has two nodes"
-        self._report(DatabaseStruck(offline_s))
+        self._report(DatabaseFaultInjected(offline_s))
         await asyncio.to_thread(self._database.replace_primary)
         await asyncio.sleep(offline_s)
         await asyncio.to_thread(self._database.repair)

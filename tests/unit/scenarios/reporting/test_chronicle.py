@@ -5,8 +5,8 @@ from scenarios import (
     LieBegan,
     LieFound,
     ProcessDied,
+    ProcessFaultInjected,
     ProcessReady,
-    ProcessStruck,
     RunEvent,
     ScenarioStepBegan,
     TimeIsUp,
@@ -19,7 +19,7 @@ def test_moments_in_order() -> None:
     chronicle = Chronicle()
     happenings: list[RunEvent] = [
         ScenarioStepBegan("under way"),
-        ProcessStruck("node", 3.0),
+        ProcessFaultInjected("node", 3.0),
         ProcessDied("node", "signal SIGKILL", ""),
         ProcessReady("node", 7, 1.0),
         ProcessDied("anna", "exit code 1", "why"),

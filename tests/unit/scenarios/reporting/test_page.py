@@ -63,14 +63,14 @@ def everything() -> tuple[SessionPicture, ...]:
 
 def test_page_stands_on_its_own() -> None:
     """Nothing is loaded and nothing runs, and every number of the drawings is one."""
-    struck = Incident(
+    faulted = Incident(
         kind="fault",
         whom="node",
         words="killed by the scenario",
         from_us=BEGAN_US + 2 * S,
         until_us=BEGAN_US + 4 * S,
     )
-    reader = read(page_of(picture(*everything(), moments=(struck,))))
+    reader = read(page_of(picture(*everything(), moments=(faulted,))))
     assert not reader.found & {"script", "link", "img", "iframe", "object", "image", "use", "form"}
     names = {name for name, _ in reader.attributes}
     assert not names & {"src", "href", "onload", "onclick", "xlink:href"}

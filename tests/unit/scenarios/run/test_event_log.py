@@ -1,7 +1,7 @@
 """The event log: who was away and when, who lied, who raised an alarm about whom."""
 
 from scenarios.run.event_log import Alarm, Outage, RunEventLog
-from scenarios.run.events import LieBegan, ProcessStruck, RunEvent
+from scenarios.run.events import LieBegan, ProcessFaultInjected, RunEvent
 from tangleway.supervision.events import LieFound, ProcessDied, ProcessEnded, ProcessReady
 
 
@@ -10,7 +10,7 @@ def test_outages_are_wanted_or_not() -> None:
     event_log = RunEventLog()
     happenings: list[RunEvent] = [
         ProcessReady("city", 1, 0.1),
-        ProcessStruck("city", 5.0),
+        ProcessFaultInjected("city", 5.0),
         ProcessDied("city", "signal SIGKILL", ""),
         ProcessReady("city", 2, 0.1),
         ProcessDied("city", "exit code 1", ""),

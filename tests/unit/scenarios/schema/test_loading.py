@@ -300,7 +300,7 @@ def test_too_many_agents(scenario_file: Path) -> None:
         load_scenario(scenario_file)
 
 
-STRUCK = """
+FAULTED = """
 [[fault]]
 cut = "charger"
 at_s = 10
@@ -322,10 +322,10 @@ name = "snoop"
 
 def test_faults_of_a_simulation(scenario_file: Path) -> None:
     """Links, clocks and the broker fail in a simulation; a live run says so before it starts."""
-    scenario_file.write_text(SCENARIO + STRUCK)
+    scenario_file.write_text(SCENARIO + FAULTED)
     scenario = load_scenario(scenario_file)
-    struck = [(each.kind, each.whom, each.is_live) for each in scenario.fault]
-    assert struck == [("cut", "charger", False), ("clock", "anna", False), ("broker", "", False)]
+    faulted = [(each.kind, each.whom, each.is_live) for each in scenario.fault]
+    assert faulted == [("cut", "charger", False), ("clock", "anna", False), ("broker", "", False)]
     with pytest.raises(
         ScenarioError, match=r"fault\[0\].cut: this only works in a simulation: .* simulate"
     ):
@@ -348,8 +348,8 @@ def test_faults_of_a_simulation(scenario_file: Path) -> None:
 )
 def test_spoilt_faults(scenario_file: Path, sound: str, spoilt: str, words: str) -> None:
     """A mistake among the faults is named before anything starts."""
-    assert sound in STRUCK
-    scenario_file.write_text(SCENARIO + STRUCK.replace(sound, spoilt, 1))
+    assert sound in FAULTED
+    scenario_file.write_text(SCENARIO + FAULTED.replace(sound, spoilt, 1))
     with pytest.raises(InputError, match=words):
         load_scenario(scenario_file)
 
