@@ -6,7 +6,7 @@ from itertools import islice
 import msgspec
 
 from ledger_core import Kind
-from scenarios.books.evidence import LedgerRecord
+from scenarios.checks.evidence import LedgerRecord
 
 ENTRIES_MAX = 8_000
 """Enough for the funds of the largest scenario's agents, and for all purchases that are animated."""

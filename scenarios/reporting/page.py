@@ -2,8 +2,8 @@
 
 from ledger_core import TOKEN, currency_in_use
 from ledger_core.units import WH_PER_KWH
-from scenarios.books.result import earnings
-from scenarios.books.skipped import LINES_MAX, steps_given_up
+from scenarios.checks.result import earnings
+from scenarios.checks.skipped import LINES_MAX, steps_given_up
 from scenarios.reporting.charts import shape
 from scenarios.reporting.figures import Figure
 from scenarios.reporting.lanes import faults_figure, serving_figure

@@ -5,9 +5,9 @@ from statistics import mean
 
 from ledger_core import TOKEN, currency_in_use
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE, W_PER_KW, WH_PER_KWH
-from scenarios.books.loads import QUARTER_S, QuarterLoad
-from scenarios.books.result import sold_energy
-from scenarios.books.steps import MISSING_WH
+from scenarios.checks.loads import QUARTER_S, QuarterLoad
+from scenarios.checks.result import sold_energy
+from scenarios.checks.steps import MISSING_WH
 from scenarios.reporting.axes import linear_axis
 from scenarios.reporting.charts import Chart
 from scenarios.reporting.figures import Figure, seconds, time_axis

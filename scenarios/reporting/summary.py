@@ -3,8 +3,8 @@
 from collections import Counter
 
 from ledger_core import TOKEN, currency_in_use
-from scenarios.books.data_worth import data_worth
-from scenarios.books.result import SessionRow, earnings, incomes, sold_energy
+from scenarios.checks.data_worth import data_worth
+from scenarios.checks.result import SessionRow, earnings, incomes, sold_energy
 from scenarios.reporting.picture import Picture
 from scenarios.reporting.words import safe
 from tangleway.dashboard.headless import count

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, replace
 
-from scenarios.books.evidence import BrokerWord
+from scenarios.checks.evidence import BrokerWord
 from scenarios.run.events import (
     DATABASE,
     AgentSaid,

@@ -10,7 +10,7 @@ from typing import Self
 
 from ledger_core import UnavailableError, record_ids
 from ledger_core.units import US_PER_MS
-from scenarios.books.finality import FinalityWatch
+from scenarios.checks.finality import FinalityWatch
 from scenarios.run.cast import Cast
 from scenarios.run.events import AgentSaid, FinalityMoved, LedgerMoved, Reporter
 from scenarios.schema.node_names import NODE

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import msgspec
 
-from scenarios.books.result import ProcessRow
+from scenarios.checks.result import ProcessRow
 from scenarios.run.events import Reporter
 from tangleway.supervision.child import (
     Part,

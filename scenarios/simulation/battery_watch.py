@@ -9,9 +9,9 @@ Checks:
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 
-from scenarios.books.evidence import RunEvidence, Side
-from scenarios.books.invariants import Finding, counted, finding_of
-from scenarios.books.steps import TakenStep
+from scenarios.checks.evidence import RunEvidence, Side
+from scenarios.checks.invariants import Finding, counted, finding_of
+from scenarios.checks.steps import TakenStep
 from scenarios.simulation.agent_process import AgentProcess
 from tangleway.negotiation import Role, Service, State
 from vehicle_agent import VehicleSettings

@@ -8,9 +8,9 @@ Checks:
 from collections.abc import Iterable
 
 from ledger_core import format_amount
-from scenarios.books.discrepancies import short_id
-from scenarios.books.evidence import RunEvidence
-from scenarios.books.invariants import Finding, finding_of
+from scenarios.checks.discrepancies import short_id
+from scenarios.checks.evidence import RunEvidence
+from scenarios.checks.invariants import Finding, finding_of
 from scenarios.simulation.agent_process import AgentProcess
 from tangleway.negotiation import DialogueState, Role, Usage
 

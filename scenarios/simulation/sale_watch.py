@@ -11,10 +11,10 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable
 
 from ledger_core import Kind, format_amount, record_ids
-from scenarios.books.discrepancies import short_id
-from scenarios.books.evidence import RunEvidence, Side
-from scenarios.books.gathering import timed_records
-from scenarios.books.invariants import Finding, finding_of
+from scenarios.checks.discrepancies import short_id
+from scenarios.checks.evidence import RunEvidence, Side
+from scenarios.checks.gathering import timed_records
+from scenarios.checks.invariants import Finding, finding_of
 from tangleway.negotiation import Role, Service
 from tangleway.node.log import LogEntry
 

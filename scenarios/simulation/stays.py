@@ -18,7 +18,7 @@ import msgspec
 from ledger_core import format_amount
 from ledger_core.units import US_PER_S
 from parking_agent import NO_BAY, PARKED_NOTE, ParkedCar
-from scenarios.books.invariants import Finding, finding_of
+from scenarios.checks.invariants import Finding, finding_of
 from scenarios.schema.programs import CAR_PARK, VEHICLE
 from scenarios.simulation.agent_process import AgentProcess
 from tangleway.negotiation import DialogueState, Ending, Service, Usage

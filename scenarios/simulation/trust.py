@@ -11,11 +11,11 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 
 from ledger_core import Frontier, TanglewayError, id_of_record, parse_records, record_ids
-from scenarios.books.discrepancies import PAYMENTS
-from scenarios.books.finality import FinalityWatch
-from scenarios.books.invariants import Finding, finding_of
-from scenarios.books.receipt_trials import failed_trial, trial_of
-from scenarios.books.trust_evidence import JudgedStore, ReceiptTrial, TrustEvidence
+from scenarios.checks.discrepancies import PAYMENTS
+from scenarios.checks.finality import FinalityWatch
+from scenarios.checks.invariants import Finding, finding_of
+from scenarios.checks.receipt_trials import failed_trial, trial_of
+from scenarios.checks.trust_evidence import JudgedStore, ReceiptTrial, TrustEvidence
 from scenarios.run.event_log import Outage, RunEventLog
 from scenarios.run.events import LieBegan
 from scenarios.run.last_checkpoint import wait_for_last_checkpoint

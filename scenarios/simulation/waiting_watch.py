@@ -6,7 +6,7 @@ from typing import Any
 
 from charger_agent import ChargerSettings
 from charger_agent.agent import ChargerAgent
-from scenarios.books.steps import LATE_S, MISSING_WH, TakenStep
+from scenarios.checks.steps import LATE_S, MISSING_WH, TakenStep
 from scenarios.schema.document import Scenario
 from scenarios.schema.sites import SiteProfile
 from scenarios.simulation.agent_process import AgentProcess

@@ -4,7 +4,7 @@ from collections.abc import Iterator, Sequence
 from statistics import median
 
 from ledger_core.units import S_PER_HOUR
-from tangleway.records.past import PastSessions, looks_like_watts
+from tangleway.records.table_readers import PastSessions, looks_like_watts
 from tangleway.session_replay.playing import PastSite
 
 USUAL_W = 11_000

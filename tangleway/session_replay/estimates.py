@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterable
 
 from ledger_core.units import S_PER_HOUR
-from tangleway.records.past import PastSession
+from tangleway.records.table_readers import PastSession
 
 KNOWN_FROM_S = 900
 """Shortest stay from which an outlet's power is estimated. Shorter stays are too inexact, because

@@ -18,7 +18,7 @@ from charger_agent import (
     share_power,
 )
 from ledger_core.units import S_PER_HOUR
-from tangleway.records.past import PastSession
+from tangleway.records.table_readers import PastSession
 from tangleway.session_replay.playing import (
     ENOUGH_WH,
     QUARTER_S,

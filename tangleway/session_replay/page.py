@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
-from scenarios.books.result import write_file
+from scenarios.checks.result import write_file
 from scenarios.reporting import STYLE, Axis, Chart, linear_axis, safe
 from tangleway.session_replay.balance import (
     balance_of,

@@ -20,7 +20,7 @@ from itertools import pairwise
 
 from charger_agent import SharedLimit, fair_shares
 from ledger_core.units import S_PER_HOUR
-from tangleway.records.past import PastSession, PastSessions, PlaceClock
+from tangleway.records.table_readers import PastSession, PastSessions, PlaceClock
 from tangleway.session_replay.estimates import mean_w, outlet_powers_w
 
 QUARTER_S = 900

@@ -11,7 +11,7 @@ from ledger_core import InputError
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 from tangleway.basics.own_code import import_function
 from tangleway.basics.progress_bars import progress_bar
-from tangleway.records.past import (
+from tangleway.records.table_readers import (
     PastSessions,
     PlaceClock,
     TableOptions,

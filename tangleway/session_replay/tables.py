@@ -14,7 +14,13 @@ from typing import Any, TypeGuard
 import numpy as np
 
 from ledger_core import InputError
-from tangleway.records.past import TextTable, cell_text, number_of, plain_number, table_text
+from tangleway.records.table_readers import (
+    TextTable,
+    cell_text,
+    number_of,
+    plain_number,
+    table_text,
+)
 
 ROWS_MAX = 2_000_000
 """An iterator with more rows is taken for endless. Lists and DataFrames may have more."""

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ledger_core import InputError
 from ledger_core.units import S_PER_HOUR
-from tangleway.records.past import (
+from tangleway.records.table_readers import (
     SPRING,
     PlaceClock,
     TableOptions,

@@ -15,7 +15,7 @@ from dataclasses import dataclass
 
 from ledger_core.units import S_PER_HOUR, WH_PER_KWH
 from scenarios.errors import ReplayError
-from tangleway.records.past import EnergyPrices, PastSession
+from tangleway.records.table_readers import EnergyPrices, PastSession
 from tangleway.session_replay.playing import (
     ENOUGH_WH,
     QUARTER_S,

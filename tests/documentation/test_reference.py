@@ -56,13 +56,13 @@ def test_values_are_written_as_toml() -> None:
     assert tomllib.loads(f"key = {toml(value)}")["key"] == value
 
 
-@pytest.mark.parametrize("package", ["books", "simulation"])
+@pytest.mark.parametrize("package", ["checks", "simulation"])
 def test_checks_are_documented(package: str) -> None:
     """The page has each check that the sources make, and no other."""
     sources = files_with_checks(package)
     text = "\n".join(path.read_text("utf-8") for path in sources)
     made = {name for groups in FOUND.findall(text) for name in groups if name}
-    rows = run_checks() if package == "books" else listed_checks(package)
+    rows = run_checks() if package == "checks" else listed_checks(package)
     listed = {name.strip("`") for name, _ in rows}
     assert made <= listed
     stems = {name.rstrip(string.ascii_uppercase) for name in listed}  # as of `must_SERVICE`

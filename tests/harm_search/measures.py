@@ -8,7 +8,7 @@ from unittest import mock
 
 from ledger_core import Kind, record_ids
 from ledger_core.units import US_PER_S
-from scenarios.books.gathering import timed_records
+from scenarios.checks.gathering import timed_records
 from scenarios.schema.programs import CAR_PARK, CHARGER, VEHICLE
 from scenarios.simulation.agent_process import AgentProcess
 from scenarios.simulation.disk import SimulatedJournal

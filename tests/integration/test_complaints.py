@@ -12,7 +12,7 @@ import pytest
 
 from charger_agent.sale.delivery import OutletDelivery
 from ledger_core import parse_records, record_ids
-from scenarios.books.invariants import Finding
+from scenarios.checks.invariants import Finding
 from scenarios.errors import ScenarioError
 from scenarios.run.events import RunEvent
 from scenarios.run.runner import RunOptions, run_scenario

@@ -12,7 +12,7 @@ import msgspec
 from ledger_core import remembered_signatures
 from parking_agent import DriverSilentError
 from parking_agent.drivers.simulated import SimulatedGate
-from scenarios.books.invariants import check_all
+from scenarios.checks.invariants import check_all
 from scenarios.schema.document import Scenario
 from scenarios.simulation.loop import VirtualLoop
 from scenarios.simulation.play import evidence_of, no_agent_failed, rare_collections

@@ -9,7 +9,7 @@ import pytest
 from hypothesis import given, settings, strategies as st
 
 from tangleway.records.errors import PastFileError
-from tangleway.records.past import PlaceClock, prices_in_utc, read_prices, read_sessions
+from tangleway.records.table_readers import PlaceClock, prices_in_utc, read_prices, read_sessions
 
 SEEDED = settings(max_examples=80, deadline=None, derandomize=True)
 

@@ -4,7 +4,7 @@ import pytest
 
 import tangleway as tw
 from scenarios import skipped_lines
-from scenarios.books.skipped import SkippedStep
+from scenarios.checks.skipped import SkippedStep
 
 WHY = "no stay longer than 2 h"
 

@@ -12,7 +12,7 @@ from tangleway.capacity import QUARTERS_A_DAY
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.files.network_currency import provisional_amount
 from tangleway.cli.terminal.lines import remark, say, say_json
-from tangleway.records.past import (
+from tangleway.records.table_readers import (
     EnergyPrices,
     OpenQuestions,
     PastSessions,

@@ -10,7 +10,7 @@ from tangleway.dashboard.drawing.canvas import LEFT, RIGHT, Canvas
 from tangleway.dashboard.drawing.signs import Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, cut, fit, justified
 from tangleway.dashboard.model import Model, ShownSession, money, tokens
-from tangleway.dashboard.model.money import exact
+from tangleway.dashboard.model.amounts import exact
 from tangleway.dashboard.model.numbers import whole
 
 SIMULTANEOUS_US = US_PER_S

@@ -8,7 +8,7 @@ from tangleway.dashboard.drawing.slices import DELIVERIES
 from tangleway.dashboard.drawing.spans import Line, Span, Tone
 from tangleway.dashboard.drawing.words import price_unit
 from tangleway.dashboard.model import Model, Move, ShownSession, Tx, money_in_sentence, quantity
-from tangleway.dashboard.model.money import exact
+from tangleway.dashboard.model.amounts import exact
 from tangleway.dashboard.model.numbers import whole
 from tangleway.dashboard.model.sessions import SLICES
 from tangleway.negotiation import Service, describe

@@ -17,6 +17,15 @@ from .alerts import (
     Alerts as Alerts,
     urgency as urgency,
 )
+from .amounts import (
+    TOKEN as TOKEN,
+    count as count,
+    money as money,
+    money_in_sentence as money_in_sentence,
+    price as price,
+    quantity as quantity,
+    tokens as tokens,
+)
 from .charts import (
     Charts as Charts,
 )
@@ -44,15 +53,6 @@ from .model import (
     LEDGER as LEDGER,
     RUN as RUN,
     Model as Model,
-)
-from .money import (
-    TOKEN as TOKEN,
-    count as count,
-    money as money,
-    money_in_sentence as money_in_sentence,
-    price as price,
-    quantity as quantity,
-    tokens as tokens,
 )
 from .purchase_steps import (
     purchase_step_words as purchase_step_words,

@@ -6,7 +6,7 @@ from typing import Any
 
 import msgspec
 
-from tangleway.dashboard.model.money import count
+from tangleway.dashboard.model.amounts import count
 from tangleway.dashboard.model.numbers import number, whole
 from tangleway.dashboard.model.series import Series
 from tangleway.dashboard.model.sources import SourceState

@@ -3,10 +3,10 @@
 from ledger_core.units import US_PER_S
 from tangleway.basics.alerts import AlertCode, Level, merged
 from tangleway.dashboard.model.alert_rules import may_last, present_alerts
+from tangleway.dashboard.model.amounts import money, tokens
 from tangleway.dashboard.model.debts import REPORT_VALID_US
 from tangleway.dashboard.model.ledger_reducer import date_unsigned_records
 from tangleway.dashboard.model.model import LEDGER, Model
-from tangleway.dashboard.model.money import money, tokens
 from tangleway.dashboard.model.sessions import ShownSession
 
 STAGE_MAX_S = 30.0

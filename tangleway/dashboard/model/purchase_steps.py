@@ -2,7 +2,7 @@
 
 from ledger_core import currency_in_use
 from tangleway.basics.staff_text import staff_text
-from tangleway.dashboard.model.money import exact, money, money_in_sentence, price, quantity
+from tangleway.dashboard.model.amounts import exact, money, money_in_sentence, price, quantity
 from tangleway.dashboard.model.sessions import ShownSession
 from tangleway.negotiation import describe
 

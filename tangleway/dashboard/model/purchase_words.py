@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from ledger_core import currency_in_use
-from tangleway.dashboard.model.money import count, exact, money_in_sentence
+from tangleway.dashboard.model.amounts import count, exact, money_in_sentence
 from tangleway.negotiation import Service, describe
 
 

@@ -6,8 +6,8 @@ import msgspec
 
 from tangleway.basics.alerts import Alert, AlertCode
 from tangleway.dashboard.model.agents import ShownAgent
+from tangleway.dashboard.model.amounts import count
 from tangleway.dashboard.model.model import BROKER, LEDGER, Model
-from tangleway.dashboard.model.money import count
 from tangleway.dashboard.model.sources import ANSWERING
 from tangleway.negotiation import SELLERS
 

@@ -17,8 +17,8 @@ from collections.abc import Iterator
 import msgspec
 
 from ledger_core import currency_in_use, format_amount
-from scenarios.books.evidence import RunEvidence, Side
-from scenarios.books.invariants import Finding, counted, finding_of
+from scenarios.checks.evidence import RunEvidence, Side
+from scenarios.checks.invariants import Finding, counted, finding_of
 from scenarios.schema.visits import ROUNDING_WH, PaysWith, VisitResult
 from tangleway.negotiation import Role, Tariff, Usage
 

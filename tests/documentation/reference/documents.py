@@ -3,7 +3,7 @@
 import inspect
 from typing import Any, get_args, get_origin
 
-from scenarios.books.result import RunResult
+from scenarios.checks.result import RunResult
 from tangleway.dashboard.observed import Observation
 from tangleway.dashboard.status_document import Status
 from tests.documentation.reference.texts import code, field_texts, page, summary, table

@@ -8,8 +8,8 @@ from pathlib import Path
 from msgspec.structs import fields
 
 from ledger_core import TOKEN
-from scenarios.books.invariants import CHECKS
-from scenarios.books.trust_invariants import TRUST_CHECKS
+from scenarios.checks.invariants import CHECKS
+from scenarios.checks.trust_invariants import TRUST_CHECKS
 from scenarios.schema.behaviours import BEHAVIOURS
 from scenarios.schema.document import Scenario
 from scenarios.schema.member_tables import Member
@@ -124,12 +124,12 @@ def run_checks() -> Iterator[tuple[str, str]]:
     """Yield the name and the meaning of each check of a run."""
     for check in (*CHECKS, *TRUST_CHECKS):
         yield f"`{check.__name__}`", about(check).removeprefix("Check that ")
-    yield from listed_checks("books")
+    yield from listed_checks("checks")
 
 
 def files_with_checks(package: str) -> list[Path]:
     """Return the modules of a package of `scenarios`, and their counterparts in the add-ons."""
-    part = {"books": "checks", "simulation": "watch"}[package]
+    part = {"checks": "checks", "simulation": "watch"}[package]
     added = [ROOT / f"{folder_of(each[part])}.py" for each in ADD_ONS.values() if part in each]
     return [*sorted((ROOT / "scenarios" / package).glob("*.py")), *added]
 

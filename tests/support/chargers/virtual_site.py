@@ -15,7 +15,7 @@ from charger_agent import SharedParts
 from charger_agent.agent import ChargerAgent
 from charger_agent.sale.charging_seller import ChargingSeller
 from ledger_core import remembered_signatures
-from scenarios.books.invariants import check_all
+from scenarios.checks.invariants import check_all
 from scenarios.schema.document import Scenario
 from scenarios.simulation import ledger_process
 from scenarios.simulation.loop import VirtualLoop

@@ -25,8 +25,8 @@ from typing import NamedTuple
 from ledger_core import Kind, record_ids
 from ledger_core.units import US_PER_S
 from scenarios.adversaries.many_keys import keys_of
-from scenarios.books.gathering import timed_records
-from scenarios.books.invariants import Finding, finding_of
+from scenarios.checks.gathering import timed_records
+from scenarios.checks.invariants import Finding, finding_of
 from scenarios.schema.programs import VEHICLE
 from scenarios.simulation.agent_process import AgentProcess
 from scenarios.simulation.broker import SimulatedBroker, SimulatedLink

@@ -23,8 +23,8 @@ import numpy as np
 
 from ledger_core import Currency
 from ledger_core.units import S_PER_HOUR, US_PER_S
-from scenarios.books.evidence import RunEvidence, Side
-from scenarios.books.invariants import Finding, counted, finding_of
+from scenarios.checks.evidence import RunEvidence, Side
+from scenarios.checks.invariants import Finding, counted, finding_of
 from scenarios.schema.actor_settings import StreetTable
 from scenarios.schema.document import Scenario
 from tangleway.extras.community.bills import MemberBill, MonthBills, month_bills

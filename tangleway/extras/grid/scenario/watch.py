@@ -22,7 +22,7 @@ Checks:
 from collections.abc import Iterator, Sequence
 
 from charger_agent.agent import ChargerAgent
-from scenarios.books.invariants import Finding, finding_of
+from scenarios.checks.invariants import Finding, finding_of
 from scenarios.schema.actor_settings import StationSettings
 from scenarios.schema.document import Scenario
 from scenarios.schema.programs import CHARGER

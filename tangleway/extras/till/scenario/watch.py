@@ -9,9 +9,9 @@ from collections import Counter
 from collections.abc import Iterable
 
 from ledger_core import Kind, format_amount
-from scenarios.books.evidence import RunEvidence
-from scenarios.books.gathering import timed_records
-from scenarios.books.invariants import Finding, finding_of
+from scenarios.checks.evidence import RunEvidence
+from scenarios.checks.gathering import timed_records
+from scenarios.checks.invariants import Finding, finding_of
 from tangleway.extras.till import TillAgent
 from tangleway.node.log import LogEntry
 

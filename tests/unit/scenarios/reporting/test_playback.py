@@ -8,7 +8,7 @@ import pytest
 
 from ledger_core import TOKEN
 from scenarios import find_scenario, load_scenario
-from scenarios.books.loads import QuarterLoad
+from scenarios.checks.loads import QuarterLoad
 from scenarios.reporting import page_of
 from scenarios.reporting.city import PlayedCity
 from scenarios.reporting.timeline import StageTimeline

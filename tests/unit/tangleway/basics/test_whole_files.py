@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.books.result import check_result_file, write_file
+from scenarios.checks.result import check_result_file, write_file
 from scenarios.reporting.file import result_file
 from tangleway.basics.whole_files import whole_file, write_whole
 from tangleway.node.exports import records

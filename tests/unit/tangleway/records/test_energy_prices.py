@@ -8,7 +8,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from tangleway.records.errors import PastFileError
-from tangleway.records.past import (
+from tangleway.records.table_readers import (
     DateOrder,
     PlaceClock,
     TableOptions,

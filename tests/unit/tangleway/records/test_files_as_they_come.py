@@ -10,10 +10,10 @@ import pytest
 from babel.dates import format_datetime
 
 from tangleway.records.errors import PastFileError
-from tangleway.records.past.clocks import sessions_in_utc
-from tangleway.records.past.sessions import read_sessions
-from tangleway.records.past.times import TimeColumn, is_time
-from tangleway.records.past.zones import PlaceClock
+from tangleway.records.table_readers.clocks import sessions_in_utc
+from tangleway.records.table_readers.sessions import read_sessions
+from tangleway.records.table_readers.times import TimeColumn, is_time
+from tangleway.records.table_readers.zones import PlaceClock
 from tests.unit.tangleway.records.past_sessions import cdr
 
 LANGUAGES = """bg bs ca cs cy da de de_AT el en_GB es et eu fi fr ga gl hr hu is it lb lt lv mk mt

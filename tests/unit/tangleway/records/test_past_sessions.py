@@ -14,7 +14,13 @@ from tangleway.basics.workbooks import csv_text
 from tangleway.negotiation import Service
 from tangleway.records import charge_records
 from tangleway.records.errors import PastFileError
-from tangleway.records.past import DateOrder, PastSession, TableOptions, read_sessions, table_text
+from tangleway.records.table_readers import (
+    DateOrder,
+    PastSession,
+    TableOptions,
+    read_sessions,
+    table_text,
+)
 from tangleway.runtime.accounts import BookedSale, SaleOrigin
 from tests.support.records.sold import SETTINGS, as_json, sold
 from tests.unit.tangleway.records.past_sessions import cdr

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from tangleway.records.past.left_out import RowFault
+from tangleway.records.table_readers.left_out import RowFault
 from tangleway.session_replay import (
     PastSite,
     PlayedPast,

@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from scenarios.books.evidence import RunEvidence, Side, Totals
+from scenarios.checks.evidence import RunEvidence, Side, Totals
 from scenarios.schema.visits import PaysWith, VisitResult
 from tangleway.kiosk.scenario.checks import check_visits
 from tangleway.negotiation import Element, ElementKind, Role, Service, State, Tariff

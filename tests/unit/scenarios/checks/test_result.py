@@ -1,0 +1,180 @@
+"""The result document: its exact shape, its percentiles, and that it is written whole."""
+
+import json
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from scenarios.checks.invariants import Finding
+from scenarios.checks.result import (
+    Delivered,
+    ProcessRow,
+    RunResult,
+    SessionRow,
+    Supply,
+    UnsoldDialogueRow,
+    check_result_file,
+    latency,
+    percentile,
+    write_result,
+)
+from scenarios.errors import ResultFileError
+from tangleway.cli.terminal.report import plain_lines, summary_lines
+
+
+@pytest.fixture
+def result() -> RunResult:
+    """Return the result of a small run."""
+    return RunResult(
+        story="one_charge",
+        seed=1,
+        ok=True,
+        processes=(ProcessRow(role="node", name="node", pid=7),),
+        sessions=(
+            SessionRow(
+                dialogue="d1",
+                service="charge",
+                buyer="anna",
+                seller="mill",
+                state="settled",
+                agreed={"place": "left"},
+                delivered=Delivered(unit="Wh", quantity=4000),
+                billed=5,
+                paid=5,
+                transactions=("aa",),
+            ),
+        ),
+        dialogues=(
+            UnsoldDialogueRow(
+                dialogue="d2", service="charge", buyer="anna", seller="station", state="rejected"
+            ),
+        ),
+        supply=Supply(minted=10, balances=10, holds=0),
+        invariants=(Finding(name="supply_conserved", ok=True, detail="it is"),),
+        latency_ms=latency([], [1000, 3000]),
+        data="/run",
+        took_s=1.5,
+    )
+
+
+def test_a_cars_income_is_counted_under_its_own_name(result: RunResult) -> None:
+    charge = replace(result.sessions[0], paid=2_664_600, sold_wh=5_000, earned=2_600_000)
+    report = replace(result.sessions[0], seller="reports", owner="anna", paid=1_500_000)
+    result = replace(result, sessions=(charge, report))
+
+    assert {
+        "anna sold 5.0 kWh for 2.60 tokens.",
+        "  mill earned 2.66 tokens",
+        "  anna earned 2.60 tokens",
+        "  reports (anna) earned 1.50 tokens",
+    } <= set(summary_lines(result))
+    rows = [line.split() for line in plain_lines(result)]
+    assert ["mill", "anna", "energy", "5.00", "kWh", "2.60", "2.60", "settled"] in rows
+
+
+def test_shape(result: RunResult, tmp_path: Path) -> None:
+    """The document has the keys that its readers rely on, and amounts are integers."""
+    write_result(tmp_path / "r.json", result)
+    found = json.loads((tmp_path / "r.json").read_text())
+    assert list(found) == [
+        "schema",
+        "story",
+        "seed",
+        "ok",
+        "processes",
+        "sessions",
+        "dialogues",
+        "skipped",
+        "alerts",
+        "supply",
+        "invariants",
+        "validators",
+        "finality",
+        "alarms",
+        "latency_ms",
+        "data",
+        "took_s",
+        "load",
+        "linked",
+    ]
+    assert found["schema"] == "tangleway.run/1"
+    assert found["processes"] == [{"role": "node", "name": "node", "pid": 7, "earlier_pids": []}]
+    assert found["sessions"][0] == {
+        "dialogue": "d1",
+        "service": "charge",
+        "buyer": "anna",
+        "seller": "mill",
+        "state": "settled",
+        "reason": "",
+        "agreed": {"place": "left"},
+        "delivered": {"unit": "Wh", "quantity": 4000},
+        "billed": 5,
+        "paid": 5,
+        "transactions": ["aa"],
+        "sold_wh": 0,
+        "earned": 0,
+        "owner": "",
+    }
+    assert found["supply"] == {"minted": 10, "balances": 10, "holds": 0}
+    assert found["invariants"] == [{"name": "supply_conserved", "ok": True, "detail": "it is"}]
+    assert found["latency_ms"] == {
+        "toll_p50": None,
+        "toll_p99": None,
+        "settle_p50": 1.0,
+        "settle_p99": 3.0,
+        "final_p50": None,
+        "final_p99": None,
+    }
+
+
+@pytest.mark.parametrize(
+    ("values", "share", "value"),
+    [([], 0.5, None), ([3], 0.5, 3), ([1, 2, 3, 4], 0.5, 2), (range(1, 201), 0.99, 198)],
+)
+def test_percentile(values: list[int], share: float, value: float | None) -> None:
+    """A percentile is a value that was measured, the smallest that covers the share."""
+    assert percentile(values, share) == value
+
+
+def test_replaces_an_older_result(result: RunResult, tmp_path: Path) -> None:
+    """A result of an earlier run is replaced as a whole, and no draft stays."""
+    target = tmp_path / "r.json"
+    target.write_text("old")
+    write_result(target, result)
+    assert json.loads(target.read_text())["ok"] is True
+    assert [path.name for path in tmp_path.iterdir()] == ["r.json"]
+
+
+def test_refused_write_leaves_nothing(
+    result: RunResult, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """When the disk is full the older result stays, and no half-written one."""
+    (tmp_path / "r.json").write_text("old")
+
+    def refuse(_: int) -> None:
+        raise OSError(28, "No space left on device")
+
+    monkeypatch.setattr("os.fsync", refuse)
+    with pytest.raises(ResultFileError, match="No space left on device"):
+        write_result(tmp_path / "r.json", result)
+    assert [path.read_text() for path in tmp_path.iterdir()] == ["old"]
+
+
+def test_place_is_checked_before_the_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A place where no result can be written is found before a run has cost a minute."""
+    check_result_file(tmp_path / "r.json")
+    with pytest.raises(ResultFileError, match="is not a folder"):
+        check_result_file(tmp_path / "none" / "r.json")
+    with pytest.raises(ResultFileError, match="is a folder: name a file"):
+        check_result_file(tmp_path)
+    monkeypatch.setattr("os.access", lambda *_: False)
+    with pytest.raises(ResultFileError, match="cannot be written"):
+        check_result_file(tmp_path / "r.json")
+
+
+def test_an_excuse(result: RunResult) -> None:
+    """What is broken on a busy machine may be nobody's fault, and a run that is well needs none."""
+    broken = replace(result, ok=False)
+    assert replace(broken, load=9.0).excuse.startswith("this machine was too busy, with 9 programs")
+    assert (broken.excuse, replace(result, load=9.0).excuse) == ("", "")
