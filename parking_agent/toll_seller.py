@@ -186,8 +186,8 @@ but nobody should pass at 8:00 for the price of 7:00. [simulated s]"""
 
 
 AHEAD_S_MAX = 43_200.0
-"""How long before its arrival a car may ask for a price: longer than the drive to any gate. [simulated
-s]"""
+"""How long before its arrival a car may ask for a price: longer than the drive to any gate.
+[simulated s]"""
 
 
 class TollGateSeller(TollSeller):

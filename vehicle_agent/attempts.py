@@ -1,7 +1,7 @@
 """Which sellers a car tries for one need, and how many, if sellers fail it.
 
-The number of attempts is limited (`ChargeAttempts`). So is the money that sellers may keep on *hold*,
-reserved on the ledger, without delivering: after that, strangers only get a *trial*.
+The number of attempts is limited (`ChargeAttempts`). So is the money that sellers may keep on
+*hold*, reserved on the ledger, without delivering: after that, strangers only get a *trial*.
 """
 
 import math
@@ -30,8 +30,8 @@ delivered nothing. False adverts are free, so a few must not keep a car from cha
 sellers take is limited by the budget and by `daily_loss_max`."""
 
 WORTH_ANOTHER_TRY_WH = 1_000
-"""An interrupted charge that has delivered this much does not count as a failed attempt: a connection
-may break often in one night. Sellers earn their start fee with the same energy. [Wh]"""
+"""An interrupted charge that has delivered this much does not count as a failed attempt: a
+connection may break often in one night. Sellers earn their start fee with the same energy. [Wh]"""
 
 SLOW_SHARE = 10
 """A small order has worked if this part of it has come within the agreed time."""

@@ -1,8 +1,8 @@
 """Decides whether a car asks its sellers again, and when.
 
 Two things keep a car asking. The *network* may have lost a message, or a seller may be restarting:
-that takes real seconds, whatever the scenario's speed. And the *driver* may wait for a place to become
-free: that counts in simulated time, so that a town sells the same at every speed.
+that takes real seconds, whatever the scenario's speed. And the *driver* may wait for a place to
+become free: that counts in simulated time, so that a town sells the same at every speed.
 """
 
 from random import Random
@@ -31,7 +31,8 @@ ROUNDS_MAX = 20
 eight if no seller answers."""
 
 QUEUE_S = 90.0
-"""How long a car without `patience_s` asks while all places are taken. Scenarios set it. [real s]"""
+"""How long a car without `patience_s` asks while all places are taken. Scenarios set it.
+[real s]"""
 
 WAITING_INTERVAL_S = 240.0
 """The longest pause between the rounds of a driver who waits. [simulated s]"""

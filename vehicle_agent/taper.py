@@ -1,8 +1,9 @@
 """The power that a simulated car asks for while its battery takes less and less.
 
-Only vouchers tell a site of a new demand, and in a fast scenario they are many minutes apart. So the
-car asks for the mean power until the next one. If that voucher comes sooner or later than expected,
-the car makes up for the difference. A charge then takes the same time whatever its tariff is.
+Only vouchers tell a site of a new demand, and in a fast scenario they are many minutes apart. So
+the car asks for the mean power until the next one. If that voucher comes sooner or later than
+expected, the car makes up for the difference. A charge then takes the same time whatever its tariff
+is.
 """
 
 from ledger_core.units import S_PER_HOUR, US_PER_S

@@ -1,7 +1,7 @@
 """The outlets that staff have taken out of service, which stay so after a restart.
 
-The site sells nothing at a closed outlet, whatever its device does. An OCPP station is notified too, so
-that its display shows it; a station that is offline is notified when it is back.
+The site sells nothing at a closed outlet, whatever its device does. An OCPP station is notified
+too, so that its display shows it; a station that is offline is notified when it is back.
 """
 
 import asyncio

@@ -43,8 +43,8 @@ SURE = 0.1
 guess if the mean error is at most this share of the mean time between two cars."""
 
 SHIFTS_MAX = 200
-"""Maximum number of time differences that are tried for each kind of event: enough for any scenario,
-and still fast."""
+"""Maximum number of time differences that are tried for each kind of event: enough for any
+scenario, and still fast."""
 
 
 class Linked(msgspec.Struct, frozen=True, kw_only=True):

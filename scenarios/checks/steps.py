@@ -9,7 +9,8 @@ MISSING_WH = 100
 """A car that lacks no more than this has its energy: it would not ask for so little. [Wh]"""
 
 LATE_S = 30
-"""A car that misses `by_s` by no more than this is on time: agreeing takes a moment. [simulated s]"""
+"""A car that misses `by_s` by no more than this is on time: agreeing takes a moment.
+[simulated s]"""
 
 
 class TakenStep(msgspec.Struct, kw_only=True):

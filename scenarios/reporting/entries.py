@@ -9,7 +9,8 @@ from ledger_core import Kind
 from scenarios.checks.evidence import LedgerRecord
 
 ENTRIES_MAX = 8_000
-"""Enough for the funds of the largest scenario's agents, and for all purchases that are animated."""
+"""Enough for the funds of the largest scenario's agents, and for all purchases that are
+animated."""
 
 KEY_DIGITS = 8
 """How much of an account's key stands for an unknown owner."""

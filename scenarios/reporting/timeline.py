@@ -1,7 +1,7 @@
 """What a page's script plays: the cars' ways, each purchase's steps, and the Tangle's entries.
 
-Times are simulated seconds since the beginning of the animation, and positions are metres to the east
-and to the south.
+Times are simulated seconds since the beginning of the animation, and positions are metres to the
+east and to the south.
 """
 
 from collections.abc import Sequence

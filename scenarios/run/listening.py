@@ -1,8 +1,8 @@
 """Observes a run from outside: the agents' telemetry, and the node's events.
 
 The final checks need this data: every record that the node has announced as accepted must be in its
-log. If the scenario has validators, the time until records become final is also measured here. The run
-continues if the broker or the node is temporarily offline.
+log. If the scenario has validators, the time until records become final is also measured here. The
+run continues if the broker or the node is temporarily offline.
 """
 
 import asyncio

@@ -296,8 +296,8 @@ def check_live(scenario: Scenario) -> None:
     """Refuse a scenario that only a simulation can run, or that needs packages that are missing.
 
     Raises:
-        ScenarioError: The scenario has a fault that live runs do not support, or a kiosk without its
-            packages.
+        ScenarioError: The scenario has a fault that live runs do not support, or a kiosk without
+            its packages.
     """
     if scenario.kiosk and not all(map(find_spec, KIOSK_PACKAGES)):
         raise ScenarioError(f"this scenario needs the kiosk's packages: {install_advice('kiosk')}")

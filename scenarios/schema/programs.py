@@ -59,5 +59,5 @@ OTHER_SELLERS = (
         if each.module not in _NAMED_PROGRAMS | _ADD_ON_PROGRAMS
     ),
 )
-"""The programs of the core's sellers at fixed places that have no constant above. A scenario only adds
-a position to their settings."""
+"""The programs of the core's sellers at fixed places that have no constant above. A scenario only
+adds a position to their settings."""

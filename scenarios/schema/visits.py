@@ -28,8 +28,8 @@ class PaysWith(StrEnum):
     """With a car that identifies itself when it is plugged in, and that the visitor has linked to a
     prepaid card."""
     CHARGE_REQUEST = "wish"
-    """Through the car's own agent, which charges according to the charge request in its settings. The visitor
-    has the same name as that vehicle."""
+    """Through the car's own agent, which charges according to the charge request in its settings.
+    The visitor has the same name as that vehicle."""
 
 
 class PlannedVisit(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

@@ -7,8 +7,8 @@
   code; `validator_process`: a validator. All can crash at any time and restart.
 - `trust`: observes signatures, finality and alarms.
 - `trouble`: random faults; `injected_bugs`: deliberate bugs that the checks must find.
-- `world` contains everything; `play` runs a scenario and checks the invariants; `seeds` runs a scenario
-  with many seeds.
+- `world` contains everything; `play` runs a scenario and checks the invariants; `seeds` runs a
+  scenario with many seeds.
 
 This package does not know how agents work, and agents do not know that they are simulated.
 """

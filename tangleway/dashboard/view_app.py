@@ -189,8 +189,8 @@ class ViewApp(App[int]):
         """Show a recording at its new position.
 
         Args:
-            is_done: Whether the position has changed. If not, the user is informed that only recordings
-                can be rewound.
+            is_done: Whether the position has changed. If not, the user is informed that only
+                recordings can be rewound.
         """
         if is_done:
             self.update_view()

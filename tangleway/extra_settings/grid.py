@@ -81,7 +81,8 @@ class FeederSettings(AgentSettings, frozen=True, kw_only=True, forbid_unknown_fi
     """Power kept in reserve, in case homes and firms use more before the sites have reduced theirs.
     [W]"""
     silent_s: Annotated[float, msgspec.Meta(gt=0, le=86_400)] = 120
-    """Time without a message after which the operator or the meter counts as offline. [simulated s]"""
+    """Time without a message after which the operator or the meter counts as offline.
+    [simulated s]"""
     late_percent: Annotated[int, msgspec.Meta(ge=0, le=100)] = 50
     """Share of the bookable capacity that is reserved for late bookings. It is divided equally
     among the sites, and becomes free when the quarter hour begins. [%]"""

@@ -43,3 +43,17 @@ def test_every_imported_library_is_declared():
         if not declared & set(map(canonicalize_name, providers.get(name, [name])))
     }
     assert not undeclared
+
+
+def test_no_module_has_the_name_of_an_exported_function():
+    """Importing such a module would replace the function in its package."""
+    clashes = [
+        f"{stub.relative_to(ROOT)}: {alias.name}"
+        for package in ROOTS
+        for stub in (ROOT / package).rglob("__init__.pyi")
+        for node in ast.parse(stub.read_text("utf-8")).body
+        if isinstance(node, ast.ImportFrom) and node.module
+        for alias in node.names
+        if stub.with_name(f"{alias.asname or alias.name}.py").exists()
+    ]
+    assert not clashes

@@ -60,7 +60,8 @@ SOME_WORK = range(300_000)
 """What is computed to see how busy the machine is."""
 
 KEEPS_UP_S = 0.06
-"""How long that takes at most where scenarios run at full speed; a machine at rest needs 0.02. [s]"""
+"""How long that takes at most where scenarios run at full speed; a machine at rest needs 0.02.
+[s]"""
 
 SLICE_WH = 120
 """What is delivered before it is vouched for. [Wh]"""

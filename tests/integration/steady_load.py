@@ -3,8 +3,8 @@
     nice python -m tests.integration.steady_load --minutes 60
 
 Buses drive to and fro, pay at toll gates and charge, at two nodes on one database. The last line is
-the verdict; the exit code is 0 only if every process is level and all the scenario's invariants held.
-Memory needs one run: who is interrupted begins anew.
+the verdict; the exit code is 0 only if every process is level and all the scenario's invariants
+held. Memory needs one run: who is interrupted begins anew.
 """
 
 import argparse
@@ -27,7 +27,8 @@ SPEED = 60
 
 ROUND_S = 1_300
 """How long a bus takes at least from north to east and back, with its stop at the charger: on a
-busy machine three times as long, so that a run lasts as long as it shall, or longer. [simulated s]"""
+busy machine three times as long, so that a run lasts as long as it shall, or longer.
+[simulated s]"""
 
 LOOK_S = 5.0
 """Between two looks at the processes. [s]"""

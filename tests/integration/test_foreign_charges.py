@@ -216,8 +216,8 @@ async def test_a_station_of_a_third_make(
 ) -> None:
     """The Python library `ocpp` as a charge point: without units, reservations or power values.
 
-    It sends values only on request, and the driver waits real seconds before it asks. So this scenario
-    runs in real time, and lasts long enough for a value to become overdue.
+    It sends values only on request, and the driver waits real seconds before it asks. So this
+    scenario runs in real time, and lasts long enough for a value to become overdue.
     """
     order_wh, slice_wh = 100, 20
     listen = f"ws://127.0.0.1:{free_port()}/ocpp"

@@ -1,8 +1,8 @@
 """The money that a real car may spend, within its owner's limits.
 
-The car's spending limits apply, which `Budget` checks. A car with a `HomeChargeRequest` also has that
-charge request's `at_most`, for a day that begins at its time `by`. After a restart, both are computed again
-from the purchases in the journal.
+The car's spending limits apply, which `Budget` checks. A car with a `HomeChargeRequest` also has
+that charge request's `at_most`, for a day that begins at its time `by`. After a restart, both are
+computed again from the purchases in the journal.
 """
 
 from collections.abc import Callable, Collection
@@ -36,7 +36,8 @@ class SpentMoney(msgspec.Struct, frozen=True, kw_only=True):
 class CarBudget:
     """The money for the purchases of one car.
 
-    A charge that runs when the day of a charge request begins counts for both days, by the energy of each.
+    A charge that runs when the day of a charge request begins counts for both days, by the energy
+    of each.
 
     Args:
         passes_barriers: Returns whether the car lists a toll gate or a car park.

@@ -143,7 +143,8 @@ def limit_profile(
         transaction: The transaction's id; empty before it starts.
         station_now_us: The current time by the station's own clock; None for a schedule without a
             date. [µs since 1970]
-        age_s: How long the transaction has been running, for a schedule without a date. [simulated s]
+        age_s: How long the transaction has been running, for a schedule without a date.
+            [simulated s]
         speed: The simulated seconds per real second.
         purpose: `TX`, or `TX_DEFAULT` for a station that follows no other.
     """

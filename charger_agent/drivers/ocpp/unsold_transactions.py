@@ -5,7 +5,8 @@ Those that the operator's own back end has accepted are the exception: see `csms
 Some stations start transactions by themselves, without a card: *free charging*. Such a station
 refuses a remote start while its own transaction runs, and starts the next one soon after each stop.
 So a sale first ends that transaction, and then starts at once. Between sales, such a transaction is
-left running at 0 W. If a station ignores that, its outlet is taken out of service. The owner gets one alert with the setting to change.
+left running at 0 W. If a station ignores that, its outlet is taken out of service. The owner gets
+one alert with the setting to change.
 """
 
 import asyncio

@@ -13,8 +13,8 @@ MEANING = "Cars find sellers, agree on a price and pay by themselves, without fe
 """The explanation of a scenario that has no description."""
 
 START_S = 2.5
-"""Usual time that a process needs to start. If a process takes longer, the user is informed that other
-programs use the processors. [s]"""
+"""Usual time that a process needs to start. If a process takes longer, the user is informed that
+other programs use the processors. [s]"""
 
 BACK_S = 8.0
 """How long the screen tells that a process has recovered. [s]"""

@@ -14,8 +14,8 @@ from tangleway.dashboard.plain_text import LINE_LENGTH_MAX, NAME_LENGTH_MAX, pla
 from tangleway.negotiation import SELLERS
 
 AGENTS_KEPT = 2_000
-"""Maximum number of agents shown, as in the largest scenario. If a broker has more, those seen first
-are shown."""
+"""Maximum number of agents shown, as in the largest scenario. If a broker has more, those seen
+first are shown."""
 
 INTERVAL_S = 1.0
 """How often agents publish telemetry. [s]"""

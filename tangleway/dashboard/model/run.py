@@ -19,8 +19,8 @@ class ShownProcess(msgspec.Struct, kw_only=True):
 
     name: str
     state: str = "starting"
-    """`ready`, `standby`, `serves`, `ended`, `died`, `restarts`, `struck` (killed by the scenario) or
-    `lies` (a validator that signs a false ledger)."""
+    """`ready`, `standby`, `serves`, `ended`, `died`, `restarts`, `struck` (killed by the scenario)
+    or `lies` (a validator that signs a false ledger)."""
     text: str = ""
     """Details, or the time of the process's next start."""
     process_id: int = 0

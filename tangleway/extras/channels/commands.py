@@ -64,7 +64,8 @@ from tangleway.runtime import (
 from tangleway.settings import load, read_key
 
 SILENCE_S = 2.0
-"""How long a broker or publisher may take to answer before the user is informed about the wait. [s]"""
+"""How long a broker or publisher may take to answer before the user is informed about the wait.
+[s]"""
 
 LEAVE_S = 60.0
 """How long to wait before the program ends, until the ledger has recorded the last segments. Half

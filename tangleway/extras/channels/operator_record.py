@@ -78,7 +78,8 @@ class QuarterDrawn(msgspec.Struct, frozen=True, kw_only=True, tag="drawn"):
     energy_wh: int
     """The energy that the meters of all outlets have counted. [Wh]"""
     obeyed_after_s: float = 0.0
-    """How long after the start of the period the site still drew more than the limit. [simulated s]"""
+    """How long after the start of the period the site still drew more than the limit.
+    [simulated s]"""
 
 
 class OperatorRecord:

@@ -42,7 +42,8 @@ SLOWER = 1.15
 """How much longer than at full power a charge is planned to take: batteries slow down."""
 
 START_EARLY_S = 900.0
-"""How much earlier than necessary a car starts, in case its site is briefly offline. [simulated s]"""
+"""How much earlier than necessary a car starts, in case its site is briefly offline.
+[simulated s]"""
 
 WAKE_S = 100.0
 """How long a car may take no power after waiting. Its session ends a little later. [simulated s]"""

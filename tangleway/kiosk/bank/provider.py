@@ -95,8 +95,8 @@ class PaymentState(msgspec.Struct, frozen=True, kw_only=True):
 class BankProvider(Protocol):
     """The interface of a provider with a payment page and a later capture.
 
-    Amounts are whole cents in base units. Each request raises `PaymentServiceUnavailableError` if it
-    should be repeated: there was no answer, or the operator must correct the key. The times of
+    Amounts are whole cents in base units. Each request raises `PaymentServiceUnavailableError` if
+    it should be repeated: there was no answer, or the operator must correct the key. The times of
     payments are by the kiosk's clock: a provider converts them if its own differs.
     """
 

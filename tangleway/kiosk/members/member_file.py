@@ -4,8 +4,8 @@ Each row has a name, a badge, a price group and a monthly limit; the last two ma
 with the same name are one member with several badges. The file is read as spreadsheets save it:
 with any usual separator and encoding, and with its columns in any order if it has a heading.
 
-With a heading, a row may also have a charge request and an own outlet. If one of these cannot be used, the
-member still charges: at once, or with a tap.
+With a heading, a row may also have a charge request and an own outlet. If one of these cannot be
+used, the member still charges: at once, or with a tap.
 """
 
 import csv

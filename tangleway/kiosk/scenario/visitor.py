@@ -5,8 +5,8 @@ people.
 
 A visitor pays in one of four ways (`PaysWith`). With the *phone*, it orders on the kiosk's page of
 the outlet. With an RFID *card* or a *car id*, it first links that id to its prepaid card, and then
-presents the id; if no sale follows, it orders by phone. With a *charge request*, the car's own agent buys,
-and the visitor only publishes the car's state.
+presents the id; if no sale follows, it orders by phone. With a *charge request*, the car's own
+agent buys, and the visitor only publishes the car's state.
 """
 
 import asyncio

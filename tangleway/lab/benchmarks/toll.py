@@ -1,7 +1,7 @@
 """Measures how fast tolls are sold in live scenarios, from the detection of a car to the open gate.
 
-The command runs a scenario with a process for each agent. The scenario's report contains the latencies of
-the gates. A run that breaks an invariant is not counted.
+The command runs a scenario with a process for each agent. The scenario's report contains the
+latencies of the gates. A run that breaks an invariant is not counted.
 """
 
 import subprocess

@@ -84,7 +84,8 @@ class GatePhysics:
 
         Args:
             on: Whether the contact closes.
-            flips_in_s: Time after which the device switches the contact back by itself. [simulated s]
+            flips_in_s: Time after which the device switches the contact back by itself.
+                [simulated s]
         """
         self._pass_time()
         self._set_contact(on)

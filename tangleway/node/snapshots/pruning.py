@@ -89,8 +89,8 @@ class Pruned:
 
 REPEATABLE_MAX = 16_384
 """Maximum number of pruned payments that are remembered until they expire. If a client did not get
-the answer, it submits the same payment again, and must not get the answer that it was not paid. They need
-at most 4 MiB."""
+the answer, it submits the same payment again, and must not get the answer that it was not paid.
+They need at most 4 MiB."""
 
 
 LATEST_IDS_KEPT = WINDOW

@@ -25,8 +25,8 @@ HOST = "127.0.0.1"
 """Address of the embedded broker. It serves trials, so only this machine can reach it."""
 
 CONNECTIONS_MAX = 1_000
-"""Maximum number of connections: enough for the agents, dashboards and tools of the largest scenario
-on one machine."""
+"""Maximum number of connections: enough for the agents, dashboards and tools of the largest
+scenario on one machine."""
 
 CONNECT_S = 10.0
 """How long a client may take to identify itself; otherwise silent clients would use up all

@@ -2,7 +2,8 @@
 
 Stations report each change at once, and their meters each minute at the ends of charges and prices.
 In between, they report every five minutes, and slices are large enough for that. So the site
-notices some things later than in life. The durations of attempts, turns and limits stay as they are.
+notices some things later than in life. The durations of attempts, turns and limits stay as they
+are.
 """
 
 import asyncio

@@ -1,7 +1,7 @@
 """The way between scripted stations and a site, in memory: no socket, and all of it virtual time.
 
-A site's drivers take their listener from what they share, so `Endpoint` stands where the socket would
-be. Stations know the `Street` alone, which stays when the site's agent has to start again.
+A site's drivers take their listener from what they share, so `Endpoint` stands where the socket
+would be. Stations know the `Street` alone, which stays when the site's agent has to start again.
 """
 
 import asyncio

@@ -1,8 +1,9 @@
 """Whole paid sessions in virtual time: a site's live agent, cars, a ledger, scripted stations.
 
 Agents, client and node are those of `scenarios.simulation`, and the site's OCPP driver is the real
-one; only the listener is `street.Endpoint`. The site has an outlet for each station. The first car goes
-to a neighbour's plain station, where there is one, and the other to the station with the habit.
+one; only the listener is `street.Endpoint`. The site has an outlet for each station. The first car
+goes to a neighbour's plain station, where there is one, and the other to the station with the
+habit.
 """
 
 import asyncio

@@ -1,7 +1,7 @@
 """Checks feeders during a simulation: their limits, and the load of their sites.
 
-The checks do not trust the feeder's agent: they read limits from the scenario's control room, and the
-power of all consumers directly from the simulation instead of from a meter.
+The checks do not trust the feeder's agent: they read limits from the scenario's control room, and
+the power of all consumers directly from the simulation instead of from a meter.
 
 Three sums must stay within a feeder's limit, each together with the power of homes and firms (the
 *others*): what the sites' agents may draw, the limits in their devices, and what really flows. A
