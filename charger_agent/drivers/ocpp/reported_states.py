@@ -71,11 +71,8 @@ class ReportedStates:
         self._clock = station.connection.clock
         self._saved = _SavedStates()
         self._written: bytes | None = None  # None until the journal was read
-
-    @property
-    def fault(self) -> str:
+        self.fault = ""
         """The fault of the whole station; empty if there is none."""
-        return self._saved.fault
 
     # --- the journal
 
@@ -84,7 +81,7 @@ class ReportedStates:
         note = (await self._notes.notes(self._name)).get(self._name)
         if self._written is None:
             self._saved = msgspec.json.decode(note, type=_SavedStates) if note else _SavedStates()
-            self._written = msgspec.json.encode(self._saved)
+            self._written, self.fault = msgspec.json.encode(self._saved), self._saved.fault
 
     async def save(self) -> None:
         """Save the states if a cable or a fault has come or gone."""
@@ -97,6 +94,7 @@ class ReportedStates:
             if old is None or (old.connection, old.fault, old.is_blocked) != new:
                 self._saved.connectors[number] = _SavedState(*new, connector.reported_at_us)
 
+        self._saved.fault = self.fault
         note = msgspec.json.encode(self._saved)
         if self._written not in {None, note}:
             self._written = note
@@ -109,7 +107,7 @@ class ReportedStates:
     def process_whole(self, word: str, status: Payload) -> None:
         """Process the state of the whole station, such as `Faulted`."""
         fault = fault_sentence(self._station.identity, status) if word == "Faulted" else ""
-        self._saved.fault = UNAVAILABLE if word == "Unavailable" else fault
+        self.fault = UNAVAILABLE if word == "Unavailable" else fault
         for connector in self._station.connectors.values():
             connector.notify_waiters()
 
@@ -120,7 +118,7 @@ class ReportedStates:
             connector.plugged_at_us = now_us
         if connector.connection is not ConnectionState.FAULTED:
             connector.failed_at_us = 0
-            if self._saved.fault == UNAVAILABLE:  # Many report that only while they boot.
+            if self.fault == UNAVAILABLE:  # Many report that only while they boot.
                 self.process_whole("Available", {})
         elif before not in {None, ConnectionState.FAULTED}:
             connector.failed_at_us = now_us
@@ -129,7 +127,7 @@ class ReportedStates:
 
     def process_boot(self) -> None:
         """Forget what the station has reported before it booted; a sale keeps its cable."""
-        self._saved = _SavedStates()
+        self._saved, self.fault = _SavedStates(), ""
         for connector in self._station.connectors.values():
             if not (self.is_current(connector) or connector.token):
                 connector.connection, connector.fault, connector.reported_at_us = None, "", 0
