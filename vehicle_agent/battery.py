@@ -177,7 +177,7 @@ class Battery:
         return max(0, math.ceil(self.model.capacity_wh * percent / 100) - self._energy_wh)
 
     def time_to_charge_s(self, energy_wh: int, *, power_w_limit: float) -> float:
-        """Return how long it takes to charge an amount of energy at a charger's power. [simulated s]"""
+        """Return the time to charge an amount of energy at a charger's power. [simulated s]"""
         return self.model.time_to_charge_s(
             from_wh=self._energy_wh,
             to_wh=self._energy_wh + energy_wh,

@@ -1,4 +1,4 @@
-"""The agent of a car with a `HomeChargeRequest`: a `RealCar` with one fixed outlet, and its own key file."""
+"""The agent for a `HomeChargeRequest`: a `RealCar` with one fixed outlet and its own key file."""
 
 import asyncio
 
@@ -9,7 +9,7 @@ from vehicle_agent.settings import VehicleSettings
 
 
 class HomeChargingAgent:
-    """The agent of a real car that charges at home automatically, according to its owner's charge request.
+    """The agent of a real car that charges at home automatically, as its owner has requested.
 
     Args:
         settings: The car's settings, with a charge request.

@@ -194,7 +194,7 @@ class ParkingStays:
         return was_inside
 
     async def _pause(self, pause_s: float, *, until_s: float) -> None:
-        """Wait before the next agreement, but not beyond the end of the stay. [real s, simulated s]"""
+        """Wait before the next agreement, but not beyond the stay's end. [real s, simulated s]"""
         left_s = (until_s - self._clock.story_s()) / self._clock.speed
         await self._clock.sleep(min(pause_s, left_s if left_s > 0 else ASK_AGAIN_S))
 

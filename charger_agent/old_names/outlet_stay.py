@@ -24,7 +24,7 @@ class OutletStay:
         self._times = before or Reading(at_us=0, reserved_s=max(0, math.floor(reserved_s)))
 
     def advance(self, *, until_s: float, idle: bool) -> None:
-        """Add the whole seconds since the last call, as idle time or charging time. [simulated s]"""
+        """Add the whole seconds since the last call, as idle or charging time. [simulated s]"""
         seconds = max(0, math.floor(until_s - self._started_s) - self._counted_s)
         self._counted_s += seconds
         register = "idle_s" if idle else "time_s"

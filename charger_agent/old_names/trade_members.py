@@ -43,7 +43,7 @@ class _OverriddenPower:
 
 
 def power_with_overrides(seller: object, base: type) -> SitePower | None:
-    """Return a seller's `power` with its own `cars` and `defer_charging`; None if it has neither."""
+    """Return a seller's `power` with its own `cars` and `defer_charging`; None without them."""
     names = ("cars", "defer_charging")
     if all(getattr(type(seller), each) is getattr(base, each) for each in names):
         return None

@@ -605,7 +605,7 @@ class ChargingSeller(BaseSeller):
         return self.site.outlets.values()
 
     def claim(self, terms: Terms, *, for_s: float) -> None:
-        """For a limited time, offer the terms' outlet to others only as a last choice. [simulated s]"""
+        """For a time, offer the terms' outlet to others only as a last choice. [simulated s]"""
         self._offers.on_offer.claim(terms.place, for_s=for_s)
 
     async def add_stall(self, terms: Terms, time_s: int) -> int:

@@ -1,4 +1,4 @@
-"""The tables of agents in a scenario file: an agent's own settings, and additional keys for scenarios.
+"""The tables of agents in a scenario file: an agent's own settings, and additional keys.
 
 The table of a vehicle or charger has the keys of its settings file, except those that the runner
 sets (keys, addresses, the clock). So these classes are derived from the settings classes while this

@@ -1,4 +1,4 @@
-"""The names of a run's nodes. A site with its own ledger needs them without loading any scenario."""
+"""The names of a run's nodes. A site with its own ledger needs them without a scenario."""
 
 NODE = "node"
 """Name and role of the ledger's process."""

@@ -12,7 +12,7 @@ charging site gets eighty outlets."""
 
 
 def enlarged(story: Scenario, times: int) -> Scenario:
-    """Return a scenario with several times as many vehicles, outlets and bays, but the same sellers.
+    """Return a scenario with several times as many vehicles, outlets and bays, but no new seller.
 
     With more cars alone, most of them would only look for a free place. Toll gates stay as they
     are, because they can serve any number of cars. So do the tables of cars that own shops.

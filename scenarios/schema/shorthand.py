@@ -1,4 +1,4 @@
-"""Spells out the short forms in a scenario's table: dates, times of day, outlets and parking prices.
+"""Spells out the short forms in a scenario: dates, times of day, outlets and parking prices.
 
 Anything that is not such a form stays as it is, so that the checks of the format can name it.
 """

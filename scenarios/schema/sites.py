@@ -1,4 +1,4 @@
-"""What a scenario adds to a seller's own settings: its date, its cars, and the physics of its site."""
+"""What a scenario adds to a seller's own settings: its date, its cars, and its site's physics."""
 
 import math
 from collections.abc import Iterable

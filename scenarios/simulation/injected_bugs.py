@@ -7,7 +7,7 @@ renaming one causes an error here.
 `Plant` has a switch for each bug, and `MISTAKES` lists the replacements that a switch activates. A
 replacement receives the call's first argument (usually `self`), then the original method, then the
 remaining arguments. Two switches have no replacement, because simulated storage reads them itself:
-`forgets_sync` and `signs_before_sync`. An extra has its own `MISTAKES`, in its `story/bugs.py`.
+`forgets_sync` and `signs_before_sync`. An extra has its own `MISTAKES`, in its `scenario/bugs.py`.
 """
 
 import inspect

@@ -39,7 +39,7 @@ class QuarterClock:
         self._changed_at_s: float | None = None
 
     def now_s(self) -> float:
-        """Return the current time, in the form that is used to count quarter hours. [simulated s]"""
+        """Return the current time, in the form used to count quarter hours. [simulated s]"""
         at_us = clock_us(self._settings, now_us=self._clock.now_us())
         return max(0.0, self._clock.story_s()) if at_us is None else self._steady_time_s(at_us)
 

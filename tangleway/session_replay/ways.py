@@ -58,7 +58,7 @@ def replay(
     prices: EnergyPrices,
     *,
     peak_price: float = 0.0,
-    report: Callable[[str], None] = lambda _: None,
+    tell: Callable[[str], None] = lambda _: None,
 ) -> PlayedPast:
     """Simulate the past sessions of a site with each strategy.
 
@@ -66,7 +66,7 @@ def replay(
         site: The site.
         prices: Energy prices for its whole period.
         peak_price: The grid operator's price for each kilowatt of a month's highest quarter hour.
-        report: Called with the name of each strategy before it is simulated.
+        tell: Called with the name of each strategy before it is simulated.
 
     Raises:
         ReplayError: The prices do not cover the period.
@@ -81,7 +81,7 @@ def replay(
     }
 
     for strategy, play in plays.items():
-        report(strategy)
+        tell(strategy)
         outcome = outcomes[strategy] = play()
         drawn = zip(outcome.quarters_wh, site.paid_prices(per_kwh, outcome), strict=True)
         outcome.cost = sum(wh * price for wh, price in drawn if wh) / WH_PER_KWH

@@ -82,7 +82,7 @@ def accepts_fractions(annotation: Any) -> bool:  # noqa: ANN401
 
 @cache
 def fields_of(shape: type[msgspec.Struct]) -> tuple[msgspec.structs.FieldInfo, ...]:
-    """Return the fields of a settings class. A scenario has thousands of tables of a few classes."""
+    """Return the fields of a settings class. Scenarios have thousands of tables of few classes."""
     return msgspec.structs.fields(shape)
 
 

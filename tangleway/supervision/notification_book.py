@@ -30,7 +30,7 @@ class NotificationRow(_NotificationTables, table=True):
 
 
 class NotificationBook:
-    """The notifications of one notifier. Errors are ignored, because a bad disk must still be posted."""
+    """One notifier's notifications. Errors are ignored, so that a bad disk is still reported."""
 
     def __init__(self, folder: Path, name: str) -> None:
         self._file = folder / f"{name}.posts"

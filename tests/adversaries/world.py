@@ -93,7 +93,7 @@ ResultT = TypeVar("ResultT")
 
 
 def clock_of(loop: asyncio.AbstractEventLoop) -> Any:
-    """Return a clock whose scenario begins now, as that of a program without `clock.epoch_us` does."""
+    """Return a clock whose scenario begins now, as in a program without `clock.epoch_us`."""
     return SimulatedClock(loop, began_us=BEGAN_US, began_simulated_s=-loop.time(), speed=1)
 
 

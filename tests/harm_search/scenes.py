@@ -1,4 +1,4 @@
-"""The scenarios that are played. Variants differ in prices and durations, also in the honest twin."""
+"""The played scenarios. Variants differ in prices and durations, also in the honest twin."""
 
 from dataclasses import dataclass
 from typing import Any

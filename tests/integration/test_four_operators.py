@@ -1,4 +1,4 @@
-"""Operators who share a ledger without trust: the scenario through the real command, and by hand."""
+"""Operators who share a ledger without trust: the scenario by the command, and by hand."""
 
 import json
 import shutil

@@ -127,7 +127,7 @@ async def test_counts_boots_over_restarts(path: Path) -> None:
 
 @pytest.mark.parametrize(("is_scenario", "expected"), [(False, 2), (True, 1)])
 async def test_is_durable(path: Path, *, is_scenario: bool, expected: int) -> None:
-    """The file has a write-ahead log, and waits for the disk at each commit, but not in scenarios."""
+    """The file has a write-ahead log, and syncs at each commit, except in scenarios."""
     journal = await SqlJournal.open(path, is_story=is_scenario)
     mode, synchronous = await journal._run(
         lambda: [

@@ -95,7 +95,7 @@ def test_air_and_bays(tmp_path: Path) -> None:
 
 @pytest.mark.timeout(540)  # The scenario's own time limit is 420 s.
 def test_real_people(tmp_path: Path) -> None:
-    """A phone, a card, a car id and a charge request charge cars, while each process is killed once."""
+    """Cars charge by phone, card, car id and request, while each process is killed once."""
     result, _ = played("real_people", tmp_path, within_s=480)
     assert {row["buyer"] for row in result["sessions"] if row["paid"]} == {"kiosk", "anna"}
     killed = {row["name"] for row in result["processes"] if row["earlier_pids"]}

@@ -60,7 +60,7 @@ def town() -> Scenario:
 
 
 def test_four_operators_hold_in_simulation() -> None:
-    """One is killed and one lies; the simulated scenario comes to what the live one must come to."""
+    """One is killed and one lies; the simulated scenario gets the live one's result."""
     outcome = simulate(load_scenario(find_scenario("four_operators")), 21)
     assert not failures(outcome), "\n".join(outcome.told)
     details = {each.name: each.detail for each in outcome.findings}

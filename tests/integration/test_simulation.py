@@ -256,8 +256,8 @@ async def test_a_hunt_that_is_killed_leaves_what_it_has(tmp_path: Path) -> None:
 def test_a_worker_ends_with_who_has_started_it() -> None:
     """Also when that is killed and can say nothing: it does not play on for nobody."""
     starts_one = (
-        "from scenarios import find_story; from scenarios.simulation import Worker;"
-        "worker = Worker(find_story('rush_hour')); print(worker._process.pid, flush=True);"
+        "from scenarios import find_scenario; from scenarios.simulation import Worker;"
+        "worker = Worker(find_scenario('rush_hour')); print(worker._process.pid, flush=True);"
         "worker.play(1)"
     )
     with subprocess.Popen([sys.executable, "-c", starts_one], stdout=subprocess.PIPE) as process:

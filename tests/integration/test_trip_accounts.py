@@ -5,14 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from scenarios.schema.loading import SCENARIO_LIST
+from scenarios.schema.loading import INCLUDED_SCENARIOS
 from tests.support.processes.running_command import run_command
 
 
 @pytest.mark.slow
 def test_a_scenario_on_fresh_accounts(tmp_path: Path) -> None:
     """The charger sees a stranger, all money is back at the end, and everybody's books agree."""
-    reported = (SCENARIO_LIST / "one_charge.toml").read_text("utf-8")
+    reported = (INCLUDED_SCENARIOS / "one_charge.toml").read_text("utf-8")
     scenario, target = tmp_path / "fresh.toml", tmp_path / "result.json"
     scenario.write_text(
         reported.replace("charge_percent = 22", "charge_percent = 22\nfresh_account = true")

@@ -12,7 +12,7 @@ READ_S = 1.0
 
 
 class HastyClock(WireClock):
-    """A clock by which the driver's pauses on the wire take no time; long ones are simulated time."""
+    """A clock by which the driver's pauses on the wire take no time; long ones are simulated."""
 
     @asynccontextmanager
     async def timeout(self, real_s):

@@ -199,7 +199,7 @@ def test_a_site_shares_all_it_has(demands_w: dict[str, int], limit_w: int) -> No
 def test_charging_prices_stay_above_their_floor(
     energy: int, load: float, at_s: float, charge_request: int
 ) -> None:
-    """P5: never free, never above the most expensive load, never below the floor of a concession."""
+    """P5: never free, never above the top price, never below the floor of a concession."""
     base = Tariff(elements=(Element(kind=ElementKind.ENERGY, price=energy),))
     pricing = Pricing(tariff=base, load_percent=50, floor_percent=90)
     offered = present_tariff(pricing, load=load, at_s=at_s)
@@ -265,7 +265,7 @@ def test_a_choice_is_a_function_of_the_offers(
 def test_counter_offers_ask_for_less(
     energy: int, minimum: int, charge_request: OfferConditions, cap: int | None
 ) -> None:
-    """P5, P6: a counter-offer is a tariff that is nowhere more expensive and stays within the budget."""
+    """P5, P6: a counter-offer is a tariff that is nowhere higher and stays within the budget."""
     tariff = Tariff(
         elements=(Element(kind=ElementKind.ENERGY, price=energy),),
         minimum=minimum,

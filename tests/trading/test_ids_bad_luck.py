@@ -1,4 +1,4 @@
-"""Random scenarios: drivers pay with RFID cards and AutoCharge at a station with up to three outlets.
+"""Random scenarios: drivers pay with RFID cards and AutoCharge at up to three outlets.
 
 Drivers do what the manual says, and walk away as soon as it lets them. Meanwhile thieves plug in
 without paying, strangers pay from far away and stop again, outlets fail, and kiosk, site and node

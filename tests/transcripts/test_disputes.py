@@ -136,7 +136,7 @@ def test_losses_do_not_add_up_beyond_what_the_car_asked_for() -> None:
 
 
 def test_time_that_outruns_the_buyers_clock() -> None:
-    """After five real seconds at speed 60 no more than 300 and 300 simulated seconds are believed."""
+    """After five real seconds at speed 60 at most 300 and 300 simulated seconds are believed."""
     edge, beyond = reading(0, 600), reading(0, 601)
     scene = (delivering_buyer() >> Waits(5)).played()
     assert scene >> Receives(meter(A, A, edge, index=1)) << SignVoucher

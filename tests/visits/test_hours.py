@@ -1,4 +1,4 @@
-"""Each kWh of a visitor costs the price of its time, and a car with a charge request waits for a low one."""
+"""Each kWh costs the price of its time, and a car with a departure time waits for a low one."""
 
 import datetime as dt
 

@@ -123,7 +123,7 @@ class CarBudget:
         return self._charge_request is not None or self.purse.room(spent=0, held=0) < SPEND_MAX
 
     def daily_need(self) -> int:
-        """Return the cost of the most expensive of the last seven days, or of two tolls. [base units]"""
+        """Return the highest daily cost of the last week, or that of two tolls. [base units]"""
         sums = [self._expenses.spent_within(days * S_PER_DAY) for days in range(1, WEEK_DAYS + 1)]
         least = min(2 * self.purse.toll_max, self.purse.room(spent=0, held=0))
         return max(least, *(more - less for less, more in pairwise([0, *sums])))

@@ -83,7 +83,7 @@ class RunObservers:
         """Record everything that the dashboard receives, until the run is over."""
         targets = targets_of(folder)
         if targets.broker is not None:
-            targets = replace(targets, broker=replace(targets.broker, hears_telemetry=False))
+            targets = replace(targets, broker=replace(targets.broker, receives_telemetry=False))
         self._viewer = viewer = LiveViewer(targets, clock=SystemClock(), recorder=recorder)
         feeding = asyncio.create_task(viewer.run())
         try:

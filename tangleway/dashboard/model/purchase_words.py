@@ -1,4 +1,4 @@
-"""A purchase and the Tangle's entries in plain words, for a scenario's first screen and its page."""
+"""A purchase and the Tangle's entries in plain words, for a scenario's first screen and page."""
 
 from dataclasses import dataclass
 from typing import NamedTuple

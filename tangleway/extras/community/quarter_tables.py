@@ -286,7 +286,7 @@ class QuarterTable:
         return self.body.mapped(column, lambda cell: read_s.get(cell, 0)), is_zoned
 
     def _in_utc(self, shown_s: Indexes) -> Indexes:
-        """Convert local times to UTC; the hour that repeats in autumn is recognised by its order."""
+        """Convert local times to UTC; the hour that repeats in autumn is known by its order."""
         hours_s, hour_of_row = np.unique(shown_s // 3600 * 3600, return_inverse=True)
         # Each row's offset to UTC, if its hour is meant for the first and for the second time.
         first_s, second_s = (

@@ -172,7 +172,7 @@ def read_members(text: str, currency: Currency) -> MemberList:
 def _charge_requests(
     rows: Mapping[str, Mapping[str, str]], problems: list[str]
 ) -> dict[str, ChargeRequest]:
-    """Return each member's first charge request, and add those that cannot be used to `problems`."""
+    """Return each member's first charge request, and add unusable ones to `problems`."""
     charge_requests: dict[str, ChargeRequest] = {}
     for row, cells in rows.items():
         try:

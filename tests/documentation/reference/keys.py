@@ -138,7 +138,7 @@ class Keys:
 
 
 def key_texts(shape: Shape) -> dict[str, str]:
-    """Return the docstrings of a table's keys; a member of a scenario has those of its program too."""
+    """Return the docstrings of a table's keys; a scenario's agent has its program's too."""
     return field_texts(getattr(shape, "settings_type", shape)) | field_texts(shape)
 
 

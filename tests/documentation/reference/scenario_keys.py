@@ -26,8 +26,8 @@ from vehicle_agent.policy import POLICIES, BuyingPolicy, Offer, OfferConditions
 
 INTRODUCTION = """# Scenario files
 
-All keys of a [scenario](../start/scenarios.md), and what is checked at its end. Money, power, energy
-and time take [units](settings.md#quantities).
+All keys of a [scenario](../start/scenarios.md), and what is checked at its end. Money, power,
+energy and time take [units](settings.md#quantities).
 """
 
 CHECK = re.compile(r"^- `(\w+)`: (.*(?:\n  .*)*)", re.MULTILINE)

@@ -13,7 +13,7 @@ from scenarios.checks.gathering import JournalTimes
 from scenarios.checks.invariants import Finding
 from scenarios.checks.result import ProcessRow
 from scenarios.schema.document import Scenario
-from scenarios.schema.loading import SCENARIO_LIST, load_scenario
+from scenarios.schema.loading import INCLUDED_SCENARIOS, load_scenario
 from tangleway.negotiation import Role, Service, State
 
 ANNA, MILL, TREASURY = "0a", "0b", "00"
@@ -75,7 +75,7 @@ def evidence() -> RunEvidence:
 @pytest.fixture
 def one_charge() -> Scenario:
     """Return a scenario that wants one charging session."""
-    return load_scenario(SCENARIO_LIST / "one_charge.toml")
+    return load_scenario(INCLUDED_SCENARIOS / "one_charge.toml")
 
 
 def test_rows(evidence: RunEvidence) -> None:

@@ -17,7 +17,7 @@ from scenarios.checks.gathering import (
 )
 from scenarios.run.cast import Addresses, Cast
 from scenarios.schema.demo_keys import demo_key
-from scenarios.schema.loading import SCENARIO_LIST, load_scenario
+from scenarios.schema.loading import INCLUDED_SCENARIOS, load_scenario
 from tangleway.negotiation import DialogueState, Role, Service, State
 from tangleway.node import NodeInfo
 from tangleway.node.log import LocalLog, LogEntry
@@ -31,7 +31,7 @@ NOW_US = 1_800_000_000_000_000
 @pytest.fixture
 def cast(tmp_path: Path) -> Cast:
     """Return the cast of the smallest scenario, with a folder for each agent."""
-    scenario = load_scenario(SCENARIO_LIST / "one_charge.toml")
+    scenario = load_scenario(INCLUDED_SCENARIOS / "one_charge.toml")
     addresses = Addresses.on_ports(20001, 20002, "mqtt://127.0.0.1:20003")
     made = Cast(scenario, folder=tmp_path, addresses=addresses)
     for agent in made.agents:

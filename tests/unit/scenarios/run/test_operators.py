@@ -10,7 +10,7 @@ from scenarios.run.cast import Addresses, Cast
 from scenarios.run.operators import policy_of
 from scenarios.schema.demo_keys import demo_key
 from scenarios.schema.document import Scenario
-from scenarios.schema.loading import SCENARIO_LIST, load_scenario
+from scenarios.schema.loading import INCLUDED_SCENARIOS, load_scenario
 from tangleway.node import read_policy
 from tangleway.node.settings import ValidatorSettings
 from tangleway.settings import load, read_key
@@ -22,7 +22,7 @@ NOW_US = 1_800_000_000_000_000
 @pytest.fixture(scope="module")
 def scenario() -> Scenario:
     """Return the scenario with operators."""
-    return load_scenario(SCENARIO_LIST / "four_operators.toml")
+    return load_scenario(INCLUDED_SCENARIOS / "four_operators.toml")
 
 
 def cast_of(scenario: Scenario, folder: Path) -> Cast:

@@ -218,7 +218,7 @@ async def test_stop_during_the_pause(tmp_path: Path, kept: Supervisor, reported:
 async def test_struck_process_stays_away(
     tmp_path: Path, kept: Supervisor, reported: Reported
 ) -> None:
-    """A process that the scenario kills comes back when the scenario says, not as soon as can be."""
+    """A process that the scenario kills comes back when the scenario says, not at once."""
     await kept.start([part(tmp_path, "city", SERVES)])
     kept.strike("city", 0.03)
     kept.strike("nobody", 0.03)

@@ -43,8 +43,8 @@ def test_each_shell_has_a_script(shell: Shell, capsys: pytest.CaptureFixture[str
 def test_asking_imports_no_scenario() -> None:
     """A shell asks at each Tab: verbs that take a scenario load none before they run."""
     code = (
-        "import sys; from tangleway.cli import run, simulate, stories;"
-        "from tangleway.cli.completion import story_names as names;"
+        "import sys; from tangleway.cli import run, simulate, list_scenarios;"
+        "from tangleway.cli.completion import scenario_names as names;"
         "print(names('comm'), 'scenarios.schema' in sys.modules)"
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)

@@ -1,4 +1,4 @@
-"""A scenario's first screen: one purchase through town and Tangle, a crash, the end and the replay."""
+"""A scenario's first screen: a purchase in town and Tangle, a crash, the end and the replay."""
 
 import signal
 import subprocess

@@ -57,7 +57,7 @@ def test_idle_time_may_end_any_moment() -> None:
 
 
 def test_idle_time_that_may_begin_is_ahead_too() -> None:
-    """A stay that is about to be over may cost time and more expensive idle time by the next reading."""
+    """A stay that is ending may cost time and more expensive idle time by the next reading."""
     stay = structs.replace(
         TERMS,
         service=Service.PARK,

@@ -114,7 +114,7 @@ class CarBench:
         self._settings, self.signals = self._settings | settings, CarData(self.clock)
         buyer = CarBuyer(self.runtime, SimpleNamespace(ask=self._ask, resume=self._resume))
         buyer.reaches_ledger, buyer._release_old_holds = self._reaches_ledger, _nothing
-        parts = {"tell": self.lines.append, "wish": wish, "signals": self.signals}
+        parts = {"report": self.lines.append, "charge_request": wish, "signals": self.signals}
         self.agent = RealCar(CarSettings(**self._settings), buyer, **parts)
         self._stopping = asyncio.Event()
         self._running = self.beside(self._run())

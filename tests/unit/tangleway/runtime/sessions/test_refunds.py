@@ -55,7 +55,7 @@ async def town() -> Town:
 async def refunding(
     town: Town, scenario: Callable[[Refunds, Entry, Runtime], Awaitable[None]]
 ) -> None:
-    """Play a scenario with the refunds of the car park as it is started anew, and its only session."""
+    """Play a scenario with the refunds of the car park after a restart, and its only session."""
 
     async def play() -> None:
         async with town.runtime(car_park(), "car_park") as runtime:

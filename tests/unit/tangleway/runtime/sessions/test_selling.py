@@ -582,7 +582,7 @@ def test_the_dearer_time_counts() -> None:
     ],
 )
 def test_neither_too_often_nor_too_rarely(price: Tariff, speed: float, seconds: float) -> None:
-    """A slow scenario is still looked at, a fast one leaves the device time, a flat fee has none."""
+    """A slow scenario is still polled, a fast one leaves the device time, a flat fee has none."""
     assert poll_s(terms(price, slice_amount=200, power_w_max=22_000), speed=speed) == seconds
 
 
