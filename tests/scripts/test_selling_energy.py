@@ -106,6 +106,9 @@ def test_a_full_car_sells_and_is_filled_again():
     [
         ({}, {}, 11),
         ({"phases": 1}, {}, 11 / 3),
+        ({"phases": 1}, {"site_phases": 1}, 11),
+        ({"phases": 1}, {"outlets": outlets(11, options={"phases": 0})}, 11),
+        ({}, {"outlets": outlets(11, options={"phases": 3, "car_phases": 1})}, 11 / 3),
         ({"count": 2}, {"site_power_w": "12 kW"}, 12),
         (
             {"count": 2},
@@ -116,7 +119,7 @@ def test_a_full_car_sells_and_is_filled_again():
             14,
         ),
     ],
-    ids=["outlet", "one phase", "connection", "circuit"],
+    ids=["outlet", "one phase", "single-phase site", "DC", "car_phases", "connection", "circuit"],
 )
 @pytest.mark.filterwarnings("ignore:.*lacked energy")
 def test_sold_power_keeps_all_limits(car, site, kw):
@@ -177,6 +180,17 @@ def test_a_mistake_gets_a_warning(scenario, warning, sold_kwh):
 
     assert step["sold_kwh"] == pytest.approx(sold_kwh, abs=0.002)
     assert step["reason"] == ""
+
+
+def test_a_car_that_reaches_no_charger_is_not_warned_of_a_missing_buyer():
+    scenario = town(car={"place": "farm", "charge_percent": 2})
+    scenario["place"].append({"name": "farm", "position_m": [0, 900]})
+    scenario["road"] = [{"ends": ["farm", "yard"], "length_m": 30_000, "speed_limit_kmh": 50}]
+
+    run = tw.simulate(scenario)
+
+    assert "its battery is too low" in run.steps[0]["reason"]
+    assert run.warnings == ()
 
 
 def test_selling_needs_a_departure():
