@@ -7,7 +7,7 @@ InputError (ledger_core)
 ├── ResultFileError        the result cannot be written to this path
 └── DataFolderError        the folder for the run's data is in use or cannot be written
 UnavailableError (ledger_core)
-├── BrokerUnavailableError        there is no broker at this address
+├── NoBrokerError          there is no broker at this address
 └── DatabaseMissingError   the scenario needs a PostgreSQL server, and there is none
 ```
 """
@@ -31,7 +31,7 @@ class ResultFileError(InputError):
     """The result cannot be written to this path."""
 
 
-class BrokerUnavailableError(UnavailableError):
+class NoBrokerError(UnavailableError):
     """There is no broker at this address."""
 
 

@@ -1,6 +1,6 @@
 """Earlier names, which programs may still import from the package."""
 
-from scenarios.errors import BrokerUnavailableError, ScenarioError
+from scenarios.errors import NoBrokerError, ScenarioError
 from scenarios.old_names.moved import ScenarioPortError
 from scenarios.run.events import (
     DatabaseFaultInjected,
@@ -31,6 +31,6 @@ run_story = run_scenario
 story_files = scenario_files
 story_from = scenario_from
 Tell = Reporter
-BrokerAwayError = BrokerUnavailableError
+BrokerAwayError = NoBrokerError
 DatabaseStruck = DatabaseFaultInjected
 ProcessStruck = ProcessFaultInjected

@@ -4,7 +4,7 @@ import asyncio
 
 import msgspec
 
-from scenarios.errors import BrokerUnavailableError, ScenarioError
+from scenarios.errors import NoBrokerError, ScenarioError
 from tangleway.runtime import BrokerSettings
 
 ANSWER_S = 5.0
@@ -19,7 +19,7 @@ async def check_broker(url: str) -> None:
 
     Raises:
         ScenarioError: The address is invalid.
-        BrokerUnavailableError: There is no answer.
+        NoBrokerError: There is no answer.
     """
     try:
         broker = msgspec.convert({"url": url}, BrokerSettings)
@@ -30,7 +30,7 @@ async def check_broker(url: str) -> None:
             _, writer = await asyncio.open_connection(broker.host, broker.port)
     except OSError as error:  # includes TimeoutError
         reason = error.strerror or "no answer"
-        raise BrokerUnavailableError(
+        raise NoBrokerError(
             f"there is no MQTT broker at {broker.place} ({reason}): start it, or leave --broker"
             " out to use the built-in one"
         ) from error

@@ -10,7 +10,7 @@ RENAMED = {
     "parking_agent": """TollPassage:TollCrossing UnknownPassageError:UnknownCrossingError
         door_of:operator_socket_path trade:parking_seller""",
     "parking_agent.trade": "ParkingTrade:ParkingSeller",
-    "scenarios": """BrokerAwayError:BrokerUnavailableError DatabaseStruck:DatabaseFaultInjected
+    "scenarios": """BrokerAwayError:NoBrokerError DatabaseStruck:DatabaseFaultInjected
         ProcessStruck:ProcessFaultInjected Story:Scenario StoryBegan:ScenarioBegan
         StoryError:ScenarioError StoryFile:ScenarioFile StoryPortError:ScenarioPortError
         StoryStepBegan:ScenarioStepBegan Tell:Reporter find_story:find_scenario

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from scenarios.errors import BrokerUnavailableError, ScenarioError
+from scenarios.errors import NoBrokerError, ScenarioError
 from scenarios.run.broker_check import check_broker
 from tangleway.supervision.ports import choose_ports
 
@@ -19,9 +19,7 @@ async def test_somebody_answers() -> None:
 async def test_nobody_answers() -> None:
     """The sentence names the address, without user and password."""
     (port,) = choose_ports(0)
-    with pytest.raises(
-        BrokerUnavailableError, match=rf"no MQTT broker at 127.0.0.1:{port} "
-    ) as caught:
+    with pytest.raises(NoBrokerError, match=rf"no MQTT broker at 127.0.0.1:{port} ") as caught:
         await check_broker(f"mqtt://anna:secret@127.0.0.1:{port}")
     assert "secret" not in str(caught.value)
 
