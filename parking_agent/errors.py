@@ -5,7 +5,7 @@ UnavailableError (ledger_core)
 └── DriverError (tangleway.runtime)
     └── RetainedCommandError   the broker retains a command for the gate
 RefusedError (ledger_core)
-├── UnknownCrossingError        a passage is unknown or already decided
+├── UnknownCrossingError       a crossing is unknown or already decided
 ├── PassbackError              a car enters twice, or leaves without having entered
 └── SiteClosedError            the operator has closed the site
 ```

@@ -98,7 +98,7 @@ def can(parked: ParkedCar, event: ExitEvent) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class ExitRequest:
-    """The charge request of a driver with a pass that the exit opens."""
+    """A request to open the exit, from a driver with a pass."""
 
     parked: ParkedCar
     asked_us: int

@@ -249,7 +249,7 @@ class OperatorConsole:
     """Carries out operator commands at one site.
 
     Args:
-        clock: The clock for real time and simulated time (simulated time).
+        clock: The clock for real time and simulated time.
         journal: Saves the commands.
         log: Logs the commands.
     """

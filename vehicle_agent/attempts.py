@@ -21,7 +21,7 @@ from vehicle_agent.errors import HoldLimitError, LossLimitError, NoOfferError, T
 from vehicle_agent.node_outage import is_node_offline
 
 SELLERS_MAX = FAILED_ATTEMPTS.most
-"""Maximum number of sellers that are tried for one need. One last try follows, which is kept for a
+"""Maximum number of sellers that are tried for one need. One last attempt follows, kept for a
 seller that has delivered before."""
 
 FREE_ATTEMPTS_MAX = FREE_ATTEMPTS.most
@@ -165,7 +165,7 @@ class ChargeAttempts:
     async def agree(
         self, new_request: Callable[[], Awaitable[PurchaseRequest]]
     ) -> BuyerSession | None:
-        """Agree on the missing energy, and add that to the visit; None if no try is left."""
+        """Agree on the missing energy, and add that to the visit; None if no attempt is left."""
         search, tried, bargain = self._search, sellers_of(self._visit), None
         if self._used < SELLERS_MAX and len(tried) < SELLERS_MAX + FREE_ATTEMPTS_MAX:
             latest = self._visit.latest
@@ -209,7 +209,7 @@ def _attempts_used(visit: Visit, session: BuyerSession, excused: set[bytes]) -> 
     Args:
         excused: Ids of the visit's dialogues whose failure was not their seller's.
     """
-    if visit.ending is Ending.FULL:  # Only the seller says so: one more try shows whether it lies.
+    if visit.ending is Ending.FULL:  # Only the seller says so: another attempt shows if it lies.
         return SELLERS_MAX - 1
     if energy_wh := session.memory.bill.usage.energy_wh:
         # The car has not left by itself, even if its site has lost sight of it.
@@ -217,7 +217,7 @@ def _attempts_used(visit: Visit, session: BuyerSession, excused: set[bytes]) -> 
         return int(energy_wh < WORTH_ANOTHER_TRY_WH or not is_interrupted)
 
     # A seller's first failure to deliver anything counts only if a second one follows: the first
-    # uses no try, the second uses two, and each further one uses one.
+    # uses no attempt, the second uses two, and each further one uses one.
     failures = sum(
         memory.partner == session.memory.partner and not memory.bill.usage.energy_wh
         for memory in visit.agreements
@@ -233,5 +233,5 @@ def is_enough(wanted_wh: int, left_wh: int) -> bool:
     """
     if left_wh * 100 <= wanted_wh * (100 - ENOUGH_PERCENT):
         return True
-    # A small rest is enough only after some delivery, so a small wish is still bought.
+    # A small rest is enough only after some delivery, so a small request is still bought.
     return left_wh < wanted_wh and left_wh < REST_WH_MIN

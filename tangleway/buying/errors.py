@@ -2,13 +2,13 @@
 
 ```
 InputError (ledger_core)
-└── SellerNameError     several sellers have this name
+└── SellerNameError         several sellers have this name
 UnavailableError (ledger_core)
-└── SellerUnavailableError     no seller with this name was found, or it does not answer
+└── SellerUnavailableError  no seller with this name was found, or it does not answer
 RefusedError (ledger_core)
-├── EmptyCardError      the account is empty
-└── OfferRefusedError   the seller makes no offer for this order
-    └── OverLimitError  the seller's price is above the order's limit
+├── EmptyCardError          the account is empty
+└── OfferRefusedError       the seller makes no offer for this order
+    └── OverLimitError      the seller's price is above the order's limit
 ```
 """
 

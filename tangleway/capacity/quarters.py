@@ -26,7 +26,7 @@ class QuarterClock:
     time has lasted for CLOCK_STEADY_S, because its numbers then jump, and bookings end.
 
     Args:
-        clock: Real time and simulated time (simulated time).
+        clock: Real time and simulated time.
         settings: The clock's settings, which show whether this is a scenario.
         zone: Time zone for the hours of the day.
     """

@@ -2,15 +2,15 @@
 
 ```
 InputError (ledger_core)
-└── SecondKioskError          another kiosk sells with a copy of the journal
+└── SecondKioskError                another kiosk sells with a copy of the journal
 RefusedError (ledger_core)
-├── ReservationDeclinedError  the payer's money cannot be set aside
-│   └── NoBalanceError        the prepaid card has no money beyond what is reserved
+├── ReservationDeclinedError        the payer's money cannot be set aside
+│   └── NoBalanceError              the prepaid card has no money beyond what is reserved
 └── OfferRefusedError (buying)
-    ├── NotAsAgreedError      the price or the car is not the one that the visitor has agreed to
-    └── KioskEmptyError       the kiosk's own account cannot pay
+    ├── NotAsAgreedError            the price or the car is not what the visitor has agreed to
+    └── KioskEmptyError             the kiosk's own account cannot pay
 UnavailableError (ledger_core)
-└── PaymentServiceUnavailableError   the payment service did not answer
+└── PaymentServiceUnavailableError  the payment service did not answer
 ```
 """
 

@@ -19,7 +19,7 @@
     ├── NodeClosedError        this client was closed before the answer arrived
     ├── PortInUseError         another program uses the port
     ├── DataInUseError         another node uses the same data
-    ├── StoreUnavailableError         the database server cannot be reached
+    ├── StoreUnavailableError  the database server cannot be reached
     ├── WrongClockError        the machine's clock is wrong: set it
     └── LogWriteError          the log cannot be written: no client got a verdict
     RefusedError

@@ -180,7 +180,7 @@ class RecordSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_f
         return tuple(lines)
 
     def own_doubts(self) -> Iterator[str]:
-        """Yield a sentence for each probable mistake; see `tangleway.settings.doubts`."""
+        """Yield a sentence for each probable mistake; see `settings_warnings`."""
         lowest, highest = USUAL_RATES
         for index, tax in enumerate(self.taxes):
             rate, key = Decimal(tax.percentage), f"taxes[{index}].percentage"

@@ -12,7 +12,7 @@ UnavailableError
 ├── EndpointInUseError       another program uses the address
 ├── PeerUnreachableError     no encrypted connection was made in time
 ├── ConnectionClosedError    the socket was closed while a call was waiting
-├── LedgerUnavailableError          the node did not answer in time
+├── LedgerUnavailableError   the node did not answer in time
 ├── RecordMissingError       the node does not have a record
 ├── PaymentLostError         the node's disk has lost a payment that was not final
 ├── DeviceFailedError        a seller's device did not carry out a call

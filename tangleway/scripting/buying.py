@@ -92,7 +92,7 @@ async def buy_async(
     positive_quantity(energy, "wh", option="energy")  # Mistakes need no node.
     positive_quantity(time, "s", option="time")
 
-    # This car is not `running`: it has no purse, and does nothing by itself.
+    # This car is not `running`: it has no spending limits, and does nothing by itself.
     settings = CarSettings(card=str(card), vehicle_class=vehicle_class)
     async with CarBuyer.open(paid_by, folder=folder_of(paid_by)) as buyer:
         return await Vehicle(RealCar(settings, buyer, report=buyer.runtime.log.info)).buy(

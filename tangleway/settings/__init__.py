@@ -13,7 +13,7 @@
 
 The unit is at the end of a key's name (`timeout_s`), money is in base units, and `true` is not a
 number. Quantities may also be written with units: `"0.42"`, `"22 kW"`; `MONEY` marks keys with
-money, and `doubts` finds values that are probably mistakes. `text_of` reads text in any encoding.
+money, and `settings_warnings` finds probable mistakes. `text_of` reads text in any encoding.
 `log_renderer` gives all processes the same log format.
 """
 

@@ -18,7 +18,7 @@ class _NotificationTables(SQLModel, registry=registry()):
 
 
 class NotificationRow(_NotificationTables, table=True):
-    """An alert whose end was not posted yet."""
+    """An alert whose end was not sent yet."""
 
     __tablename__ = "post"
 

@@ -2,8 +2,8 @@
 
 - *Words*: `new_words`, `check_words` and `Seed.from_words`, as in BIP-39. Everybody who knows the
   words controls the wallet.
-- *Keys*: `Purse` derives accounts from a seed, as in SLIP-0010: a main account, and a new one for
-  each trip (`fresh_account`, `next_fresh_index`). `derivation` implements the standard.
+- *Keys*: `AccountGroup` derives accounts from a seed, as in SLIP-0010: a main account, and a new
+  one for each trip (`fresh_account`, `next_fresh_index`). `derivation` has the standard.
 - *Addresses*: `encode_address` and `decode_address`; `bech32m` is the text format, as in BIP-350.
 - *The file*: `create_keystore`, `open_keystore`, `keystore_network`; encrypted with a password
   (`sealing`), and readable by its owner only (`secret_files`). `password_bytes` and

@@ -108,7 +108,7 @@ class Branch:
 
 
 def account_path(purse: int, index: int) -> tuple[int, ...]:
-    """Return the path of an account: m / 44' / coin' / group' / 0' / index'.
+    """Return the path of an account: m / 44' / coin' / purse' / 0' / index'.
 
     Args:
         purse: Part of the wallet, called account in BIP-44; each vehicle has its own.

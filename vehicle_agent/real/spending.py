@@ -1,7 +1,7 @@
 """The money that a real car may spend, within its owner's limits.
 
 The car's spending limits apply, which `Budget` checks. A car with a `HomeChargeRequest` also has
-that charge request's `at_most`, for a day that begins at its time `by`. After a restart, both are
+that request's `at_most`, for a day that begins at its time `by`. After a restart, both are
 computed again from the purchases in the journal.
 """
 

@@ -360,7 +360,7 @@ class StationConnection:
     Args:
         identity: The last part of its address.
         dialect: The OCPP version that is assumed until the station connects.
-        clock: The clock for real time and simulated time (simulated time).
+        clock: The clock for real time and simulated time.
         log: The agent's log.
         answer: Answers the station's requests.
         on_connected: Called when the station has connected; its requests are answered meanwhile.

@@ -535,7 +535,7 @@ def _network_name(network: str | None, wallet: Path | None, key_file: Path | Non
 def _open_network_and_group(
     wallet: Path | None, password_file: Path | None, *, network: str | None, group: int
 ) -> tuple[str, AccountGroup]:
-    """Ask for the password; return the network's name and the group."""
+    """Ask for the password; return the network's name and the account group."""
     path = wallet or usual_keystore()
     own = keystore_network(path)  # report a damaged file before asking for the password
     opened = open_keystore(path, secrets.read_password(password_file))

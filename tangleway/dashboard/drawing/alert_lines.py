@@ -54,7 +54,7 @@ def alerts_bar(
 
 
 def is_informed(model: Model) -> bool:
-    """Return whether the viewer has received enough to say that nothing is wrong."""
+    """Return whether the viewer knows enough to say that nothing is wrong."""
     return bool(model.sources) and all(map(model.is_settled, model.sources))
 
 

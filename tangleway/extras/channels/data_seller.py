@@ -108,7 +108,7 @@ class DataSeller(BaseSeller):
 
     Args:
         price: Price of a thousand messages. [base units]
-        clock: Real time and simulated time (simulated time).
+        clock: Real time and simulated time.
         account: The publisher's account key.
         outage_s: How long the node or the publisher may be offline before the publisher loses
             money. [real s]

@@ -108,7 +108,7 @@ class CapacitySeller(BaseSeller):
     """The capacity seller of a feeder.
 
     Args:
-        clock: Real time and simulated time (simulated time).
+        clock: Real time and simulated time.
         account: The feeder's account key.
         has_lived: Whether the feeder has run before. Leases from that time may still be valid, so
             it first waits until they have expired.

@@ -5,7 +5,7 @@ InputError (ledger_core)
 ├── UnknownFakeError   there is no fake device with this name
 └── FakeOptionError    an option or command of a fake device is invalid
 UnavailableError (ledger_core)
-└── FakeOfflineError      a fake device is not connected
+└── FakeOfflineError   a fake device is not connected
 ```
 """
 

@@ -22,7 +22,7 @@ class GatePhysics:
     prevents it from closing on a vehicle. Without power, the relay switches off.
 
     Args:
-        clock: Gives the simulated time (simulated time).
+        clock: Gives the simulated time.
         opens_when: State of the contact that opens the barrier: true if the barrier is open while
             the contact is closed; false if the barrier is open while the contact is open.
     """

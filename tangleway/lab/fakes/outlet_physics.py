@@ -60,7 +60,7 @@ class OutletPhysics:
     """An outlet: its power is the lowest of car, limit and rating, while the contactor is closed.
 
     Args:
-        clock: Gives the simulated time (simulated time).
+        clock: Gives the simulated time.
         rated_w: Rating of cable and contactor. [W]
         energy_wh: Start value of the energy register. [Wh]
         phases: The phases among which a limit is divided; a car takes nothing while they offer less
