@@ -3,7 +3,8 @@
 The station asks about the id, and gets `Accepted` if the kiosk would pay for it. That reserves
 nothing. The station starts its transaction when the cable is in, which names the connector. The
 transaction is then *held*: the station's default profile keeps it at 0 A while the kiosk buys.
-The sale takes it over instead of a remote start. The next tap ends it at the station.
+The sale takes it over instead of a remote start. The next tap ends it at the station. If the
+station has ended it because of the 0 A, the sale asks for a remote start after all.
 
 A station that cannot hold 0 A gets `Accepted` only when the sale has its power. If it is unclear
 which cable is meant there, the id is refused, and `KioskLink` arranges a remote start.
@@ -65,11 +66,13 @@ class _Station(Protocol):
         """Return whether a transaction is still running."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class _HeldStart:
     transaction: StationTransaction
     start_wh: float | None
     """The register at the start; None if it was not reported. [Wh]"""
+    has_ended_at_zero: bool = False
+    """Whether the station has ended the transaction, although nobody has asked for that."""
 
 
 class CardStarts:
@@ -104,6 +107,7 @@ class CardStarts:
         elif verdict is not KioskAnswer.NOT_NOW:
             self._accepted_until_us.pop(token.casefold(), None)
 
+        self._record_end_at_zero(request)
         answer = await handler(request)
         for part in EXPIRY_FIELDS.keys() & answer.keys():
             if verdict is KioskAnswer.IS_IN_USE and action == "Authorize":
@@ -114,6 +118,13 @@ class CardStarts:
         is_decided = verdict is not KioskAnswer.NOT_NOW
         self._kiosk.process_request(action, request, answer, is_decided=is_decided)
         return answer
+
+    def _record_end_at_zero(self, request: Payload) -> None:
+        """Record if a request of either version ends a held transaction with the reason `Other`."""
+        facts = request.get("transactionInfo", request)
+        if facts.get("stoppedReason", facts.get("reason")) == "Other":
+            for held in self._held.values():
+                held.has_ended_at_zero |= held.transaction.id == str(facts.get("transactionId"))
 
     async def _needs_verdict(self, action: str, request: Payload) -> bool:
         """Return whether a request asks about a card or car, or starts with one unasked."""
@@ -251,6 +262,8 @@ class CardStarts:
         connector.start_limit_s = 0.0
         if await self._station.is_running(held.transaction.id):
             connector.set_started(held.transaction, held.start_wh)
+        elif held.has_ended_at_zero and connector.has_cable:
+            return False
         else:
             connector.give_up_start(StopReason.LOCAL if connector.has_cable else StopReason.CABLE)
         return True
