@@ -1,11 +1,11 @@
-"""The idle fee of a car that stops charging while its station is offline."""
+"""The idle fee of a car that stops charging while its station is offline, or starts again."""
 
 import math
 
 import pytest
 
 from tests.ordinary.nights.garage import play
-from tests.ordinary.nights.judge import failures
+from tests.ordinary.nights.judge import failures, fair_idle_h
 from tests.ordinary.nights.plan import Night, Outage, Stay
 
 
@@ -30,3 +30,13 @@ def test_only_a_car_that_the_lower_limit_has_stopped_pays_no_fee(stay, minutes, 
     outcomes = play(night)
     assert outcomes[stay].billed_idle_h == pytest.approx(idle_h, abs=0.3)
     assert [each for each in failures(night, outcomes) if each.cause != "short battery"] == []
+
+
+@pytest.mark.heavy
+def test_the_fee_ends_when_a_full_car_begins_to_preheat():
+    stay = Stay(1, "agent", 10, 11.1, 2, heats=True)
+    night = Night([stay], fee=0.5, outlets=8)
+    outcomes = play(night)
+    assert outcomes[stay].has_preheated
+    idle_h = fair_idle_h(night, stay, outcomes[stay].cable)
+    assert idle_h - 0.3 < outcomes[stay].billed_idle_h <= idle_h + 10 / 3600
