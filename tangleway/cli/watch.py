@@ -131,9 +131,8 @@ def watch(
         source.check_nothing_named()
         count_printed = relate(_opened(replay, first), wanted, received=new_printer())
     elif notify or prometheus:
-        from tangleway.cli.watching.watch_notifications import (
-            listen_and_notify,  # It loads a database's libraries.
-        )
+        # This loads a database's libraries.
+        from tangleway.cli.watching.watch_notifications import listen_and_notify
 
         networks = [_targets_of(each, first) for each in source.by_network()]
         post = partial(

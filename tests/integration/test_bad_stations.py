@@ -286,13 +286,14 @@ async def test_oversized_frames_close(kind: str) -> None:
 
 @pytest.mark.parametrize("kind", ["ocpp16", "ocpp201"])
 async def test_strangers_and_other_versions(kind: str) -> None:
-    """An unknown station gets 404; one of another version, or of none, a bare handshake, closed."""
+    """An unknown station gets 404; one of another version gets a bare handshake, and is closed."""
     async with line(kind) as station:
         protocols = [Subprotocol(station.protocol)]
         with pytest.raises(InvalidStatus) as refused:
             await connect(station.driver.listener.url + "CP9", subprotocols=protocols, proxy=None)
         assert refused.value.response.status_code == 404
-        for other in ([Subprotocol("ocpp1.5")], None):
+        # A station that names no version is taken for OCPP 1.6, which only that driver accepts.
+        for other in ([Subprotocol("ocpp1.5")], *([] if kind == "ocpp16" else [None])):
             async with connect(
                 station.driver.listener.url + "CP1", subprotocols=other, proxy=None
             ) as socket:
@@ -300,6 +301,14 @@ async def test_strangers_and_other_versions(kind: str) -> None:
                 with pytest.raises(ConnectionClosed):
                     await socket.recv()
         assert await station.works(), "the one before is not disturbed"
+
+
+async def test_a_station_that_names_no_version_speaks_ocpp16() -> None:
+    async with (
+        line("ocpp16") as station,
+        connect(station.driver.listener.url + "CP1", proxy=None) as socket,
+    ):
+        assert await Line(station.driver, station.protocol, socket).works()
 
 
 async def test_peers_that_speak_no_websocket(caplog: pytest.LogCaptureFixture) -> None:

@@ -14,7 +14,7 @@ sys.modules.update(dict.fromkeys(["tangleway.extras", "tangleway.kiosk", "tangle
 """
 
 SITE_TOOLS = {"site", "kiosk", "doctor", "fake", "bench"}
-OF_EXTRAS = {"data", "community", "wallet till", "sessions replay"}
+OF_EXTRAS = {"data", "community", "wallet till"}
 
 LOAD_VERBS = """
 from typer.main import get_command
