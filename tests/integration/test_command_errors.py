@@ -116,7 +116,7 @@ def test_settings_file_that_is_not_there(verb: str, tmp_path: Path) -> None:
         ("run a --seed x", "run "),
         ("node", "node "),
         ("wallet sent", "wallet "),
-        ("doctor charger --config", "doctor charger "),
+        ("doctor charger --confg x", "doctor charger "),
     ],
 )
 def test_wrong_usage(arguments: str, verb: str) -> None:
