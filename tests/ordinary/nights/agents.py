@@ -37,7 +37,7 @@ def _real_car(garage, settings, buyer, **more):
             charge_request = HomeChargeRequest(
                 seller=garage.site.name, outlet=str(stay.outlet), at_most=40 * TOKEN, data=data
             )
-            more |= {"wish": charge_request, "signals": CarSignals(buyer.runtime.clock)}
+            more |= {"charge_request": charge_request, "signals": CarSignals(buyer.runtime.clock)}
     return RealCar(settings, buyer, **more)
 
 
