@@ -13,6 +13,7 @@ vars(power_sharing).update(
     IGNORES_S=outlet_draw.IGNORES_S,
     LOST_S=power_sharing.SILENCE_MAX_S,
     STEP_WH=100,
+    TRIES_AGAIN_S=power_sharing.RETRY_LIMITS_S,
     UNHEARD_S=power_sharing.FOLLOW_TIMEOUT_S,
 )
 

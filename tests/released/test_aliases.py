@@ -9,6 +9,7 @@ RENAMED = {
     "charger_agent.trade": "ChargingTrade:ChargingSeller",
     "parking_agent": """TollPassage:TollCrossing UnknownPassageError:UnknownCrossingError
         door_of:operator_socket_path trade:parking_seller""",
+    "parking_agent.agent": "GateHousehold:GateDeviceHost parking_household:parking_device_host",
     "parking_agent.trade": "ParkingTrade:ParkingSeller",
     "scenarios": """BrokerAwayError:NoBrokerError DatabaseStruck:DatabaseFaultInjected
         ProcessStruck:ProcessFaultInjected Story:Scenario StoryBegan:ScenarioBegan
@@ -25,6 +26,7 @@ RENAMED = {
     "tangleway.extras.grid": "CapacityTrade:CapacitySeller",
     "tangleway.extras.till": "TokenPurse:TokenStore",
     "tangleway.kiosk": "PaymentServiceAwayError:PaymentServiceUnavailableError",
+    "tangleway.lab.fakes": "FakeAwayError:FakeOfflineError Tell:Reporter",
     "tangleway.negotiation": "DEARER_MAX:PRICE_FACTOR_MAX",
     "tangleway.runtime": "BROKER_AWAY:BROKER_OFFLINE_ERRORS LedgerAwayError:LedgerUnavailableError",
     "tangleway.settings": "doubts:settings_warnings",

@@ -23,7 +23,7 @@ USUAL = {
 }
 
 
-def token_store(**tokens):
+def spending_limits(**tokens):
     return SpendingLimits(**{name: round(each * TOKEN) for name, each in tokens.items()})
 
 

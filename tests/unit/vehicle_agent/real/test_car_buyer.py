@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from ledger_core import TOKEN
 from tangleway.buying import SOLD_BY, EmptyCardError, OverLimitError, PurchaseOrder
 from tangleway.negotiation import Service
-from tests.unit.vehicle_agent.real.bench import token_store
+from tests.unit.vehicle_agent.real.bench import spending_limits
 from tests.unit.vehicle_agent.real.scripted_sellers import (
     ScriptedCarPark,
     ScriptedGate,
@@ -45,14 +45,14 @@ def test_a_charge_shrinks_and_leaves_money_for_the_way_home(
 ):
     ScriptedGate(car, gate)
     car.balance, mill.takes_counters = round(balance * TOKEN), takes_counters
-    car.start(purse=token_store(daily_spend_max=limit))
+    car.start(purse=spending_limits(daily_spend_max=limit))
     assert buy(car, mill, energy_wh=50_000) == held
     assert mill.running.needs.energy_wh == (50_000 if takes_counters else held * 2_500)
 
 
 @pytest.mark.parametrize(("at_most", "limit"), [(3, 10), (10, 3)])
 def test_the_lower_of_an_orders_limit_and_the_owners_applies(car, mill, at_most, limit):
-    car.start(purse=token_store(daily_spend_max=limit))
+    car.start(purse=spending_limits(daily_spend_max=limit))
     assert buy(car, mill, at_most=at_most * TOKEN) == 3
 
 
@@ -68,13 +68,13 @@ def test_the_lower_of_an_orders_limit_and_the_owners_applies(car, mill, at_most,
 def test_a_charge_without_money_names_card_or_limit(car, mill, balance, limit, error, reported):
     ScriptedCarPark(car)
     car.balance, mill.takes_counters = round(balance * TOKEN), False
-    car.start(purse=token_store(daily_spend_max=limit))
+    car.start(purse=spending_limits(daily_spend_max=limit))
     with pytest.raises(error, match=reported):
         ask(car, mill)
 
 
 def test_a_price_may_equal_its_limit(car, mill):
-    car.start(kwh_price_max=400_000, purse=token_store(toll_max=2, daily_spend_max=6))
+    car.start(kwh_price_max=400_000, purse=spending_limits(toll_max=2, daily_spend_max=6))
     assert (buy(car, mill, energy_wh=10_000), buy(car, ScriptedGate(car))) == (4, 2)
 
 
@@ -90,7 +90,7 @@ def test_a_price_may_equal_its_limit(car, mill):
 )
 def test_a_refused_toll_names_what_is_too_low(car, balance, limits, at_most, reported):
     car.balance = balance * TOKEN
-    car.start(purse=token_store(**limits))
+    car.start(purse=spending_limits(**limits))
     with pytest.raises(OverLimitError, match=reported):
         ask(car, ScriptedGate(car), at_most=at_most)
 
@@ -99,14 +99,14 @@ def test_a_refused_toll_names_what_is_too_low(car, balance, limits, at_most, rep
 def test_an_item_above_20_needs_a_limit_in_its_order(car, role, at_most):
     shop = ScriptedGate(car)
     shop.price, car.adverts["bridge"] = 21 * TOKEN, replace(shop.advert, role=role)
-    car.start(purse=token_store(toll_max=30))
+    car.start(purse=spending_limits(toll_max=30))
     with suppress(OverLimitError):
         buy(car, shop, at_most=at_most)
     assert len(shop.sales) == (role == "toll" or at_most is not None)
 
 
 def test_two_offers_cannot_use_the_same_money(car):
-    car.start(purse=token_store(daily_spend_max=3))
+    car.start(purse=spending_limits(daily_spend_max=3))
     first, second = (ask(car, ScriptedGate(car, name)) for name in ("bridge", "ring"))
     car.do(car.agent.buyer.buy(first))
     with pytest.raises(OverLimitError):
@@ -114,7 +114,7 @@ def test_two_offers_cannot_use_the_same_money(car):
 
 
 def test_money_that_was_taken_for_nothing_stops_charges_but_no_toll(car, mill):
-    car.start(purse=token_store(daily_loss_max=1))
+    car.start(purse=spending_limits(daily_loss_max=1))
     buy(car, mill)
     mill.running.end(paid=2 * TOKEN)
     assert buy(car, ScriptedGate(car)) == 2

@@ -7,7 +7,7 @@ import pytest
 from ledger_core import TOKEN
 from tangleway.buying import Ending
 from tangleway.negotiation import Cause
-from tests.unit.vehicle_agent.real.bench import token_store
+from tests.unit.vehicle_agent.real.bench import spending_limits
 from vehicle_agent.real.charge_visit import NOTE
 
 
@@ -27,7 +27,7 @@ def no_trust(monkeypatch):
 @pytest.fixture
 def sale(car, mill):
     """Return a charge at the car's own cable, before its first energy."""
-    car.park(purse=token_store(daily_spend_max=50))
+    car.park(purse=spending_limits(daily_spend_max=50))
     car.plug(mill, "1")
     car.wait(5)
     return mill.running
@@ -158,7 +158,11 @@ def test_an_end_is_told_with_its_reason_unless_it_is_usual(car, sale, after_s, e
 
 @pytest.mark.parametrize(
     ("changes", "goes_on"),
-    [({"plate": ""}, True), ({"kwh_price_max": TOKEN}, False), ({"purse": token_store()}, False)],
+    [
+        ({"plate": ""}, True),
+        ({"kwh_price_max": TOKEN}, False),
+        ({"purse": spending_limits()}, False),
+    ],
 )
 def test_a_charge_outlasts_a_restart_with_the_same_limits(car, sale, changes, goes_on):
     car.wait(20)

@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 from ledger_core import TOKEN
 from tangleway.basics.local_reports import CAR, read_local_report, report_file
 from tangleway.negotiation import CarDetails
-from tests.unit.vehicle_agent.real.bench import token_store
+from tests.unit.vehicle_agent.real.bench import spending_limits
 from tests.unit.vehicle_agent.real.scripted_sellers import (
     ScriptedCarPark,
 )
@@ -56,7 +56,7 @@ def test_the_file_follows_the_balance_until_the_car_stops(car, tmp_path, monkeyp
             await car.clock.sleep(25)
 
     monkeypatch.setattr("vehicle_agent.real.owner_report.OwnChecks.run", AsyncMock())
-    car.start(purse=token_store(daily_spend_max=30))
+    car.start(purse=spending_limits(daily_spend_max=30))
     car.runtime.folder, seen = tmp_path, []
     running = car.beside(run())
     for seconds, tokens in ((2, 100), (10, 10), (20, 9)):

@@ -8,7 +8,7 @@ from ledger_core import TOKEN, RefusedError, UnavailableError
 from tangleway.buying import Ending
 from tangleway.negotiation import Bill, CarDetails, Cause, Phase
 from tangleway.negotiation.messages import NO_BAY
-from tests.unit.vehicle_agent.real.bench import token_store
+from tests.unit.vehicle_agent.real.bench import spending_limits
 from tests.unit.vehicle_agent.real.scripted_sellers import (
     SILENT,
     ScriptedCarPark,
@@ -37,7 +37,7 @@ def leave(car, how=BY_CALL):
 
 def run_into_debt(car, square, **settings):
     """Park until the owner's limit allows no further agreement."""
-    car.start(purse=token_store(daily_spend_max=0.1), **settings)
+    car.start(purse=spending_limits(daily_spend_max=0.1), **settings)
     enter(car)
     square.running.end(Ending.USED_UP)
     square.debt = TOKEN
@@ -50,7 +50,7 @@ def run_into_debt(car, square, **settings):
 )
 def test_a_hold_of_hours_takes_a_quarter_of_the_money(car, square, balance, limit, minutes):
     car.balance = round(balance * TOKEN)
-    car.start(purse=token_store(daily_spend_max=limit))
+    car.start(purse=spending_limits(daily_spend_max=limit))
     enter(car)
     (sale,) = square.sales
     assert (sale.needs.time_s, car.lines) == (60 * minutes, ["Parking at square, bay 1."])
@@ -63,7 +63,7 @@ def test_a_hold_of_hours_takes_a_quarter_of_the_money(car, square, balance, limi
 )
 def test_a_stay_that_cannot_begin_says_why(car, square, balance, limit, reported):
     car.balance, square.delivers = round(balance * TOKEN), False
-    car.start(purse=token_store(daily_spend_max=limit))
+    car.start(purse=spending_limits(daily_spend_max=limit))
     with pytest.raises(RefusedError, match=reported):
         enter(car)
     assert (stay(car).is_inside, car.lines) == (False, [])
@@ -201,7 +201,7 @@ def test_a_promise_at_the_exit_is_paid_once(car, square, has_ledger, then):
     square.refusal = Ending.PAYS_LATER
     if then != "waits":
         car.do(stay(car).note_outside())
-        car.start(purse=token_store())
+        car.start(purse=spending_limits())
     car.wait(70)
 
     car.has_ledger, square.withdrawal, square.refusal = True, None, None
@@ -224,7 +224,7 @@ def test_a_debt_that_is_not_taken_is_an_error(car, square, has_ledger, reported)
     ("to_m", "debt", "paid"), [(799, 0, ""), (801, 0, "0.06"), (801, 1, "1.06")]
 )
 def test_a_stay_ends_when_the_car_drives_500_m_from_all_barriers(car, square, to_m, debt, paid):
-    car.start(purse=token_store(daily_spend_max=1))
+    car.start(purse=spending_limits(daily_spend_max=1))
     enter(car)
     square.debt = debt * TOKEN
     car.stand(900, 20)

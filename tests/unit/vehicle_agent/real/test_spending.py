@@ -9,7 +9,7 @@ from tangleway.buying import PurchaseOrder
 from tangleway.negotiation import Phase, Reading
 from tests.support.dialogues.bought import bought
 from tests.support.dialogues.cast import bill, reading
-from tests.unit.vehicle_agent.real.bench import token_store
+from tests.unit.vehicle_agent.real.bench import spending_limits
 from tests.unit.vehicle_agent.real.scripted_sellers import (
     SILENT,
     ScriptedCarPark,
@@ -37,7 +37,7 @@ def pay_tolls(car, tokens_by_day):
     [("daily", 0.99, 6), ("daily", 1, 7), ("monthly", 29.99, 6), ("monthly", 30, 7)],
 )
 def test_a_purchase_counts_for_24_hours_and_for_30_days(car, limit, day, left):
-    car.start(purse=token_store(**{f"{limit}_spend_max": 10}))
+    car.start(purse=spending_limits(**{f"{limit}_spend_max": 10}))
     pay_tolls(car, {0: 1, day: 3})
     before = car.agent.budget.left()
     car.start()
@@ -54,7 +54,7 @@ def test_a_purchase_counts_for_24_hours_and_for_30_days(car, limit, day, left):
     ],
 )
 def test_a_day_needs_two_tolls_or_as_much_as_the_weeks_dearest(car, limits, tolls, need):
-    car.start(purse=token_store(**limits))
+    car.start(purse=spending_limits(**limits))
     pay_tolls(car, tolls)
     assert (car.agent.budget.daily_need(), car.agent.budget.has_limit) == (
         need * TOKEN,
@@ -63,7 +63,7 @@ def test_a_day_needs_two_tolls_or_as_much_as_the_weeks_dearest(car, limits, toll
 
 
 def test_holds_count_until_their_purchases_end(car, mill):
-    car.start(purse=token_store(daily_spend_max=50))
+    car.start(purse=spending_limits(daily_spend_max=50))
     gate = ScriptedGate(car)
     gate.delivers = SILENT
     buy(car, gate)
