@@ -5,7 +5,6 @@
 
 import json
 import os
-import re
 import shlex
 import shutil
 import subprocess
@@ -89,8 +88,9 @@ def test_simulations_replays_and_sweeps_give_the_same_rows(tmp_path):
 
 def test_the_command_gives_the_same_digest(tmp_path):
     outputs = on_both("-m", "tangleway", "simulate", "town.toml", "--json=-", folder=tmp_path)
-    linux, windows = (re.findall(r'"digest": ?"(\w+)"', each) for each in outputs)
-    assert windows == linux != []
+    linux, windows = (json.loads(each)["digests"] for each in outputs)
+    assert linux
+    assert windows == linux
 
 
 def test_the_example_writes_the_same_csv(tmp_path):

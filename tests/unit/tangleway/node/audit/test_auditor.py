@@ -217,4 +217,4 @@ def test_another_signed_log_is_noticed(tmp_path: Path) -> None:
     other.batch(other.pay(20))
     result = audit(put_down(other, tmp_path, {CheckpointRole.FINAL: note}))
     assert (result.ok, result.position) == (False, 0)
-    assert "records differ from the signed ones" in result.reason
+    assert "transactions differ from the signed ones" in result.reason

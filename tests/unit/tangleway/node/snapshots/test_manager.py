@@ -148,7 +148,7 @@ async def test_two_states_of_one_size_are_never_signed(tmp_path: Path) -> None:
         await street.take(payments(EVERY))
         note = street.snapshots.latest
         street.snapshots.take(street.state.ledger, street.state.tree, at_us=5)
-        with pytest.raises(SnapshotDamagedError, match="records differs from the signed one"):
+        with pytest.raises(SnapshotDamagedError, match="transactions differs from the signed one"):
             street.snapshots.store()
         assert street.snapshots.folder.note(EVERY + 1) == note
 
