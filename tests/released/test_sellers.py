@@ -27,7 +27,7 @@ from tests.support.town.town import Town
 USUAL = ("open", "quote", "reserve", "arrived", "deliver", "pause", "read", "end", "free")
 
 
-@pytest.mark.parametrize("bases", [(), (Trade,), (SellerBackend, protocols.ShowingSeller)])
+@pytest.mark.parametrize("bases", [(), (Trade,), (SellerBackend, protocols.ShowingTrade)])
 async def test_a_released_seller_sells(monkeypatch, bases):
     """Its optional methods are called; members that only share a name with a hook are not."""
     usual, shown = shops.seller_of, []
@@ -86,7 +86,7 @@ def test_a_protocol_counts_only_with_all_its_members():
 def test_released_protocols_are_found_and_checked():
     """Their oldest names work too."""
 
-    class Gate(protocols.TrustingSeller):
+    class Gate(protocols.TrustingTrade):
         patience_s = 2.0
 
         def trust(self, memory):
@@ -95,8 +95,8 @@ def test_released_protocols_are_found_and_checked():
     gate = as_base_seller(Gate())
     assert (gate.patience_s, gate.trust(None), gate.closed(None)) == (2.0, "", None)
     assert isinstance(Gate(), protocols.SupportsOfflineTolls)
-    assert not isinstance(Gate(), protocols.SigningSeller)
-    assert isinstance(SimpleNamespace(signed=print), protocols.SigningSeller)
+    assert not isinstance(Gate(), protocols.SigningTrade)
+    assert isinstance(SimpleNamespace(signed=print), protocols.SigningTrade)
     assert not hasattr(protocols, "SupportsAnything")
 
 
