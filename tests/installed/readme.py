@@ -31,6 +31,9 @@ RUN_UNTIL_STOPPED = {
 }
 """Commands that keep running, and a text that each shows once it works."""
 
+NEED_MORE = {"compare_strategies.py"}
+"""Scripts that need libraries which the README does not install; the test suite runs them."""
+
 
 def run(command):
     """Run a shell command, and return its output; end this program if it fails."""
@@ -134,7 +137,7 @@ def main(wheel, uv=""):
             follow_readme(programs)
             traded = trade_a_car_wash()
         for script in sorted(Path("town").glob("*.py")):
-            if script.name not in traded and f"\npython {script.name}" not in README:
+            if script.name not in {*traded, *NEED_MORE} and f"\npython {script.name}" not in README:
                 run(f"cd town && python {script.name}")
         run("python -m ledger_core.engines.compiled_code")  # The ledger example has started it.
         assert "lanes" in run("python ledger/*.py"), "large batches get the compiled engine"
