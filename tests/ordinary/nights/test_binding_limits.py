@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from charger_agent.settings import CircuitSettings
 from charger_agent.staff import SiteHistory, event_words
 from tangleway.basics.own_code import lent_name
+from tangleway.capacity import CapacitySource
 from tangleway.cli.site.show import site_lines
 from tangleway.dashboard.summary import summary
 from tests.ordinary.nights.garage import Garage
@@ -29,8 +30,8 @@ def meter(*loads_w, **options):
     return {"driver": "simulated", "valid_for_s": 120, "options": options}
 
 
-def observed(night, *, wiring=None, circuits=(), **settings):
-    """Return the site's answers and telemetry after ten minutes. `wiring` changes its outlets."""
+def observed(night, *, wiring=None, circuits=(), booked_w=0, hour=22.17, **settings):
+    """Return the site's answers and telemetry at some hour. `wiring` changes its outlets."""
     usual = Garage._with_outlets
 
     def wired(outlet):
@@ -42,7 +43,11 @@ def observed(night, *, wiring=None, circuits=(), **settings):
         return replace(made, outlets=tuple(map(wired, made.outlets)), circuits=circuits)
 
     async def observe(garage):
-        await garage.until(22.17)
+        if booked_w:
+            await garage.until(22.05)
+            capacity = garage.seller.trade.power.capacity
+            capacity.set(CapacitySource.BOOKED, booked_w, valid_for_s=3_600, guaranteed_w=0)
+        await garage.until(hour)
         status = garage.seller.trade.status
         return await garage.ask(), await garage.ask("history", SiteHistory), status
 
@@ -154,6 +159,38 @@ def test_grid_operator_and_turns():
         history,
         ("operator", f"4.1 of 11 kW: {limit}"),
         ("operator", f"waits its turn: {limit}"),
+    )
+
+
+def test_booked_capacity():
+    view, history, _ = observed(Night([car(1)]), booked_w=6_900)
+
+    assert_shown(view, history, ("booked", "6.9 of 11 kW: booked capacity"))
+
+
+def test_a_station_that_ignores_its_limit(monkeypatch):
+    def ignoring(url, *, options, **more):
+        return fake_setup(url, options=options | {"ignores_limits": "true"}, **more)
+
+    monkeypatch.setattr("tests.ordinary.nights.garage.fake_setup", ignoring)
+    night = Night([car(1), Stay(2, "member", 22.15, 31, 60)], site_a=20)
+    view, history, _ = observed(night, hour=22.192)
+
+    first = replace(view, outlets=view.outlets[:1])
+    assert_shown(
+        first, history, ("unconfirmed", "11.0 of 11 kW: station has not applied its limit")
+    )
+
+
+def test_a_sharing_function_puts_others_first():
+    with lent_name(lambda each: int(each.outlet)) as name:
+        view, history, _ = observed(Night([car(1), car(2)], site_a=24), sharing=name)
+
+    assert_shown(
+        view,
+        history,
+        ("station", "11.0 of 11 kW: station's maximum"),
+        ("site", "5.5 of 11 kW: site limit shared by 2 cars, others first"),
     )
 
 
