@@ -104,7 +104,8 @@ class UnsoldTransactions:
 
         If the station is offline, the request is sent when it reconnects.
         """
-        connector.unpaid_transaction = transaction.id
+        if not connector.is_empty:
+            connector.unpaid_transaction = transaction.id
         if self._station.connection.is_open:
             self.end_unpaid(transaction.id, connector.number)
 
@@ -123,6 +124,9 @@ class UnsoldTransactions:
     async def _end_unpaid(self, transaction: str, number: int) -> None:
         """Repeat the request to stop; if the first one has no effect, block the connector."""
         connector = self._station.connectors.get(number)
+        is_unpaid = partial(
+            self._is_unpaid, transaction, connector, before=connector and connector.transaction
+        )
         self._log.warning("ending a transaction without a paid session", id=transaction)
         try:
             while True:
@@ -133,24 +137,33 @@ class UnsoldTransactions:
                         "the station does not end a transaction", id=transaction, reason=str(error)
                     )
                 await self._clock.sleep(END_REPORT_S)
-                if not await self._is_unpaid(transaction, connector):
+                if not await is_unpaid():
                     return
                 if connector is not None:
                     connector.unpaid_transaction = transaction
                 await self._clock.sleep(STOP_AGAIN_S - END_REPORT_S)
-                if not await self._is_unpaid(transaction, connector):
+                if not await is_unpaid():
                     return
         finally:
             self._ending.pop(transaction, None)
 
-    async def _is_unpaid(self, transaction: str, connector: Connector | None) -> bool:
-        """Return whether a transaction is still running but belongs to no session."""
+    async def _is_unpaid(
+        self, transaction: str, connector: Connector | None, *, before: StationTransaction | None
+    ) -> bool:
+        """Return whether a transaction is still running but belongs to no session.
+
+        Args:
+            before: What the connector's session had when this one was found. If a session has
+                started another one since, this one is over, even if its end was never reported.
+        """
         sold = {
             each.transaction.id for each in self._station.connectors.values() if each.transaction
         }
-        is_idle = connector is not None and connector.is_idle
+        is_over = connector is not None and (
+            connector.is_idle or connector.transaction not in (None, before)
+        )
         return (
-            transaction not in sold and not is_idle and await self._station.is_running(transaction)
+            transaction not in sold and not is_over and await self._station.is_running(transaction)
         )
 
     def record_energy(

@@ -11,7 +11,7 @@ from tangleway.lab.fakes.ocpp16 import FAULTS as ERROR_CODES
 from tangleway.runtime import end_tasks
 from tangleway.runtime.links import ask_agent_async
 from tests.ordinary.nights.garage import badge_of
-from tests.ordinary.nights.plan import Night, Stay
+from tests.ordinary.nights.plan import Night, Outage, Stay
 from tests.ordinary.nights.staffed_garage import watch
 from tests.visits.habit_stage import record_requests
 from tests.visits.virtual_time import wait
@@ -134,3 +134,21 @@ def test_a_members_charge_gets_no_reservation_and_no_invalid_at_its_stop():
     assert "ReserveNow" not in actions
     assert answers["StopTransaction"] == {}
     assert "SoC" not in values["MeterValuesSampledData"]
+
+
+@pytest.mark.parametrize("driver", DRIVERS)
+@pytest.mark.parametrize("comes", [22.31, 22.4], ids=["at once", "later"])
+def test_an_end_that_the_journal_lacks_does_not_block_the_next_car(driver, comes):
+    """As after a restore from a backup that was made during a charge."""
+    stays = [Stay(1, "member", 22, 22.2, 60), Stay(1, "member", comes, 24, 60)]
+    outages = Outage(22.1, "restart", 12), Outage(comes + 0.1, "network", 1, (1,))
+
+    async def observe(garage):
+        found = []
+        for hour in (comes + 0.08, comes + 0.2):
+            await garage.until(hour)
+            found += [(each.state, each.power_w) for each in (await garage.ask()).outlets]
+        return found
+
+    night = Night(stays, outages, habits={1: ("no_stop",)}, driver=driver)
+    assert watch(night, observe) == [("charging", 11_040)] * 2

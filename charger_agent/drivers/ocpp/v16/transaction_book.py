@@ -157,8 +157,16 @@ class TransactionBook:
         return found, is_new
 
     async def open_transactions(self) -> list[StartedTransaction]:
-        """Return the transactions that have not ended."""
-        return [each for each in (await self.load()).values() if each.stop is None]
+        """Return the transactions that have not ended.
+
+        An end may be lost, or be missing in a restored journal. The next accepted transaction at
+        the same connector then shows it.
+        """
+        known = (await self.load()).values()
+        latest = {each.connector: each.id for each in known if each.status == "Accepted"}
+        return [
+            each for each in known if each.stop is None and each.id >= latest.get(each.connector, 0)
+        ]
 
     async def load(self) -> dict[int, StartedTransaction]:
         """Return all stored transactions, by id."""
