@@ -74,7 +74,7 @@ def test_four_operators(tmp_path: Path) -> None:
     checks = {row["name"]: row for row in result["invariants"]}
     assert set(checks) >= TRUST_NAMES
     assert all(row["ok"] for row in checks.values())
-    assert "while charge-point-operator was away" in checks["finality_went_on"]["detail"]
+    assert "while charge-point-operator was offline" in checks["finality_went_on"]["detail"]
     assert "while toll-operator lied" in checks["finality_went_on"]["detail"]
     roles = {row["name"]: row for row in result["processes"]}
     assert [name for name, row in roles.items() if row["role"] == "validator"] == list(OPERATORS)

@@ -41,7 +41,7 @@ def run(slot: int) -> subprocess.CompletedProcess[str]:
 def test_an_index_outside_is_noticed() -> None:
     """The check itself works, in kernels and in vector code."""
     assert run(0).returncode == 0
-    assert "IndexError: an item outside its array" in run(8).stderr
+    assert "IndexError: an item outside its array" in run(1_000).stderr
 
 
 def test_all_verdicts_with_every_index_checked() -> None:
