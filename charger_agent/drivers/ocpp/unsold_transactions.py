@@ -124,9 +124,8 @@ class UnsoldTransactions:
     async def _end_unpaid(self, transaction: str, number: int) -> None:
         """Repeat the request to stop; if the first one has no effect, block the connector."""
         connector = self._station.connectors.get(number)
-        is_unpaid = partial(
-            self._is_unpaid, transaction, connector, before=connector and connector.transaction
-        )
+        before = connector.transaction if connector else None
+        is_unpaid = partial(self._is_unpaid, transaction, connector, before=before)
         self._log.warning("ending a transaction without a paid session", id=transaction)
         try:
             while True:
