@@ -87,6 +87,11 @@ def test_cars_that_sell_and_then_get_little_or_nothing(tmp_path):
     assert verdict(Study(131300).write(tmp_path), 131300) == ("true", {})
 
 
+@pytest.mark.heavy
+def test_an_almost_full_car_that_sells_gets_all_that_it_buys(tmp_path):
+    assert verdict(Study(142299).write(tmp_path), 142299) == ("true", {})
+
+
 @pytest.fixture(scope="module")
 def selling_study(tmp_path_factory):
     """A car with one phase sells what its outlet allows in the peak, and no more."""
