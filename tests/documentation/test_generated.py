@@ -9,8 +9,8 @@ from tests.support.manual_pages import ROOT
 from tests.support.project import PACKAGES
 
 README_FIGURES = {
-    "node.json": {"node.throughput": "96,200 signed", "node.singly": "17,500 singly"},
-    "site.json": {"site.processor_s": "1.77 s"},
+    "node.json": {"node.throughput": "99,500 signed", "node.singly": "13,100 singly"},
+    "site.json": {"site.processor_s": "2.08 s"},
 }
 """README's figures by the document and the name that they come from."""
 
