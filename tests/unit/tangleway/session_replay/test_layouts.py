@@ -173,6 +173,7 @@ def test_swapped_days_and_months_are_noticed(replay):
         (gzip.compress(b"arrival,departure,kwh\n" * 9)[:-12], "is damaged or cut off"),
         (b"PAR1\x00\xff", "install polars or pyarrow, or save it as CSV"),
     ],
+    ids=["gzip", "parquet"],
 )
 def test_a_binary_file_that_cannot_be_read_names_its_format(
     tmp_path, monkeypatch, content, message
