@@ -152,3 +152,25 @@ def test_an_end_that_the_journal_lacks_does_not_block_the_next_car(driver, comes
 
     night = Night(stays, outages, habits={1: ("no_stop",)}, driver=driver)
     assert watch(night, observe) == [("charging", 11_040)] * 2
+
+
+@pytest.mark.parametrize(
+    ("driver", "later"),
+    [
+        ("ocpp16", [Stay(1, "member", 22.25, 24, 60, taps_s=400)]),
+        ("ocpp201", [Stay(1, "member", 22.3055, 24, 60, taps_s=1)]),
+        (
+            "ocpp201",
+            [Stay(1, "member", 22.3055, 22.4, 60, taps_s=30), Stay(1, "member", 22.42, 24, 60)],
+        ),
+    ],
+    ids=["a start with the cable in", "a start during the request to stop", "unplugging"],
+)
+def test_what_shows_that_a_transaction_without_an_end_is_over(driver, later):
+    async def observe(garage):
+        await garage.until(22.5)
+        return [(each.state, each.power_w) for each in (await garage.ask()).outlets]
+
+    stays, outages = [Stay(1, "member", 22, 22.2, 60), *later], (Outage(22.1, "restart", 12),)
+    night = Night(stays, outages, habits={1: ("no_stop",)}, driver=driver)
+    assert watch(night, observe) == [("charging", 11_040)]
