@@ -1,7 +1,7 @@
 """The depot's control function and the taxi's itinerary of the included scenario `earning`."""
 
 from charger_agent.power.control_function import SiteState
-from vehicle_agent.own_itinerary import VehicleState
+from vehicle_agent.simulated.own_itinerary import VehicleState
 
 PEAK_FROM_H, PEAK_UNTIL_H = 18.0, 18.5
 

@@ -10,7 +10,7 @@ from charger_agent.day_ahead.known_prices import KnownPrices
 from charger_agent.day_ahead.reading import PriceDelivery, PriceReader
 from ledger_core import InputError
 from tangleway.capacity import QuarterClock
-from tangleway.records.table_readers import WORKBOOKS
+from tangleway.table_readers import WORKBOOKS
 
 READ_AT_ONCE_MAX = 1 << 18
 """Maximum size of a file that is read at once: this takes milliseconds, and is enough for a table

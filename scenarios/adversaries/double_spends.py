@@ -13,7 +13,7 @@ from ledger_core import ZERO, KeyPair, Kind, Records, Verdict, transfer
 from scenarios.adversaries.tampering import with_wallet
 from tangleway.runtime import AgentKind, AnswerLike, Runtime, Wallet
 from vehicle_agent import VehicleSettings
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 ACCOMPLICE = b"tangleway accomplice\n"
 """The accomplice's key is derived from this text and the car's key."""

@@ -12,7 +12,7 @@ from scenarios.adversaries.tampering import tampered
 from tangleway.negotiation import Body, Envelope, Voucher
 from tangleway.runtime import AgentKind, Runtime
 from vehicle_agent import VehicleSettings
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 
 class ReplaysVouchers(VehicleAgent):

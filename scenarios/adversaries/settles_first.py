@@ -12,7 +12,7 @@ from ledger_core import Records
 from scenarios.adversaries.tampering import with_wallet
 from tangleway.runtime import AgentKind, Runtime, Wallet
 from vehicle_agent import VehicleSettings
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 VOUCHERS = 8
 """Number of signed vouchers after which the car settles its hold."""

@@ -10,7 +10,7 @@ from ledger_core import Records, UnavailableError
 from scenarios.adversaries.tampering import with_wallet
 from tangleway.runtime import AgentKind, Runtime, Wallet
 from vehicle_agent import VehicleSettings
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 VOUCHERS = 2
 """Number of vouchers that the car signs before it stops paying."""

@@ -9,7 +9,7 @@ from scenarios.schema.document import Scenario
 from scenarios.schema.sites import SIMULATED
 from tangleway.negotiation.exposure import PHASES, THREE_PHASE_W
 from vehicle_agent import Charge
-from vehicle_agent.needs import ignored_step_keys
+from vehicle_agent.simulated.needs import ignored_step_keys
 
 NEEDED_OPTIONS = {"fault": "fault_at_s", "fault_for_s": "fault_at_s", "silent_for_s": "silent_at_s"}
 """The options of simulated devices that only act together with another one."""

@@ -30,7 +30,7 @@ from tangleway.extra_settings.till import TillSettings
 from tangleway.runtime import AgentSettings, Name
 from tangleway.settings import MONEY
 from vehicle_agent import Charge, Drive, HomeChargeRequest, Itinerary, Park, VehicleSettings
-from vehicle_agent.needs import StorySeconds
+from vehicle_agent.simulated.needs import StorySeconds
 
 FEEDER_FINDS = frozenset({"position_m", "limit_topic", "others_topic", "load_topic"})
 """Settings of a feeder that are not allowed in a scenario, because the runner sets them."""

@@ -40,7 +40,7 @@ from tangleway.basics.add_ons import load_add_on
 from tangleway.pricing import CustomerPricing
 from tangleway.runtime import ClockSettings, LedgerSettings
 from vehicle_agent import Charge, Gate, Itinerary, Position, RoadMap
-from vehicle_agent.needs import delayed
+from vehicle_agent.simulated.needs import delayed
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

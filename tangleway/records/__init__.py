@@ -5,8 +5,8 @@ journal, the output is plain values for JSON.
 
 - `FinishedSession` is the result of one session, read from a dialogue's `DialogueState`;
 - `Money` converts base units to a currency, with exact decimals and never with floats;
-- `charge_records` writes OCPI 2.3.0 CDRs, credit CDRs included; `parking_sessions` writes APDS
-  sessions with segments; `RecordSettings` has the operator's data for both;
+- `charge_records` writes OCPI 2.3.0 CDRs, credit CDRs included; `parking_session` writes an APDS
+  session with segments; `RecordSettings` has the operator's data for both;
 - `sales_receipt` makes the receipt for a customer, from the same data of the operator;
 - `check_signed_value` checks a meter's own signature, if the library for it is installed.
 
@@ -16,3 +16,4 @@ The formats follow the specifications, but none of their files is included.
 from tangleway.basics.lazy_package import attach_stub
 
 __getattr__, __dir__, __all__ = attach_stub(__name__, __file__)
+__path__.append(f"{__path__[0]}/old_names")

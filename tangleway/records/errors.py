@@ -2,7 +2,6 @@
 
 ```
 InputError (ledger_core)
-├── PastFileError         a file of sessions or prices is unreadable or ambiguous
 └── RecordSettingsError   the settings lack data that a record needs
 ```
 """
@@ -12,7 +11,3 @@ from ledger_core import InputError
 
 class RecordSettingsError(InputError):
     """The settings lack data that a record needs."""
-
-
-class PastFileError(InputError):
-    """A file of sessions or prices cannot be read, or is ambiguous."""

@@ -11,7 +11,12 @@ from typing import Any, NamedTuple
 from ledger_core import InputError
 from ledger_core.units import KMH_PER_M_PER_S, M_PER_DEGREE
 from tangleway.scripting.speed_limits import speed_kmh, speed_values
-from vehicle_agent.road_map import SPEED_KMH_MAX, SPEED_KMH_MIN, USUAL_SPEED_KMH, Position
+from vehicle_agent.simulated.roads.road_map import (
+    SPEED_KMH_MAX,
+    SPEED_KMH_MIN,
+    USUAL_SPEED_KMH,
+    Position,
+)
 
 MERCATOR_RADIUS_M = 6_378_137
 

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 import msgspec
 
 from ledger_core.units import S_PER_HOUR, W_PER_KW, WH_PER_KWH
-from tangleway.records.table_readers import PastSessions, is_same_currency
 from tangleway.session_replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite, WayOutcome
 from tangleway.session_replay.ways import ALONE, AT_ONCE, BOOKED, FAIR, PlayedPast
+from tangleway.table_readers import PastSessions, is_same_currency
 
 IN_WORDS = {
     AT_ONCE: "if each car charges at once",

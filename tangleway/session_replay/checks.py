@@ -4,9 +4,9 @@ from collections.abc import Iterator, Sequence
 from statistics import median
 
 from ledger_core.units import S_PER_HOUR
-from tangleway.records.table_readers import PastSessions, looks_like_watts
 from tangleway.session_replay.estimates import may_be_too_low
 from tangleway.session_replay.playing import PastSite
+from tangleway.table_readers import PastSessions, looks_like_watts
 
 USUAL_W = 11_000
 """The highest power of a session in our own layout that names none. [W]"""

@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterable, Sequence
 
 from ledger_core.units import S_PER_HOUR
-from tangleway.records.table_readers import PastSession
+from tangleway.table_readers import PastSession
 
 KNOWN_FROM_S = 900
 """Shortest stay from which an outlet's power is estimated. Shorter stays are too inexact, because

@@ -4,7 +4,7 @@ import re
 from collections.abc import Mapping
 
 from ledger_core import InputError
-from tangleway.records.table_readers import COLUMN_NAMES, DateOrder, TableOptions
+from tangleway.table_readers import COLUMN_NAMES, DateOrder, TableOptions
 
 
 def table_options(columns: Mapping[str, str], dates: str | None, decimal: str) -> TableOptions:

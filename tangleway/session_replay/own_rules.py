@@ -18,7 +18,6 @@ from charger_agent import (
     share_power,
 )
 from ledger_core.units import S_PER_HOUR
-from tangleway.records.table_readers import PastSession
 from tangleway.session_replay.playing import (
     ENOUGH_WH,
     QUARTER_S,
@@ -27,6 +26,7 @@ from tangleway.session_replay.playing import (
     PluggedCar,
     SharedPower,
 )
+from tangleway.table_readers import PastSession
 
 PRICES_SHOWN = 2 * QUARTERS_A_DAY
 """The number of quarter hours in `SiteState.prices`."""

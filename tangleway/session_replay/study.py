@@ -12,7 +12,13 @@ from ledger_core.units import S_PER_DAY, S_PER_HOUR, S_PER_MINUTE
 from tangleway.basics.own_code import import_function
 from tangleway.basics.progress_bars import progress_bar
 from tangleway.basics.script_limits import refusing_excess
-from tangleway.records.table_readers import (
+from tangleway.session_replay import checks, inputs
+from tangleway.session_replay.file_options import in_python_terms, table_options
+from tangleway.session_replay.own_rules import PRICES_SHOWN, OwnRules
+from tangleway.session_replay.playing import ENOUGH_WH, QUARTER_S, PastSite
+from tangleway.session_replay.tables import is_table, row_labels, table_of
+from tangleway.session_replay.time_series import QuarterValues
+from tangleway.table_readers import (
     PastSessions,
     PlaceClock,
     TableOptions,
@@ -24,12 +30,6 @@ from tangleway.records.table_readers import (
     read_sessions,
     sessions_in_utc,
 )
-from tangleway.session_replay import checks, inputs
-from tangleway.session_replay.file_options import in_python_terms, table_options
-from tangleway.session_replay.own_rules import PRICES_SHOWN, OwnRules
-from tangleway.session_replay.playing import ENOUGH_WH, QUARTER_S, PastSite
-from tangleway.session_replay.tables import is_table, row_labels, table_of
-from tangleway.session_replay.time_series import QuarterValues
 
 Row = dict[str, Any]
 

@@ -21,7 +21,7 @@ from tangleway.basics.script_limits import (
     UNPACKED_BYTES_MAX,
     refusing_excess,
 )
-from tangleway.records.table_readers import (
+from tangleway.table_readers import (
     WORKBOOKS,
     TextTable,
     cell_text,

@@ -10,7 +10,10 @@ from msgspec.structs import replace
 
 from ledger_core import InputError
 from ledger_core.units import S_PER_HOUR
-from tangleway.records.table_readers import (
+from tangleway.session_replay import inputs
+from tangleway.session_replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite
+from tangleway.session_replay.tables import text_table
+from tangleway.table_readers import (
     SPRING,
     PlaceClock,
     TableOptions,
@@ -20,9 +23,6 @@ from tangleway.records.table_readers import (
     rows_by_utc,
     usual_step_s,
 )
-from tangleway.session_replay import inputs
-from tangleway.session_replay.playing import QUARTER_S, QUARTERS_A_DAY, PastSite
-from tangleway.session_replay.tables import text_table
 
 REGULAR_MIN = 3
 """The number of equal steps from which a series may have a fixed interval."""

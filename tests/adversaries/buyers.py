@@ -19,13 +19,14 @@ from tests.adversaries.world import Scene, cash_all, happens, paid_to, troubled
 from tests.support.town.cars import MILL, ROADS, SQUARE, car
 from tests.support.town.shopper import shopper
 from tests.support.town.town import Town, key_of
-from vehicle_agent import SpendingLimits, bargaining
-from vehicle_agent.attempts import ENOUGH_PERCENT
+from vehicle_agent import SpendingLimits
 from vehicle_agent.budget import Expenses
-from vehicle_agent.needs import Charge, Drive, Leave, Park
-from vehicle_agent.progress import NOTE, Progress
-from vehicle_agent.released_notes import OWED_STAY_NOTE, OwedStay
 from vehicle_agent.settings import BayDataLimits
+from vehicle_agent.simulated.market import bargaining
+from vehicle_agent.simulated.market.attempts import ENOUGH_PERCENT
+from vehicle_agent.simulated.needs import Charge, Drive, Leave, Park
+from vehicle_agent.simulated.progress import NOTE, Progress
+from vehicle_agent.simulated.released_notes import OWED_STAY_NOTE, OwedStay
 
 PRICE = 400
 """What a kilowatt-hour costs at an honest charger. [base units/kWh]"""

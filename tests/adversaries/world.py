@@ -10,8 +10,8 @@ from typing import Any, TypeVar
 import msgspec
 import pytest
 
-import vehicle_agent.agent
-import vehicle_agent.stays
+import vehicle_agent.simulated.agent
+import vehicle_agent.simulated.steps.stays
 from ledger_core import KeyPair, Kind, keys, remembered_signatures
 from scenarios.simulation.clock import SimulatedClock
 from scenarios.simulation.loop import VirtualLoop
@@ -29,11 +29,11 @@ from tests.support.patience import beside
 from tests.support.town import town as market_town
 from tests.support.town.town import Town, key_of
 from tests.support.town.villains import living
-from vehicle_agent.progress import NOTE, Progress
+from vehicle_agent.simulated.progress import NOTE, Progress
 
 SELDOM = (
-    (vehicle_agent.agent, "TELEMETRY_S", 300.0),
-    (vehicle_agent.stays, "LOOK_AGAIN_S", 5.0),
+    (vehicle_agent.simulated.agent, "TELEMETRY_S", 300.0),
+    (vehicle_agent.simulated.steps.stays, "LOOK_AGAIN_S", 5.0),
     (presence, "RESTORE_INTERVAL_S", 60.0),
     (discovery, "LIFETIME_S", 3_600),
     (discovery, "REFRESH_S", 1_200.0),

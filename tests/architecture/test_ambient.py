@@ -64,7 +64,7 @@ def test_clock_and_randomness_are_arguments() -> None:
 )
 def test_checker_finds_real_clocks_and_global_randomness(text: str, name: str) -> None:
     """The checker finds each such call, under any import alias."""
-    [finding] = ambient(PurePath("vehicle_agent/agent.py"), text)
+    [finding] = ambient(PurePath("vehicle_agent/simulated/agent.py"), text)
     assert (finding.line, finding.what.split(":")[0]) == (2, name)
 
 
@@ -79,4 +79,4 @@ def test_checker_finds_real_clocks_and_global_randomness(text: str, name: str) -
 )
 def test_checker_accepts_injected_clocks_and_generators(text: str) -> None:
     """A clock or generator that is passed in is allowed."""
-    assert ambient(PurePath("vehicle_agent/agent.py"), text) == []
+    assert ambient(PurePath("vehicle_agent/simulated/agent.py"), text) == []

@@ -9,7 +9,7 @@ from tests.support.processes.servers import free_port
 from tests.support.town.cars import car as simulated_car
 from tests.visits.virtual_time import HOUR, MINUTE, now, wait
 from vehicle_agent import Charge
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 TRIED_WH = 11_000 * 140 / HOUR
 """What a stranger gets until the agent notices the wrong cable."""

@@ -10,9 +10,10 @@ from tangleway.kiosk import Kiosk, PrepaidCards
 from tangleway.runtime import BuyerSessions
 from tests.support.patience import beside
 from tests.support.town.home_car import CarData
-from vehicle_agent import VehicleSettings, home_charging_agent
-from vehicle_agent.charge_request import HomeChargeRequest
+from vehicle_agent import VehicleSettings
 from vehicle_agent.drivers import CarDataOptions, CarValue
+from vehicle_agent.real import home_charging_agent
+from vehicle_agent.real.charge_request import HomeChargeRequest
 
 MONEY = 5_000_000
 """What each buyer may spend. [base units]"""

@@ -8,7 +8,7 @@ import asyncio
 from contextlib import ExitStack, suppress
 from unittest import mock
 
-import vehicle_agent.agent
+import vehicle_agent.simulated.agent
 from charger_agent import SharedParts
 from scenarios.simulation import ledger_process
 from scenarios.simulation.loop import VirtualLoop
@@ -68,7 +68,7 @@ COUNTS_PER_CAR = (
 """Devices at which a charge goes on after a restart of the site: drivers, or Modbus maps."""
 
 SELDOM = (
-    (vehicle_agent.agent, "TELEMETRY_S", 60.0),
+    (vehicle_agent.simulated.agent, "TELEMETRY_S", 60.0),
     (ledger_process, "CHECKPOINT_EVERY_S", 10.0),
     (meter_polling, "POLL_MAX_S", 2.0),
 )

@@ -28,9 +28,9 @@ from tangleway.extras.channels.frames import (
     split_messages,
 )
 from tangleway.extras.till.blind_signatures import BITS, PublicKey as TillKey
-from tangleway.records.table_readers import read_prices, read_sessions
 from tangleway.settings.quantities import UNITS, quantity
 from tangleway.settings.texts import text_of, unfenced
+from tangleway.table_readers import read_prices, read_sessions
 from tests.fuzz.target import Target
 from tests.support.ledger.operators import KEY_CHANGE
 

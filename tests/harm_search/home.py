@@ -15,9 +15,10 @@ from tests.harm_search.limits import KWH_PRICE
 from tests.harm_search.outcome import Harm, Outcome, Victim
 from tests.harm_search.street import Visit
 from tests.support.town.home_car import CarData
-from vehicle_agent import VehicleSettings, home_charging_agent
-from vehicle_agent.charge_request import HomeChargeRequest
+from vehicle_agent import VehicleSettings
 from vehicle_agent.drivers import CarDataOptions
+from vehicle_agent.real import home_charging_agent
+from vehicle_agent.real.charge_request import HomeChargeRequest
 
 ARRIVES_S, LEAVES_S = 600.0, 4_200.0
 """The car's night: long enough to charge after the longest fault. [s]"""

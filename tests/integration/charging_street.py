@@ -47,8 +47,8 @@ from tests.support.patience import until
 from tests.support.processes.servers import NETWORK, PATIENCE_S, LiveNode
 from tests.support.town.cars import FLAT, ROADS
 from vehicle_agent import Itinerary, VehicleSettings
-from vehicle_agent.agent import VehicleAgent
-from vehicle_agent.needs import Charge
+from vehicle_agent.simulated.agent import VehicleAgent
+from vehicle_agent.simulated.needs import Charge
 
 SPEED = 30.0
 """Simulated seconds in a real second, where the machine keeps up: 11 kW give 92 Wh in each."""

@@ -19,11 +19,11 @@ from tests.integration.charging_street import ENERGY_PRICE, _car_key
 from tests.integration.mill import Mill
 from tests.support.patience import PATIENCE_S, beside, until
 from tests.support.processes.servers import NETWORK
-from vehicle_agent import VehicleSettings, home_charging_agent
+from vehicle_agent import VehicleSettings
 from vehicle_agent.battery import BatteryModel
-from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions
-from vehicle_agent.real import cable_check
+from vehicle_agent.real import cable_check, home_charging_agent
+from vehicle_agent.real.charge_request import HomeChargeRequest
 
 CAPACITY_WH = 1_000
 """A small battery, so that a charge takes seconds. [Wh]"""

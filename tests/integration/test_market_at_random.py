@@ -17,7 +17,7 @@ from tests.support.town.cars import FAR, MILL, SQUARE, car
 from tests.support.town.shops import Settings, car_park, charger, gate, open_shop
 from tests.support.town.town import Town
 from vehicle_agent import Charge, Drive, Park
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 SHOPS: tuple[Settings, ...] = (
     charger("mill", position_m=MILL),

@@ -19,7 +19,7 @@ from tests.support.town.shops import TOLL, charger, gate
 from tests.support.town.town import GRANT, Town, key_of
 from tests.support.town.villains import living
 from vehicle_agent import Charge, Drive, Itinerary
-from vehicle_agent.attempts import SELLERS_MAX
+from vehicle_agent.simulated.market.attempts import SELLERS_MAX
 
 THROUGH: Itinerary = (Drive(to="far"),)
 CHARGE: Itinerary = (Charge(budget=20_000, energy_wh=5_000),)

@@ -69,7 +69,7 @@ async def test_sellers_that_keep_the_money_on_hold(
     flood, town, monkeypatch, role, loss_max
 ) -> None:
     """They are the cheapest, and agree as often as they are asked. Twenty fill a whole round."""
-    monkeypatch.setattr("vehicle_agent.attempts.FREE_ATTEMPTS_MAX", 1)
+    monkeypatch.setattr("vehicle_agent.simulated.market.attempts.FREE_ATTEMPTS_MAX", 1)
     honest, step, false = HONEST[role]
     trip = {"itinerary": (step,), "purse": SpendingLimits(daily_loss_max=loss_max), "again": True}
     await town.grant(honest.name)

@@ -96,7 +96,9 @@ def test_a_car_whose_last_voucher_comes_too_late_gets_out(monkeypatch, is_node_o
             await bench.world.ledger.start()
 
     monkeypatch.setattr(SellerSession, "receive_from_peer", delay_last_voucher)
-    monkeypatch.setattr("vehicle_agent.stays.CLOSE_S", 90)  # It waits at the closed exit.
+    monkeypatch.setattr(
+        "vehicle_agent.simulated.steps.stays.CLOSE_S", 90
+    )  # It waits at the closed exit.
     bench = play(car("anna", 35), story=scenario)
     bench.check()
     assert (len(bench.exits), bench.taken) == (1, [])

@@ -8,8 +8,8 @@ from zoneinfo import ZoneInfo
 import pytest
 from hypothesis import given, settings, strategies as st
 
-from tangleway.records.errors import PastFileError
-from tangleway.records.table_readers import PlaceClock, prices_in_utc, read_prices, read_sessions
+from tangleway.table_readers import PlaceClock, prices_in_utc, read_prices, read_sessions
+from tangleway.table_readers.errors import PastFileError
 
 SEEDED = settings(max_examples=80, deadline=None, derandomize=True)
 

@@ -6,18 +6,23 @@ from importlib import import_module
 
 import pytest
 
+from vehicle_agent.old_names.moved_modules import MOVED_MODULES
+
 MOVED = {
     "tangleway.till": "tangleway.extras.till",
     "tangleway.till.token_store": "tangleway.extras.till.token_store",
     "tangleway.channels.readers": "tangleway.extras.channels.readers",
     "tangleway.community.bills": "tangleway.extras.community.bills",
-    "tangleway.grid.charging_plan": "vehicle_agent.charging_plan",
+    "tangleway.grid.charging_plan": "vehicle_agent.simulated.market.charging_plan",
     "scenarios.replay.ways": "tangleway.session_replay.ways",
     "tangleway.extras.replay": "tangleway.session_replay",
     "tangleway.extras.replay.study": "tangleway.session_replay.study",
     "charger_agent.operator_record": "tangleway.extras.channels.operator_record",
     "charger_agent.sun": "tangleway.extras.community.sun",
     "vehicle_agent.bay_data": "tangleway.extras.channels.bay_data",
+    "tangleway.records.table_readers": "tangleway.table_readers",
+    "tangleway.records.table_readers.times": "tangleway.table_readers.times",
+    **MOVED_MODULES,
 }
 
 
@@ -33,6 +38,14 @@ def test_modules_that_moved_to_the_core_still_import():
     from tangleway.grid import quarters
 
     assert quarters is import_module("tangleway.capacity.quarters")
+
+
+def test_the_error_of_a_replay_is_caught_by_its_old_path():
+    from tangleway.records.errors import PastFileError
+    from tangleway.table_readers import read_sessions
+
+    with pytest.raises(PastFileError):
+        read_sessions("")
 
 
 def test_a_module_that_never_existed_is_not_found():

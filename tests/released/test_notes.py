@@ -17,7 +17,7 @@ from tangleway.extras.till.messages import Token
 from tangleway.negotiation import Memory, SignedValue
 from tangleway.runtime.journal import journal
 from tangleway.runtime.sessions import customers, refunds
-from vehicle_agent import progress, released_notes
+from vehicle_agent.simulated import progress, released_notes
 
 KEPT = [
     json.loads(line)

@@ -13,7 +13,7 @@ from tangleway.cli.example import examples_folder
 from tests.support.depot import depot, meter, outlets, pricing
 from tests.support.shares import slow_after
 from vehicle_agent.battery import Battery
-from vehicle_agent.car import Car
+from vehicle_agent.simulated.car import Car
 
 SELLS = {"price": "0.52", "energy_wh": "10 kWh"}
 BOUGHT_KWH = 12 + 10 / 0.85

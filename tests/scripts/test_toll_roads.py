@@ -4,7 +4,7 @@ import pytest
 
 import tangleway as tw
 from tangleway.dashboard.drawing.city import ROUND_A_TOLL
-from vehicle_agent.car import Car
+from vehicle_agent.simulated.car import Car
 
 BRIDGE_MIN, RING_MIN = 7.2, 7.6
 DRIVE = {"step": "drive", "to": "east"}

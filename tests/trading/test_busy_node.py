@@ -11,7 +11,7 @@ from tests.support.town.tasks import CHARGE, PARK, SHOPS
 from tests.support.town.town import GRANT, Town
 from tests.trading.busy_node import refuse_once
 from vehicle_agent import Drive
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 NAMES = ("anna", *(shop.name for shop in SHOPS))
 

@@ -27,7 +27,7 @@ from tests.support.town.shopper import shopper
 from tests.support.town.shops import ENERGY_PRICE, Shop, charger, open_shop
 from tests.support.town.town import GRANT, Town, key_of
 from vehicle_agent import Drive
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 
 @asynccontextmanager

@@ -21,7 +21,7 @@ from tests.support.town.shopper import CHARGE, Shopper, shopper
 from tests.support.town.shops import ENERGY_PRICE, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town
 from vehicle_agent import Charge
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 PRICES = tariff(energy=ENERGY_PRICE, reservation=600)
 MILL = charger(pricing=Pricing(tariff=PRICES), reservation_s=120)

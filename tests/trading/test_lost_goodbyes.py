@@ -21,7 +21,7 @@ from tests.support.town.shopper import CHARGE, shopper
 from tests.support.town.shops import HOUR_PRICE, Settings, car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, LEDGER, Town
 from vehicle_agent import Park
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 LONG = msgspec.structs.replace(LEDGER, outage_s=2 * 86_400)
 """Money stays on hold for days if nobody collects it, as usual."""

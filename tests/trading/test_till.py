@@ -32,7 +32,7 @@ from tests.support.town.till import (
 )
 from tests.support.town.town import GRANT, Town, key_of
 from vehicle_agent import Drive
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 
 async def test_a_trip_is_paid_by_nobody(town: Town) -> None:

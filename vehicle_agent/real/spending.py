@@ -17,7 +17,7 @@ from tangleway.negotiation import DialogueState, Role, Service, at_stake, needed
 from tangleway.negotiation.arrears import arrears_after
 from tangleway.runtime import BuyerSession, Entry, Runtime
 from vehicle_agent.budget import MONTH_S, SPEND_MAX, Budget, Expenses, SpendingLimits
-from vehicle_agent.charge_request import HomeChargeRequest
+from vehicle_agent.real.charge_request import HomeChargeRequest
 
 WEEK_DAYS = 7
 

@@ -9,7 +9,7 @@ from importlib.util import find_spec
 from types import ModuleType
 
 MOVED = {
-    "tangleway.grid.charging_plan": "vehicle_agent.charging_plan",
+    "tangleway.grid.charging_plan": "vehicle_agent.simulated.market.charging_plan",
     "tangleway.grid.quarters": "tangleway.capacity.quarters",
 }
 """Modules that are now in the core."""

@@ -17,7 +17,8 @@ MODULES = {
     "scenarios:BrokerAwayError": "scenarios.errors",
     "tangleway.runtime:BuyerDesk": """
         tangleway.extras.channels.bay_data tangleway.runtime.sessions.buying
-        vehicle_agent.bargaining vehicle_agent.tolls vehicle_agent.trip
+        vehicle_agent.simulated.market.bargaining vehicle_agent.simulated.roads.tolls
+        vehicle_agent.simulated.trip
     """,
     "tangleway.runtime:CarWords": "tangleway.runtime.places",
     "charger_agent.trade:ChargingTrade": """
@@ -29,8 +30,9 @@ MODULES = {
     "tangleway.runtime:Deal": """
         tangleway.buying.buyer tangleway.buying.orders tangleway.buying.visits
         tangleway.extras.channels.reading tangleway.kiosk.sales.buying
-        tangleway.runtime.sessions.buying vehicle_agent.bargaining vehicle_agent.budget
-        vehicle_agent.progress vehicle_agent.stays vehicle_agent.tolls
+        tangleway.runtime.sessions.buying vehicle_agent.simulated.market.bargaining
+        vehicle_agent.budget vehicle_agent.simulated.progress vehicle_agent.simulated.steps.stays
+        vehicle_agent.simulated.roads.tolls
     """,
     "tangleway.runtime:DeviceTurns": """
         tangleway.runtime.sessions.session tangleway.runtime.sessions.tolls
@@ -66,8 +68,8 @@ MODULES = {
         tangleway.runtime.sessions.offers tangleway.runtime.sessions.payment_line
         tangleway.runtime.sessions.payment_recovery tangleway.runtime.sessions.receipts
         tangleway.runtime.sessions.refunds tangleway.runtime.sessions.sale_messages
-        tangleway.runtime.sessions.selling tangleway.runtime.sessions.shop vehicle_agent.appraisal
-        vehicle_agent.progress
+        tangleway.runtime.sessions.selling tangleway.runtime.sessions.shop
+        vehicle_agent.simulated.market.appraisal vehicle_agent.simulated.progress
     """,
     "parking_agent.operator_console:OperatorConsole as OperatorHand": "parking_agent.agent",
     "charger_agent:OutletTakenError": "charger_agent.errors",
@@ -75,8 +77,10 @@ MODULES = {
         parking_agent.agent parking_agent.operator_console parking_agent.parking_seller
     """,
     "vehicle_agent:Passage": """
-        vehicle_agent.journey vehicle_agent.needs vehicle_agent.road vehicle_agent.tolls
+        vehicle_agent.simulated.roads.journey vehicle_agent.simulated.needs
+        vehicle_agent.simulated.roads.road vehicle_agent.simulated.roads.tolls
     """,
+    "tangleway.table_readers.errors:PastFileError": "tangleway.records.errors",
     "tangleway.kiosk:PaymentServiceAwayError": """
         tangleway.kiosk.bank.provider tangleway.kiosk.bank.stripe tangleway.kiosk.errors
     """,
@@ -116,7 +120,9 @@ MODULES = {
         tangleway.runtime.sessions.tolls
     """,
     "parking_agent:UnknownPassageError": "parking_agent.errors",
-    "vehicle_agent:Wish": "vehicle_agent.bargaining vehicle_agent.policy",
+    "vehicle_agent:Wish": """
+        vehicle_agent.simulated.market.bargaining vehicle_agent.simulated.market.policy
+    """,
     "tangleway.runtime:ZmqHearer": "tangleway.runtime.links.zmq_link",
     "tangleway.runtime:ZmqSpeaker": """
         tangleway.extras.channels.publishing tangleway.extras.channels.sources

@@ -12,17 +12,6 @@ from tangleway.capacity import QUARTERS_A_DAY
 from tangleway.cli.arguments.options import Json
 from tangleway.cli.files.network_currency import provisional_amount
 from tangleway.cli.terminal.lines import remark, say, say_json
-from tangleway.records.table_readers import (
-    EnergyPrices,
-    OpenQuestions,
-    PastSessions,
-    TableOptions,
-    in_currency_of,
-    on_one_clock,
-    priced,
-    read_prices,
-    read_sessions,
-)
 from tangleway.session_replay import (
     PastSite,
     in_currency,
@@ -35,6 +24,17 @@ from tangleway.session_replay import (
 from tangleway.session_replay.file_options import table_options
 from tangleway.session_replay.tables import table_of
 from tangleway.settings import UNITS, quantity
+from tangleway.table_readers import (
+    EnergyPrices,
+    OpenQuestions,
+    PastSessions,
+    TableOptions,
+    in_currency_of,
+    on_one_clock,
+    priced,
+    read_prices,
+    read_sessions,
+)
 
 SessionFile = Annotated[
     Path,

@@ -6,7 +6,7 @@ from functools import lru_cache
 from itertools import pairwise
 
 from tangleway.extras.community.settings import Direction
-from tangleway.records.table_readers import is_number, words_of
+from tangleway.table_readers import is_number, words_of
 
 MILLI_WH = {"Wh": 1e3, "kWh": 1e6, "MWh": 1e9, "W": 1e3 / 4, "kW": 1e6 / 4, "MW": 1e9 / 4}
 """The energy of a quarter hour for a value of 1, by its unit; powers are averages. [mWh]"""

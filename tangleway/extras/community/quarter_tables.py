@@ -34,7 +34,7 @@ from tangleway.extras.community.sheets import (
     is_value,
     start_of,
 )
-from tangleway.records.table_readers import (
+from tangleway.table_readers import (
     DateOrder,
     NumberColumn,
     PlaceClock,

@@ -23,7 +23,7 @@ from ledger_core.units import S_PER_DAY
 from tangleway.extras.community.errors import CommunityError
 from tangleway.extras.community.headings import unit_in
 from tangleway.extras.community.months import QUARTER_S, QUARTERS_A_DAY, BillingMonth
-from tangleway.records.table_readers import (
+from tangleway.table_readers import (
     WORKBOOKS,
     DateOrder,
     TimeColumn,
@@ -34,7 +34,7 @@ from tangleway.records.table_readers import (
     plain_number,
     table_text,
 )
-from tangleway.records.table_readers.workbooks import workbook_cells
+from tangleway.table_readers.workbooks import workbook_cells
 
 Cell = str | float
 Row = Sequence[Cell]

@@ -30,7 +30,7 @@ from tangleway.kiosk.members.headings import (
     is_heading,
 )
 from tangleway.kiosk.payments import ChargeRequest
-from tangleway.records.table_readers import table_text
+from tangleway.table_readers import table_text
 
 SEPARATORS = ";\t,"
 """The comma is last, because it may be the decimal mark."""

@@ -5,7 +5,7 @@ from tangleway.basics import script_limits as scripts
 from tangleway.basics.limits import LIMITS
 from tangleway.scripting.sweeps.grid import CASES_MAX
 from tests.documentation.reference.texts import page, table
-from vehicle_agent.needs import ITINERARY_LENGTH_MAX
+from vehicle_agent.simulated.needs import ITINERARY_LENGTH_MAX
 
 INTRODUCTION = """# Limits
 

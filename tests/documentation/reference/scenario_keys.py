@@ -22,7 +22,7 @@ from tests.documentation.reference.settings import AGENTS
 from tests.documentation.reference.texts import about, field_texts, page, prose, table
 from tests.support.manual_pages import ROOT, anchor
 from tests.support.project import folder_of
-from vehicle_agent.policy import POLICIES, BuyingPolicy, Offer, OfferConditions
+from vehicle_agent.simulated.market.policy import POLICIES, BuyingPolicy, Offer, OfferConditions
 
 INTRODUCTION = """# Scenario files
 

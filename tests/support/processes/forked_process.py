@@ -48,7 +48,7 @@ LOADED = (
     "charger_agent.agent",
     "charger_agent.drivers.ocpp.charger",
     "parking_agent.agent",
-    "vehicle_agent.agent",
+    "vehicle_agent.simulated.agent",
     "scenarios.run.runner",
     "sqlalchemy.dialects.sqlite",
     "tests.support.processes.loaded_engines",

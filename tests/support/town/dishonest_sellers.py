@@ -12,7 +12,7 @@ from tests.support.town.cars import MILL, car
 from tests.support.town.scripted_seller import Dialogue, ScriptedSeller
 from tests.support.town.shops import tariff
 from tests.support.town.town import Town
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 
 async def town_of(*names: str, speed: float = 60.0) -> Town:

@@ -10,10 +10,11 @@ import pytest
 from tangleway.runtime import Clock, Entry, SeenCars
 from tests.support.patience import beside
 from tests.support.town.town import GRANT, LEDGER, Town
-from vehicle_agent import VehicleSettings, home_charging_agent
+from vehicle_agent import VehicleSettings
 from vehicle_agent.battery import BatteryModel
-from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions, CarSignals, CarValue
+from vehicle_agent.real import home_charging_agent
+from vehicle_agent.real.charge_request import HomeChargeRequest
 
 SECOND_US = 1_000_000
 

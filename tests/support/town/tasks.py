@@ -7,7 +7,7 @@ from tests.support.town.cars import MILL, SQUARE, car
 from tests.support.town.shops import car_park, charger, gate
 from tests.support.town.town import Town
 from vehicle_agent import Charge, Itinerary, Park
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 SHOPS = (
     charger("mill", position_m=MILL),

@@ -14,7 +14,7 @@ from tangleway.negotiation import DialogueState
 from tangleway.runtime import AgentSettings, Entry
 from tests.support.patience import beside
 from tests.support.town.town import Town
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 AGENTS: dict[str, Any] = {
     "charger": ChargerAgent,

@@ -102,7 +102,7 @@ async def test_money_on_hold_counts_as_lost(
 ) -> None:
     """Under however many keys. One hold alone never uses up the limit."""
     monkeypatch.setattr(
-        "vehicle_agent.attempts.LARGE_HOLDS_MAX", 10
+        "vehicle_agent.simulated.market.attempts.LARGE_HOLDS_MAX", 10
     )  # That limit would come first.
     town = await town_of(speed=1)
     limits = SpendingLimits(daily_loss_max=loss_max)
@@ -134,7 +134,7 @@ async def test_false_sellers_do_not_keep_a_car_from_a_known_one(
     loss_max: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """They use up the limit for losses, or all tries."""
-    monkeypatch.setattr("vehicle_agent.attempts.FREE_ATTEMPTS_MAX", 0)
+    monkeypatch.setattr("vehicle_agent.simulated.market.attempts.FREE_ATTEMPTS_MAX", 0)
     town = await town_of("mill", speed=1)
     changes = {
         "itinerary": (Charge(budget=20_000, energy_wh=500),),

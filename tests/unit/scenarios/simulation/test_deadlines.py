@@ -14,8 +14,8 @@ from scenarios.simulation.telemetry import unlogged
 from scenarios.simulation.world import World
 from tangleway.negotiation import State
 from tangleway.runtime import Entry, SystemClock
-from vehicle_agent import agent
-from vehicle_agent.progress import ProgressStore
+from vehicle_agent.simulated import agent
+from vehicle_agent.simulated.progress import ProgressStore
 
 TOLL = 600_000
 FUNDS = 20_000_000

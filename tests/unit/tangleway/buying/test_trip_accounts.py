@@ -17,7 +17,7 @@ from tests.support.town.tasks import CHARGE, NAMES, PARK, SHOPS, services
 from tests.support.town.town import GRANT, Town, key_of
 from tests.support.town.visits import CrashError
 from vehicle_agent import Drive, Itinerary
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 pytestmark = pytest.mark.heavy
 

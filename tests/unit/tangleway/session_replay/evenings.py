@@ -2,7 +2,7 @@
 
 import random
 
-from tangleway.records.table_readers import EnergyPrices, PastSession, PastSessions
+from tangleway.table_readers import EnergyPrices, PastSession, PastSessions
 
 DAY_S = 86_400
 BEGIN_S = 20_000 * DAY_S

@@ -3,7 +3,6 @@
 import msgspec
 import pytest
 
-from tangleway.records.table_readers.left_out import RowFault
 from tangleway.session_replay import (
     PastSite,
     PlayedPast,
@@ -16,6 +15,7 @@ from tangleway.session_replay import (
     with_tariff,
 )
 from tangleway.session_replay.ways import AT_ONCE, BOOKED
+from tangleway.table_readers.left_out import RowFault
 from tests.unit.tangleway.session_replay.evenings import LIMIT_W, street
 
 

@@ -10,8 +10,8 @@ from tests.unit.vehicle_agent.real.scripted_sellers import (
     ScriptedSite,
     entry_of,
 )
-from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions
+from vehicle_agent.real.charge_request import HomeChargeRequest
 
 HOUR = 3_600
 CHARGE_REQUEST = HomeChargeRequest(

@@ -14,8 +14,8 @@ from tangleway.runtime import Entry, ManualClock, MemoryJournal
 from tests.support.dialogues.bought import bought
 from tests.support.town.town import LEDGER
 from vehicle_agent import VehicleSettings
-from vehicle_agent.charge_request import HomeChargeRequest
 from vehicle_agent.drivers import CarDataOptions
+from vehicle_agent.real.charge_request import HomeChargeRequest
 from vehicle_agent.real.spending import BUDGET_NOTE, CarBudget, latest_time_us
 
 BERLIN = ZoneInfo("Europe/Berlin")

@@ -11,7 +11,7 @@ from tests.support.town.cars import MILL, ROADS, car
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import GRANT, Town, key_of
 from vehicle_agent import Charge
-from vehicle_agent.agent import VehicleAgent
+from vehicle_agent.simulated.agent import VehicleAgent
 
 pytestmark = pytest.mark.heavy
 

@@ -1,0 +1,1 @@
+"""What only serves programs of earlier releases; its modules are on the package's path."""

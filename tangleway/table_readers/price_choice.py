@@ -1,0 +1,121 @@
+"""Chooses columns if a table has the same prices for several time zones or currencies."""
+
+from collections import defaultdict
+from collections.abc import Callable, Collection, Sequence
+from itertools import islice
+
+from tangleway.table_readers.columns import SAMPLE, FoundColumns, WantedColumn, find_columns
+from tangleway.table_readers.numbers import NumberColumn, is_empty, is_number
+from tangleway.table_readers.price_columns import PRICE_COLUMNS, TIME_COLUMN, first_time
+from tangleway.table_readers.price_units import price_unit
+from tangleway.table_readers.tables import TableOptions, TextTable
+from tangleway.table_readers.times import is_time
+from tangleway.table_readers.units import CURRENCIES, is_same_currency, money_unit
+from tangleway.table_readers.words import words_of
+from tangleway.table_readers.zones import named_zone
+
+PREFERRED = "EUR"
+"""The preferred currency if there are several, and the wanted one is not among them."""
+
+
+def price_columns(
+    sheet: TextTable, options: TableOptions, *, is_zoned: bool, currency: str
+) -> dict[str, int]:
+    """Return the columns with times and prices.
+
+    Args:
+        options: The user's options for the file.
+        is_zoned: Whether to prefer times in UTC, if there are both.
+        currency: The wanted currency, unless the user's unit names one.
+
+    Raises:
+        PastFileError: Some columns are missing or ambiguous.
+    """
+    named = {what: name for what, name in options.columns.items() if what != "series"}
+    if named.get("unit", "") not in {"", *sheet.header}:
+        del named["unit"]  # It is the unit itself, not a column.
+    unwanted = set() if "time" in named else _columns_of_other_clocks(sheet, is_zoned=is_zoned)
+    currency = money_unit(words_of(options.columns.get("unit", ""))).currency or currency
+    unwanted |= set() if "price" in named else _columns_of_other_currencies(sheet, currency)
+    header = ["" if column in unwanted else name for column, name in enumerate(sheet.header)]
+
+    found = find_columns(sheet.with_rows(sheet.rows, header=header), PRICE_COLUMNS, named)
+    # Times and prices are also recognised by their contents, the other two columns are not.
+    find_by_content(sheet, found, PRICE_COLUMNS[:2], unwanted=unwanted)
+
+    # If the unit is unknown as well, the user is asked for both at once.
+    if price := found.unclear.get("price"):
+        positions = found.positions | {"price": price[0]}
+        user_unit = options.columns.get("unit", "")
+        cells = tuple(islice(sheet.cells(price[0]), SAMPLE))
+        number = NumberColumn(header[price[0]], cells, decimal=options.decimal or ".")
+        values = [value for cell in cells if (value := number.read(cell)) is not None]
+        found.questions.try_to(lambda: price_unit(sheet, positions, values, user_unit=user_unit))
+    found.questions.check()
+    return found.positions
+
+
+def find_by_content(
+    sheet: TextTable,
+    found: FoundColumns,
+    wanted: Sequence[WantedColumn],
+    *,
+    unwanted: Collection[int] = (),
+) -> None:
+    """Add the only column of times and the only one of numbers, if no heading has named them.
+
+    Args:
+        wanted: The column of times, and the column of values.
+    """
+    for column, holds in zip(wanted, (_is_time, _is_price), strict=True):
+        if column.name not in found.positions.keys() | found.unclear.keys():
+            unused = set(range(len(sheet.header))) - {*unwanted, *found.positions.values()}
+            matches = [position for position in unused if _mostly_has(sheet, position, holds)]
+            if len(matches) == 1:
+                found.positions[column.name] = matches[0]
+            else:
+                found.questions.miss(column.name, column.about)
+
+
+def _is_time(text: str) -> bool:
+    return is_time(first_time(text))
+
+
+def _is_price(text: str) -> bool:
+    return is_number(text) and not is_time(text)
+
+
+def _mostly_has(sheet: TextTable, column: int, test: Callable[[str], bool]) -> bool:
+    """Return whether most cells of a column pass a test."""
+    cells = [cell for cell in islice(sheet.cells(column), SAMPLE) if not is_empty(cell)]
+    return sum(map(test, cells)) * 2 > len(cells)
+
+
+def _columns_of_other_clocks(sheet: TextTable, *, is_zoned: bool) -> set[int]:
+    """Return the time columns to ignore if some are in UTC and others are not.
+
+    Args:
+        is_zoned: Whether to use the columns in UTC.
+    """
+    times = {
+        column: named_zone(words_of(name)) == "UTC"
+        for column, name in enumerate(sheet.header)
+        if TIME_COLUMN.rank(name) is not None and _mostly_has(sheet, column, _is_time)
+    }
+    if len(set(times.values())) < 2:
+        return set()
+    return {column for column, is_utc in times.items() if is_utc != is_zoned}
+
+
+def _columns_of_other_currencies(sheet: TextTable, wanted: str) -> set[int]:
+    """Return the columns that repeat another column's prices in a different currency."""
+    alike: defaultdict[frozenset[str], dict[str, int]] = defaultdict(dict)
+    for column, name in enumerate(sheet.header):
+        words = words_of(name)
+        if currency := money_unit(words).currency:
+            alike[frozenset(words) - CURRENCIES][currency] = column
+
+    def rank(currency: str) -> tuple[bool, bool]:
+        return not is_same_currency(currency, wanted), currency != PREFERRED
+
+    return {columns[each] for columns in alike.values() for each in sorted(columns, key=rank)[1:]}

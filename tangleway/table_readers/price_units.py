@@ -1,0 +1,124 @@
+"""Finds the unit of energy prices: euros per megawatt-hour, cents or pence per kilowatt-hour."""
+
+from collections.abc import Sequence
+from statistics import median
+
+import msgspec
+
+from tangleway.table_readers.errors import PastFileError
+from tangleway.table_readers.numbers import NumberColumn, is_empty
+from tangleway.table_readers.tables import TableOptions, TextTable
+from tangleway.table_readers.units import PER_EURO, MoneyUnit, money_unit
+from tangleway.table_readers.words import words_of
+
+PER_KWH_BELOW = 1.0
+"""If three quarters of a file's prices are below this and no unit is given, they are taken as
+prices per kilowatt-hour. [EUR]"""
+
+SPIKE_BELOW = 5.0
+"""The other prices of such a file must be below this. Prices per megawatt-hour are higher in some
+hours, even on a day on which most are near zero. [EUR]"""
+
+PER_MWH_FROM = 10.0
+"""If any price in a file is higher than this and no unit is given, the prices are taken as prices
+per megawatt-hour. This is right even for currencies whose units are worth little."""
+
+TAXES = frozenset({"vat", "mwst", "tva", "iva", "btw", "moms"})
+"""Words for taxes in a column's name. They show that the prices are for consumers, who pay for
+kilowatt-hours, often in cents."""
+
+
+class PriceUnit(msgspec.Struct, frozen=True):
+    """The unit of a price column."""
+
+    factor: float
+    """Factor that converts the column's numbers to the price of a kilowatt-hour."""
+    currency: str
+    """The currency; empty if unknown."""
+    notes: tuple[str, ...] = ()
+    """Assumptions that were made."""
+    guessed: str = ""
+    """`kWh` or `MWh` if only the size of the prices shows the unit."""
+
+
+def price_unit(
+    sheet: TextTable, positions: dict[str, int], values: Sequence[float], *, user_unit: str = ""
+) -> PriceUnit:
+    """Return the unit of a price column, from its name, another column, or surrounding text.
+
+    Args:
+        positions: Positions of its columns, by purpose.
+        user_unit: The unit given by the user, such as `ct/kWh`.
+
+    Raises:
+        PastFileError: The unit is unknown.
+    """
+    name = sheet.header[positions["price"]]
+    texts = [
+        user_unit,
+        name,
+        *(
+            _first_value(sheet, positions[what])
+            for what in ("unit", "price_currency")
+            if what in positions
+        ),
+    ]
+    texts.append(_first_value(sheet, positions["price"]))
+    words = [words_of(text) for text in texts]
+    about = words_of(sheet.about)
+    money = next((unit for unit in map(money_unit, (*words, about)) if unit.currency), MoneyUnit())
+    # The text around a table may also name amounts of energy, which say nothing about prices.
+    per_unit_words = tuple(word for word in about if word.startswith("per"))
+    energy = next(filter(None, map(_energy_unit, (*words, per_unit_words))), "")
+    if energy or money.factor < 1:  # A price in cents is never for a megawatt-hour.
+        return PriceUnit(money.factor / (1_000 if energy == "mwh" else 1), money.currency)
+
+    # The unit is unknown, but the size of the prices may show it.
+    sizes = sorted(abs(each) / PER_EURO.get(money.currency, 1) for each in values) or [0.0]
+    usual, highest = sizes[-1 - len(sizes) // 4], sizes[-1]
+    if usual < PER_KWH_BELOW and highest < SPIKE_BELOW:
+        note = "the prices have no unit; assuming kilowatt-hour"
+        return PriceUnit(1.0, money.currency, (note,), guessed="kWh")
+    is_taxed = bool(TAXES & set(words_of(name)))
+    if is_taxed or (not money.currency and highest < PER_MWH_FROM):
+        raise PastFileError(
+            f"column {name!r} has no unit: add it, as in --column unit=ct/kWh, or call the"
+            " column 'Price (EUR/MWh)'"
+        )
+    note = "the prices have no unit; assuming megawatt-hour"
+    return PriceUnit(1e-3, money.currency, (note,), guessed="MWh")
+
+
+def price_numbers(
+    sheet: TextTable, positions: dict[str, int], options: TableOptions
+) -> NumberColumn:
+    """Return the number format of prices; if it is ambiguous, the one with realistic prices.
+
+    Raises:
+        PastFileError: Both decimal marks give realistic prices.
+    """
+    column = positions["price"]
+    name = sheet.header[column]
+    try:
+        return NumberColumn(name, sheet.cells(column), decimal=options.decimal)
+    except PastFileError:
+        fits = []
+        for mark in ".,":
+            number = NumberColumn(name, sheet.cells(column), decimal=mark)
+            values = [value for cell in sheet.cells(column) if (value := number.read(cell))]
+            unit = price_unit(sheet, positions, values, user_unit=options.columns.get("unit", ""))
+            usual = (
+                median(map(abs, values or (0.0,))) * unit.factor / PER_EURO.get(unit.currency, 1)
+            )
+            fits += [number] if usual < PER_KWH_BELOW else []
+        if len(fits) == 1:
+            return fits[0]
+        raise
+
+
+def _first_value(sheet: TextTable, column: int) -> str:
+    return next((cell for cell in sheet.cells(column) if not is_empty(cell)), "")
+
+
+def _energy_unit(words: Sequence[str]) -> str:
+    return next((unit for word in words for unit in ("mwh", "kwh") if unit in word), "")

@@ -1,0 +1,66 @@
+"""How much energy a car still needs, although its data is often old."""
+
+import msgspec
+import pytest
+
+from tangleway.runtime import ManualClock
+from tests.support.dialogues.bought import bought
+from tests.support.town.home_car import CarData
+from vehicle_agent.real.requested_energy import CHARGE_AGE_S, RequestedEnergy
+
+pytestmark = pytest.mark.heavy
+
+
+class Battery:
+    """A battery of 50 kWh that shall have 80 %."""
+
+    def __init__(self, **values: float) -> None:
+        self.clock = ManualClock()
+        self.car = CarData(self.clock, **values)
+        self.energy = RequestedEnergy(
+            self.car,
+            self.clock,
+            to_percent=80,
+            capacity_wh=50_000,
+        )
+
+    def end(self, energy_wh: int, *, is_full: bool = False) -> None:
+        """End a charge of 10 kWh after it has delivered so much. [Wh]"""
+        memory = bought(energy_wh, 1)
+        latest = msgspec.structs.replace(memory.bill.chunks[-1].end, at_us=self.clock.now_us())
+        self.energy.record_charge(msgspec.structs.replace(memory, latest=latest), is_full=is_full)
+
+
+async def test_the_rest_counts_until_the_car_reports_a_new_value() -> None:
+    """A program may repeat the old value."""
+    battery = Battery(charge=60)
+    assert battery.energy.missing_wh() == 12_000
+    battery.end(9_000)
+    await battery.clock.advance(60)
+    battery.car.say(charge=60)
+    assert battery.energy.missing_wh() == 1_000
+    await battery.clock.advance(2 * CHARGE_AGE_S)
+    assert battery.energy.missing_wh() == 1_000
+    battery.car.say(charge=79)
+    assert battery.energy.missing_wh() == 600
+
+
+@pytest.mark.parametrize(("reported", "missing_wh"), [(77, 0), (20, 36_000)])
+async def test_a_complete_charge_needs_a_reason_for_another(reported: int, missing_wh: int) -> None:
+    """The value before the charge was from before the drive home, or some energy was lost."""
+    battery = Battery(charge=60)
+    battery.end(10_000)
+    await battery.clock.advance(60)
+    assert battery.energy.missing_wh() == 0
+    battery.car.say(charge=reported)
+    assert battery.energy.missing_wh() == missing_wh
+
+
+async def test_an_unknown_need_ends_when_the_car_is_full() -> None:
+    """Such a car reports no state of charge."""
+    battery = Battery()
+    assert battery.energy.missing_wh() is None
+    battery.end(5_000, is_full=True)
+    assert battery.energy.missing_wh() == 0
+    battery.energy.forget()
+    assert battery.energy.missing_wh() is None

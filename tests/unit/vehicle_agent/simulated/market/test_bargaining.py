@@ -1,0 +1,257 @@
+"""A car finds sellers, compares their offers with its way, haggles, and takes the best."""
+
+import asyncio
+import math
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from itertools import pairwise
+
+import pytest
+
+from charger_agent import ChargerSettings, Pricing
+from tangleway.negotiation import Needs, Service, State
+from tangleway.runtime import BuyerSessions
+from tangleway.runtime.sessions.buying import OFFERS_S
+from tests.support.town.cars import FAR, MILL, SQUARE, car
+from tests.support.town.shops import (
+    ENERGY_PRICE,
+    Settings,
+    car_park,
+    charger,
+    gate,
+    open_shop,
+    tariff,
+)
+from tests.support.town.town import Town, key_of
+from vehicle_agent import BALANCED, CHEAPEST, BuyingPolicy, OfferConditions
+from vehicle_agent.simulated.car import Car
+from vehicle_agent.simulated.market.bargaining import Bargaining, PurchaseRequest
+from vehicle_agent.simulated.market.patience import ROUNDS_MAX, SEEK_AGAIN_MAX_S, SEEK_BUSY_MAX_S
+
+pytestmark = pytest.mark.heavy
+
+NOBODY: frozenset[bytes] = frozenset()
+
+CHARGE = PurchaseRequest(
+    service=Service.CHARGE,
+    needs=Needs(energy_wh=5_000, power_w_max=50_000),
+    near="home",
+    within_m=10_000,
+    onward="square",
+    wish=OfferConditions(budget=10_000),
+)
+
+PARK = PurchaseRequest(
+    service=Service.PARK,
+    needs=Needs(time_s=600),
+    near="mill",
+    within_m=10_000,
+    onward="mill",
+    wish=OfferConditions(budget=10_000),
+)
+
+WALKS = BuyingPolicy(name="walks", price_weight=0, km_value=1_000)
+"""The way alone counts."""
+
+
+@asynccontextmanager
+async def bargaining(
+    town: Town, policy: BuyingPolicy, *, charge_percent: float = 50
+) -> AsyncIterator[Bargaining]:
+    """Return how a car bargains, for the length of a block."""
+    settings = car(charge_percent=charge_percent)
+    async with town.runtime(settings, "vehicle") as runtime, BuyerSessions.open(runtime) as desk:
+        yield Bargaining(runtime, Car(settings), sessions=desk, policy=policy)
+
+
+def expensive(name: str, energy: int, position_m: tuple[float, float]) -> ChargerSettings:
+    """Return a charger with a price and a place."""
+    return charger(name, pricing=Pricing(tariff=tariff(energy=energy)), position_m=position_m)
+
+
+async def taken(
+    town: Town, task: PurchaseRequest, policy: BuyingPolicy, *shops: Settings
+) -> str | None:
+    """Return which of some sellers a car takes."""
+
+    async def scenario() -> str | None:
+        async with bargaining(town, policy) as anna:
+            bargain = await anna.make_agreement(task, NOBODY)
+            if bargain is None:
+                return None
+            await bargain.deal.withdraw("it was only a test")
+            return bargain.advert.agent
+
+    async def among(*left: Settings) -> str | None:
+        if not left:
+            return await scenario()
+        async with open_shop(town, left[0]):
+            return await among(*left[1:])
+
+    return await town.play(among(*shops))
+
+
+async def test_the_cheapest_takes_the_lower_price(town: Town) -> None:
+    """Money alone counts: the farther charger wins."""
+    shops = (expensive("mill", 500, MILL), expensive("port", 400, FAR))
+    assert await taken(town, CHARGE, CHEAPEST, *shops) == "port"
+
+
+async def test_a_detour_counts(town: Town) -> None:
+    """On the way to the square, a charger beyond it is a detour, and one before it is none."""
+    shops = (expensive("mill", 500, MILL), expensive("port", 400, FAR))
+    assert await taken(town, CHARGE, WALKS, *shops) == "mill"
+    onward = replace(CHARGE, onward="far")
+    assert await taken(town, onward, WALKS, *shops) == "port"
+
+
+async def test_a_walk_counts(town: Town) -> None:
+    """A car park that is farther from where the driver wants to be is a longer way."""
+    shops = (car_park("mill", position_m=SQUARE), car_park("port", position_m=MILL))
+    assert await taken(town, PARK, WALKS, *shops) == "port"
+
+
+async def test_a_dead_seller_delays_nobody(town: Town) -> None:
+    """An offer that does not come is not waited for until the others have expired."""
+
+    async def scenario() -> str:
+        async with (
+            open_shop(town, expensive("mill", 400, MILL)) as mill,
+            open_shop(town, expensive("port", 500, MILL)),
+            bargaining(town, BALANCED) as anna,
+        ):
+            mill.serving.cancel()
+            began_us = town.clock.now_us()
+            bargain = await anna.make_agreement(CHARGE, NOBODY)
+            assert town.clock.now_us() - began_us < 6_000_000
+            assert bargain is not None
+            await bargain.deal.withdraw("it was only a test")
+            return bargain.advert.agent
+
+    assert await town.play(scenario()) == "port"
+
+
+async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
+    """As long as there is another one; where there is none, it gets its second chance."""
+
+    async def scenario() -> tuple[str, str]:
+        async with (
+            open_shop(town, charger("mill", position_m=MILL)),
+            bargaining(town, CHEAPEST) as anna,
+        ):
+            alone = await anna.make_agreement(CHARGE, frozenset({key_of("mill").public_key}))
+            assert alone is not None
+            await alone.deal.withdraw("it was only a test")
+            async with open_shop(town, expensive("port", 900, MILL)):
+                other = await anna.make_agreement(CHARGE, frozenset({key_of("mill").public_key}))
+                assert other is not None
+                await other.deal.withdraw("it was only a test")
+                return alone.advert.agent, other.advert.agent
+
+    assert await town.play(scenario()) == ("mill", "port")
+
+
+@pytest.mark.parametrize(
+    ("within_m", "budget"), [(500, 10_000), (10_000, 10)], ids=["too far", "too dear"]
+)
+async def test_goes_without_after_its_rounds(town: Town, within_m: float, budget: int) -> None:
+    """Nobody is taken who is out of reach or above the budget, and nothing stays promised."""
+    task = replace(CHARGE, within_m=within_m, wish=OfferConditions(budget=budget))
+    assert await taken(town, task, CHEAPEST, charger("mill", position_m=MILL)) is None
+    entries = await town.entries("anna")
+    assert {entry.state for entry in entries} <= {"rejected"}
+    assert len(entries) in {0, 2}
+    await town.check_books("anna", "mill")
+
+
+async def test_waits_for_its_charger_though_a_dearer_one_is_online(town: Town) -> None:
+    """The site at which it charged comes back after the quick rounds."""
+    task = replace(CHARGE, waits_until_s=math.inf)
+
+    async with (
+        town.playing(),
+        open_shop(town, expensive("port", 3_000, MILL)),
+        bargaining(town, CHEAPEST) as anna,
+    ):
+        asking = asyncio.create_task(
+            anna.make_agreement(task, frozenset({key_of("mill").public_key}))
+        )
+        while len(await town.entries("anna")) <= ROUNDS_MAX:
+            assert not asking.done()
+            await town.clock.sleep(SEEK_AGAIN_MAX_S)
+
+        async with open_shop(town, charger("mill", position_m=MILL)):
+            bargain = await asking
+            assert bargain is not None
+            assert bargain.advert.agent == "mill"
+            await bargain.deal.withdraw("it was only a test")
+
+
+async def test_what_the_battery_does_not_reach_is_not_asked(town: Town) -> None:
+    """A seller beyond the range gets no call."""
+    async with (
+        town.playing(),
+        open_shop(town, charger("mill", position_m=MILL)),
+        bargaining(town, CHEAPEST, charge_percent=0) as anna,
+    ):
+        assert await anna.make_agreement(CHARGE, NOBODY) is None
+
+    assert await town.entries("anna") == []
+
+
+async def test_haggles_once_with_the_favourite(town: Town) -> None:
+    """The agreed price is lower than the one that was offered first."""
+    async with (
+        town.playing(),
+        open_shop(town, charger("mill", position_m=MILL)),
+        bargaining(town, CHEAPEST) as anna,
+    ):
+        bargain = await anna.make_agreement(CHARGE, NOBODY)
+        assert bargain is not None
+        assert bargain.place == "mill"
+        assert bargain.deal.memory.counters == 1
+        conceded = tariff(energy=ENERGY_PRICE * 9 // 10)
+        assert bargain.deal.terms.tariff.elements == conceded.elements
+        await bargain.deal.withdraw("it was only a test")
+
+
+async def test_a_promise_that_falls_through_leads_to_the_next(town: Town) -> None:
+    """The seller of the best offer has just promised its place to somebody else."""
+    await town.grant("other")
+
+    async with (
+        town.playing(),
+        open_shop(town, charger("mill", position_m=MILL)) as mill,
+        open_shop(town, expensive("port", 900, MILL)),
+        bargaining(town, CHEAPEST) as anna,
+    ):
+        mill.trade.reserve = lambda terms: "somebody else was faster"
+        bargain = await anna.make_agreement(CHARGE, NOBODY)
+        assert bargain is not None
+        assert bargain.advert.agent == "port"
+        assert bargain.deal.memory.state is State.CONFIRMED
+        await bargain.deal.withdraw("it was only a test")
+
+
+async def test_others_are_not_asked(town: Town) -> None:
+    """Who sells something else gets no call."""
+    assert await taken(town, CHARGE, CHEAPEST, gate("port")) is None
+    assert await town.entries("port") == []
+
+
+async def test_sellers_that_do_not_answer_are_asked_ever_more_rarely(town: Town) -> None:
+    """Otherwise the requests of many cars would keep overloaded sellers overloaded."""
+    async with (
+        town.playing(),
+        open_shop(town, charger("mill", position_m=MILL)) as mill,
+        bargaining(town, CHEAPEST) as anna,
+    ):
+        mill.serving.cancel()
+        assert await anna.make_agreement(CHARGE, NOBODY) is None
+
+    asked_us = sorted(entry.opened_at_us for entry in await town.entries("anna"))
+    pauses_s = [(later - earlier) / 1e6 for earlier, later in pairwise(asked_us)]
+    assert len(asked_us) == ROUNDS_MAX
+    assert pauses_s[0] < SEEK_AGAIN_MAX_S + OFFERS_S
+    assert min(pauses_s[-5:]) >= SEEK_BUSY_MAX_S

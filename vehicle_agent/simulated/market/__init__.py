@@ -1,0 +1,1 @@
+"""Chooses a seller: `bargaining` runs the negotiations, and `policy` decides about offers."""

@@ -1,0 +1,327 @@
+"""Pays toll gates: the car agrees on the price while it drives, and pays at the gate."""
+
+import asyncio
+import contextlib
+import math
+from collections.abc import Awaitable, Callable, Iterator
+from itertools import count, takewhile
+
+from ledger_core import RefusedError, UnavailableError, Verdict
+from ledger_core.units import US_PER_S
+from tangleway.negotiation import Cause, DialogueState, Ending, Needs, Phase, Service
+from tangleway.runtime import Advert, BuyerSession, BuyerSessions, Runtime, physics_s
+from vehicle_agent.budget import Expenses
+from vehicle_agent.errors import GateOfflineError, GateShutError
+from vehicle_agent.simulated.car import Car
+from vehicle_agent.simulated.needs import Pass
+from vehicle_agent.simulated.roads.road import RouteCrossing
+
+SEEK_S = 5.0
+"""How long a car waits for the gate's advert. [real s]"""
+
+ATTEMPTS_MAX = 5
+"""Maximum number of times that a car tries to agree with one gate before it turns back."""
+
+TRY_AGAIN_S = 1.0
+"""Interval between attempts. [real s]"""
+
+RESTART_S = 180.0
+"""How long a car waits for a gate that does not answer, if no other route leads to its destination.
+[real s]"""
+
+PAYMENTS_MAX = 2
+"""Maximum number of times that a car tries to pay at a gate. It tries again only if the first
+payment was certainly not collected."""
+
+COLLISIONS_MAX = 10
+"""Maximum number of further attempts after payments that have collided with other transactions of
+the same account, such as the refunds of the car's own shop."""
+
+RESULT_S = 10.0
+"""How long a car waits for the ledger's result after the gate's answer. That takes long only if the
+gate has refused and the payment has not expired yet. [real s]"""
+
+QUOTE_S = 2.5
+"""How long a car that compares routes waits for a gate's price. [real s]"""
+
+SILENT_S = 60.0
+"""For how long a gate that has named no price is not asked for one again. [real s]"""
+
+QUOTE_AHEAD_S = 43_000.0
+"""How far ahead a car asks for a price: gates name none beyond twelve hours. [simulated s]"""
+
+GATE_DISTANCE_MAX_M = 1_000.0
+"""Largest accepted distance between the position in a gate's advert and the gate's position on the
+map. They differ because the map's roads are straight lines. [m]"""
+
+ABOVE_BUDGET = "the toll is above the budget"
+
+
+class PaymentAttempts:
+    """Numbers the attempts to pay for one thing. A collision does not use one up."""
+
+    def __init__(self, most: int) -> None:
+        self._most, self._collisions = most, 0
+
+    def __iter__(self) -> Iterator[int]:
+        return takewhile(lambda number: number < self._most + self._collisions, count())
+
+    def excuse_collision(self, memory: DialogueState) -> bool:
+        """Return whether another transaction has taken a payment's sequence number; allow more."""
+        is_unpaid = memory.ended and not memory.paid
+        has_collided = is_unpaid and Verdict.SEQUENCE_USED.name in memory.reason
+        self._collisions = min(COLLISIONS_MAX, self._collisions + has_collided)
+        return has_collided
+
+
+class Tolls:
+    """The toll payments of one car.
+
+    Args:
+        expenses: Counts what the car has paid, or may still have to pay, in its dialogues.
+        before_paying: Called with the gate and the dialogue before a payment.
+        budget: Returns how much of a given sum the car may spend now; None if there is no limit.
+            [base units]
+    """
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        car: Car,
+        sessions: BuyerSessions,
+        *,
+        expenses: Expenses | None = None,
+        before_paying: Callable[[str, BuyerSession], Awaitable[None]] | None = None,
+        budget: Callable[[int], Awaitable[int]] | None = None,
+    ) -> None:
+        self._runtime = runtime
+        self._car = car
+        self._sessions = sessions
+        self._before_paying = before_paying
+        self._expenses = expenses or Expenses(runtime.clock)
+        self._budget = budget
+        self._silent_until_s: dict[str, float] = {}
+        self._refusal_reason = ""
+        """Why the latest attempt at a gate failed, if it did; empty if the gate did not answer."""
+
+    def gate_error(self, gate: str, *, limited_by: str = "") -> GateOfflineError | GateShutError:
+        """Return why the latest gate has not opened; see `Budget.limited_by`."""
+        if self._refusal_reason:
+            return GateShutError(gate, self._refusal_reason, limit=limited_by or "toll_max")
+        return GateOfflineError(gate)
+
+    async def quote(self, gate: str, at_s: float, *, vehicle_class: str) -> int | None:
+        """Return a gate's toll at a simulated time; None if it refuses the car. [base units]
+
+        A gate that does not answer counts as free, because it may be online again by then.
+        """
+        clock, session = self._runtime.clock, None
+        if physics_s(clock) < self._silent_until_s.get(gate, -math.inf):
+            return 0
+        need = Pass(gate=gate, budget=0, vehicle_class=vehicle_class)
+        with contextlib.suppress(TimeoutError):
+            async with clock.timeout(QUOTE_S):
+                session = await self._ask_for_offer(
+                    need, min(at_s, clock.story_s() + QUOTE_AHEAD_S)
+                )
+        if session is None:
+            self._silent_until_s[gate] = physics_s(clock) + SILENT_S
+            return 0
+        if session.memory.phase is not Phase.OFFERED:
+            return 0 if _is_free(session) else None
+        await session.reject("the car only compares routes")
+        return session.terms.limits.amount_max
+
+    async def pass_gate(
+        self, need: Pass, crossing: RouteCrossing, *, reaches_s: float, patience_s: float = 0.0
+    ) -> bool:
+        """Agree on a toll on the way, pay at the gate, and return whether the gate opened.
+
+        The car waits at the gate for the result; if the gate did not open, the car is still there.
+
+        Args:
+            need: The gate, and the highest price.
+            crossing: The gate's position on the route.
+            reaches_s: When the car reaches it. [simulated s]
+            patience_s: How long the car waits for a gate that does not answer. [real s]
+        """
+        clock = self._runtime.clock
+        agreeing = asyncio.create_task(self._make_agreement(need, reaches_s, patience_s=patience_s))
+        try:
+            await clock.sleep_story(reaches_s - clock.story_s())
+            self._car.stand(at_m=crossing.at_m, since_s=reaches_s)
+            has_opened = await self._pay_until_open(need, await agreeing)
+        finally:
+            agreeing.cancel()
+        if has_opened:
+            self._car.go_on(clock.story_s())
+        return has_opened
+
+    async def agree_with_gantry(self, need: Pass, *, crossed_us: int) -> BuyerSession | None:
+        """Agree on the toll for a past crossing; return None if it was free.
+
+        Raises:
+            RefusedError: The gantry refuses the car, or the toll is above its budget.
+            UnavailableError: The gantry or the node is offline.
+        """
+        budget = need.budget if self._budget is None else await self._budget(need.budget)
+        session = await self._ask_for_offer(need, 0, crossed_us=crossed_us)
+        if session is None:
+            raise UnavailableError("the gantry does not answer: ask again")
+        if _is_free(session):
+            return None
+        if session.memory.phase is not Phase.OFFERED:
+            is_busy = session.memory.cause is Cause.ASK_AGAIN
+            raise (UnavailableError if is_busy else RefusedError)(session.memory.reason)
+        if session.terms.limits.amount_max > budget:
+            await session.reject(ABOVE_BUDGET)
+            raise RefusedError(ABOVE_BUDGET)
+        if not await session.accept():
+            raise UnavailableError("the gantry has not confirmed its offer: ask again")
+        self._expenses.add(session)
+        return session
+
+    async def _pay_until_open(self, need: Pass, session: BuyerSession | None) -> bool:
+        """Pay at a gate, a second time if necessary; return whether the gate has opened."""
+        attempts = PaymentAttempts(PAYMENTS_MAX)
+        for payment in attempts:
+            if payment > 0 or _is_free(session):  # A free gate opens when it is asked.
+                session = await self._make_agreement(need, self._runtime.clock.story_s())
+            if session is None or _is_free(session):
+                return session is not None
+            self._expenses.add(session)
+            if self._before_paying is not None:
+                await self._before_paying(need.gate, session)
+
+            is_outcome_known = await self.pay(session)
+            attempts.excuse_collision(session.memory)
+
+            # Only read if the gate has not opened.
+            self._refusal_reason = session.memory.reason or "it took the toll, but did not open"
+            if session.memory.jammed:  # The gate has refused a toll that the node did not confirm.
+                if session.memory.ended and session.memory.paid == session.memory.credited:
+                    continue
+                return False
+            if session.memory.credited:
+                return False  # The gate is faulty, and has refunded the toll.
+            if session.memory.paid or session.memory.opened:
+                return True  # Paid, or let through by a gate that will see the payment later.
+            if not is_outcome_known:
+                return False  # It has refused the payment, or may still accept it.
+        return False
+
+    async def pay(self, session: BuyerSession) -> bool:
+        """Pay at once; return whether the outcome is known in time. If not, void the payment."""
+        await session.pay()
+        is_outcome_known = await self._wait_for_result(session)
+        if not is_outcome_known:
+            await self._void_payment(session)
+        return is_outcome_known
+
+    async def _wait_for_result(self, session: BuyerSession) -> bool:
+        """Wait for the ledger's result, for a limited time.
+
+        Return whether the outcome is known: the dialogue has ended, or the gate has opened.
+        """
+        with contextlib.suppress(TimeoutError):
+            async with self._runtime.clock.timeout(RESULT_S):
+                await session.result()
+        return session.memory.ended or session.memory.opened
+
+    async def _void_payment(self, session: BuyerSession) -> None:
+        """Void a payment that the gate has not submitted, so that the gate cannot use it later."""
+        try:
+            await session.void_payment()
+        except UnavailableError as error:
+            self._runtime.log.warning("the gate may still collect the toll", reason=str(error))
+        else:
+            await self._wait_for_result(session)
+
+    async def _make_agreement(
+        self, need: Pass, reaches_s: float, *, patience_s: float = 0.0
+    ) -> BuyerSession | None:
+        """Make an agreement with a gate, or return its answer that the crossing is free.
+
+        Return None if the gate refuses, or is offline for too long.
+        """
+        clock = self._runtime.clock
+        drive_s = max(0.0, reaches_s - clock.story_s()) / clock.speed
+        until_us = clock.now_us() + int((drive_s + patience_s) * US_PER_S)
+
+        # A gate that refuses is asked ATTEMPTS_MAX times; a silent one also until the patience
+        # ends.
+        attempts = 0
+        while attempts < ATTEMPTS_MAX or (not self._refusal_reason and clock.now_us() < until_us):
+            budget = need.budget if self._budget is None else await self._budget(need.budget)
+            session = await self._ask_for_offer(need, reaches_s)
+            if _is_free(session):
+                return session
+            self._refusal_reason = "" if session is None else session.memory.reason
+            if session is not None and session.memory.phase is Phase.OFFERED:
+                if session.terms.limits.amount_max > budget:
+                    self._refusal_reason = ABOVE_BUDGET
+                    await session.reject(self._refusal_reason)
+                    return None
+                if await session.accept():
+                    return session
+                self._refusal_reason = session.memory.reason
+            await clock.sleep(TRY_AGAIN_S)
+            attempts += 1
+        return None
+
+    async def _ask_for_offer(
+        self, need: Pass, reaches_s: float, *, crossed_us: int = 0
+    ) -> BuyerSession | None:
+        """Return the gate's offer or refusal; None if it has not answered."""
+        clock = self._runtime.clock
+        # Without its key, only the adverts of all gates show whether several use its name.
+        has_key = need.gate not in self._car.roads.gates_without_key
+        agent = need.gate if has_key else None
+        adverts = await self._runtime.discovery.find("toll", within_s=SEEK_S, agent=agent)
+        gate = self._find_trusted_advert(need.gate, adverts)
+        if gate is None:
+            return None
+
+        left_us = int((reaches_s - clock.story_s()) / clock.speed * US_PER_S)
+        arrival_us = crossed_us or clock.now_us() + max(0, left_us)
+        needs = Needs(vehicle_class=need.vehicle_class, arrival_us=arrival_us)
+        session = self._sessions.ask(Service.TOLL, needs, gate)
+        if session is None:
+            return None
+        await session.offer()
+        has_answered = session.memory.heard >= 0
+        return session if has_answered else None
+
+    def _find_trusted_advert(self, name: str, adverts: list[Advert]) -> Advert | None:
+        """Return a gate's advert.
+
+        Return None if there is none, or if another agent may have sent it.
+
+        If the map does not contain the gate's key, the gate is known only by its name, and any
+        agent can use this name.
+        """
+        roads = self._car.roads
+        named = [
+            advert
+            for advert in adverts
+            if advert.agent == name and roads.is_gate(name, advert.public_key)
+        ]
+        if name not in roads.gates_without_key or not named:
+            return next(iter(named), None)
+
+        if len(named) > 1:
+            reason = "several agents use its name"
+        elif math.dist(named[0].position_m, roads.gate_m(name)) > GATE_DISTANCE_MAX_M:
+            reason = "the agent with this name is in another place"
+        else:
+            return named[0]
+        self._runtime.log.warning(
+            "ignoring an unknown toll gate: write its key into the road map",
+            gate=name,
+            reason=reason,
+        )
+        return None
+
+
+def _is_free(session: BuyerSession | None) -> bool:
+    return session is not None and session.memory.ending is Ending.ENTRY_OPENS
