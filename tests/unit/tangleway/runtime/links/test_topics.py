@@ -2,6 +2,7 @@
 
 import pytest
 
+from tangleway.negotiation.services import SERVICES
 from tangleway.runtime import Address, TopicKind, parse_topic, subscription
 from tangleway.runtime.links.link import matches
 from tangleway.runtime.links.topics import PUBLISH_OPTIONS
@@ -50,3 +51,9 @@ def test_topics_are_documented(kind: TopicKind) -> None:
     """Each topic has its heading in the document."""
     text = (ROOT / "docs" / "formats/discovery.md").read_text("utf-8")
     assert f"### `tangleway/1/<network>/<role>/<agent>/{kind}`" in text
+
+
+def test_each_service_and_its_role_are_documented() -> None:
+    text = (ROOT / "docs" / "formats/discovery.md").read_text("utf-8")
+    names = [*SERVICES, *(each.seller for each in SERVICES.values())]
+    assert [name for name in names if f"`{name}`" not in text] == []
