@@ -2,6 +2,7 @@
 
 import inspect
 import re
+from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
@@ -9,6 +10,7 @@ from typer.main import get_command
 
 from tangleway.cli.command import SECTIONS, VERBS, app
 from tests.documentation.reference.texts import page, prose, table
+from tests.support.manual_pages import anchor
 
 INTRODUCTION = """# Commands
 
@@ -20,6 +22,10 @@ All commands, in the groups of `tangleway --help`. `tangleway COMMAND --help` pr
 - A command about a site also takes the site's folder: `tangleway status mill` means
   `tangleway status --config mill`, and so does `tangleway status` in that folder.
 """
+
+
+SHARED_FROM = 5
+"""An option that so many commands of one verb have is explained once, under that verb."""
 
 
 def contexts(*verbs: str) -> Iterator[Any]:
@@ -45,14 +51,32 @@ def commands() -> str:
     for heading, verbs in {**SECTIONS, "More": others}.items():
         rows = ((f"[`{verb}`](#tangleway-{verb})", VERBS[verb][1]) for verb in verbs)
         parts += [f"## {heading}", table(("command", "what it does"), rows)]
-        parts += map(_section, contexts(*verbs))
+        parts += map(_verb, verbs)
     return page(*parts)
 
 
-def _section(context: Any) -> str:
-    command, path = context.command, context.command_path
-    records = filter(None, (each.get_help_record(context) for each in command.params))
-    rows = [(f"`{name}`".replace("|", "/"), _options_as_code(text)) for name, text in records]
+def _verb(verb: str) -> str:
+    top, *inner = contexts(verb)
+    counts = Counter(row for each in inner for row in _arguments(each) if row[0].startswith("`-"))
+    shared = [row for row, count in counts.items() if count >= SHARED_FROM]
+    if len(shared) == 1:  # Its row is no longer than a link to it.
+        shared = []
+    return page(
+        _section(top, []),
+        table(("shared option", "meaning"), shared),
+        *(_section(each, shared) for each in inner),
+    )
+
+
+def _arguments(context: Any) -> list[tuple[str, str]]:
+    records = filter(None, (each.get_help_record(context) for each in context.command.params))
+    return [(f"`{name}`".replace("|", "/"), _options_as_code(text)) for name, text in records]
+
+
+def _section(context: Any, shared: list[tuple[str, str]]) -> str:
+    command, path, rows = context.command, context.command_path, _arguments(context)
+    names = ", ".join(row[0] for row in rows if row in shared)
+    verb = anchor(" ".join(path.split()[:2]))
     usage = re.sub("[{}]", "", " ".join([path, *command.collect_usage_pieces(context)]))
     texts = (inspect.cleandoc(each or "") for each in (command.help, command.epilog))
     text, epilog = (prose(_options_as_code(each.replace("\b\n", ""))) for each in texts)
@@ -60,7 +84,8 @@ def _section(context: Any) -> str:
         f"{'###' if path.count(' ') == 1 else '####'} {path}",
         text,
         f"```text\n{usage}\n```" if rows else "",
-        table(("argument", "meaning"), rows),
+        table(("argument", "meaning"), [row for row in rows if row not in shared]),
+        f"[Shared options](#{verb}): {names}." if names else "",
         epilog,
     )
 
