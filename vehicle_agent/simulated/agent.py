@@ -20,6 +20,7 @@ from vehicle_agent.simulated.progress import ProgressStore
 from vehicle_agent.simulated.repeated_refusals import RepeatedRefusals
 from vehicle_agent.simulated.restored_journal import check_journal
 from vehicle_agent.simulated.roads.tolls import ABOVE_BUDGET
+from vehicle_agent.simulated.steps.context import StepContext
 from vehicle_agent.simulated.trip import Trip
 
 TELEMETRY_S = 1.0
@@ -90,21 +91,21 @@ class VehicleAgent:
             limits = self._settings.purse
             sessions.start_percent = limits.start_percent
             sessions.fee_max = limits.daily_loss_max
-            trip = Trip(
+            context = StepContext(
                 self._settings,
                 self._runtime,
                 car=self._car,
                 sessions=sessions,
-                policy=self._policy,
                 accounts=accounts,
                 progress=progress,
             )
+            trip = Trip(context, policy=self._policy)
 
             background = [
                 asyncio.create_task(self._publish_status_regularly()),
                 asyncio.create_task(self._runtime.debts.report(self._runtime.telemetry)),
                 asyncio.create_task(accounts.tend()),
-                asyncio.create_task(trip.gantry_tolls.run()),
+                asyncio.create_task(trip.drive.gantry_tolls.run()),
                 asyncio.create_task(reclaim_lost_holds(self._runtime)),
             ]
             try:
@@ -112,8 +113,7 @@ class VehicleAgent:
                 clock = self._runtime.clock
                 await clock.sleep_story(self._settings.starts_s - clock.story_s())
                 await self._take_steps(trip, progress)
-                await trip.pay_promised_stays()
-                await trip.gantry_tolls.finish()
+                await trip.finish()
             finally:
                 await end_tasks(*background)
 
@@ -172,7 +172,8 @@ class VehicleAgent:
         driven_m = self._car.driven_m
         reason = await self._carry_out(trip, step, index)
         done_s = clock.story_s()
-        await trip.stay(step)
+        if isinstance(step, Charge):
+            await trip.charge.wait_for_departure(step)
 
         agreements = progress.visit.agreements if progress.visit else ()
         served = (each for each in agreements if each.bill.chunks)
@@ -188,10 +189,10 @@ class VehicleAgent:
             "reason": reason,
         }
         if isinstance(step, Buy):
-            result["placed_s"] = trip.item_placed_s or plan["began_s"]
+            result["placed_s"] = trip.buy.placed_s or plan["began_s"]
         if isinstance(step, Charge) and progress.visit:
             result["wanted_wh"] = wanted_wh = progress.visit.record.order.energy_wh or 0
-            result["delivered_wh"] = progress.visit.energy_wh + trip.surplus_wh(step)
+            result["delivered_wh"] = progress.visit.energy_wh + trip.charge.surplus_wh(step)
             if wanted_wh < (step.energy_wh or 0):
                 self._car.alerts["battery"] = ABOVE_BATTERY
         self._publish_status(step_ended=result)

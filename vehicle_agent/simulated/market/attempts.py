@@ -15,7 +15,13 @@ from tangleway.buying import Ending, Visit
 from tangleway.negotiation import SERVICES, DialogueState, Service, StopReason
 from tangleway.runtime import BuyerSession, Runtime
 from vehicle_agent.budget import Expenses
-from vehicle_agent.errors import HoldLimitError, LossLimitError, NoOfferError, TrialLimitError
+from vehicle_agent.errors import (
+    HoldLimitError,
+    LossLimitError,
+    NoOfferError,
+    NothingSoldError,
+    TrialLimitError,
+)
 from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.market.bargaining import Bargain, Bargaining, PurchaseRequest
 from vehicle_agent.simulated.node_outage import is_node_offline
@@ -97,6 +103,15 @@ class SellerSearch:
         if bargain is not None:
             self._expenses.add(bargain.deal)
         return bargain
+
+    @property
+    def has_queued(self) -> bool:
+        """Whether the car has asked a shop with a queue for its latest need."""
+        return self._bargaining.has_queued
+
+    def avoid(self, seller: bytes) -> None:
+        """From now on, ask this seller only after all others."""
+        self._bargaining.poor_sellers |= {seller}
 
     def knows_another_seller(self, service: Service, visit: Visit) -> bool:
         """Return whether a visit has not tried all sellers that have delivered before."""
@@ -212,6 +227,13 @@ def was_only_slow(charge: DialogueState) -> bool:
 def sellers_of(visit: Visit) -> frozenset[bytes]:
     """Return the keys of the sellers that a visit has already tried."""
     return NO_SELLERS.union(memory.partner for memory in visit.agreements)
+
+
+def check_delivery(visit: Visit, *, has_delivered: bool) -> None:
+    """Raise a `NothingSoldError` if a visit has agreements, and none has delivered anything."""
+    if not has_delivered and visit.latest is not None:
+        names = frozenset(memory.partner_name for memory in visit.agreements)
+        raise NothingSoldError(names, visit.latest.reason)
 
 
 def _attempts_used(visit: Visit, session: BuyerSession, excused: set[bytes]) -> int:

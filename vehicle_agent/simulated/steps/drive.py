@@ -1,0 +1,136 @@
+"""The step `drive`, and the drives to sellers that other steps need."""
+
+from functools import partial
+
+from ledger_core import InputError, RefusedError, UnavailableError
+from tangleway.runtime import BuyerSession
+from vehicle_agent.budget import FEW_FUNDS, FUNDS
+from vehicle_agent.simulated.market.policy import BuyingPolicy
+from vehicle_agent.simulated.needs import Drive, Pass
+from vehicle_agent.simulated.roads.gantry_tolls import GantryTolls
+from vehicle_agent.simulated.roads.journey import Journey, check_reach
+from vehicle_agent.simulated.roads.road import NO_GATES
+from vehicle_agent.simulated.roads.tolls import RESTART_S, Tolls
+from vehicle_agent.simulated.roads.ways import Ways
+from vehicle_agent.simulated.steps.context import StepContext
+
+
+class DriveStep:
+    """Drives a car along the route that its policy prefers, and pays the tolls."""
+
+    def __init__(self, context: StepContext, policy: BuyingPolicy) -> None:
+        self._context = context
+        self._clock, self._car, self._progress = context.clock, context.car, context.progress
+        self.tolls = Tolls(
+            context.runtime,
+            context.car,
+            context.sessions,
+            before_paying=context.save_payment,
+            expenses=context.expenses,
+            budget=context.prepare_budget,
+        )
+        self.gantry_tolls = GantryTolls(context.runtime, self.tolls)
+        self.ways = Ways(
+            context.car,
+            policy,
+            quote=partial(self.tolls.quote, vehicle_class=context.settings.vehicle_class),
+            toll_max=lambda: context.budget.allowed(context.settings.purse.toll_max),
+        )
+
+    async def carry_out(self, step: Drive) -> None:
+        await self._clock.sleep_story(step.depart_s - self._clock.story_s())
+        await self.to(step.to)
+
+    async def to_seller(self, session: BuyerSession) -> bool:
+        """Drive to the seller; if that is impossible, cancel and return False."""
+        if (position_m := session.memory.partner_position_m) is None:  # It sells anywhere.
+            return True
+        try:
+            await self.to(self._car.roads.nearest(position_m))
+        except (InputError, RefusedError, UnavailableError) as error:
+            self._context.runtime.log.info("cannot reach a seller", reason=str(error))
+            await session.withdraw(str(error))
+            return False
+        return True
+
+    async def to(self, destination: str) -> None:
+        """Drive to a place on the best way, if possible around gates that stay closed."""
+        avoid = frozenset(self._progress.now.closed_gates)
+        if avoid and not self._has_route(destination, avoid):
+            avoid = NO_GATES
+
+        while (closed_gate := await self._drive_until_refused(destination, avoid)) is not None:
+            avoid |= {closed_gate}
+            if self._context.budget.limited_by == FUNDS:
+                self._car.alerts[FUNDS] = FEW_FUNDS
+            if not self._has_route(destination, avoid):
+                raise self.tolls.gate_error(closed_gate, limited_by=self._context.budget.limited_by)
+
+    def _has_route(self, destination: str, avoid: frozenset[str]) -> bool:
+        """Return whether the car can reach a place without passing the given gates."""
+        try:
+            self._car.roads.route(self._car.place, destination, avoid=avoid)
+        except InputError:
+            return False
+        return True
+
+    async def _drive_until_refused(self, destination: str, avoid: frozenset[str]) -> str | None:
+        """Drive to a place; return the gate that did not open, if there was one."""
+        car, clock = self._car, self._clock
+        chosen = avoid
+        if not self._progress.now.passed:  # After a restart, a car keeps to the gates it has paid.
+            way = await self.ways.choose(car.place, destination, at_s=clock.story_s(), avoid=avoid)
+            chosen = way.avoid
+        journey = car.plan(destination, at_s=clock.story_s(), avoid=chosen)
+        check_reach(journey, car.battery)
+        car.depart(journey)
+        if chosen != avoid and not journey.route.passages:
+            car.doing += ", round a toll"
+
+        for crossing in journey.route.passages:
+            if self._progress.use_earlier_payment(crossing.gate):
+                continue
+            assert car.journey is not None, "the car is on its way"
+            has_detour = self._has_route(destination, avoid | {crossing.gate})
+            need = Pass.through(
+                crossing,
+                budget=self._context.settings.purse.toll_max,
+                vehicle_class=self._context.settings.vehicle_class,
+            )
+            reaches_s = car.journey.reaches_s(crossing)
+            if crossing.gate in car.roads.gantries:
+                await clock.sleep_story(reaches_s - clock.story_s())
+                await self.gantry_tolls.add(need)
+            elif not await self.tolls.pass_gate(
+                need, crossing, reaches_s=reaches_s, patience_s=0 if has_detour else RESTART_S
+            ):
+                await clock.sleep_story(car.turn_back(clock.story_s()))
+                await self._progress.turn_back(
+                    journey.route.gates_after(car.place), closed_gates={*avoid, crossing.gate}
+                )
+                return crossing.gate
+            await self._progress.write(
+                dialogue="", gate="", passed=(*self._progress.now.passed, crossing.gate)
+            )
+
+        assert car.journey is not None, "the car is on its way"
+        await self._drive_past_last_places(car.journey)
+        arrival_s = car.journey.arrival_s
+        await clock.sleep_story(arrival_s - clock.story_s())
+        car.arrive(max(clock.story_s(), arrival_s))
+        self._context.expenses.count_ended_dialogues()
+        await self._progress.arrive()
+        return None
+
+    async def _drive_past_last_places(self, journey: Journey) -> None:
+        """Drive on after the last gate, and save each place from which a restart can continue."""
+        clock, stretches = self._clock, journey.route.stretches
+        arrival_s, durations_s = journey.arrival_s, [each.duration_s for each in stretches]
+        for number, stretch in enumerate(stretches[:-1], start=1):
+            reaches_s = arrival_s - sum(durations_s[number:])
+            if reaches_s > clock.story_s():
+                await clock.sleep_story(reaches_s - clock.story_s())
+                self._car.use_energy(reaches_s)
+                await self._progress.write(
+                    place=stretch.target, energy_wh=self._car.battery.energy_wh
+                )
