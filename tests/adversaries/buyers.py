@@ -22,7 +22,7 @@ from tests.support.town.town import Town, key_of
 from vehicle_agent import SpendingLimits
 from vehicle_agent.budget import Expenses
 from vehicle_agent.settings import BayDataLimits
-from vehicle_agent.simulated.market import bargaining
+from vehicle_agent.simulated.market import bargaining, sellers as market_sellers
 from vehicle_agent.simulated.market.attempts import ENOUGH_PERCENT
 from vehicle_agent.simulated.needs import Charge, Drive, Leave, Park
 from vehicle_agent.simulated.progress import NOTE, Progress
@@ -194,7 +194,8 @@ async def crowd(town: Town, script: Script) -> str | None:
     """One hand has more sellers near by than are asked at a time; an honest one is behind them."""
     charge_request = car(itinerary=(Charge(budget=BUDGET, energy_wh=NEED_WH),))
     async with AsyncExitStack() as stack:
-        stack.enter_context(mock.patch.object(bargaining, "SELLERS_ASKED_MAX", ASKED))
+        for module in (bargaining, market_sellers):
+            stack.enter_context(mock.patch.object(module, "SELLERS_ASKED_MAX", ASKED))
         honest = await stack.enter_async_context(
             any_seller(town, "honest", ENERGY, Script(), position_m=SQUARE)
         )

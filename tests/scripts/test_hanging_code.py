@@ -146,7 +146,7 @@ def test_these_are_all_functions_that_owners_can_supply():
         "tangleway/session_replay/study.py",  # A replay is a simulation.
         "tangleway/pricing/bidding.py",
         "tangleway/pricing/own_seller.py",  # `own_shop` calls it.
-        "vehicle_agent/simulated/market/bargaining.py",  # `own_bids` calls it.
+        "vehicle_agent/simulated/market/own_strategy.py",  # `own_bids` calls it.
     }
 
 

@@ -23,7 +23,8 @@ from vehicle_agent.errors import (
     TrialLimitError,
 )
 from vehicle_agent.simulated.car import Car
-from vehicle_agent.simulated.market.bargaining import Bargain, Bargaining, PurchaseRequest
+from vehicle_agent.simulated.market.bargaining import Bargain, Bargaining
+from vehicle_agent.simulated.market.request import PurchaseRequest
 from vehicle_agent.simulated.node_outage import is_node_offline
 
 SELLERS_MAX = FAILED_ATTEMPTS.most
@@ -81,7 +82,7 @@ class SellerSearch:
         self._car.doing = f"looking for a {SERVICES[request.service].seller_name}"
         bargain = await self._bargaining.make_agreement(request, avoid)
         if bargain is not None:
-            self._expenses.add(bargain.deal)
+            self._expenses.add(bargain.session)
             return bargain
 
         error = self._bargaining.no_agreement_error(request)
@@ -101,7 +102,7 @@ class SellerSearch:
         request = replace(request, only_sellers=known, waits_until_s=-math.inf)
         bargain = await self._bargaining.make_agreement(request, NO_SELLERS)
         if bargain is not None:
-            self._expenses.add(bargain.deal)
+            self._expenses.add(bargain.session)
         return bargain
 
     @property
@@ -144,7 +145,9 @@ class SellerSearch:
         trial = replace(
             request,
             needs=structs.replace(request.needs, energy_wh=trial_wh),
-            wish=structs.replace(request.wish, budget=request.wish.budget // TRIAL_SHARE),
+            conditions=structs.replace(
+                request.conditions, budget=request.conditions.budget // TRIAL_SHARE
+            ),
             is_trial=True,
         )
         # One that has delivered too little for a whole charge still comes before the strangers.
@@ -153,7 +156,7 @@ class SellerSearch:
         try:
             return await self.agree(trial, tried.union(locking))
         except NoOfferError as error:  # It would blame a budget that the owner has never set.
-            raise HoldLimitError(len(locking), trial_budget=trial.wish.budget) from error
+            raise HoldLimitError(len(locking), trial_budget=trial.conditions.budget) from error
 
 
 class ChargeAttempts:
@@ -203,8 +206,8 @@ class ChargeAttempts:
         if bargain is None:
             return None
 
-        await self._visit.add(bargain.deal)  # From now on, a deposit may be due.
-        return bargain.deal
+        await self._visit.add(bargain.session)  # From now on, a deposit may be due.
+        return bargain.session
 
     async def count(self, session: BuyerSession) -> None:
         """Count the attempts that an ended agreement has used."""

@@ -1,4 +1,4 @@
-"""Decides whether a car asks its sellers again, and when.
+"""Computes the pauses between a car's rounds of requests, until its patience is used up.
 
 Two things keep a car asking. The *network* may have lost a message, or a seller may be restarting:
 that takes real seconds, whatever the scenario's speed. And the *driver* may wait for a place to

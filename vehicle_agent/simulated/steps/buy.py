@@ -3,8 +3,9 @@
 from tangleway.negotiation import Needs, Service
 from vehicle_agent.errors import NothingSoldError
 from vehicle_agent.simulated.market.attempts import NO_SELLERS, SELLERS_MAX, SellerSearch
-from vehicle_agent.simulated.market.bargaining import RETRIED, PurchaseRequest
 from vehicle_agent.simulated.market.policy import OfferConditions
+from vehicle_agent.simulated.market.request import PurchaseRequest
+from vehicle_agent.simulated.market.retries import RETRIED
 from vehicle_agent.simulated.needs import Buy
 from vehicle_agent.simulated.roads.tolls import PaymentAttempts
 from vehicle_agent.simulated.steps.context import StepContext
@@ -32,7 +33,7 @@ class BuyStep:
         attempts = PaymentAttempts(SELLERS_MAX)
         for _ in attempts:
             try:
-                session = (await self._search.agree(request, NO_SELLERS)).deal
+                session = (await self._search.agree(request, NO_SELLERS)).session
             finally:
                 self.placed_s = self._clock.story_s() if self._search.has_queued else 0.0
             if await self._drive.to_seller(session):
@@ -66,6 +67,6 @@ class BuyStep:
             within_m=step.within_m,
             onward=self._context.next_destination,
             drives_on=self._context.drives_on,
-            wish=OfferConditions(budget=await self._context.prepare_budget(step.budget)),
+            conditions=OfferConditions(budget=await self._context.prepare_budget(step.budget)),
             limited_by=self._context.budget.limited_by,
         )

@@ -18,8 +18,8 @@ from vehicle_agent.simulated.market.attempts import (
     check_delivery,
     was_only_slow,
 )
-from vehicle_agent.simulated.market.bargaining import PurchaseRequest
 from vehicle_agent.simulated.market.policy import OfferConditions
+from vehicle_agent.simulated.market.request import PurchaseRequest
 from vehicle_agent.simulated.needs import Charge
 from vehicle_agent.simulated.steps.charge_times import ChargeTimes
 from vehicle_agent.simulated.steps.charge_watch import LEAVES, ChargeWatch
@@ -146,7 +146,7 @@ class ChargeStep:
             within_m=step.within_m,
             onward=self._context.next_destination,
             drives_on=self._context.drives_on,
-            wish=OfferConditions(
+            conditions=OfferConditions(
                 budget=await self._context.prepare_budget(budget), time_left_s=left_s
             ),
             waits_until_s=self._times.waits_for_charger_until_s(step),

@@ -18,7 +18,7 @@ from tangleway.negotiation.exposure import expected_power_w
 from tangleway.runtime import BuyerSession, Clock, end_tasks, physics_s
 from vehicle_agent.simulated.market.appraisal import costs_more_than_offered
 from vehicle_agent.simulated.market.attempts import SellerSearch, is_enough, was_only_slow
-from vehicle_agent.simulated.market.bargaining import SEEK_S
+from vehicle_agent.simulated.market.sellers import SEEK_S
 from vehicle_agent.simulated.needs import Charge
 from vehicle_agent.simulated.steps.charge_times import CHARGER_OUTAGE_S, ChargeTimes
 from vehicle_agent.simulated.steps.context import StepContext

@@ -18,8 +18,8 @@ from vehicle_agent.simulated.market.attempts import (
     check_delivery,
     sellers_of,
 )
-from vehicle_agent.simulated.market.bargaining import PurchaseRequest
 from vehicle_agent.simulated.market.policy import OfferConditions
+from vehicle_agent.simulated.market.request import PurchaseRequest
 from vehicle_agent.simulated.needs import Park
 from vehicle_agent.simulated.steps.context import StepContext
 from vehicle_agent.simulated.steps.drive import DriveStep
@@ -90,8 +90,8 @@ class ParkStep:
             agree = self._search.agree_with_known_seller if is_last_try else self._search.agree
             if (bargain := await agree(request, sellers_of(visit))) is None:
                 break
-            await visit.add(bargain.deal)
-            await self._park_at(bargain.deal, visit, step, left_s=left_s)
+            await visit.add(bargain.session)
+            await self._park_at(bargain.session, visit, step, left_s=left_s)
 
         has_parked = any(each.bill.usage.stay_s or each.has_left for each in visit.agreements)
         check_delivery(visit, has_delivered=has_parked)
@@ -146,7 +146,7 @@ class ParkStep:
             within_m=step.within_m,
             onward=self._context.next_destination,
             drives_on=self._context.drives_on,
-            wish=OfferConditions(budget=await self._context.prepare_budget(budget)),
+            conditions=OfferConditions(budget=await self._context.prepare_budget(budget)),
             limited_by=self._context.budget.limited_by,
             overstay_s=0 if booked_s < left_s else step.overstay_s,
             outage_s=min(CAR_PARK_OUTAGE_S, left_s / self._clock.speed),

@@ -5,7 +5,7 @@ from tangleway.buying import Visit
 from tangleway.negotiation import SERVICES, Service, SpareEnergy
 from tangleway.runtime import Advert, Runtime
 from vehicle_agent.simulated.car import Car
-from vehicle_agent.simulated.market.bargaining import SEEK_S
+from vehicle_agent.simulated.market.sellers import SEEK_S
 from vehicle_agent.simulated.needs import Charge
 
 NO_BUYER = (

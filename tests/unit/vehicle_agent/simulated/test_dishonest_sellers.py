@@ -17,7 +17,7 @@ from tests.support.town.villains import living
 from vehicle_agent import Charge, Drive, Leave, Park
 from vehicle_agent.errors import LockedInError
 from vehicle_agent.settings import BayDataLimits
-from vehicle_agent.simulated.market.bargaining import SELLERS_ASKED_MAX
+from vehicle_agent.simulated.market.sellers import SELLERS_ASKED_MAX
 from vehicle_agent.simulated.steps.charge_watch import STANDSTILL_S
 
 pytestmark = pytest.mark.heavy

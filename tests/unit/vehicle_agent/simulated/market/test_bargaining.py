@@ -26,8 +26,9 @@ from tests.support.town.shops import (
 from tests.support.town.town import Town, key_of
 from vehicle_agent import BALANCED, CHEAPEST, BuyingPolicy, OfferConditions
 from vehicle_agent.simulated.car import Car
-from vehicle_agent.simulated.market.bargaining import Bargaining, PurchaseRequest
+from vehicle_agent.simulated.market.bargaining import Bargaining
 from vehicle_agent.simulated.market.patience import ROUNDS_MAX, SEEK_AGAIN_MAX_S, SEEK_BUSY_MAX_S
+from vehicle_agent.simulated.market.request import PurchaseRequest
 
 pytestmark = pytest.mark.heavy
 
@@ -39,7 +40,7 @@ CHARGE = PurchaseRequest(
     near="home",
     within_m=10_000,
     onward="square",
-    wish=OfferConditions(budget=10_000),
+    conditions=OfferConditions(budget=10_000),
 )
 
 PARK = PurchaseRequest(
@@ -48,7 +49,7 @@ PARK = PurchaseRequest(
     near="mill",
     within_m=10_000,
     onward="mill",
-    wish=OfferConditions(budget=10_000),
+    conditions=OfferConditions(budget=10_000),
 )
 
 WALKS = BuyingPolicy(name="walks", price_weight=0, km_value=1_000)
@@ -80,7 +81,7 @@ async def taken(
             bargain = await anna.make_agreement(task, NOBODY)
             if bargain is None:
                 return None
-            await bargain.deal.withdraw("it was only a test")
+            await bargain.session.withdraw("it was only a test")
             return bargain.advert.agent
 
     async def among(*left: Settings) -> str | None:
@@ -126,7 +127,7 @@ async def test_a_dead_seller_delays_nobody(town: Town) -> None:
             bargain = await anna.make_agreement(CHARGE, NOBODY)
             assert town.clock.now_us() - began_us < 6_000_000
             assert bargain is not None
-            await bargain.deal.withdraw("it was only a test")
+            await bargain.session.withdraw("it was only a test")
             return bargain.advert.agent
 
     assert await town.play(scenario()) == "port"
@@ -142,11 +143,11 @@ async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
         ):
             alone = await anna.make_agreement(CHARGE, frozenset({key_of("mill").public_key}))
             assert alone is not None
-            await alone.deal.withdraw("it was only a test")
+            await alone.session.withdraw("it was only a test")
             async with open_shop(town, expensive("port", 900, MILL)):
                 other = await anna.make_agreement(CHARGE, frozenset({key_of("mill").public_key}))
                 assert other is not None
-                await other.deal.withdraw("it was only a test")
+                await other.session.withdraw("it was only a test")
                 return alone.advert.agent, other.advert.agent
 
     assert await town.play(scenario()) == ("mill", "port")
@@ -157,7 +158,7 @@ async def test_a_seller_that_let_the_car_down_is_asked_last(town: Town) -> None:
 )
 async def test_goes_without_after_its_rounds(town: Town, within_m: float, budget: int) -> None:
     """Nobody is taken who is out of reach or above the budget, and nothing stays promised."""
-    task = replace(CHARGE, within_m=within_m, wish=OfferConditions(budget=budget))
+    task = replace(CHARGE, within_m=within_m, conditions=OfferConditions(budget=budget))
     assert await taken(town, task, CHEAPEST, charger("mill", position_m=MILL)) is None
     entries = await town.entries("anna")
     assert {entry.state for entry in entries} <= {"rejected"}
@@ -185,7 +186,7 @@ async def test_waits_for_its_charger_though_a_dearer_one_is_online(town: Town) -
             bargain = await asking
             assert bargain is not None
             assert bargain.advert.agent == "mill"
-            await bargain.deal.withdraw("it was only a test")
+            await bargain.session.withdraw("it was only a test")
 
 
 async def test_what_the_battery_does_not_reach_is_not_asked(town: Town) -> None:
@@ -210,10 +211,10 @@ async def test_haggles_once_with_the_favourite(town: Town) -> None:
         bargain = await anna.make_agreement(CHARGE, NOBODY)
         assert bargain is not None
         assert bargain.place == "mill"
-        assert bargain.deal.memory.counters == 1
+        assert bargain.session.memory.counters == 1
         conceded = tariff(energy=ENERGY_PRICE * 9 // 10)
-        assert bargain.deal.terms.tariff.elements == conceded.elements
-        await bargain.deal.withdraw("it was only a test")
+        assert bargain.session.terms.tariff.elements == conceded.elements
+        await bargain.session.withdraw("it was only a test")
 
 
 async def test_a_promise_that_falls_through_leads_to_the_next(town: Town) -> None:
@@ -230,8 +231,8 @@ async def test_a_promise_that_falls_through_leads_to_the_next(town: Town) -> Non
         bargain = await anna.make_agreement(CHARGE, NOBODY)
         assert bargain is not None
         assert bargain.advert.agent == "port"
-        assert bargain.deal.memory.state is State.CONFIRMED
-        await bargain.deal.withdraw("it was only a test")
+        assert bargain.session.memory.state is State.CONFIRMED
+        await bargain.session.withdraw("it was only a test")
 
 
 async def test_others_are_not_asked(town: Town) -> None:

@@ -1,0 +1,115 @@
+"""Turns a seller's terms into an `Offer`: the cost, duration and detour that a policy compares."""
+
+import math
+
+import msgspec
+
+from ledger_core.units import S_PER_DAY, S_PER_HOUR, US_PER_S
+from tangleway.negotiation import Needs, Service, Terms, Usage, at_stake
+from tangleway.negotiation.exposure import expected_charge, expected_power_w
+from tangleway.runtime import Advert, Clock
+from vehicle_agent.errors import UnfairOfferError
+from vehicle_agent.simulated.car import Car
+from vehicle_agent.simulated.market.appraisal import expected_cost, expected_usage, sells_enough
+from vehicle_agent.simulated.market.policy import Offer
+from vehicle_agent.simulated.market.request import PurchaseRequest
+from vehicle_agent.simulated.market.sellers import NearbySellers
+
+
+class OfferEstimator:
+    """Estimates a purchase from the car's battery, and from its route to the seller."""
+
+    def __init__(self, clock: Clock, car: Car, sellers: NearbySellers) -> None:
+        self._clock = clock
+        self._car = car
+        self._sellers = sellers
+
+    def estimate(self, advert: Advert, terms: Terms, request: PurchaseRequest) -> tuple[Offer, int]:
+        """Return an offer's cost, duration and detour for this car, and the amount at risk.
+
+        Raises:
+            UnfairOfferError: The offer sells too little of what is needed.
+        """
+        roads, place = self._car.roads, self._sellers.place_of(advert)
+        route = self._sellers.way(self._car.place, place).route
+        detour_m, detour_s, toll = self._sellers.detour(place, request.onward)
+        if terms.service is Service.PARK:
+            detour_m += math.dist(advert.position_m, roads.position_m(request.near))
+
+        usage = self._expected_usage(advert, terms, request, drive_s=route.duration_s)
+        if terms.tariff.schedule:
+            clock = self._clock
+            tariff = terms.tariff.planned(
+                clock.now_us() + round(route.duration_s / clock.speed * US_PER_S),
+                lasts_us=round(usage.time_s / clock.speed * US_PER_S),
+                ready_by_us=self.ready_by_us(request, [advert]),
+            )
+            terms = msgspec.structs.replace(terms, tariff=tariff)
+        if terms.service is Service.ITEM:
+            if terms.limits.time_s_max > S_PER_DAY:
+                raise UnfairOfferError("its service takes more than a day")
+            usage = msgspec.structs.replace(usage, time_s=terms.limits.time_s_max)
+        delivery = msgspec.structs.replace(usage, idle_s=0)
+        if not sells_enough(terms, delivery):
+            raise UnfairOfferError("it sells less than half of the energy needed")
+
+        # Being late may use up the budget, but a car inside must still be able to leave.
+        cost_max = max(terms.tariff.cost(usage), request.conditions.budget)
+        stay_s = (delivery if terms.service is Service.CHARGE else usage).stay_s
+        offer = Offer(
+            seller=advert.agent,
+            price=toll + min(expected_cost(terms, usage), cost_max),
+            amount_max=terms.limits.amount_max,
+            duration_s=route.duration_s + stay_s,
+            detour_s=detour_s,
+            detour_m=detour_m,
+            toll=toll,
+        )
+        return offer, at_stake(terms, delivery)
+
+    def needs_at(self, request: PurchaseRequest, advert: Advert) -> Needs:
+        """Return the car's needs after its drive to a seller."""
+        if request.wanted_after is None or request.is_trial:
+            return request.needs
+        route = self._sellers.way(self._car.place, self._sellers.place_of(advert)).route
+        energy_wh = request.wanted_after(self._car.energy_for_wh(route))
+        return msgspec.structs.replace(request.needs, energy_wh=energy_wh)
+
+    def ready_by_us(self, request: PurchaseRequest, adverts: list[Advert]) -> int:
+        """Return `Cfp.ready_by_us`: earlier by the time that the battery loses as it slows down."""
+        clock, battery, energy_wh = self._clock, self._car.battery, request.needs.energy_wh
+        if request.ready_by_s <= clock.story_s() or not battery.demand_w:
+            return 0
+        ratings_w = (advert.details.get("power_w_max") for advert in adverts)
+        valid_w = (each for each in ratings_w if isinstance(each, int) and each > 0)
+        power_w = min(battery.demand_w, max(valid_w, default=battery.demand_w))
+        needs_s = battery.time_to_charge_s(energy_wh, power_w_limit=power_w)
+        lost_s = needs_s - energy_wh * S_PER_HOUR / power_w
+        left_s = request.ready_by_s - clock.story_s() - lost_s
+        return clock.now_us() + round(left_s / clock.speed * US_PER_S) if left_s > 0 else 0
+
+    def _expected_usage(
+        self, advert: Advert, terms: Terms, request: PurchaseRequest, *, drive_s: float
+    ) -> Usage:
+        """Return the expected usage; the reservation counts from now to the latest arrival."""
+        clock = self._clock
+        reserved_s = max(0.0, (terms.start_by_us - clock.now_us()) / US_PER_S * clock.speed)
+        needs, reserved_s = self.needs_at(request, advert), math.ceil(reserved_s)
+        if terms.service is not Service.CHARGE:
+            overstay_s = math.ceil(request.overstay_s)
+            return expected_usage(terms, needs, overstay_s=overstay_s, reserved_s=reserved_s)
+
+        battery, arrives_s = self._car.battery, clock.story_s() + drive_s
+        if advert.details.get("phases") == 1:  # There, every car gets an outlet's whole power.
+            needs = msgspec.structs.replace(needs, phases=msgspec.UNSET)
+        power_w = expected_power_w(terms, needs) or battery.model.power_w_max
+        stay_s = request.car.stays_s if request.car else 0
+        accepts_ready_by = advert.details.get("ready_by", terms.tariff.schedule is not None)
+        usage = expected_charge(
+            terms,
+            needs,
+            battery_s=math.ceil(battery.time_to_charge_s(needs.energy_wh, power_w_limit=power_w)),
+            stay_s=stay_s if math.isinf(request.leaves_s) else round(request.leaves_s - arrives_s),
+            free_s=round(request.ready_by_s - arrives_s) if accepts_ready_by else 0,
+        )
+        return msgspec.structs.replace(usage, reserved_s=reserved_s)
