@@ -26,6 +26,7 @@ MODULES = {
         charger_agent.staff.running_site tangleway.extras.channels.operator_record
         tangleway.extras.community.sun tangleway.extras.grid.booking
     """,
+    "vehicle_agent:COUNTERS_MAX": "vehicle_agent.simulated.market.policy",
     "scenarios:DatabaseStruck": "scenarios.run.events",
     "tangleway.runtime:Deal": """
         tangleway.buying.buyer tangleway.buying.orders tangleway.buying.visits

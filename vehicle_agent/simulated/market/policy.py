@@ -25,8 +25,8 @@ from vehicle_agent.simulated.market.charging_plan import (
     plan_charging as plan_charging,
 )
 
-COUNTERS_MAX = 1
-"""Maximum number of counter-offers in one dialogue: negotiating costs both sides time."""
+POLICY_COUNTERS_MAX = 1
+"""How many counter-offers a policy makes to one seller: negotiating costs both sides time."""
 
 PERCENT = 100
 
@@ -234,7 +234,7 @@ def counter_offer(
     Args:
         counters_made: Counter-offers already made in this dialogue.
     """
-    if counters_made >= COUNTERS_MAX or policy.discount_percent == 0:
+    if counters_made >= POLICY_COUNTERS_MAX or policy.discount_percent == 0:
         return None
     elements = tuple(
         msgspec.structs.replace(element, price=_discounted(element.price, policy))
