@@ -16,7 +16,7 @@ class HomeChargingAgent:
     """
 
     def __init__(self, settings: VehicleSettings, runtime: Runtime) -> None:
-        assert settings.wish is not None, "the settings have a wish"
+        assert settings.wish is not None, "the settings have a charge request"
         self._charge_request, self._runtime = settings.wish, runtime
         self._signals = MqttCar(settings.wish.data, runtime)
         self._settings = CarSettings(

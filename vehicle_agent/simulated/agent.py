@@ -1,4 +1,4 @@
-"""The agent of a car: it follows the itinerary, and buys what it needs on the way."""
+"""The agent of a simulated car: it follows the itinerary, and buys what it needs on the way."""
 
 import asyncio
 import itertools
@@ -9,7 +9,7 @@ from tangleway.basics.recent_warnings import given_up
 from tangleway.buying import TripAccounts
 from tangleway.runtime import BuyerSessions, Runtime, end_tasks, reclaim_lost_holds
 from vehicle_agent.budget import FEW_FUNDS, FUNDS, SpendingLimits
-from vehicle_agent.errors import EmptyAccountError
+from vehicle_agent.errors import EmptyAccountError, GateShutError, NothingSoldError
 from vehicle_agent.settings import VehicleSettings
 from vehicle_agent.simulated.callers import car_caller
 from vehicle_agent.simulated.car import Car
@@ -19,7 +19,6 @@ from vehicle_agent.simulated.own_itinerary import OwnItinerary
 from vehicle_agent.simulated.progress import ProgressStore
 from vehicle_agent.simulated.repeated_refusals import RepeatedRefusals
 from vehicle_agent.simulated.restored_journal import check_journal
-from vehicle_agent.simulated.roads.tolls import ABOVE_BUDGET
 from vehicle_agent.simulated.steps.context import StepContext
 from vehicle_agent.simulated.trip import Trip
 
@@ -36,7 +35,7 @@ ABOVE_BATTERY = (
 
 
 class VehicleAgent:
-    """The agent of one car."""
+    """The agent of one simulated car."""
 
     def __init__(self, settings: VehicleSettings, runtime: Runtime) -> None:
         self._settings = settings
@@ -206,7 +205,9 @@ class VehicleAgent:
             self._skipped.append(error)
             if isinstance(error, EmptyAccountError) or getattr(error, "limited_by", "") == FUNDS:
                 self._car.alerts[FUNDS] = FEW_FUNDS
-            is_toll_too_high = ABOVE_BUDGET in str(error) and "toll_max" in str(error)
+            # A seller behind a closed gate has agreed, but sells nothing.
+            may_be_gate = isinstance(error, GateShutError | NothingSoldError)
+            is_toll_too_high = may_be_gate and trip.drive.is_stopped_by_toll_max
             if is_toll_too_high and self._settings.purse.toll_max == SpendingLimits().toll_max:
                 self._car.alerts["toll_max"] = ABOVE_DEFAULT_TOLL
             self._car.doing = f"gave up: {error}"

@@ -103,6 +103,8 @@ class Tolls:
         self._silent_until_s: dict[str, float] = {}
         self._refusal_reason = ""
         """Why the latest attempt at a gate failed, if it did; empty if the gate did not answer."""
+        self.was_above_budget = False
+        """Whether the car itself has rejected the latest gate's toll."""
 
     def gate_error(self, gate: str, *, limited_by: str = "") -> GateOfflineError | GateShutError:
         """Return why the latest gate has not opened; see `Budget.limited_by`."""
@@ -146,6 +148,7 @@ class Tolls:
             patience_s: How long the car waits for a gate that does not answer. [real s]
         """
         clock = self._runtime.clock
+        self.was_above_budget = False
         agreeing = asyncio.create_task(self._make_agreement(need, reaches_s, patience_s=patience_s))
         try:
             await clock.sleep_story(reaches_s - clock.story_s())
@@ -259,7 +262,7 @@ class Tolls:
             self._refusal_reason = "" if session is None else session.memory.reason
             if session is not None and session.memory.phase is Phase.OFFERED:
                 if session.terms.limits.amount_max > budget:
-                    self._refusal_reason = ABOVE_BUDGET
+                    self._refusal_reason, self.was_above_budget = ABOVE_BUDGET, True
                     await session.reject(self._refusal_reason)
                     return None
                 if await session.accept():

@@ -36,6 +36,8 @@ class DriveStep:
             quote=partial(self.tolls.quote, vehicle_class=context.settings.vehicle_class),
             toll_max=lambda: context.budget.allowed(context.settings.purse.toll_max),
         )
+        self.is_stopped_by_toll_max = False
+        """Whether the latest drive has failed because of the setting `purse.toll_max`."""
 
     async def carry_out(self, step: Drive) -> None:
         await self._clock.sleep_story(step.depart_s - self._clock.story_s())
@@ -43,6 +45,7 @@ class DriveStep:
 
     async def to_seller(self, session: BuyerSession) -> bool:
         """Drive to the seller; if that is impossible, cancel and return False."""
+        self.is_stopped_by_toll_max = False
         if (position_m := session.memory.partner_position_m) is None:  # It sells anywhere.
             return True
         try:
@@ -55,16 +58,19 @@ class DriveStep:
 
     async def to(self, destination: str) -> None:
         """Drive to a place on the best way, if possible around gates that stay closed."""
+        self.is_stopped_by_toll_max = False
         avoid = frozenset(self._progress.now.closed_gates)
         if avoid and not self._has_route(destination, avoid):
             avoid = NO_GATES
 
         while (closed_gate := await self._drive_until_refused(destination, avoid)) is not None:
             avoid |= {closed_gate}
-            if self._context.budget.limited_by == FUNDS:
+            limited_by = self._context.budget.limited_by
+            if limited_by == FUNDS:
                 self._car.alerts[FUNDS] = FEW_FUNDS
             if not self._has_route(destination, avoid):
-                raise self.tolls.gate_error(closed_gate, limited_by=self._context.budget.limited_by)
+                self.is_stopped_by_toll_max = self.tolls.was_above_budget and not limited_by
+                raise self.tolls.gate_error(closed_gate, limited_by=limited_by)
 
     def _has_route(self, destination: str, avoid: frozenset[str]) -> bool:
         """Return whether the car can reach a place without passing the given gates."""
