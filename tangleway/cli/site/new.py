@@ -24,6 +24,7 @@ from charger_agent.drivers import VOLTAGE_V
 from ledger_core import TOKEN, Currency, InputError, using_currency
 from tangleway.basics.command_name import command_name
 from tangleway.basics.private_files import write_new_private
+from tangleway.basics.whole_files import write_whole
 from tangleway.cli.arguments.options import JoinFile, LocationText
 from tangleway.cli.files.network_currency import named_currency
 from tangleway.cli.running.joining import read_invitation, read_location, write_membership
@@ -414,12 +415,12 @@ def _write_folder(folder: Path, draft: _Draft, *, own_file: Path | None) -> None
             write_membership(folder, draft.invitation)
         if own_file and not own_file.exists():
             source = driver_source(draft.driver, has_one_phase=draft.has_one_phase)
-            own_file.write_text(source, "utf-8")
+            write_whole(own_file, source.encode())
         if draft.is_emulated and not members.exists():
-            members.write_text(f"name,badge,group,monthly limit\nTest badge,{BADGE},,\n", "utf-8")
+            write_whole(members, f"name,badge,group,monthly limit\nTest badge,{BADGE},,\n".encode())
         if not (own_file or draft.is_emulated or (folder / PASSWORD_FILE).exists()):
             password = f"{secrets.token_hex(PASSWORD_BYTES)}\n"
             write_new_private(folder / PASSWORD_FILE, password.encode())
-        (folder / SITE_FILE).write_text(text, "utf-8")
+        write_whole(folder / SITE_FILE, text.encode())
     except OSError as error:
         raise InputError(f"cannot write {folder} ({error.strerror}): name another one") from error
