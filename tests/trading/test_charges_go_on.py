@@ -20,7 +20,7 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime import BuyerSession, CorrectedClock, DriverSilentError, PlaceState
 from tangleway.runtime.sessions.interruptions import RESUMPTIONS_MAX
-from tangleway.runtime.sessions.sale import PAUSED_LOOK_S
+from tangleway.runtime.sessions.pause_watch import PAUSED_LOOK_S
 from tests.support.town.cars import car
 from tests.support.town.purchases import MILL, START, WANTED, begin
 from tests.support.town.shopper import shopper

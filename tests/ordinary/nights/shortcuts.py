@@ -37,7 +37,7 @@ RARER = {
     "charger_agent.sale.unsold_cables.CABLE_CHECK_INTERVAL_S": 5,
     "charger_agent.sale.outlet_watch.NEWS_WAIT_S": 3_600,
     "tangleway.runtime.sessions.meter_polling.POLL_MAX_S": 5,
-    "tangleway.runtime.sessions.sale.PAUSED_LOOK_S": 120,
+    "tangleway.runtime.sessions.pause_watch.PAUSED_LOOK_S": 120,
     "charger_agent.power.planner.PLAN_EVERY_S": 900,
     "charger_agent.power.planner.IDLE_TRIAL_EVERY_S": 300,
     "charger_agent.power.planner.TRIAL_EVERY_S": 15,
