@@ -1,22 +1,15 @@
-"""The border at which reasons become values: no other module reads the text or the code of one.
+"""The facts that the end of a dialogue reports, as codes.
 
 A reason is for people. But some reasons also report a fact that the partner must know: the exit is
-open, the cable is out, a person has pressed the charger's button. So a seller sends a code
-beside each sentence. Its buyer saves the result as `DialogueState.ending`, and a car park
-`DialogueState.leaves`.
-
-Programs of earlier software releases (*released* ones) send and save only sentences. This module
-translates these once, when a message arrives or when an old journal is read. They never change, so
-the tables for them must keep their wording.
+open, the cable is out, a person has pressed the charger's button. So a seller sends a code beside
+each sentence, and its buyer saves the result as `DialogueState.ending`.
 """
 
-import re
 from enum import StrEnum
 
 from tangleway.negotiation.messages import (
     ENTRY_OPENS,
     PAY_LATER,
-    STAYS_ALL_THE_SAME,
     WAY_IS_FREE,
     CodedReason,
     StopReason,
@@ -85,15 +78,12 @@ class Opening(StrEnum):
     EXIT_ON_PROMISE = PAY_LATER
 
 
-BY_ANSWER = {
-    WAY_IS_FREE: Ending.EXIT_IS_FREE,
-    PAY_LATER: Ending.PAYS_LATER,
-    ENTRY_OPENS: Ending.ENTRY_OPENS,
+BY_OPENING: dict[str, Ending] = {
+    Opening.ENTRY: Ending.ENTRY_OPENS,
+    Opening.EXIT: Ending.EXIT_IS_FREE,
+    Opening.EXIT_ON_PROMISE: Ending.PAYS_LATER,
 }
-"""The meaning of the constants with which a car park's backend answers instead of an offer."""
-
-OF_SELLERS = frozenset({*BY_ANSWER.values(), Ending.PLACE_TAKEN, Ending.CAR_GONE})
-"""What a closing message can report. A seller cannot claim that its buyer has `STOPPED`."""
+"""The meaning of each `Opening`. A seller's backend may also answer with its value."""
 
 
 class PlaceTakenReason(CodedReason):
@@ -104,43 +94,7 @@ def ending_to_send(refusal: str) -> Ending:
     """Return the code that a seller sends beside the refusal of its backend."""
     if isinstance(refusal, PlaceTakenReason):
         return Ending.PLACE_TAKEN
-    return BY_ANSWER.get(refusal, Ending.OTHER)
-
-
-def ending_sent(code: str, sentence: str, why: StopReason | None) -> Ending:
-    """Return what a seller's message reports; the code of a later version counts as `OTHER`."""
-    if not code:
-        return ending_in(sentence, why)
-    return Ending(code) if code in OF_SELLERS else Ending.OTHER
-
-
-BY_SENTENCE = {
-    **BY_ANSWER,
-    "the seller did not offer the requested place": Ending.OTHER_PLACE,
-    "the car takes no more power: it is full, or has stopped by itself": Ending.FULL,
-    "energy flows, but the car does not report that it charges": Ending.WRONG_CAR,
-    **dict.fromkeys(STAYS_ALL_THE_SAME, Ending.INTERRUPTED),
-    "no voucher came in time": Ending.INTERRUPTED,
-    "the cable was pulled": Ending.CAR_GONE,
-    "the seller has restarted": Ending.CAR_GONE,
-    "the agreed amount is reached": Ending.USED_UP,
-    "the agreed energy is delivered": Ending.USED_UP,
-    "the agreed time is over": Ending.USED_UP,
-    "the hold ends soon": Ending.USED_UP,
-} | {f"the charger has ended the session: {code}": ending for code, ending in BY_CODE.items()}
-"""The meaning of the fixed sentences of released programs."""
-
-TAKEN = re.compile(r"(the car at )?(outlet|bay) .+ (is occupied|is taken by|was served for).*")
-"""The sentences with which released sellers refuse a place that another account has."""
-
-
-def ending_in(sentence: str, code: StopReason | None = None) -> Ending:
-    """Return what a reason without an `Ending` reports; its sentence counts if it has no code."""
-    if code is not None:
-        return BY_CODE.get(code, Ending.OTHER)
-    if TAKEN.fullmatch(sentence):
-        return Ending.PLACE_TAKEN
-    return BY_SENTENCE.get(sentence, Ending.OTHER)
+    return BY_OPENING.get(refusal, Ending.OTHER)
 
 
 def means_complete(code: StopReason | None) -> bool:
@@ -151,8 +105,3 @@ def means_complete(code: StopReason | None) -> bool:
 def means_car_unseen(code: StopReason | None) -> bool:
     """Return whether a seller that ends a charge with this code has seen no sign of a new car."""
     return code in {StopReason.RESTART, StopReason.FAULT}
-
-
-def means_leaving(sentence: str) -> bool:
-    """Return whether a car wants out whose buyer ends a stay with this reason, and no `stays`."""
-    return sentence not in STAYS_ALL_THE_SAME

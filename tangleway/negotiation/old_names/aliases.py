@@ -2,7 +2,8 @@
 
 from tangleway.negotiation.exposure import PRICE_FACTOR_MAX
 from tangleway.negotiation.memory import DialogueState
-from tangleway.negotiation.messages import STAYS_ALL_THE_SAME, ReceiptMessage
+from tangleway.negotiation.messages import ReceiptMessage
+from tangleway.negotiation.old_names.sentences import STAYS_ALL_THE_SAME
 from tangleway.negotiation.seller import SellerDialogue
 from tangleway.negotiation.states import EventKind, ExternalEvent
 

@@ -9,7 +9,8 @@ from charger_agent.sale.between_bills import UNPLUG_S
 from charger_agent.sale.charging_seller import TAKE_OVER_S, ChargingSeller
 from charger_agent.visit import PAUSED_MAX_S
 from tangleway.negotiation import DialogueState, Ending, StopReason
-from tangleway.negotiation.endings import ending_in, ending_to_send
+from tangleway.negotiation.endings import ending_to_send
+from tangleway.negotiation.old_names.sentences import ending_in
 from tangleway.runtime import DeliveryOverError, DriverSilentError, PlaceTakenError
 from tangleway.runtime.places.access import ACCOUNTS_MAX
 from tests.support.town.town import key_of
