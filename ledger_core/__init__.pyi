@@ -51,6 +51,7 @@ from .errors import (
     TanglewayError as TanglewayError,
     TreeSizeError as TreeSizeError,
     UnavailableError as UnavailableError,
+    UntrustedLogError as UntrustedLogError,
 )
 from .holds import Hold as Hold
 from .keys import (

@@ -26,6 +26,7 @@
         ├── ConsistencyError                        a tree does not continue an earlier one
         ├── InclusionError                          a record is not in a tree
         ├── NoteSignatureError                      a signature is missing or forged
+        │   └── UntrustedLogError                   the log's trusted key has not signed
         ├── QuorumError                             too few validators have signed
         └── ReceiptError                            a receipt does not prove what it claims
 
@@ -166,6 +167,10 @@ class InclusionError(CheckFailedError):
 
 class NoteSignatureError(CheckFailedError):
     """The signature of a known key is missing or forged."""
+
+
+class UntrustedLogError(NoteSignatureError):
+    """A checkpoint has no signature of the log's trusted key; the node may have been replaced."""
 
 
 class QuorumError(CheckFailedError):

@@ -11,7 +11,7 @@ validators also confirm that they have checked every record in that tree.
 from dataclasses import dataclass
 from typing import Self
 
-from ledger_core.errors import CheckpointFormatError, NoteSignatureError
+from ledger_core.errors import CheckpointFormatError, NoteSignatureError, UntrustedLogError
 from ledger_core.keys import KeyPair
 from ledger_core.limits import SIZE_MAX
 from ledger_core.proofs.notes import (
@@ -169,7 +169,7 @@ def open_checkpoint(note: Note, key: VerifierKey) -> Checkpoint:
     assert key.signature_type is SignatureType.ED25519
     signatures = note.signatures_of(key)
     if not signatures:
-        raise NoteSignatureError(
+        raise UntrustedLogError(
             f"The checkpoint is not signed with the trusted key of the log {key.name}."
         )
     if not all(key.has_signed(note.text.encode(), signature) for signature in signatures):

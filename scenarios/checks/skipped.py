@@ -10,6 +10,9 @@ import msgspec
 
 from ledger_core.units import S_PER_HOUR, S_PER_MINUTE
 
+SKIPPED_EVENT = "a step is left out"
+"""The `event` in a log of a step that a vehicle gave up. Unlike its `text`, it never changes."""
+
 REPEATED_MIN = 50
 """A step that is given up so often is the likely reason why a scenario does not end."""
 
@@ -58,7 +61,7 @@ def skipped_in_log(path: Path) -> Iterator[SkippedStep]:
     """Yield the steps in the log of a process. Unlike telemetry, it is never off or lost."""
     with suppress(FileNotFoundError), path.open("rb") as log:
         for line in log:
-            if b"a step was skipped" in line:
+            if SKIPPED_EVENT.encode() in line:
                 with suppress(msgspec.DecodeError, KeyError):  # A kill may have cut the line.
                     facts = msgspec.json.decode(line)
                     yield SkippedStep.reported(facts["agent"], facts)

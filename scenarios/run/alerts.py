@@ -7,6 +7,7 @@ from pathlib import Path
 
 import msgspec
 
+from scenarios.checks.skipped import SKIPPED_EVENT
 from scenarios.run.events import AgentSaid, RunEvent
 from scenarios.simulation.alerts import ALERT_LASTS_S, AlertLog
 from tangleway.basics.recent_warnings import given_up
@@ -17,13 +18,10 @@ LASTS_MIN_S = 3.0
 NODE_ALERTS = frozenset({"ledger", "own ledger"})
 """The alerts about an offline node, which a run reports itself."""
 
-SKIPPED = "a step was skipped"
-"""The text in the log of a step that a vehicle has given up."""
-
 
 class _LogLine(msgspec.Struct):
     agent: str
-    text: str = ""
+    event: str = ""
     alerts: dict[str, str] = {}
     step: int = 0
     kind: str = ""
@@ -69,7 +67,7 @@ class RunAlerts:
         for log in logs:
             for line in self._new_lines(log):
                 self._add(line.agent, line.alerts)
-                if line.text == SKIPPED:
+                if line.event == SKIPPED_EVENT:
                     self._warn_once(line.agent, given_up(line.step, line.kind), line.reason)
 
     def sentences(self, logs: Iterable[Path]) -> tuple[str, ...]:
@@ -94,6 +92,6 @@ class RunAlerts:
             for line in log:
                 if line.endswith(b"\n"):  # Otherwise it is read again.
                     self._read_bytes[path] = log.tell()
-                if b'"alerts"' in line or SKIPPED.encode() in line:
+                if b'"alerts"' in line or SKIPPED_EVENT.encode() in line:
                     with suppress(msgspec.DecodeError):  # A kill may have cut the line.
                         yield msgspec.json.decode(line, type=_LogLine)

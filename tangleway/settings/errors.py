@@ -23,6 +23,8 @@ class SettingsError(InputError):
     """The message without file and line, if that is known."""
     key = ""
     """The key with which `detail` begins, such as `outlets[2].name`; empty if there is none."""
+    lacks_key = False
+    """Whether the table at `key` lacks a required key."""
 
 
 class KeyFileError(InputError):

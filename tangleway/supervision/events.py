@@ -1,5 +1,6 @@
 """The events that a `Keeper` reports about its process."""
 
+import signal
 from dataclasses import dataclass
 from typing import TypeAlias
 
@@ -35,9 +36,21 @@ class ProcessDied:
 
     name: str
     how: str
-    """`exit code 1` or `signal SIGKILL`."""
+    """For people: `exit code 1` or `signal SIGKILL`."""
     last_line: str
     """The last line of the process's log."""
+    code: int = 0
+    """The exit code, or the negative number of the signal."""
+
+    @property
+    def was_killed(self) -> bool:
+        """Whether `SIGKILL` has ended it, which leaves no time to write a reason."""
+        return self.code == -signal.SIGKILL
+
+    @property
+    def explanation(self) -> str:
+        """How it has ended, with its last line unless a signal has ended it."""
+        return self.how if self.code < 0 else f"{self.how}: {self.last_line}"
 
 
 @dataclass(frozen=True, slots=True)

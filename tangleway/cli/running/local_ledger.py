@@ -552,9 +552,8 @@ def _log_event(happening: ProcessEvent) -> None:
     match happening:
         case ProcessReady(_, process_id, took_s):
             text = f"is ready: after {took_s:.1f} s (process {process_id})"
-        case ProcessDied(_, how, last_line):
-            reason = "" if how.startswith("signal") else f": {last_line}"
-            text = f"ended unexpectedly: {how}{reason}"
+        case ProcessDied():
+            text = f"ended unexpectedly: {happening.explanation}"
         case ProcessRestarts(_, wait_s):
             text = f"restarts: in {wait_s:.1f} s"
         case ProcessEnded():

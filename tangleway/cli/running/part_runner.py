@@ -123,11 +123,10 @@ class PartRunner:
                 emit(f"{name} runs{again} (process {process_id})")
             case ProcessDied(name, _, last_line) if is_hopeless(event):
                 warn(f"{name} has stopped, and a restart would not help: {last_line}")
-            case ProcessDied(name, "signal SIGKILL") if self.frozen_s(name) >= FROZEN_S:
+            case ProcessDied(name) if event.was_killed and self.frozen_s(name) >= FROZEN_S:
                 warn(f"{name} has been frozen for {FROZEN_S:.0f} s; restarting it")
-            case ProcessDied(name, how, last_line):
-                reason = "" if how.startswith("signal") else f": {last_line}"
-                warn(f"{name} has died ({how}{reason}); restarting it")
+            case ProcessDied(name):
+                warn(f"{name} has died ({event.explanation}); restarting it")
 
 
 def emit(line: str) -> None:

@@ -10,14 +10,14 @@ from tangleway.dashboard.drawing.spans import Line, PageLink, Span, Tone, cut, w
 from tangleway.dashboard.model import Model, ShownSession, quantity
 from tangleway.dashboard.model.purchase_steps import selling_words
 from tangleway.dashboard.model.purchase_words import PurchaseFacts, PurchaseStep, purchase_steps
-from tangleway.dashboard.model.sessions import SELLING, STAGES, stage
+from tangleway.dashboard.model.sessions import WITHOUT_AGREEMENT, stage
 from tangleway.negotiation import SERVICES, describe
 
 STAYS_S = 4.0
 """How long a purchase is still shown after its end, so that its price can be read. [s]"""
 
-NOT_AGREED = frozenset({"asks", "bargains", "agrees", "not agreed"})
-"""Stages of sessions that are not followed: a car asks several sellers, and chooses one."""
+NOT_AGREED = WITHOUT_AGREEMENT | {"accepted"}
+"""States of sessions that are not followed: a car asks several sellers, and chooses one."""
 
 RANKS: dict[str, int] = {service: rank for rank, service in enumerate(SERVICES)}
 """If several purchases are in progress, the one with the lowest rank is shown."""
@@ -40,7 +40,7 @@ def followable(model: Model) -> list[ShownSession]:
     agreed = [
         session
         for session in model.sessions.values()
-        if session.seller and STAGES.get(session.state) not in NOT_AGREED
+        if session.seller and session.state not in NOT_AGREED
     ]
     if current := [each for each in agreed if not each.ended or each.since_us > fresh_us]:
         return sorted(current, key=lambda each: RANKS.get(each.service, len(RANKS)))
@@ -64,7 +64,7 @@ def purchase_lines(
         if index == DELIVER and not describe(session.service).paid_at_once:
             if selling := selling_words(session):
                 lines[:0] = paragraph(f"The car {selling}.", columns - INDENT, Tone.OK)
-            if stage(session) != SELLING:
+            if not (session.state == "delivering" and session.selling_w):
                 lines.insert(0, _progress(session, signs, columns - INDENT))
         return _labelled(steps[index], marks[index], lines, signs=signs)
 

@@ -49,6 +49,11 @@ STAGES = {
 """The text that tables show for each state of a session. The states must stay in chronological
 order: late reports are recognized by it."""
 
+WITHOUT_AGREEMENT = frozenset(
+    {"new", "called", "offered", "countered", "refused", "rejected", "expired"}
+)
+"""The states of a negotiation that is open, or has ended without an agreement."""
+
 UNKNOWN = "unknown"
 """The state of a session whose end the viewer has missed. A later message replaces it."""
 
@@ -219,8 +224,7 @@ class ShownSession(msgspec.Struct, kw_only=True):
     @property
     def is_quote(self) -> bool:
         """Whether the buyer has not accepted an offer."""
-        is_open = STAGES.get(self.state) in {"asks", "bargains", "not agreed"}
-        return is_open and all(move.name != "accept" for move in self.moves)
+        return self.state in WITHOUT_AGREEMENT and all(move.name != "accept" for move in self.moves)
 
     @property
     def open_amount(self) -> int:

@@ -182,8 +182,9 @@ async def _keep_running(
             await asyncio.sleep(RESTART_S)
         began_s = loop.time()
         try:
-            how = describe_exit(await _run(program, folder / DATABASE, log))
-            problem = how if how.startswith("signal") else f"{how}: {last_line(log)}"
+            code = await _run(program, folder / DATABASE, log)
+            how = describe_exit(code)
+            problem = how if code < 0 else f"{how}: {last_line(log)}"
         except OSError as error:
             problem = str(error)
         warn(f"{program.name} has died ({problem}); restarting it")

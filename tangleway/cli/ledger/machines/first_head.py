@@ -19,7 +19,8 @@ class FirstHead(NamedTuple):
 
     head: Boundary | None
     members: tuple[str, ...] = ()
-    problem: str = ""
+    has_diverged: bool = False
+    """Whether their databases differ; otherwise they could not be compared."""
 
 
 def choose_first_head(
@@ -41,11 +42,11 @@ def choose_first_head(
     if is_new and len(known) >= len(ends) - 1:
         return FirstHead(known[longest])
     if len(known) < len(ends):
-        return FirstHead(None, tuple(sorted(ends.keys() - known.keys())), UNCOMPARED)
+        return FirstHead(None, tuple(sorted(ends.keys() - known.keys())))
 
     answers = {member: has(longest, end) for member, end in known.items()}
     if None in answers.values():
-        return FirstHead(None, (longest,), UNCOMPARED)
+        return FirstHead(None, (longest,))
     if others := [member for member, is_prefix in answers.items() if not is_prefix]:
-        return FirstHead(None, tuple(sorted([longest, *others])), DIVERGED)
+        return FirstHead(None, tuple(sorted([longest, *others])), has_diverged=True)
     return FirstHead(known[longest])

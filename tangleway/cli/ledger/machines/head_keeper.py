@@ -231,11 +231,13 @@ class HeadKeeper:
         positions = tuple(each.position for each in states if each and not each.is_primary)
         is_settled = self._has_lasted((*ends.values(), *positions), 0 if is_new else 3)
 
-        head, members, problem = choose_first_head(ends, servers.has, is_new=is_new)
+        head, members, has_diverged = choose_first_head(ends, servers.has, is_new=is_new)
         if is_new and not leader.value:
             self._restart_founding()
+        elif has_diverged:
+            self._report(members, DIVERGED, after_s=5)
         elif head is None:
-            self._report(members, problem, after_s=5 if problem == DIVERGED else ALERT_S)
+            self._report(members, UNCOMPARED, after_s=ALERT_S)
         elif is_settled:
             HeadWriter(self._etcd, absent).write(*head)
             self.problems = {}

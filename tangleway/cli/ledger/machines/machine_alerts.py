@@ -42,6 +42,7 @@ class MachineAlerts:
         self._viewed_s = self._served_s = now_s
         self._views = Counter[int]()
         self._is_first_witness = False
+        self._cut_off: set[str] = set()
         self.of_town: dict[str, str] = {}
         """The problems that the serving machine reports, by the name of the machine."""
         self.has_wrong_clock = False
@@ -70,6 +71,9 @@ class MachineAlerts:
             self.has_wrong_clock = is_outvoted or (
                 self.has_wrong_clock and own in _odd_clocks(view)
             )
+        self._cut_off = {
+            self._machine.name_of(number) for number in _cut_off(view) if number in problems
+        }
         witnesses = (number for number, each in view.reports.items() if each.reaches_silent)
         self._is_first_witness = min(witnesses, default=0) == self._machine.number
 
@@ -78,7 +82,7 @@ class MachineAlerts:
         own = self._machine.name_of(self._machine.number)
         if now_s - self._served_s > OUTAGE_S:
             return {own: NO_DATABASE if now_s - self._viewed_s > VIEWS_MIN else NOBODY_SERVES}
-        cut_off = {name: each for name, each in self.of_town.items() if each == CUT_OFF}
+        cut_off = {name: each for name, each in self.of_town.items() if name in self._cut_off}
         return cut_off if self._is_first_witness else {}
 
 
@@ -92,13 +96,19 @@ def _odd_clocks(view: TownView) -> set[int]:
     return {number for number, each in gaps_s.items() if min(each, default=0) > CLOCK_GAP_MAX_S}
 
 
+def _cut_off(view: TownView) -> set[int]:
+    """Return the serving machines that miss sellers which another machine reaches."""
+    reaching = {number for number, each in view.reports.items() if each.reaches_silent}
+    serving = {number for number, each in view.reports.items() if each.is_serving}
+    return serving - reaching if reaching else set()
+
+
 def _problem_of(number: int, view: TownView) -> str:
     report = view.reports.get(number)
     has_copy = view.copies is None or member_name(number) in view.copies
     if report is None:
         return NO_ANSWER if has_copy else MISSING
-    is_reachable = any(each.reaches_silent for each in view.reports.values())
-    if report.is_serving and is_reachable and not report.reaches_silent:
+    if number in _cut_off(view):
         return CUT_OFF
     if number in _odd_clocks(view):
         return WRONG_CLOCK

@@ -4,20 +4,21 @@ import pytest
 
 from scenarios.run.observations import observed
 from tangleway.dashboard.observed import ProcessChanged
+from tangleway.supervision.child import describe_exit
 from tangleway.supervision.events import ProcessDied
 
 
 @pytest.mark.parametrize(
-    ("how", "last_line", "reported"),
+    ("code", "last_line", "reported"),
     [
-        ("exit code 3", "", "exit code 3"),
-        ("exit code 3", "ready", "exit code 3"),
-        ("exit code 3", "disk full", "exit code 3: disk full"),
-        ("signal SIGKILL", "receipt", "signal SIGKILL"),
+        (3, "", "exit code 3"),
+        (3, "ready", "exit code 3"),
+        (3, "disk full", "exit code 3: disk full"),
+        (-9, "receipt", "signal SIGKILL"),
     ],
 )
-def test_why_a_process_has_died(how: str, last_line: str, reported: str) -> None:
+def test_why_a_process_has_died(code: int, last_line: str, reported: str) -> None:
     """Its last line is told where it says why; what it did when it was killed says nothing."""
-    [changed] = observed(ProcessDied("node", how, last_line), 1)
+    [changed] = observed(ProcessDied("node", describe_exit(code), last_line, code), 1)
     assert isinstance(changed, ProcessChanged)
     assert changed.text == reported

@@ -144,7 +144,7 @@ async def test_killed_process_is_restarted(
     os.kill(keeper.process_ids[0], signal.SIGKILL)
     await reported.count(ProcessReady, 2)
     assert reported.of(ProcessDied) == [
-        ProcessDied("node", "signal SIGKILL", "ready"),
+        ProcessDied("node", "signal SIGKILL", "ready", -9),
     ]
     assert reported.of(ProcessRestarts) == [ProcessRestarts("node", 0.01)]
     assert len(set(keeper.process_ids)) == 2
@@ -172,7 +172,7 @@ async def test_wrong_input_is_not_restarted(
     wrong = part(tmp_path, "wrong", SAYS_READY + "sys.exit(2)")
     await kept.start([wrong])
     await kept.finished([wrong])
-    assert reported.of(ProcessDied) == [ProcessDied("wrong", "exit code 2", "ready")]
+    assert reported.of(ProcessDied) == [ProcessDied("wrong", "exit code 2", "ready", 2)]
     assert reported.of(ProcessRestarts) == []
 
 
@@ -223,7 +223,7 @@ async def test_struck_process_stays_away(
     kept.strike("city", 0.03)
     kept.strike("nobody", 0.03)
     await reported.count(ProcessReady, 2)
-    assert reported.of(ProcessDied) == [ProcessDied("city", "signal SIGKILL", "ready")]
+    assert reported.of(ProcessDied) == [ProcessDied("city", "signal SIGKILL", "ready", -9)]
     assert reported.of(ProcessRestarts) == [ProcessRestarts("city", 0.03)]
     os.kill(kept.keepers[0].process_ids[-1], signal.SIGKILL)
     restarts = await reported.count(ProcessRestarts, 2)

@@ -45,7 +45,7 @@ def test_a_read_only_disk_is_one_fault_however_often_parts_die(tmp_path, monkeyp
     with monkeypatch.context() as disk:
         disk.setattr(os, "statvfs", lambda _: SimpleNamespace(f_flag=os.ST_RDONLY))
         for _ in range(5):
-            faults.observe(ProcessDied("charger", "exit code 3", ""))
+            faults.observe(ProcessDied("charger", "exit code 3", "", 3))
         (problem,) = faults.present().values()
 
     assert "is read-only" in problem
