@@ -9,6 +9,7 @@ from charger_agent.sale import charging_seller
 from charger_agent.sale.delivery import DEVICE_FAULTS, REPLUG, order_complete_error
 from charger_agent.visit import FOLLOWS_S
 from tangleway.negotiation import State, StopReason
+from tangleway.negotiation.messages import CodedReason, ReasonDetail
 from tangleway.runtime import DEVICE_ERRORS, DeliveryOverError
 
 
@@ -22,7 +23,8 @@ def check_goes_on(status: ChargerStatus) -> None:
     """Raise a `DeliveryOverError` if a device has ended its session, or its car has left."""
     if status.stopped is not None:
         sentence = f"the charger has ended the session: {status.stopped}"
-        raise DeliveryOverError(sentence, why=status.stopped)
+        reason = CodedReason(sentence, detail=ReasonDetail.ENDED_BY_DEVICE)
+        raise DeliveryOverError(reason, why=status.stopped)
     if status.connection is ConnectionState.AVAILABLE:
         raise DeliveryOverError("the cable was pulled", why=StopReason.CABLE)
 

@@ -1,6 +1,5 @@
 """Explains why a plugged-in car has no sale: its last failed attempt, or how its sale ended."""
 
-import re
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -14,9 +13,10 @@ from charger_agent.staff.messages import (
 )
 from ledger_core.units import US_PER_S
 from tangleway.basics.staff_link import KioskPurchase, SeenBadge
-from tangleway.basics.staff_text import is_device_ending, staff_text
+from tangleway.basics.staff_text import staff_text
 from tangleway.basics.visible_text import visible
-from tangleway.negotiation import DialogueState, State, StopReason
+from tangleway.negotiation import Cause, DialogueState, State, StopReason
+from tangleway.negotiation.messages import ReasonDetail
 
 TAP_BEFORE_CABLE_US = 60 * US_PER_S
 """An attempt this long before a cable is plugged in still belongs to that car. [µs]"""
@@ -32,10 +32,6 @@ FAILURE_TEXTS = {
     State.REJECTED: "offer declined: {}",
 }
 """The text in an outlet's row, by the code of a failed attempt; `{}` is its recorded reason."""
-
-# A rejection has no code, so the reasons that Tangleway's own buyers give are matched as text.
-_ONLY_A_QUOTE = re.compile(r"only (asks|asked|compares)|asks only|reads first|plugged in elsewhere")
-_LACKS_MONEY = re.compile(r"top up|card is empty|too little money")
 
 
 class OutletOutcomes:
@@ -85,14 +81,14 @@ def failure_code(negotiation: DialogueState) -> str:
     """Return why a negotiation ended without a sale; empty if the buyer only wanted a quote."""
     if negotiation.state is not State.REJECTED:
         return str(State.REFUSED)
-    if _LACKS_MONEY.search(negotiation.reason):
+    if negotiation.cause is Cause.NO_MONEY:
         return LOW_BALANCE
-    return "" if _ONLY_A_QUOTE.search(negotiation.reason) else str(State.REJECTED)
+    return "" if negotiation.detail is ReasonDetail.ONLY_ASKED else str(State.REJECTED)
 
 
 def ending_text(sale: DialogueState, purchase: KioskPurchase | None) -> str:
     """Return how a sale ended, for staff."""
-    if is_device_ending(sale.reason):
+    if sale.detail is ReasonDetail.ENDED_BY_DEVICE:  # That says more than the driver's page.
         return f"ended: {sale.reason}"
     if purchase is not None and purchase.why and not purchase.is_running:
         return f"ended: {purchase.why}"

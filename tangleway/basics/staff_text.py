@@ -33,11 +33,6 @@ _FOR_DRIVERS = {
 _DRIVERS_WORDS = re.compile(rf"\b({'|'.join(_FOR_DRIVERS)})\b")
 
 
-def is_device_ending(reason: str) -> bool:
-    """Return whether a reason has a station's own code, which says more than the driver's page."""
-    return _DEVICE_CODE.fullmatch(reason) is not None
-
-
 def staff_text(reason: str) -> str:
     """Return a reason without codes, and not addressed to the driver.
 

@@ -5,8 +5,8 @@ Everything is computed from arguments: nothing here opens a socket or a file, or
 Each purchase is one *dialogue* between a buyer and a seller. The modules:
 
 - **messages**: `messages` (one struct for each performative, and the signed envelope around it);
-- **the reasons**: `endings` (the facts that an end reports) and `received_reasons`; decisions depend
-  on codes, never on sentences;
+- **the reasons**: `endings` (the facts that an end reports) and `received_reasons`; decisions
+  depend on codes, never on sentences;
 - **the agreement**: `services` (a description of each), `terms` with a `Tariff`, and `rates`
   (tariffs that depend on the time of day); a seller's other answers are in `results`;
 - **the delivery**: `bill` (meter readings, when to trust them, and the chunks of a bill);

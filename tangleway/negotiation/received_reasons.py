@@ -7,8 +7,15 @@ A code of a later version counts as none. Where an earlier release sends no code
 from msgspec import UNSET, UnsetType
 
 from tangleway.negotiation.endings import BY_OPENING, Ending
-from tangleway.negotiation.messages import Cause, CodedReason, Message, StopReason
-from tangleway.negotiation.old_names.sentences import ending_in
+from tangleway.negotiation.messages import (
+    Cause,
+    CodedReason,
+    Message,
+    ReasonDetail,
+    Reject,
+    StopReason,
+)
+from tangleway.negotiation.old_names.sentences import detail_in, ending_in, means_no_money
 
 OF_SELLERS = frozenset({*BY_OPENING.values(), Ending.PLACE_TAKEN, Ending.CAR_GONE})
 """What a closing message can report. A seller cannot claim that its buyer has `STOPPED`."""
@@ -20,8 +27,17 @@ def cause_received(code: str | UnsetType) -> Cause | None:
 
 
 def reason_received(body: Message) -> CodedReason:
-    """Return the reason in a message, with its cause; empty if the message has none."""
-    return CodedReason(getattr(body, "reason", ""), cause_received(getattr(body, "cause", UNSET)))
+    """Return the reason in a seller's message, with its codes; empty if the message has none."""
+    sentence = getattr(body, "reason", "")
+    cause = cause_received(getattr(body, "cause", UNSET))
+    return CodedReason(sentence, cause, _detail_received(getattr(body, "detail", UNSET), sentence))
+
+
+def rejection_received(body: Reject) -> CodedReason:
+    """Return why a buyer rejects an offer. The only cause that it may claim is `NO_MONEY`."""
+    lacks_money = body.cause == Cause.NO_MONEY if body.cause else means_no_money(body.reason)
+    cause = Cause.NO_MONEY if lacks_money else None
+    return CodedReason(body.reason, cause, _detail_received(body.detail, body.reason))
 
 
 def ending_received(code: str, sentence: str, why: StopReason | None) -> Ending:
@@ -29,3 +45,9 @@ def ending_received(code: str, sentence: str, why: StopReason | None) -> Ending:
     if not code:
         return ending_in(sentence, why)
     return Ending(code) if code in OF_SELLERS else Ending.OTHER
+
+
+def _detail_received(code: str | UnsetType, sentence: str) -> ReasonDetail | None:
+    if not code:
+        return detail_in(sentence)
+    return ReasonDetail(code) if code in list(ReasonDetail) else None

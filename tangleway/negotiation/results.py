@@ -4,7 +4,14 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Self
 
 from tangleway.negotiation.endings import PlaceTakenReason
-from tangleway.negotiation.messages import PAY_LATER, Cause, CodedReason, cause_of, without_cause
+from tangleway.negotiation.messages import (
+    PAY_LATER,
+    Cause,
+    CodedReason,
+    cause_of,
+    detail_of,
+    without_cause,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,7 +37,9 @@ class Refusal:
         """The sentence with its codes, as negotiations and errors take it."""
         if self.is_place_taken:
             return PlaceTakenReason(self.reason, self.cause)
-        return self.reason if self.cause is None else CodedReason(self.reason, self.cause)
+        if self.cause is None:
+            return self.reason
+        return CodedReason(self.reason, self.cause, detail_of(self.reason))
 
 
 def checked_refusal(refusal: Refusal, *, source: str) -> Refusal:

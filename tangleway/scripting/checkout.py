@@ -24,6 +24,7 @@ from tangleway.buying import (
 )
 from tangleway.dashboard import state_folder
 from tangleway.negotiation import Ending, Service, State
+from tangleway.negotiation.messages import only_asked
 from tangleway.settings import UNITS, quantity
 from vehicle_agent.real import is_recent_toll
 
@@ -179,7 +180,7 @@ class PurchaseLoop(ABC):
         if not visit.energy_wh:
             return False
         offer = await self._buyer.price(self._order)
-        await self._buyer.decline(offer, "the buyer asks only for the cable")
+        await self._buyer.decline(offer, only_asked("the buyer asks only for the cable"))
         return (offer.plugged_us or offer.asked_at_us) > visit.delivered_us + DRIVE_US
 
     async def _paid_before_crash(self, visit: Visit) -> PurchaseResult | None:

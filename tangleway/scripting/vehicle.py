@@ -16,6 +16,7 @@ from ledger_core import TOKEN, InputError, RefusedError, UnavailableError
 from tangleway.basics.time_of_day import next_time_us
 from tangleway.buying import SOLD_BY, OfferRefusedError, PurchaseOrder, read_card
 from tangleway.negotiation import SERVICES, CarDetails, ElementKind, Service
+from tangleway.negotiation.messages import only_asked
 from tangleway.runtime import Advert
 from tangleway.scripting.bought import Bought, bought_in
 from tangleway.scripting.calling import log_quietly, refuse_windows
@@ -267,7 +268,7 @@ class Vehicle:
                 offer = await self._buyer.price(order)
         except (TimeoutError, InputError, RefusedError, UnavailableError):
             return None
-        await self._buyer.decline(offer, "the car only compares prices")
+        await self._buyer.decline(offer, only_asked("the car only compares prices"))
 
         distance_m = self._car.signals.distance_m(site.location)
         return SiteOffer(

@@ -18,6 +18,7 @@ from tangleway.negotiation import (
     unseal,
 )
 from tangleway.negotiation.endings import PlaceTakenReason
+from tangleway.negotiation.messages import ReasonDetail, only_asked
 from tangleway.runtime import PlaceTakenError
 from tests.support.dialogues.cast import CALL
 from tests.support.dialogues.scenes import (
@@ -26,6 +27,8 @@ from tests.support.dialogues.scenes import (
     called_buyer,
     called_seller,
     delivering_seller,
+    offered_buyer,
+    offered_seller,
     started_buyer,
     started_seller,
 )
@@ -99,3 +102,46 @@ def test_a_cause_is_sent_beside_its_sentence_to_buyers_that_read_codes(scene, do
 def test_a_buyer_saves_a_cause_that_it_knows(code, cause):
     played = (called_buyer() >> Receives(Refuse(reason="no", cause=code))).played()
     assert DialogueState.decode(played.memory.encode()).cause is cause
+
+
+@pytest.mark.parametrize("detail", ReasonDetail)
+def test_a_detail_reaches_the_buyer_in_any_wording(detail):
+    happening = Does("declined", CodedReason("nein", Cause.IN_USE, detail))
+    sent = msgspec.convert(answer(called_seller(), happening), Refuse)
+    memory = (called_buyer() >> Receives(sent)).played().memory
+    assert (memory.cause, memory.detail) == (Cause.IN_USE, detail)
+    assert "detail" not in answer(called_seller(), happening, reads_codes=False)
+
+
+@pytest.mark.parametrize(
+    ("reason", "code", "detail"),
+    [
+        ("other cars have waited longer", msgspec.UNSET, ReasonDetail.OTHERS_FIRST),
+        (
+            "the ledger refused the payment: SEQUENCE_USED",
+            msgspec.UNSET,
+            ReasonDetail.SEQUENCE_USED,
+        ),
+        ("no", "of a later version", None),
+    ],
+)
+def test_a_buyer_reads_the_details_of_other_versions(reason, code, detail):
+    played = (called_buyer() >> Receives(Refuse(reason=reason, detail=code))).played()
+    assert played.memory.detail is detail
+
+
+@pytest.mark.parametrize(
+    ("reason", "cause", "detail"),
+    [
+        (only_asked("nein"), None, ReasonDetail.ONLY_ASKED),
+        (CodedReason("nein", Cause.NO_MONEY), Cause.NO_MONEY, None),
+        ("nein", None, None),
+        # Released buyers send only the sentence.
+        ("the buyer reads first", None, ReasonDetail.ONLY_ASKED),
+        ("the card has only 1 token: top up the card", Cause.NO_MONEY, None),
+    ],
+)
+def test_a_seller_learns_why_its_offer_is_rejected(reason, cause, detail):
+    sent = unseal((offered_buyer() >> Does("reject", reason)).played().memory.last_frame).body
+    memory = (offered_seller() >> Receives(sent)).played().memory
+    assert (memory.cause, memory.detail) == (cause, detail)

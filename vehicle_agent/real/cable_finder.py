@@ -12,6 +12,7 @@ from ledger_core import RefusedError, TanglewayError, UnavailableError
 from ledger_core.units import US_PER_S
 from tangleway.buying import OfferRefusedError, PricedOffer, PurchaseOrder
 from tangleway.negotiation import CarDetails, Cause, CodedReason, cause_of
+from tangleway.negotiation.messages import only_asked
 from vehicle_agent.drivers import CarSignals
 from vehicle_agent.real.cable_search import CABLES_MAX, CableSearch
 from vehicle_agent.real.car_buyer import CarBuyer
@@ -27,7 +28,7 @@ SEARCH_IS_OVER = "the agent has tried other cars' cables: unplug yours, and plug
 
 ONLY_OLD_VALUES = "the car's source has sent only old values: check that it runs"
 
-ONLY_ASKS = "the car asks only for its cable"
+ONLY_ASKS = only_asked("the car asks only for its cable")
 
 
 class OthersGoFirstError(RefusedError):
@@ -147,7 +148,7 @@ class CableFinder:
         offer = await self._buyer.ask(order)
         if offer.plugged_us is not None:
             return offer
-        await self._buyer.decline(offer, "the car is plugged in elsewhere")
+        await self._buyer.decline(offer, only_asked("the car is plugged in elsewhere"))
         if order.place:
             no_cable = f"the car's outlet {order.place} has no cable: plug in there"
             raise OfferRefusedError(CodedReason(no_cable, Cause.NO_CABLE))

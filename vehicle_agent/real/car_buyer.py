@@ -25,7 +25,7 @@ from tangleway.buying import (
     Visit,
     VisitRecord,
 )
-from tangleway.negotiation import ElementKind, Opening, Service
+from tangleway.negotiation import Cause, CodedReason, ElementKind, Opening, Service
 from tangleway.negotiation.arrears import arrears_in
 from tangleway.runtime import (
     Advert,
@@ -46,6 +46,9 @@ ADVERTS_TIMEOUT_S = 2.0
 
 ITEM_MAX = 20 * TOKEN
 """The highest price of an item whose order has no limit: enough for a car wash. [base units]"""
+
+LOW_CARD = CodedReason("the car has too little money", Cause.NO_MONEY)
+ABOVE_LIMITS = "it is above the owner's limits"
 
 SHRUNK_WH_MIN = 1_000
 """The smallest order for which the rest of a car's money is worth a start. [Wh]"""
@@ -177,7 +180,7 @@ class CarBuyer(CardBuyer):
         try:
             at_most = _allowed_for(offer, budget)
         except OverLimitError:
-            await self.decline(offer, "it is above the owner's limits")
+            await self.decline(offer, ABOVE_LIMITS)
             raise
         if offer.terms.service is Service.CHARGE:
             return await self._affordable_charge(offer, budget)
@@ -211,7 +214,7 @@ class CarBuyer(CardBuyer):
             with suppress(OfferRefusedError):
                 return await self._within(offer, money)
         if offer.is_open:
-            await self.decline(offer, "the car has too little money")
+            await self.decline(offer, LOW_CARD if balance <= left else ABOVE_LIMITS)
 
         detail = f", and {format_cost(kept)} must stay for the way home" if kept else ""
         if balance <= left:

@@ -17,6 +17,7 @@ from tangleway.buying import (
     Visit,
 )
 from tangleway.negotiation import UNKNOWN_STAY
+from tangleway.negotiation.messages import only_asked
 
 ASKED_S = 60
 """The parking time that the message asks for. Without one, a car park would open its exit. [s]"""
@@ -86,7 +87,7 @@ async def take_back_left(buyer: CardBuyer, seller: str, *, at_most: int | None) 
 async def _pay_until_exit(buyer: CardBuyer, order: PurchaseOrder, *, stay: bytes) -> int:
     """Pay what a car owed when it left, and return the amount. [base units]"""
     offer = await buyer.price(order, stay=stay)
-    await buyer.decline(offer, "the buyer reads first")
+    await buyer.decline(offer, only_asked("the buyer reads first"))
     if not offer.terms.is_paid_later:
         raise OfferRefusedError(
             f"{order.seller} has not seen your car leave: ask its staff to end the session"

@@ -29,6 +29,7 @@ from tangleway.cli.terminal.elapsed_notice import elapsed_notice
 from tangleway.cli.terminal.lines import remark
 from tangleway.cli.terminal.typed_lines import TypedLines
 from tangleway.negotiation import CarDetails, Service
+from tangleway.negotiation.messages import only_asked
 from tangleway.scripting.checkout import PurchaseLoop
 
 PROOF_S = 60.0
@@ -96,7 +97,9 @@ class Checkout(PurchaseLoop):
         with suppress(RefusedError, UnavailableError):  # The same command asks again later.
             offer = await self._buyer.ask_for(visit)
             if offer.may_have_left_us is None:
-                await self._buyer.decline(offer, "the buyer asks only whether the car has left")
+                await self._buyer.decline(
+                    offer, only_asked("the buyer asks only whether the car has left")
+                )
             elif not await self._has_left(offer, visit):
                 return await self._buyer.buy(await self._buyer.ask_for(visit), visit=visit)
         return None
@@ -104,7 +107,7 @@ class Checkout(PurchaseLoop):
     async def _has_left(self, offer: PricedOffer, visit: Visit) -> bool:
         """Decline the offer for a car that may have left, and ask its driver; report a yes."""
         assert offer.may_have_left_us is not None, "the car park is in doubt"
-        await self._buyer.decline(offer, "the buyer reads first")
+        await self._buyer.decline(offer, only_asked("the buyer reads first"))
         question = left_question(offer.may_have_left_us)
         if not sys.stdin.isatty():
             raise InputError(f"{question} Add --left if so, or --yes if your car is still inside")
@@ -137,7 +140,7 @@ class Checkout(PurchaseLoop):
         """
         while True:
             # An offer only binds for ten seconds.
-            await self._buyer.decline(offer, "the buyer reads first")
+            await self._buyer.decline(offer, only_asked("the buyer reads first"))
             since, place = duration(offer.plugged_in_s or 0), offer.terms.place
             car = f"A cable has been in outlet {place} for {since}"
             if offer.terms.service is Service.PARK:

@@ -41,6 +41,7 @@ from tangleway.negotiation import (
     ElementKind,
     Service,
 )
+from tangleway.negotiation.messages import only_asked
 from tangleway.runtime import Advert
 
 QUOTE_S = 5.0
@@ -200,7 +201,7 @@ class SellerOffers:
             return error.cause if error.cause in {Cause.NO_CABLE, Cause.OTHER_CAR_CAME} else None
         except TanglewayError:
             return None
-        await self._buyer.decline(offer, "the kiosk has only asked")
+        await self._buyer.decline(offer, only_asked("the kiosk has only asked"))
         return None
 
     async def exit_price(self, seller: str, stay: str) -> ShownPrice:
@@ -219,7 +220,7 @@ class SellerOffers:
             offer = await self._buyer.price(order, stay=bytes.fromhex(way_out.stay))
         except OfferRefusedError as error:
             return STATUS_BY_ENDING.get(error.why, PromiseStatus.UNKNOWN)
-        await self._buyer.decline(offer, "the kiosk has only asked")
+        await self._buyer.decline(offer, only_asked("the kiosk has only asked"))
         return PromiseStatus.DUE if offer.may_have_left_us is None else PromiseStatus.IN_DOUBT
 
     async def sells_lost_tickets(self, seller: str) -> bool:
@@ -275,7 +276,7 @@ class SellerOffers:
         else:
             order = order if is_charge or time_s else _open_ended(order)
             offer = await self.request_offer(self._buyer, order)
-        await self._buyer.decline(offer, "a visitor reads first")
+        await self._buyer.decline(offer, only_asked("a visitor reads first"))
 
         details = {} if offer.advert is None else offer.advert.details
         if is_charge or stay:

@@ -7,7 +7,7 @@ change. A new reason gets a code, not a line here.
 import re
 
 from tangleway.negotiation.endings import BY_CODE, BY_OPENING, Ending
-from tangleway.negotiation.messages import StopReason
+from tangleway.negotiation.messages import ReasonDetail, StopReason
 
 STAYS_ALL_THE_SAME = frozenset(
     {
@@ -37,6 +37,28 @@ BY_SENTENCE = {
 
 TAKEN = re.compile(r"(the car at )?(outlet|bay) .+ (is occupied|is taken by|was served for).*")
 """The sentences with which released sellers refuse a place that another account has."""
+
+DETAILS = {
+    ReasonDetail.ONLY_ASKED: "only (ask(s|ed)|compares)|asks only|reads first|plugged in elsewhere",
+    ReasonDetail.OTHERS_FIRST: "^other cars have waited longer$",
+    ReasonDetail.NO_ANSWER: "^no answer came in time$",
+    ReasonDetail.SEQUENCE_USED: "SEQUENCE_USED",
+    ReasonDetail.ENDED_BY_DEVICE: r"^the charger has ended the session: \w+$",
+}
+"""For each detail, a regular expression for its sentences."""
+
+LACKS_MONEY = re.compile(r"top up|card is empty|has too little money")
+"""The phrases with which released buyers reject an offer that their account cannot pay."""
+
+
+def detail_in(sentence: str) -> ReasonDetail | None:
+    """Return the detail of a reason that has come without one."""
+    return next((each for each, phrases in DETAILS.items() if re.search(phrases, sentence)), None)
+
+
+def means_no_money(sentence: str) -> bool:
+    """Return whether a buyer that rejects an offer with this reason cannot pay."""
+    return LACKS_MONEY.search(sentence) is not None
 
 
 def ending_in(sentence: str, code: StopReason | None = None) -> Ending:

@@ -31,6 +31,7 @@ from ledger_core import (
     record_ids,
 )
 from tangleway.negotiation import ExternalEvent, Terms, ends_us, is_credit_note, is_hold_of
+from tangleway.negotiation.messages import CodedReason, ReasonDetail
 from tangleway.node.client import Absent, Forgotten, Found
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.ledger.payment_fate import (
@@ -195,6 +196,8 @@ class LedgerChecks:
         if answer.verdict in ACCEPTED:
             return SubmissionOutcome(transaction, answer.position)
         refusal = f"the ledger refused the payment: {answer.verdict.name}"
+        if answer.verdict is Verdict.SEQUENCE_USED:
+            refusal = CodedReason(refusal, detail=ReasonDetail.SEQUENCE_USED)
         return SubmissionOutcome(transaction, None, refusal, answer.verdict)
 
     async def give_back(self, hold: bytes) -> SubmissionOutcome:

@@ -18,6 +18,7 @@ from typing import Self
 
 from tangleway.basics.limits import WAITING_CARS
 from tangleway.negotiation import OFFER_S, Cause, Cfp, DialogueState, Refusal, Terms
+from tangleway.negotiation.messages import CodedReason, ReasonDetail
 from tangleway.runtime.clock import Clock, physics_s
 from tangleway.runtime.links import Listener
 from tangleway.runtime.places.places import PlaceState, ServicePlace
@@ -26,7 +27,9 @@ from tangleway.runtime.sessions.base_seller import BaseSeller
 FULL = frozenset({Cause.IN_USE, Cause.FULL, Cause.OUT_OF_ORDER})
 """The causes of refusals after which a car stays on the list: no place is free and works."""
 
-OTHERS_FIRST = Refusal("other cars have waited longer", Cause.IN_USE)
+OTHERS_FIRST = Refusal(
+    CodedReason("other cars have waited longer", detail=ReasonDetail.OTHERS_FIRST), Cause.IN_USE
+)
 
 CALL_S = 2.0
 """How long a car that is called has to ask again. [real s]"""

@@ -13,6 +13,8 @@ from msgspec import inspect as shapes
 
 from ledger_core import Verdict
 from tangleway.negotiation import ENDS, Body, Message, State, endings, messages as wire
+from tangleway.negotiation.messages import ReasonDetail
+from tangleway.negotiation.received_reasons import OF_SELLERS
 from tests.documentation.reference.texts import about, code, field_texts, page, prose, table
 
 WORDS = {
@@ -107,7 +109,7 @@ def messages() -> str:
     kinds: tuple[type[Message], ...] = get_args(Body)
     bodies = [_section(f"`{each.__struct_config__.tag}`", each, parts) for each in kinds]
     maps = [_section(each.__name__, each, parts) for each in parts]  # `parts` grows meanwhile.
-    sent = {*endings.OF_SELLERS, endings.Ending.OTHER}
+    sent = {*OF_SELLERS, endings.Ending.OTHER}
     return page(
         "# Messages",
         prose(MESSAGES),
@@ -119,9 +121,10 @@ def messages() -> str:
         _codes("`why` (`StopReason`)", wire.StopReason),
         _codes("`ending` (`Ending`)", (each for each in endings.Ending if each in sent)),
         prose(SENTENCES),
-        table(("`ending`", "`reason`"), ((f"`{e}`", t) for t, e in endings.BY_ANSWER.items())),
+        table(("`ending`", "`reason`"), ((f"`{e}`", t) for t, e in endings.BY_OPENING.items())),
         prose(CAUSES),
         _codes("`cause` (`Cause`)", wire.Cause),
+        _codes("`detail` (`ReasonDetail`)", ReasonDetail),
         "## States in journals and exports",
         _codes("state", (each for each in State if each not in ENDS)),
         _codes("end", (each for each in State if each in ENDS)),

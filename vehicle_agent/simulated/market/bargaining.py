@@ -144,6 +144,7 @@ class Bargaining:
             asked=asked,
             offered={session: advert for advert, session in offered},
             refusals=self._sessions.refusals,
+            refusal_details=self._sessions.refusal_details,
             unanswered=self._sessions.unanswered,
         )
         return OfferRound(

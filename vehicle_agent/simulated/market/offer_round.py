@@ -9,7 +9,7 @@ import msgspec
 
 from ledger_core import InputError
 from tangleway.negotiation import Phase, Service, State, Tariff
-from tangleway.negotiation.buyer import IN_ADVANCE
+from tangleway.negotiation.messages import ReasonDetail
 from tangleway.runtime import Advert, BuyerSession, Runtime
 from vehicle_agent.budget import DAILY_LOSS_MAX, Expenses
 from vehicle_agent.errors import LossLimitError, UnfairOfferError
@@ -54,6 +54,7 @@ class RoundAnswers:
     """The negotiations that have an offer, each with its seller."""
     refusals: dict[str, str]
     """Why the other sellers made no offer, by name; silent ones are included."""
+    refusal_details: dict[str, ReasonDetail]
     unanswered: int
     """The number of silent sellers."""
 
@@ -294,8 +295,8 @@ class OfferRound:
             )
 
     def _warn_of_advances(self) -> None:
-        for seller, reason in self.answers.refusals.items():
-            if IN_ADVANCE in reason:
+        for seller, detail in self.answers.refusal_details.items():
+            if detail is ReasonDetail.ADVANCE_TOO_HIGH:
                 self._car.alerts[seller] = (
                     f"it refuses {seller}, where too much of the price is due in advance: change"
                     " the tariff's minimum, maximum or step, or raise the car's purse.start_percent"

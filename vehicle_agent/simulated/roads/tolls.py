@@ -6,9 +6,10 @@ import math
 from collections.abc import Awaitable, Callable, Iterator
 from itertools import count, takewhile
 
-from ledger_core import RefusedError, UnavailableError, Verdict
+from ledger_core import RefusedError, UnavailableError
 from ledger_core.units import US_PER_S
 from tangleway.negotiation import Cause, DialogueState, Ending, Needs, Phase, Service
+from tangleway.negotiation.messages import ReasonDetail, only_asked
 from tangleway.runtime import Advert, BuyerSession, BuyerSessions, Runtime, physics_s
 from vehicle_agent.budget import Expenses
 from vehicle_agent.errors import GateOfflineError, GateShutError
@@ -69,7 +70,7 @@ class PaymentAttempts:
     def excuse_collision(self, memory: DialogueState) -> bool:
         """Return whether another transaction has taken a payment's sequence number; allow more."""
         is_unpaid = memory.ended and not memory.paid
-        has_collided = is_unpaid and Verdict.SEQUENCE_USED.name in memory.reason
+        has_collided = is_unpaid and memory.detail is ReasonDetail.SEQUENCE_USED
         self._collisions = min(COLLISIONS_MAX, self._collisions + has_collided)
         return has_collided
 
@@ -131,7 +132,7 @@ class Tolls:
             return 0
         if session.memory.phase is not Phase.OFFERED:
             return 0 if _is_free(session) else None
-        await session.reject("the car only compares routes")
+        await session.reject(only_asked("the car only compares routes"))
         return session.terms.limits.amount_max
 
     async def pass_gate(

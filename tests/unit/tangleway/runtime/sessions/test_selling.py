@@ -29,7 +29,7 @@ from tangleway.negotiation import (
 )
 from tangleway.runtime import BuyerSession, Connection, ManualClock, MemoryJournal, settle
 from tangleway.runtime.errors import JournalDamagedError
-from tangleway.runtime.sessions import crowds, offers, sale
+from tangleway.runtime.sessions import crowds, offers, place_reservation
 from tangleway.runtime.sessions.crowds import BUYER_DIALOGUES_MAX
 from tangleway.runtime.sessions.customers import BLOCKED_NOTE, Blocklist
 from tangleway.runtime.sessions.meter_polling import (
@@ -137,7 +137,7 @@ async def test_one_buyer_can_not_fill_the_desk(town: Town) -> None:
     """Beyond some agreements it gets no further one; others do."""
     async with town.playing(), open_shop(town, charger()) as shop, shopper(town) as anna:
         connection = dial(anna, shop)
-        with mock.patch.object(sale, "NEWCOMER_CHECK_PAUSES_S", (10_000.0,)):
+        with mock.patch.object(place_reservation, "NEWCOMER_CHECK_PAUSES_S", (10_000.0,)):
             got = [
                 await agreed(town, connection, STRANGER, dialogue)
                 for dialogue in range(BUYER_DIALOGUES_MAX + 2)
