@@ -29,6 +29,9 @@ SCHEMA = "tangleway.doctor/1"
 BROKER = "TANGLEWAY_BROKER_URL"
 """The variable that sets the broker of every agent; without it, each run starts its own."""
 
+LABELS = {"descriptors": "open files"}
+"""The names that people read, where they differ from the keys in `--json`."""
+
 EXIT_CODES = {CheckStatus.AWAY: 3, CheckStatus.FAILED: 6}
 """Exit code for each result of a check; the others count as 0. The highest code is used."""
 
@@ -161,6 +164,6 @@ def _exit_code(found: list[MachineFinding]) -> int:
 
 
 def _show(finding: MachineFinding) -> None:
-    say(f"{finding.standing:8} {finding.name:12} {finding.text}")
+    say(f"{finding.standing:8} {LABELS.get(finding.name, finding.name):12} {finding.text}")
     if finding.advice:
         say(f"{'':21} -> {finding.advice}")
