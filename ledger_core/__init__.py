@@ -1,7 +1,8 @@
 """The rules of the ledger, and its records, keys, holds and proofs.
 
-Everything is computed from arguments: nothing in this package opens a socket or a file, reads a
-clock or writes a log. Even the time is an argument.
+Every result is computed from arguments, even the time, and nothing here opens a socket. Only the
+optional compiled `engines` use the machine: they start a compiler process, and cache its code in
+files.
 
 - *What is sent*: `RECORD`, `Kind`, `parse_records`, `record_ids`; the builders `genesis`,
   `transfer`, `data`, `hold`, `settle`, `release`, `reclaim`. `KeyPair` signs; `verify_batch` and
