@@ -85,7 +85,7 @@ class CarFinder:
     def _identify_unrecorded_car(
         self, memory: DialogueState, call: Cfp
     ) -> ParkedCar | Refusal | None:
-        """Continue `_identify_car` for a request that matches no recorded car.
+        """Continue `identify_car` for a request that matches no recorded car.
 
         The car is new, was too slow at the exit, is presumed gone, or has entered unrecorded.
         """

@@ -1,6 +1,6 @@
 """The command `tangleway`: its verbs, one-sentence error messages, and exit codes.
 
-Each verb is a function, in a module with the verb's name: `ledger prune` is in `ledger_prune`. If
+Each verb is a function, in a module with the verb's name: `ledger prune` is in `ledger.prune`. If
 several verbs share a module, `command` says which. No package below this one prints.
 """
 

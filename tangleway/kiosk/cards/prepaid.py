@@ -1,7 +1,7 @@
 """The prepaid cards of a kiosk: each is a code on paper, with a balance.
 
 The journal contains only a keyed hash of each code, so nobody who reads it can spend the money. An
-argument `card` or `payer` is that hash, and `by` is the member of staff who acts. `card_book`
+argument `card` or `payer` is that hash, and `by` is the member of staff who acts. `book`
 explains what is stored. Each method saves its changes and their bookings in one transaction.
 
 A sale first *reserves* money, which leaves the card's balance. At its end, it *captures* its cost

@@ -1,7 +1,7 @@
 """A ready rig for a driver and its fake device: it moves the clock while the driver runs.
 
 Your own rig inherits `FakeRig` and creates the driver and the device. It uses the `controls` of the
-fake device: those of `fake_devices.charger_controls` (`plug`, `unplug`, `fault`, `cut`, `join`),
+fake device: those of `lab.fakes.charger_controls` (`plug`, `unplug`, `fault`, `cut`, `join`),
 and the device's own `reboot` and `repeat`. The rig lacks the abilities for which the device has no
 control.
 """

@@ -14,7 +14,7 @@ ways. *Sales*, in which this agent sold something (`IS_SOLD`), are kept for a nu
 (`forget_sales`). Of all other dialogues, only the latest are kept (`forget`). A dialogue that has
 its receipt is kept as a `DialogueArchive`, in a single row.
 
-The tables, and the functions that the worker thread calls, are in `journal_tables`.
+The tables, and the functions that the worker thread calls, are in `tables`.
 """
 
 import asyncio
