@@ -3,7 +3,6 @@
 import pytest
 
 import tangleway as tw
-from tangleway.dashboard.drawing.city import ROUND_A_TOLL
 from vehicle_agent.simulated.car import Car
 
 BRIDGE_MIN, RING_MIN = 7.2, 7.6
@@ -93,13 +92,17 @@ def test_a_gate_that_no_vehicle_can_pass_warns():
         tw.simulate(crossing("1", classes={"cars": "1"}))
 
 
-@pytest.mark.parametrize(("policy", "suffix"), [("cheapest", ROUND_A_TOLL), ("fastest", "")])
-def test_a_car_tells_the_map_that_it_saves_a_toll(monkeypatch, policy, suffix):
+@pytest.mark.parametrize(
+    ("policy", "suffix", "activity"),
+    [("cheapest", ", round a toll", "avoiding_toll"), ("fastest", "", "driving")],
+)
+def test_a_car_tells_the_map_that_it_saves_a_toll(monkeypatch, policy, suffix, activity):
     reported, arrive = [], Car.arrive
     monkeypatch.setattr(
-        Car, "arrive", lambda car, at_s: reported.append(car.doing) or arrive(car, at_s)
+        Car, "arrive", lambda car, at_s: reported.append(car.status(at_s)) or arrive(car, at_s)
     )
 
     tw.simulate(crossing("4.90", policy=policy))
 
-    assert reported == [f"driving to east{suffix}"]
+    [status] = reported
+    assert (status["doing"], status["activity"]) == (f"driving to east{suffix}", activity)

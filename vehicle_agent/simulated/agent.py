@@ -6,6 +6,7 @@ import itertools
 from ledger_core import InputError, RefusedError, TanglewayError, UnavailableError
 from tangleway.basics.own_code import OwnFunctionError
 from tangleway.basics.recent_warnings import given_up
+from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.buying import TripAccounts
 from tangleway.runtime import BuyerSessions, Runtime, end_tasks, reclaim_lost_holds
 from vehicle_agent.budget import FEW_FUNDS, FUNDS, SpendingLimits
@@ -80,7 +81,7 @@ class VehicleAgent:
         await self._follow_itinerary(accounts, progress)
         await accounts.close()
         await progress.end(is_complete=not self._skipped)
-        self._car.doing = "done"
+        self._car.report("done", VehicleActivity.DONE)
         self._publish_status()
         return self._skipped[0] if self._skipped else None
 
@@ -116,7 +117,7 @@ class VehicleAgent:
             finally:
                 await end_tasks(*background)
 
-            self._car.doing = "closing old dialogues"
+            self._car.report("closing old dialogues", VehicleActivity.CLOSING)
             self._publish_status()
 
     async def _take_steps(self, trip: Trip, progress: ProgressStore) -> None:
@@ -210,7 +211,7 @@ class VehicleAgent:
             is_toll_too_high = may_be_gate and trip.drive.is_stopped_by_toll_max
             if is_toll_too_high and self._settings.purse.toll_max == SpendingLimits().toll_max:
                 self._car.alerts["toll_max"] = ABOVE_DEFAULT_TOLL
-            self._car.doing = f"gave up: {error}"
+            self._car.report(f"gave up: {error}", VehicleActivity.GAVE_UP)
             facts = {
                 "step": index,
                 "kind": step.__struct_config__.tag,

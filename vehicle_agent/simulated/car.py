@@ -4,6 +4,7 @@ import asyncio
 import math
 
 from ledger_core.units import KMH_PER_M_PER_S
+from tangleway.basics.vehicle_activity import VehicleActivity
 from vehicle_agent.battery import Battery
 from vehicle_agent.settings import VehicleSettings
 from vehicle_agent.simulated.roads.journey import Journey
@@ -18,7 +19,7 @@ class Car:
         self.roads: RoadNetwork = settings.road_network()
         self.battery: Battery = settings.new_battery()
         self.place = settings.place
-        self._doing = "waiting"
+        self._doing, self._activity = "waiting", VehicleActivity.OTHER
         self._activity_changed = asyncio.Event()
         self.patience_s = settings.patience_s
         self.journey: Journey | None = None
@@ -39,9 +40,9 @@ class Car:
         """The car's activity, for people."""
         return self._doing
 
-    @doing.setter
-    def doing(self, activity: str) -> None:
-        self._doing = activity
+    def report(self, doing: str, activity: VehicleActivity = VehicleActivity.OTHER) -> None:
+        """Record the car's new activity for its telemetry, as a sentence and as a code."""
+        self._doing, self._activity = doing, activity
         self._activity_changed.set()
 
     async def until_activity_changes(self) -> None:
@@ -89,7 +90,7 @@ class Car:
         assert journey.route.origin == self.place, "a journey begins where the car is"
         self.journey = journey
         self._used_wh = 0
-        self.doing = f"driving to {journey.route.destination}"
+        self.report(f"driving to {journey.route.destination}", VehicleActivity.DRIVING)
 
     def stand(self, *, at_m: float, since_s: float) -> None:
         """Stop on the road until `go_on`.
@@ -133,7 +134,7 @@ class Car:
 
         self.journey = None
         self.place = stretch.source
-        self.doing = f"turning back to {self.place}"
+        self.report(f"turning back to {self.place}", VehicleActivity.DRIVING)
         return back_m * KMH_PER_M_PER_S / stretch.speed_kmh
 
     def use_energy(self, at_s: float) -> None:
@@ -154,7 +155,7 @@ class Car:
         self.place = self.journey.route.destination
         self.driven_m += self.journey.route.length_m
         self.journey = None
-        self.doing = f"at {self.place}"
+        self.report(f"at {self.place}")
 
     def position_m(self, at_s: float) -> Position:
         """Return the car's position. [m]"""
@@ -169,4 +170,5 @@ class Car:
             "speed_kmh": self.journey.whereabouts(at_s).speed_kmh if self.journey else 0,
             "charge_percent": round(self.battery.percent, 1),
             "doing": self.doing,
+            "activity": self._activity.value,
         }

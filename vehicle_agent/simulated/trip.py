@@ -3,6 +3,7 @@
 import contextlib
 
 from ledger_core import UnavailableError
+from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.buying import end_dialogues
 from tangleway.runtime import BuyerSession, InstantBalances
 from vehicle_agent.simulated.market.attempts import SellerSearch
@@ -96,7 +97,7 @@ class Trip:
         continued = None if visit is None else visit.running or visit.reserved
         old_sessions = [session for session in self._resumed if session is not continued]
         if old_sessions:
-            self._car.doing = "closing old dialogues"
+            self._car.report("closing old dialogues", VehicleActivity.CLOSING)
         await end_dialogues(old_sessions, self._clock, within_s=RESUME_S)
         await self._progress.add_interrupted_payment()
         await self.drive.gantry_tolls.load(self._resumed)

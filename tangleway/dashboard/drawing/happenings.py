@@ -9,10 +9,6 @@ from tangleway.dashboard.drawing.signs import LEVELS, Signs
 from tangleway.dashboard.drawing.spans import Line, Span, Tone, width
 from tangleway.dashboard.model import Level, LogLine, Model
 
-ENDED = "has ended"
-"""Log lines with this text are hidden. At the end of a run, there is one for every agent, and they
-would displace the last sales."""
-
 RUNNER = "run"
 """Source of log lines about the whole run; they are shown without a name."""
 
@@ -30,13 +26,13 @@ def happenings(model: Model, signs: Signs, *, rows: int, columns: int) -> list[L
     shown = {(alert.at_us, alert.subject) for alert in alerts}
     texts = {(alert.subject, alert.text) for alert in alerts}
 
-    # The log repeats the alerts.
+    # The log repeats the alerts. After a run, the ends of all agents would displace the last sales.
     lines = (
         line
         for line in reversed(model.log.lines)
         if (line.at_us, line.who) not in shown
         and (line.who, line.text) not in texts
-        and line.text != ENDED
+        and not line.is_normal_end
     )
     first = [
         line

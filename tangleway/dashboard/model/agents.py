@@ -6,8 +6,10 @@ from typing import Any
 
 import msgspec
 
+from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.dashboard.model.amounts import count
 from tangleway.dashboard.model.numbers import number, whole
+from tangleway.dashboard.model.old_names import activity_in
 from tangleway.dashboard.model.series import Series
 from tangleway.dashboard.model.sources import SourceState
 from tangleway.dashboard.plain_text import LINE_LENGTH_MAX, NAME_LENGTH_MAX, plain
@@ -35,9 +37,6 @@ CURVE_S = 300
 WILL_US = 1_000_000
 """If an agent publishes something more than this time after its last will, it is online: the last
 will belonged to an earlier connection. [µs]"""
-
-DONE = "done"
-"""A vehicle's activity after it has finished its itinerary."""
 
 
 class Activity(msgspec.Struct, frozen=True):
@@ -73,6 +72,8 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     """The address in a seller's advert."""
     doing: str = ""
     """The agent's activity, in its own words."""
+    activity: str = ""
+    """A vehicle's `VehicleActivity`, or the code of a later version."""
     position_m: tuple[float, float] | None = None
     speed_kmh: float = 0.0
     """The vehicle's speed. [km/h]"""
@@ -182,14 +183,19 @@ class ShownAgent(msgspec.Struct, kw_only=True):
         """Return the time since the agent's latest message. [s]"""
         return max(0, now_us - self.heard_us) / 1_000_000 if self.heard_us else 0.0
 
+    def __post_init__(self) -> None:
+        # The recordings of earlier releases have only the sentence.
+        if self.role == "vehicle" and self.doing and not self.activity:
+            self.activity = activity_in(self.doing)
+
     def state(self, now_us: int) -> SourceState:
         """Return the agent's state: online, silent or ended."""
         if self.online is False and self.heard_us <= self.left_us + WILL_US:
-            is_over = self.ended or self.dismissed or self.doing == DONE
+            is_over = self.ended or self.dismissed or self.activity == VehicleActivity.DONE
             return SourceState.ENDED if is_over else SourceState.LOST
         if not self.heard_us:
             return SourceState.WAIT
-        if self.doing == DONE:
+        if self.activity == VehicleActivity.DONE:
             return SourceState.ENDED
         age_s = self.age_s(now_us)
         if age_s <= STALE_AFTER_S:
@@ -218,6 +224,7 @@ class ShownAgent(msgspec.Struct, kw_only=True):
     def update_vehicle(self, fields: Mapping[str, Any], at_us: int) -> None:
         """Update a vehicle with its periodic telemetry."""
         self.doing = plain(fields.get("doing"), LINE_LENGTH_MAX) or self.doing
+        self.activity = plain(fields.get("activity"), LINE_LENGTH_MAX) or activity_in(self.doing)
         self.position_m = position_of(fields.get("position_m")) or self.position_m
         self.speed_kmh = number(fields.get("speed_kmh"))
         if "charge_percent" in fields:
@@ -359,25 +366,22 @@ def activity_of(agent: ShownAgent) -> Activity:
         is_busy = bool(agent.places_taken or agent.power_w)
         name = "trouble" if agent.faults else "serve" if is_busy else "idle"
         return Activity(name, doing or agent.status)
-    for beginning, name in _VEHICLE_WORDS:
-        if doing.startswith(beginning):
-            return Activity(name, doing)
+    if agent.activity in _VEHICLE_KINDS:
+        return Activity(_VEHICLE_KINDS[agent.activity], doing)
     return Activity("drive" if agent.speed_kmh else "wait", doing or agent.status)
 
 
-_VEHICLE_WORDS = (
-    ("driv", "drive"),
-    ("turning", "drive"),
-    ("charg", "charge"),
-    ("sell", "charge"),
-    ("park", "park"),
-    ("look", "seek"),
-    ("ask", "seek"),
-    ("bargain", "seek"),
-    ("gave up", "trouble"),
-    ("done", "done"),
-    ("closing", "done"),
-)
+_VEHICLE_KINDS: dict[str, str] = {
+    VehicleActivity.DRIVING: "drive",
+    VehicleActivity.AVOIDING_TOLL: "drive",
+    VehicleActivity.SEEKING: "seek",
+    VehicleActivity.CHARGING: "charge",
+    VehicleActivity.SELLING: "charge",
+    VehicleActivity.PARKING: "park",
+    VehicleActivity.GAVE_UP: "trouble",
+    VehicleActivity.CLOSING: "done",
+    VehicleActivity.DONE: "done",
+}
 
 
 FAR_M = 100_000_000

@@ -20,6 +20,8 @@ class LogLine(msgspec.Struct, frozen=True, array_like=True):
     """The event."""
     number: int = 0
     """The line's serial number."""
+    is_normal_end: bool = False
+    """Whether the line only says that a process has ended as planned."""
 
 
 class Logbook(msgspec.Struct):
@@ -30,7 +32,15 @@ class Logbook(msgspec.Struct):
     written: int = 0
     """Number of lines ever written, deleted ones included."""
 
-    def write(self, at_us: int, who: str, text: str, *, level: Level = Level.INFO) -> None:
+    def write(
+        self,
+        at_us: int,
+        who: str,
+        text: str,
+        *,
+        level: Level = Level.INFO,
+        is_normal_end: bool = False,
+    ) -> None:
         """Add a line.
 
         Args:
@@ -39,7 +49,7 @@ class Logbook(msgspec.Struct):
             text: The event.
             level: The line's severity.
         """
-        self.lines.append(LogLine(at_us, level, who, text, self.written))
+        self.lines.append(LogLine(at_us, level, who, text, self.written, is_normal_end))
         self.written += 1
         # Shortened rarely, because each time moves all remaining lines.
         if len(self.lines) > 1.1 * LINES_KEPT:

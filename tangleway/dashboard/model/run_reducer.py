@@ -96,7 +96,8 @@ def apply_process(model: Model, changed: ProcessChanged) -> None:
     process.starts += state in {"ready", "standby"}
 
     text = f"{WORDS.get(state, state)}{f': {process.text}' if process.text else ''}"
-    model.add_log_line(name, text, LEVELS.get(state, Level.INFO))
+    is_normal_end = state == "ended" and not process.text
+    model.add_log_line(name, text, LEVELS.get(state, Level.INFO), is_normal_end=is_normal_end)
 
 
 def apply_totals(model: Model, totals: RunTotals) -> None:

@@ -11,6 +11,7 @@ from dataclasses import replace
 from msgspec import structs
 
 from tangleway.basics.limits import FAILED_ATTEMPTS, FREE_ATTEMPTS, LARGE_HOLDS, OPEN_TRIALS
+from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.buying import Ending, Visit
 from tangleway.negotiation import SERVICES, DialogueState, Service, StopReason
 from tangleway.runtime import BuyerSession, Runtime
@@ -79,7 +80,9 @@ class SellerSearch:
             NoOfferError: No seller nearby has an offer within the budget.
             NoSellerError: No seller nearby is online.
         """
-        self._car.doing = f"looking for a {SERVICES[request.service].seller_name}"
+        self._car.report(
+            f"looking for a {SERVICES[request.service].seller_name}", VehicleActivity.SEEKING
+        )
         bargain = await self._bargaining.make_agreement(request, avoid)
         if bargain is not None:
             self._expenses.add(bargain.session)

@@ -37,7 +37,7 @@ class BuyStep:
             finally:
                 self.placed_s = self._clock.story_s() if self._search.has_queued else 0.0
             if await self._drive.to_seller(session):
-                self._car.doing = f"buying {step.item} at {session.memory.partner_name}"
+                self._car.report(f"buying {step.item} at {session.memory.partner_name}")
                 await self._context.save_payment("", session)
                 await self._drive.tolls.pay(session)
                 await self._context.wait_for_end(session)
@@ -54,9 +54,9 @@ class BuyStep:
         if session.memory.paid <= session.memory.credited:
             raise NothingSoldError(frozenset({session.memory.partner_name}), session.memory.reason)
         if service_s := session.terms.limits.time_s_max:
-            self._car.doing = f"being served at {session.memory.partner_name}"
+            self._car.report(f"being served at {session.memory.partner_name}")
             await self._clock.sleep_story(service_s)
-            self._car.doing = f"at {self._car.place}"
+            self._car.report(f"at {self._car.place}")
 
     async def _fund_request(self, step: Buy) -> PurchaseRequest:
         """Make the budget available, and return the request for the item."""

@@ -4,6 +4,7 @@ import asyncio
 import math
 
 from ledger_core.units import US_PER_S
+from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.buying import Visit
 from tangleway.negotiation import (
     SERVICES,
@@ -78,7 +79,7 @@ class ChargeWatch:
         accepted the payment.
         """
         battery, clock = self._car.battery, self._clock
-        self._car.doing = f"charging at {session.memory.partner_name}"
+        self._car.report(f"charging at {session.memory.partner_name}", VehicleActivity.CHARGING)
         wanted_wh = visit.record.order.energy_wh or 0
         # What was missing before this agreement; after a restart, it has delivered a part.
         missing_wh = wanted_wh - visit.energy_wh + session.memory.bill.usage.energy_wh
@@ -139,8 +140,9 @@ class ChargeWatch:
         before_wh = battery.energy_wh
         self._progress.charge_battery()
         if memory.sells and battery.energy_wh != before_wh:
-            activity = "selling" if battery.energy_wh < before_wh else "charging"
-            self._car.doing = f"{activity} at {memory.partner_name}"
+            is_selling = battery.energy_wh < before_wh
+            activity = VehicleActivity.SELLING if is_selling else VehicleActivity.CHARGING
+            self._car.report(f"{activity} at {memory.partner_name}", activity)
 
     def _has_delivered_too_little(
         self, charge: DialogueState, step: Charge, *, missing_wh: int

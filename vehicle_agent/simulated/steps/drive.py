@@ -3,6 +3,7 @@
 from functools import partial
 
 from ledger_core import InputError, RefusedError, UnavailableError
+from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.runtime import BuyerSession
 from vehicle_agent.budget import FEW_FUNDS, FUNDS
 from vehicle_agent.simulated.market.policy import BuyingPolicy
@@ -91,7 +92,7 @@ class DriveStep:
         check_reach(journey, car.battery)
         car.depart(journey)
         if chosen != avoid and not journey.route.passages:
-            car.doing += ", round a toll"
+            car.report(f"{car.doing}, round a toll", VehicleActivity.AVOIDING_TOLL)
 
         for crossing in journey.route.passages:
             if self._progress.use_earlier_payment(crossing.gate):

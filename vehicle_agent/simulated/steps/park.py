@@ -8,6 +8,7 @@ from typing import Protocol
 
 from ledger_core import InputError, RefusedError, UnavailableError
 from tangleway.basics.add_ons import load_add_on
+from tangleway.basics.vehicle_activity import VehicleActivity
 from tangleway.buying import PurchaseOrder, Visit
 from tangleway.negotiation import CarDetails, Needs, Service
 from tangleway.runtime import BuyerSession
@@ -107,7 +108,7 @@ class ParkStep:
         has_entered_before = bool(self._progress.now.until_s)
         if await self._drive.to_seller(session) and await session.begin(0):
             await self._progress.write(until_s=self._booked_until_s(step))
-            self._car.doing = f"parking at {session.memory.partner_name}"
+            self._car.report(f"parking at {session.memory.partner_name}", VehicleActivity.PARKING)
             await self._stays.park(visit, session, left_s=left_s, overstay_s=step.overstay_s)
         await self._context.wait_for_end(session)
 
@@ -118,7 +119,7 @@ class ParkStep:
         """Buy data about bays near the driver's destination, and drive to a car park with room."""
         if step.near in ("", self._car.place):
             return
-        self._car.doing = "buying data about free bays"
+        self._car.report("buying data about free bays")
         centre_m = self._car.roads.position_m(step.near)
         try:
             place_m = await bay_data.buy_and_find_nearest(centre_m, within_m=step.within_m)

@@ -166,7 +166,7 @@ class ParkingStays:
         """
         was_inside, failed_exits, pause_s = False, 0, 0.0
         while (stay := visit.stay) is not None:
-            self._car.doing = "getting out of the car park"
+            self._car.report("getting out of the car park")
             left_s = max(0.0, until_s - self._clock.story_s())
             budget = await self._price_max(visit, stay, left_s=left_s) - visit.cost
             session = await self._agree(stay, left_s=self.bookable_s(left_s), budget=budget)
@@ -206,7 +206,7 @@ class ParkingStays:
         """
         await adopt_promises(self._runtime)
         for debt in await self._runtime.debts.open(DebtKind.PROMISE):
-            self._car.doing = "paying for a parking session"
+            self._car.report("paying for a parking session")
             record = debt.read_details(VisitRecord)
             visit = await Visit.load(
                 record, self._runtime.journal, save=self._save_visit, resumed=resumed
@@ -257,7 +257,7 @@ class ParkingStays:
         if await session.begin(0):
             await self.park(visit, session, left_s=left_s)
         await wait_for_end(session, self._clock, from_inside=True)
-        self._car.doing = f"at {self._car.place}"
+        self._car.report(f"at {self._car.place}")
 
     async def _save_promise(self, stay: CarParkStay, amount: int) -> None:
         order = PurchaseOrder(seller="", at_most=max(1, amount))

@@ -139,13 +139,13 @@ def test_a_seller_that_goes_too_far_is_seen(changes: dict[str, object], names: l
 def test_who_did_not_come_to_its_end_is_told() -> None:
     """A vehicle that gave a step up says why, one that was still at it says at what."""
     watch = Watch()
-    for name, doing in (
-        ("anna", "looking for a charger"),
-        ("anna", "gave up: nobody sells for 6"),
-        ("anna", "done"),
-        ("bert", "charging at mill"),
-        ("cleo", "done"),
+    for name, doing, activity in (
+        ("anna", "looking for a charger", "seeking"),
+        ("anna", "gave up: nobody sells for 6", "gave_up"),
+        ("anna", "done", "done"),
+        ("bert", "charging at mill", "charging"),
+        ("cleo", "done", "done"),
     ):
-        watch.take_news(name, cast("SessionNews", {"doing": doing}))
+        watch.take_news(name, cast("SessionNews", {"doing": doing, "activity": activity}))
     assert watch.unfinished == ("anna gave up: nobody sells for 6", "bert was charging at mill")
     assert not broken(watch)

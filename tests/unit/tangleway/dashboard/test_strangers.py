@@ -36,7 +36,7 @@ ODD: tuple[object, ...] = (
 """Values that JSON has, and that nobody expects."""
 
 FIELDS = {
-    "vehicle": "doing position_m speed_kmh charge_percent story_s at_us",
+    "vehicle": "doing activity position_m speed_kmh charge_percent story_s at_us",
     "seller": "outlets power_w bays bays_total faults paid at_us",
     "session": "service quantity billed vouched paid counters slice state reason transactions unit",
 }

@@ -123,3 +123,11 @@ def test_names_are_made_fit_for_a_terminal() -> None:
     assert agent.name == "ev ]52;il "
     assert agent.doing == "  ok "
     assert ShownAgent(name="a", role="vehicle").doing == ""
+
+
+@pytest.mark.parametrize(
+    ("code", "kind"), [("charging", "charge"), ("of a later version", "wait"), (None, "park")]
+)
+def test_a_cars_sentence_counts_only_without_a_code(code, kind):
+    model = model_of(news(0, "anna", "vehicle", doing="parking at mill", activity=code))
+    assert activity_of(model.agents["anna"]).name == kind
