@@ -131,7 +131,7 @@ class StaffDesk:
         """Return a command as an event of its outlet, or of the outlet of its receipt."""
         site, target = self._site, command.target
         number = target.rpartition(" ")[2]  # A refund names all parts of its charge.
-        is_outlet = command.verb != "refund" and target in site.trade.site.outlets
+        is_outlet = command.verb != "refund" and target in site.seller.site.outlets
         outlet, receipt = target if is_outlet else "", ""
         if not outlet and may_be_receipt(number):
             found = await site.events.read(partial(events_of_receipt, number=number))

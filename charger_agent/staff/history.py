@@ -58,7 +58,7 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
         as_of_us=now_us,
         quarters=tuple(quarters),
         minutes=tuple(log.minutes.since(now_us - US_PER_DAY)),
-        coming_prices=tuple(site.trade.overview.coming_prices.quarter_prices()[:QUARTERS_AHEAD]),
+        coming_prices=tuple(site.seller.overview.coming_prices.quarter_prices()[:QUARTERS_AHEAD]),
         planned_w=tuple(_planned_powers_w(site, now_us)),
         energy_today_wh=round(sum(each.cars_wh for each in todays)),
         peak_today_w=round(max((it.cars_w + (it.building_w or 0) for it in todays), default=0)),
@@ -72,12 +72,12 @@ async def history(site: RunningSite, _: SiteCommand, *, log: QuarterLog) -> Site
 
 def _planned_powers_w(site: RunningSite, now_us: int) -> Iterator[int]:
     """Yield the mean power of each quarter hour, if cars start as planned and the limit stays."""
-    planned = site.trade.planner.planned_loads()
+    planned = site.seller.planner.planned_loads()
     left_wh = {car.outlet: car.left_wh for _, car in planned}
     for quarter in range(QUARTERS_AHEAD if planned else 0):
         end_s = ((quarter + 1) * QUARTER_US - now_us % QUARTER_US) / US_PER_S
         hours = min(QUARTER_S, end_s) / S_PER_HOUR
-        room_wh, used_wh = site.trade.site.capacity_w * hours, 0.0
+        room_wh, used_wh = site.seller.site.capacity_w * hours, 0.0
         for start_s, car in planned:
             charging_h = min(hours, max(0.0, end_s - start_s) / S_PER_HOUR)
             step_wh = min(car.power_w * charging_h, left_wh[car.outlet], room_wh - used_wh)

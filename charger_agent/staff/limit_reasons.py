@@ -34,7 +34,7 @@ ONE_PHASE_SHARE = 0.4
 
 def with_binding_limit(site: RunningSite, view: OutletView) -> OutletView:
     """Return an outlet with its reserved power, and with the limit that binds its car."""
-    name, power, control = view.name, site.trade.power, site.trade.control
+    name, power, control = view.name, site.seller.power, site.seller.control
     view = replace(view, reserved_w=power.unused_w(name, view.power_w))
     waits_for_turn = view.why.startswith(NO_TURN)
     if not waits_for_turn and not (view.state is OutletCondition.CHARGING and view.power_w):

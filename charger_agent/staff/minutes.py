@@ -56,7 +56,7 @@ class MinuteLog:
 
     def sample(self, now_us: int, *, cars_w: int, limit: SiteLimit) -> None:
         """Add the present values to their minute."""
-        power, minutes = self._site.trade.power, self._minutes
+        power, minutes = self._site.seller.power, self._minutes
         start_us = now_us - now_us % MINUTE_US
         while minutes and minutes[-1].start_us > start_us:  # The clock was set back.
             minutes.pop()
@@ -84,7 +84,7 @@ class MinuteLog:
         site = self._site
         now = dt.datetime.fromtimestamp(site.ports.clock.now_us() // US_PER_S, site.zone)
         midnight_us = round(dt.datetime.combine(now, dt.time(), site.zone).timestamp()) * US_PER_S
-        return max([0, site.trade.power.grid_w, *(it.peak_w for it in self.since(midnight_us))])
+        return max([0, site.seller.power.grid_w, *(it.peak_w for it in self.since(midnight_us))])
 
     def writer(self) -> Callable[[Connection], None]:
         """Return a function that stores what has changed by now, and deletes old minutes."""

@@ -27,12 +27,12 @@ NO_TURN = "the site has no power to spare, so cars take turns"
 
 def outlet_views(site: RunningSite) -> list[OutletView]:
     """Return the present state of each outlet, without its past."""
-    powers_w = site.trade.power.powers_w
+    powers_w = site.seller.power.powers_w
     running = (each for each in reversed(site.kiosk.report.purchases) if each.is_running)
     purchases = {each.outlet: each for each in running} if site.kiosk.is_up else {}
     return [
         _view(site, outlet, power_w=powers_w[name], purchase=purchases.get(name))
-        for name, outlet in site.trade.site.outlets.items()
+        for name, outlet in site.seller.site.outlets.items()
     ]
 
 
@@ -40,7 +40,7 @@ def payer_of(site: RunningSite, sale: DialogueState) -> str:
     """Return who pays for a sale."""
     if (purchase := site.kiosk.purchase_of(sale.dialogue)) is not None:
         return purchase.who
-    if site.trade.is_own_kiosk(sale.partner):
+    if site.seller.is_own_kiosk(sale.partner):
         return "kiosk"
     return f"account {sale.partner.hex()[:ACCOUNT_DIGITS]}"
 
@@ -49,7 +49,7 @@ def _view(
     site: RunningSite, outlet: Outlet, *, power_w: int, purchase: KioskPurchase | None
 ) -> OutletView:
     station, sale = site.stations.get(outlet.name), site.sale_at(outlet)
-    if sale is None and site.trade.overview.has_guest(outlet.name):
+    if sale is None and site.seller.overview.has_guest(outlet.name):
         state, why = _guest_state(site, outlet, power_w=power_w)
         who = "a customer of your back end"
     elif sale is None:
@@ -61,7 +61,7 @@ def _view(
         is_purchase = purchase and not purchase.dialogues and site.is_kiosks(sale)
         who = purchase.who if purchase and is_purchase else payer_of(site, sale)
 
-    planner, visit = site.trade.planner, site.trade.overview.visit_at(outlet.name)
+    planner, visit = site.seller.planner, site.seller.overview.visit_at(outlet.name)
     return OutletView(
         name=outlet.name,
         station=station.identity if station else "",
@@ -106,14 +106,14 @@ def _unsold_state(
         return OutletCondition.RESERVED, outlet.fault
     if outlet.state is PlaceState.FAULTED:
         return _down_state(site, outlet), outlet.fault
-    if not site.trade.overview.is_checked(outlet.name):
+    if not site.seller.overview.is_checked(outlet.name):
         return OutletCondition.OFFLINE, "the site is starting"
 
-    if alert := site.trade.power.unsold.alerts.get(outlet.name):
+    if alert := site.seller.power.unsold.alerts.get(outlet.name):
         return OutletCondition.PLUGGED, alert
 
-    has_cable = site.trade.overview.has_cable(outlet.name)
-    if suspicion := site.trade.power.suspicions.alert(outlet.name):
+    has_cable = site.seller.overview.has_cable(outlet.name)
+    if suspicion := site.seller.power.suspicions.alert(outlet.name):
         return OutletCondition.WAITING if purchase else OutletCondition.PLUGGED, suspicion
     if purchase is not None and purchase.has_charged and not purchase.why:
         return OutletCondition.CAR_IDLE, SALE_ENDS  # The kiosk has yet to report why.
@@ -126,17 +126,17 @@ def _unsold_state(
 
 
 def _guest_state(site: RunningSite, outlet: Outlet, *, power_w: int) -> tuple[OutletCondition, str]:
-    claim = site.trade.site.claims[outlet.name]
+    claim = site.seller.site.claims[outlet.name]
     if claim.most_w and not (power_w or claim.limit_w or claim.is_resting):
         return OutletCondition.WAITING, NO_TURN
-    if power_w or site.trade.power.stations[outlet.name].load is None:
+    if power_w or site.seller.power.stations[outlet.name].load is None:
         return OutletCondition.CHARGING, ""
     return OutletCondition.CAR_IDLE, "the car takes no power"
 
 
 def _why_no_share(site: RunningSite, name: str) -> str:
     """Return why a car that asks for power has none of the site's."""
-    shared = site.trade.site
+    shared = site.seller.site
     if name in shared.switched:
         return "the charger follows no limits, so the car waits until its whole rating is free"
     if shared.claims[name].is_resting:
@@ -155,7 +155,7 @@ def _why_deferred(site: RunningSite, visit: ChargingVisit) -> str:
     ready = (
         f", ready by {time_of_day(visit.agreed.ready_by_us)}" if visit.agreed.ready_by_us else ""
     )
-    if starts_at_us := site.trade.planner.waits_until_us(visit):
+    if starts_at_us := site.seller.planner.waits_until_us(visit):
         return f"starts at {time_of_day(starts_at_us)} (low price){ready}"
     return f"waiting for sun or cheaper hours{ready}"
 
@@ -166,7 +166,7 @@ def _sold_state(
     """Return the state of an outlet with a sale, and why its car gets no power."""
     if outlet.state is PlaceState.RESERVED:
         return OutletCondition.RESERVED, ""
-    visit = site.trade.overview.visit_at(outlet.name)
+    visit = site.seller.overview.visit_at(outlet.name)
     if visit is not None and visit.trouble is not None:
         return _down_state(site, outlet), visit.trouble.sentence
     if sale.final or sale.stopped is not None:
@@ -175,18 +175,18 @@ def _sold_state(
         return OutletCondition.CHARGING, "closes after this sale" if outlet.is_closed else ""
 
     if sale.paused and sale.vouched:
-        is_kiosk = site.trade.is_own_kiosk(sale.partner)
+        is_kiosk = site.seller.is_own_kiosk(sale.partner)
         why = KIOSK_UNPAID if is_kiosk else "the buyer has stopped paying"
     elif sale.terms is None or visit is None or not sale.vouched:
         why = "paid; the charge is starting"
-    elif not visit.is_on and (suspicion := site.trade.power.suspicions.alert(outlet.name)):
+    elif not visit.is_on and (suspicion := site.seller.power.suspicions.alert(outlet.name)):
         why = suspicion
-    elif site.trade.delivery_state(sale.terms).is_empty:
+    elif site.seller.delivery_state(sale.terms).is_empty:
         why = "paid; no cable is in"
-    elif outlet.name in site.trade.site.waiting:
-        note = site.trade.control.note(outlet.name) if site.trade.control else ""
+    elif outlet.name in site.seller.site.waiting:
+        note = site.seller.control.note(outlet.name) if site.seller.control else ""
         why = note or _why_deferred(site, visit)
-    elif site.trade.power.waits_for_turn(visit):
+    elif site.seller.power.waits_for_turn(visit):
         why = _why_no_share(site, outlet.name)
     elif delivered_wh(sale) and (visit.is_on or not visit.obstacle):
         return OutletCondition.CAR_IDLE, visit.obstacle or "the car takes no power"
@@ -197,5 +197,5 @@ def _sold_state(
 
 def _down_state(site: RunningSite, outlet: Outlet) -> OutletCondition:
     station = site.stations.get(outlet.name)
-    is_offline = site.trade.overview.is_offline(outlet.name) or (station and not station.is_online)
+    is_offline = site.seller.overview.is_offline(outlet.name) or (station and not station.is_online)
     return OutletCondition.OFFLINE if is_offline else OutletCondition.FAULTED

@@ -71,7 +71,7 @@ class QuarterLog:
 
     def sample(self, outlets: Sequence[OutletView]) -> None:
         """Add the time since the previous sample to the current quarter hour."""
-        seller, now_us = self._site.trade, self._site.ports.clock.now_us()
+        seller, now_us = self._site.seller, self._site.ports.clock.now_us()
         step_s = min(max(0.0, (now_us - self._sampled_us) / US_PER_S), SAMPLE_GAP_MAX_S)
         self._sampled_us, start_us = now_us, now_us - now_us % QUARTER_US
         quarter = self._unsaved.setdefault(start_us, SiteQuarter(start_us=start_us))

@@ -38,7 +38,7 @@ async def release(site: RunningSite, command: SiteCommand) -> SiteReply:
         if site.outlet(name).is_closed:
             await site.closures.resume(name)
     identity = next(iter(stations.values())).identity
-    return await _release_all(identity, (site.trade.drivers[name] for name in stations))
+    return await _release_all(identity, (site.seller.drivers[name] for name in stations))
 
 
 async def release_without_site(

@@ -33,7 +33,7 @@ class RunningSite:
         assert isinstance(ports.journal, SqlJournal), "only processes have staff, not simulations"
         self.settings = settings
         self.ports = ports
-        self.trade = seller
+        self.seller = seller
         self.runtime: Runtime | None = None
         """None until the ledger's node has answered."""
         self.sessions: SellerSessions | None = None
@@ -51,7 +51,7 @@ class RunningSite:
     @property
     def is_starting(self) -> bool:
         """Whether the node, the kiosk or a device has yet to report for the first time."""
-        are_checked = all(map(self.trade.overview.is_checked, self.trade.site.outlets))
+        are_checked = all(map(self.seller.overview.is_checked, self.seller.site.outlets))
         return self.sessions is None or self.kiosk.is_awaited or not are_checked
 
     @property
@@ -73,7 +73,7 @@ class RunningSite:
         """Return whether a sale is for a purchase that the kiosk reports."""
         if account := self.kiosk.report.account:
             return sale.partner.hex() == account
-        return self.kiosk.is_up is not None and self.trade.is_own_kiosk(sale.partner)
+        return self.kiosk.is_up is not None and self.seller.is_own_kiosk(sale.partner)
 
     def outlet(self, name: str) -> Outlet:
         """Return the outlet that a command names.
@@ -81,7 +81,7 @@ class RunningSite:
         Raises:
             InputError: The site has no such outlet.
         """
-        outlets = self.trade.site.outlets
+        outlets = self.seller.site.outlets
         if name not in outlets:
             raise InputError(f"there is no outlet {name!r}: choose {one_of(list(outlets))}")
         return outlets[name]

@@ -87,7 +87,7 @@ def _stopped_reply(site: RunningSite, name: str, sale: DialogueState) -> SiteRep
     elif cost or energy_wh:
         text += f", receipt {receipt}"
     station = site.stations.get(name)
-    if site.trade.overview.is_offline(name) or (station and not station.is_online):
+    if site.seller.overview.is_offline(name) or (station and not station.is_online):
         text += "; the device is offline, so power may flow until its limit expires"
     facts = {"outlet": name, "energy_wh": energy_wh, "cost": cost, "receipt": receipt}
     return SiteReply(text=text, facts=facts)
@@ -103,13 +103,13 @@ async def start(site: RunningSite, command: SiteCommand) -> SiteReply:
         raise RefusedError(f"outlet {name} is out of service: {outlet.fault}")
     if outlet.state is not PlaceState.FREE:
         raise RefusedError(f"outlet {name} has a sale: stop that first")
-    is_simulated = cable_of(site.trade.drivers[name]) is not None  # Its sale connects its car.
-    if not is_simulated and not site.trade.overview.has_cable(name):
+    is_simulated = cable_of(site.seller.drivers[name]) is not None  # Its sale connects its car.
+    if not is_simulated and not site.seller.overview.has_cable(name):
         raise RefusedError(f"no cable is in at outlet {name}: plug the car in first")
 
     request = StartFreeCharge(seller=site.settings.name, outlet=name)
     await site.kiosk.ask(request, within_s=KIOSK_TIMEOUT_S)
-    await _wait_until(site, lambda: site.trade.power.powers_w[name] > 0)
+    await _wait_until(site, lambda: site.seller.power.powers_w[name] > 0)
     await site.kiosk.refresh()
 
     view = next(each for each in outlet_views(site) if each.name == name)

@@ -24,7 +24,7 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
     """Return all outlets; or one outlet with its past; or the sale with a receipt's number."""
     outlets, target = monitor.check(), command.target
     events: list[SiteEvent]
-    if may_be_receipt(target) and target not in site.trade.site.outlets:
+    if may_be_receipt(target) and target not in site.seller.site.outlets:
         events = await site.events.read(partial(events_of_receipt, number=target))
         number = target.lower()[:RECEIPT_NUMBER_DIGITS]
         outlets = [each for each in outlets if each.receipt.startswith(number)]
@@ -40,18 +40,18 @@ async def show(site: RunningSite, command: SiteCommand, *, monitor: SiteMonitor)
         query = partial(latest_events, count=EVENTS_SHOWN, outlet=target, station=station)
         events = await site.events.read(query)
 
-    limit, (sales_today, sold_today) = site.trade.power.limit, _sales_today(site)
+    limit, (sales_today, sold_today) = site.seller.power.limit, _sales_today(site)
     view = SiteView(
         name=site.settings.name,
         as_of_us=site.ports.clock.now_us(),
         currency=currency_in_use().code or "",
-        power_w=sum(site.trade.power.powers_w.values()),
-        capacity_w=site.trade.site.capacity_w,
-        building_w=site.trade.power.building_w,
+        power_w=sum(site.seller.power.powers_w.values()),
+        capacity_w=site.seller.site.capacity_w,
+        building_w=site.seller.power.building_w,
         peak_w=monitor.quarters.minutes.peak_today_w(),
         limit_w=limit.power_w,
         limit_source=str(limit.source),
-        kwh_price=site.trade.overview.coming_prices.present_price(),
+        kwh_price=site.seller.overview.coming_prices.present_price(),
         sold_today=sold_today,
         sales_today=sales_today,
         is_kiosk_up=site.kiosk.is_up,

@@ -55,7 +55,7 @@ def _reply(calls: StationControls, answer: str, *, done: str, before: str = "") 
 def _station(site: RunningSite, name: str, *, wanted: str) -> StationControls:
     """Return the station that a command names, by its own name or by one of its outlets."""
     outlets = {each.identity: outlet for outlet, each in site.stations.items()}
-    if name not in outlets and name not in site.trade.site.outlets:
+    if name not in outlets and name not in site.seller.site.outlets:
         advice = f"choose {one_of(list(outlets))}" if outlets else "this site has no OCPP station"
         raise InputError(f"there is no station {name!r}: {advice}")
     return _calls_of(site, outlets.get(name, name), wanted=wanted)
