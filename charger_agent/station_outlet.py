@@ -11,12 +11,6 @@ STEP_DOWN_S = 1_800.0
 """Where power can be short, a station lowers a limit to 6 A unless it is renewed within this time.
 So a dead station does not keep its share all night. [simulated s]"""
 
-STATION_BUSY = "its station is serving another connector: wait until that car has left"
-"""Why an outlet cannot be sold although nothing is broken. It raises no alert."""
-
-STATION_RESTARTS = "is restarting: wait a minute"
-"""Why a sale waits for a station that is connected."""
-
 
 class OutletLoad(NamedTuple):
     """The latest values of an outlet's meter, with or without a sale."""
@@ -62,6 +56,14 @@ class StationOutlet(Protocol):
     def is_online(self) -> bool: ...
 
     @property
+    def is_blocked(self) -> bool:
+        """Whether the outlet is unavailable only because the station serves another one."""
+
+    @property
+    def is_restarting(self) -> bool:
+        """Whether the station is connected, but a session still waits after a reboot or fault."""
+
+    @property
     def load(self) -> OutletLoad | None:
         """What flows; None if that is unknown."""
 
@@ -82,7 +84,7 @@ class StationOutlet(Protocol):
 
     @property
     def unsold_energy(self) -> deque[UnsoldEnergy]:
-        """The latest such transactions; their reader removes them."""
+        """The latest transactions without a sale; their reader removes them."""
 
     @property
     def has_unsold_transaction(self) -> bool:

@@ -81,6 +81,11 @@ class KnownPrices:
     @property
     def alert(self) -> str:
         """What is wrong with the prices, and what the owner can do; empty if all is well."""
+        return self._present_fault or (self._warning and f"{self._name} {self._warning}")
+
+    @property
+    def _present_fault(self) -> str:
+        """Why the price of this hour may be wrong, apart from guesses about the layout."""
         is_missing = math.isnan(self.price(self._quarters.now(), self.refresh()))
         holds = "the list price holds" if is_missing else "its earlier prices hold"
         if self._problem:
@@ -92,7 +97,7 @@ class KnownPrices:
                 f"{self._name} has only a secondary auction for this hour, so that is billed:"
                 " compare them with your supplier's"
             )
-        return self._warning and f"{self._name} {self._warning}"
+        return ""
 
     def start_with(self, saved: Mapping[int, float]) -> None:
         """Fill gaps with the prices from before a restart, and make that the oldest version."""

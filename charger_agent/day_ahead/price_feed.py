@@ -61,10 +61,8 @@ class PriceFeed(KnownPrices):
     def alert(self) -> str:
         if not self._has_tried:
             return ""
-        alert = super().alert
-        is_guess = alert.endswith(self._warning) if self._warning else not alert
         # A guess may stay for long, and must not hide a gap.
-        return "; ".join(filter(None, (self._gap, alert))) if is_guess else alert
+        return self._present_fault or "; ".join(filter(None, (self._gap, super().alert)))
 
     async def _fetch_all(self) -> None:
         now, self._retry_after_s = self._now(), 0

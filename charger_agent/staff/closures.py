@@ -20,8 +20,6 @@ from tangleway.runtime import Clock, DriverRefusedError, DriverSilentError, SqlJ
 RETRY_INTERVAL_S = 5.0
 """Interval between two attempts to tell a station that was offline. [real s]"""
 
-NO_ANSWER = "no answer; the site will ask again"
-
 
 class ClosureRow(StaffRow, table=True):
     """An outlet that is closed, or was and its station does not know yet that it is open."""
@@ -76,15 +74,15 @@ class Closures:
         """Return who has closed an outlet, and why."""
         return self._notes.get(name, "")
 
-    async def close(self, name: str, note: str) -> str:
-        """Close an outlet; return what its station has answered, or else an empty text."""
+    async def close(self, name: str, note: str) -> str | None:
+        """Close an outlet; return the result of `_notify_station`."""
         async with self._locks[name]:
             await self._save(name, is_closed=True, note=note)
             self._apply(name, is_closed=True, note=note)
             return await self._notify_station(name, is_closed=True)
 
-    async def resume(self, name: str) -> str:
-        """Open an outlet; return what its station has answered, or else an empty text."""
+    async def resume(self, name: str) -> str | None:
+        """Open an outlet; return the result of `_notify_station`."""
         outlet = self._backend.site.outlets[name]
         async with self._locks[name]:
             was_closed = outlet.is_closed
@@ -93,7 +91,7 @@ class Closures:
             answer = await self._notify_station(name, is_closed=False)
             outlet.set_closed(False)
             self._backend.power.suspicions.forget(name)
-        if was_closed and answer.startswith("Accepted"):
+        if was_closed and answer and answer.startswith("Accepted"):
             outlet.repair()  # Its fault was the station's report that it is out of service.
         return answer
 
@@ -102,7 +100,8 @@ class Closures:
         self._notes[name] = note
         self._untold.add(name)
 
-    async def _notify_station(self, name: str, *, is_closed: bool) -> str:
+    async def _notify_station(self, name: str, *, is_closed: bool) -> str | None:
+        """Return the station's answer: None if it is silent, and empty if none was asked."""
         answer = ""
         if (station := self._stations.get(name)) is not None:
             if is_closed and self._backend.site.outlets[name].dialogue:
@@ -110,7 +109,7 @@ class Closures:
             try:
                 answer = await station.set_available(is_available=not is_closed)
             except DriverSilentError:
-                return NO_ANSWER
+                return None
             except DriverRefusedError as error:
                 answer = str(error)
 

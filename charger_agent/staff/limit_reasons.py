@@ -6,7 +6,7 @@ from charger_agent.power.binding_limit import BindingLimit, LimitKind
 from charger_agent.power.wiring import WIRES
 from charger_agent.site import Site
 from charger_agent.staff.messages import OutletCondition, OutletView
-from charger_agent.staff.outlet_states import NO_TURN
+from charger_agent.staff.outlet_states import kept_share_note, waits_its_turn
 from charger_agent.staff.running_site import RunningSite
 from charger_agent.staff.wording import kw_text
 from ledger_core.units import W_PER_KW
@@ -36,7 +36,7 @@ def with_binding_limit(site: RunningSite, view: OutletView) -> OutletView:
     """Return an outlet with its reserved power, and with the limit that binds its car."""
     name, power, control = view.name, site.seller.power, site.seller.control
     view = replace(view, reserved_w=power.unused_w(name, view.power_w))
-    waits_for_turn = view.why.startswith(NO_TURN)
+    waits_for_turn = waits_its_turn(site, view)
     if not waits_for_turn and not (view.state is OutletCondition.CHARGING and view.power_w):
         return view
     if not power.site.demands_w.get(name):  # The site does not limit this guest.
@@ -47,7 +47,7 @@ def with_binding_limit(site: RunningSite, view: OutletView) -> OutletView:
         return view
     text = _limit_text(power.site, name, limit)
     if waits_for_turn:
-        why = view.why.replace(NO_TURN, f"waits its turn: {text}")
+        why = f"waits its turn: {text}{kept_share_note(site, name)}"
     else:
         rated = kw_text(power.site.outlets[name].power_w_max)
         note = control.note(name) if control and limit.kind in OWN_LIMITS else ""

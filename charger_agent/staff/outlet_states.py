@@ -17,10 +17,7 @@ from tangleway.runtime import PlaceState
 ACCOUNT_DIGITS = 8
 """Number of digits of a buyer's key that are shown, as in the dashboard."""
 
-KIOSK_UNPAID = "the kiosk has stopped paying"
-
 SALE_ENDS = "the sale is ending"
-"""The reason of a passing state, which the history leaves out."""
 
 NO_TURN = "the site has no power to spare, so cars take turns"
 
@@ -43,6 +40,43 @@ def payer_of(site: RunningSite, sale: DialogueState) -> str:
     if site.seller.is_own_kiosk(sale.partner):
         return "kiosk"
     return f"account {sale.partner.hex()[:ACCOUNT_DIGITS]}"
+
+
+def is_sale_ending(site: RunningSite, view: OutletView) -> bool:
+    """Return whether an outlet's car seems idle only because its sale is about to end."""
+    if view.state is not OutletCondition.CAR_IDLE:
+        return False
+    if (sale := site.sale_at(site.outlet(view.name))) is None:
+        return not site.seller.overview.has_guest(view.name)
+    return sale.final or sale.stopped is not None
+
+
+def waits_for_kiosk(site: RunningSite, view: OutletView) -> bool:
+    """Return whether an outlet's charge is paused because the kiosk has stopped paying."""
+    sale = site.sale_at(site.outlet(view.name))
+    if sale is None or view.state is not OutletCondition.WAITING:
+        return False
+    return bool(sale.paused and sale.vouched) and site.seller.is_own_kiosk(sale.partner)
+
+
+def waits_its_turn(site: RunningSite, view: OutletView) -> bool:
+    """Return whether an outlet's car has no power only because other cars have it."""
+    name, power = view.name, site.seller.power
+    if view.state is not OutletCondition.WAITING:
+        return False
+    if (visit := site.seller.overview.visit_at(name)) is None:
+        return site.seller.overview.has_guest(name)
+    is_suspected = not visit.is_on and power.suspicions.alert(name)
+    has_own_reason = name in power.site.switched or power.site.claims[name].is_resting
+    return power.waits_for_turn(visit) and not (is_suspected or has_own_reason)
+
+
+def kept_share_note(site: RunningSite, name: str) -> str:
+    """Return a clause about another outlet whose share the site cannot take back, if any."""
+    others = [each for each, w in site.seller.site.unreached_w.items() if w and each != name]
+    if not others:
+        return ""
+    return f"; outlet {others[0]} is offline or follows no limit, and keeps its share"
 
 
 def _view(
@@ -141,9 +175,7 @@ def _why_no_share(site: RunningSite, name: str) -> str:
         return "the charger follows no limits, so the car waits until its whole rating is free"
     if shared.claims[name].is_resting:
         return "the car took no power; it is offered some every 15 minutes"
-    if others := [each for each, w in shared.unreached_w.items() if w and each != name]:
-        return f"{NO_TURN}; outlet {others[0]} is offline or follows no limit, and keeps its share"
-    return NO_TURN
+    return NO_TURN + kept_share_note(site, name)
 
 
 def _why_deferred(site: RunningSite, visit: ChargingVisit) -> str:
@@ -176,7 +208,7 @@ def _sold_state(
 
     if sale.paused and sale.vouched:
         is_kiosk = site.seller.is_own_kiosk(sale.partner)
-        why = KIOSK_UNPAID if is_kiosk else "the buyer has stopped paying"
+        why = "the kiosk has stopped paying" if is_kiosk else "the buyer has stopped paying"
     elif sale.terms is None or visit is None or not sale.vouched:
         why = "paid; the charge is starting"
     elif not visit.is_on and (suspicion := site.seller.power.suspicions.alert(outlet.name)):

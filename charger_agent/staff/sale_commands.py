@@ -6,7 +6,6 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from charger_agent.drivers import cable_of
-from charger_agent.staff.closures import NO_ANSWER
 from charger_agent.staff.messages import SiteCommand, SiteReply
 from charger_agent.staff.outlet_states import cost_so_far, delivered_wh, outlet_views
 from charger_agent.staff.running_site import RunningSite
@@ -137,23 +136,24 @@ async def resume(site: RunningSite, command: SiteCommand) -> SiteReply:
     outlet = site.outlet(command.target)
     state = "is no longer closed" if outlet.is_closed else "is not closed"
     answer = await site.closures.resume(outlet.name)
-    if answer.startswith("Accepted"):
+    if answer and answer.startswith("Accepted"):
         await _wait_until(site, lambda: not outlet.fault, timeout_s=STATUS_TIMEOUT_S)
     if outlet.fault and not _is_refusal(answer):
         state += f", but out of service: {outlet.fault}"
     return _availability_reply(outlet.name, state, answer)
 
 
-def _is_refusal(answer: str) -> bool:
-    return bool(answer) and not answer.startswith(("Accepted", "Scheduled", NO_ANSWER))
+def _is_refusal(answer: str | None) -> bool:
+    return bool(answer and not answer.startswith(("Accepted", "Scheduled")))
 
 
-def _availability_reply(name: str, state: str, answer: str) -> SiteReply:
-    text, facts = f"outlet {name} {state}", {"outlet": name, "answer": answer}
+def _availability_reply(name: str, state: str, answer: str | None) -> SiteReply:
+    shown = "no answer; the site will ask again" if answer is None else answer
+    text, facts = f"outlet {name} {state}", {"outlet": name, "answer": shown}
     if _is_refusal(answer):
         text += f" at the site, but its station refuses that ({answer}): try again, or reset it"
         return SiteReply(text=text, exit_code=RefusedError.exit_code, facts=facts)
-    return SiteReply(text=text + (f" (station: {answer})" if answer else ""), facts=facts)
+    return SiteReply(text=text + (f" (station: {shown})" if shown else ""), facts=facts)
 
 
 async def _wait_until(

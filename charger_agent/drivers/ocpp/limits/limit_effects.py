@@ -141,7 +141,7 @@ class LimitEffects:
         elif self._meter.excess_since_us:
             await self._correct_excess()
         elif self._detect_withheld_power():
-            await self._send_in_next_way(WITHHOLDS)
+            await self._send_in_next_way(is_excess=False)
         elif self._is_repeat_due:
             self._sent_at_us = self._clock.now_us()
             await self._send_again()
@@ -213,7 +213,7 @@ class LimitEffects:
             await self._send_again()
         elif has_lasted:
             self._repeated_excess_us, self._is_lost_at_resume = began_us, False
-            await self._send_in_next_way(EXCEEDS)
+            await self._send_in_next_way(is_excess=True)
 
     def _detect_withheld_power(self) -> bool:
         """Return whether the station has withheld allowed power for too long.
@@ -253,12 +253,12 @@ class LimitEffects:
         unseen_w = meter.session.unseen_w_max(meter.times.measured_s)
         return meter.session.energy_wh > 0 and unseen_w >= CHARGING_W_MIN
 
-    async def _send_in_next_way(self, fault: str) -> None:
+    async def _send_in_next_way(self, *, is_excess: bool) -> None:
         """Send the limit in a way that this session has not tried; without one, raise an alert."""
-        connector, is_excess = self._connector, fault == EXCEEDS
+        connector = self._connector
         if self._has_tried_all:
             if is_excess or connector.state.withheld_since_us:
-                connector.session.limit_fault = fault
+                connector.session.limit_fault = EXCEEDS if is_excess else WITHHOLDS
             if not self._is_repeat_due:
                 return
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from charger_agent.drivers.contract import ConnectionState
 
 UNAVAILABLE = "it is out of service"
-"""The fault of a connector whose status is `Unavailable`."""
+"""The `fault` that stands for the status `Unavailable`. It is a code: journals contain it."""
 
 CAR_IDLE = frozenset({"SuspendedEV", "SuspendedEVSE", "Finishing", "EVConnected", "Idle"})
 """The states, in both versions, of a car that gets no power."""
