@@ -148,6 +148,11 @@ class LimitEffects:
         elif self._meter.current_value_at_us > self._sent_at_us:
             await self._learn_from_agreement()
 
+    def record_forced_stop(self) -> None:
+        """Raise the alert if the site ends a transaction that still exceeds its limit."""
+        if self._meter.excess_since_us:
+            self._connector.session.limit_fault = EXCEEDS
+
     @property
     def _is_repeat_due(self) -> bool:
         """Whether to send a limit again that has had no effect: the trouble may be over."""
@@ -308,7 +313,8 @@ class LimitEffects:
         if is_same_limit:
             await self._compare_ways(delay_s)
         else:  # The new limit may have ended the excess, so the way gets no credit.
-            connector.session.trial_way, self._has_failed_again = None, False
+            self._limits.end_trial(connector)
+            self._has_failed_again = False
 
     async def _compare_ways(self, delay_s: float) -> None:
         """While the meter agrees, begin or end the second test of the usual way. [real s]"""

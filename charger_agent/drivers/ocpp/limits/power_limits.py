@@ -289,11 +289,8 @@ class StationLimits:
         Args:
             wait_s: How long the station may wait for the cable. [simulated s]
         """
-        quirks, way, connector.session.start_limit_s = (
-            self._quirks.known,
-            self.profiles.way_of(connector),
-            0.0,
-        )
+        quirks, way = self._quirks.known, self.profiles.way_of(connector)
+        self.forget_start_limit(connector)
         if quirks.starts_without_profile or self.profiles.are_unsupported:
             return None
         if quirks.takes_no_limits:  # It may still have an old, expired profile.
@@ -311,6 +308,10 @@ class StationLimits:
         connector.possible_limits.add(connector.allowed_w, until_s=until_s)
         await connector.possible_limits.save()
         return profile._replace(level=self.profiles.level(way))
+
+    def forget_start_limit(self, connector: Connector) -> None:
+        """Record that a session's transaction starts without a limit of its own."""
+        connector.session.start_limit_s = 0.0
 
     async def withhold_power(self, connector: Connector, transaction: str) -> None:
         """Limit an unpaid transaction to 0 W, since some stations follow only such a limit."""
@@ -372,6 +373,10 @@ class StationLimits:
         if is_accepted:
             connector.session.trial_way = None if way == self.profiles.way else way
         return is_accepted
+
+    def end_trial(self, connector: Connector) -> None:
+        """Send a session's next limits in the station's own way."""
+        connector.session.trial_way = None
 
     async def test_way(self, connector: Connector, way: LimitWay) -> bool:
         """Send a limit in a way, so that nothing but that profile allows the present power.
@@ -435,10 +440,8 @@ class StationLimits:
         """Save a way that has worked at a connector, and send the defaults that it changes."""
         if connector.transaction is None:
             return  # It has ended meanwhile, so this shows nothing.
-        before, connector.session.trial_way = (
-            self.profiles.default_forms(connector, self.profiles.way, self.least_a)[0],
-            None,
-        )
+        before = self.profiles.default_forms(connector, self.profiles.way, self.least_a)[0]
+        self.end_trial(connector)
         index = self._quirks.known.way if way == self.profiles.way else WAYS.index(way)
         await self._quirks.learn(way=index, **quirks)
 

@@ -44,6 +44,17 @@ class ConnectorState:
     """Whether the station reports that no transaction is running here. It overrules the ids of
     guests' and unpaid transactions, and has nothing to do with a car's idle time."""
 
+    def store(self, connection: ConnectionState, *, fault: str, is_idle: bool) -> None:
+        """Store what a status message says."""
+        self.connection, self.fault, self.is_idle = connection, fault, is_idle
+
+    def store_flow(self, *, is_charging: bool) -> None:
+        """Store what a transaction's message says about its energy; a fault stays."""
+        if is_charging and self.connection is not ConnectionState.FAULTED:
+            self.connection = ConnectionState.CHARGING
+        elif self.connection is ConnectionState.CHARGING:
+            self.connection = ConnectionState.CONNECTED
+
     def forget(self) -> None:
         """Treat the state as unknown until the station reports it again."""
         self.connection, self.fault, self.reported_at_us = None, "", 0

@@ -1,6 +1,7 @@
 """The sentences for staff about the faults that a station reports."""
 
 from charger_agent.drivers.ocpp.connection.payloads import Payload
+from charger_agent.drivers.ocpp.states.connector_state import UNAVAILABLE
 
 UNKNOWN = "a fault", "look at its display or log, and restart it"
 
@@ -31,6 +32,13 @@ def fault_details(status: Payload) -> str:
     """Return the station's own codes and words in a status, or an empty text."""
     parts = [status.get(field, "") for field in ("errorCode", "vendorErrorCode", "info")]
     return " ".join(part for part in dict.fromkeys(parts) if part and part != "NoError")
+
+
+def fault_in(identity: str, word: str, status: Payload) -> str:
+    """Return the fault that a state such as `Faulted` reports, or an empty text."""
+    if word == "Faulted":
+        return fault_sentence(identity, status)
+    return UNAVAILABLE if word == "Unavailable" else ""
 
 
 def fault_sentence(identity: str, status: Payload) -> str:

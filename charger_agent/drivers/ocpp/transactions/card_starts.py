@@ -259,13 +259,11 @@ class CardStarts:
     async def start_session(self, connector: Connector) -> bool:
         """Give a session the start of a card or car; return False if it needs a remote start."""
         if (has_power := self._awaiting_power.get(connector.number)) is not None:
-            connector.session.start_limit_s = 0.0
             has_power.set()
             return True
         if (held := self._held.pop(connector.number, None)) is None:
             return False
 
-        connector.session.start_limit_s = 0.0
         if await self._station.is_running(held.transaction.id):
             connector.set_started(held.transaction, held.start_wh)
         elif held.has_ended_at_zero and connector.has_cable:

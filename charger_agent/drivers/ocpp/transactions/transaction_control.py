@@ -25,7 +25,7 @@ from structlog.typing import FilteringBoundLogger
 from charger_agent.drivers.agent_ports import DriverClock
 from charger_agent.drivers.contract import ConnectionState, SessionBounds
 from charger_agent.drivers.ocpp.connector import Connector
-from charger_agent.drivers.ocpp.limits.limit_effects import EXCEEDS, LimitEffects
+from charger_agent.drivers.ocpp.limits.limit_effects import LimitEffects
 from charger_agent.drivers.ocpp.limits.possible_limits import PowerLimit
 from charger_agent.drivers.ocpp.meter.session_meter import STILL_WH
 from charger_agent.drivers.ocpp.meter.value_times import SILENT_S
@@ -35,7 +35,13 @@ from charger_agent.drivers.plausibility import metered_w_max
 from charger_agent.errors import DriverImplausibleError, StartRefusedError
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.negotiation import StopReason
-from tangleway.runtime import ROOM_S, DriverFaultedError, DriverRefusedError, DriverSilentError
+from tangleway.runtime import (
+    ROOM_S,
+    DriverError,
+    DriverFaultedError,
+    DriverRefusedError,
+    DriverSilentError,
+)
 
 START_S = 14.0
 """How long a call waits until a station has started a transaction. Locking the cable takes some
@@ -507,6 +513,34 @@ class TransactionControl:
 
     # --- the limit
 
+    def allow_power(self, on: bool) -> None:
+        """Set whether the session's limit applies, or 0 W. This sends nothing."""
+        self._connector.session.is_enabled = on
+
+    async def set_limit(self, limit: PowerLimit) -> None:
+        """Give the session a new limit, and send it; after an error, the lower limit stays."""
+        connector, before = self._connector, self._connector.session.limit
+        connector.session.limit = limit
+        try:
+            self.check_works()
+            await self._send_limit()
+        except (DriverError, DriverRefusedError):
+            # The station gets `limit` again when it is back, so the lower one must stay.
+            if before is None or before.power_w <= limit.power_w:
+                connector.session.limit = before
+            else:
+                connector.session.limit = replace(before, power_w=limit.power_w)
+            raise
+
+    async def _send_limit(self) -> None:
+        """Send the session's limit, unless the station has no use for it yet."""
+        connector, accepted = self._connector, self._connector.session.accepted_limit
+        if connector.transaction is None or not connector.session.is_enabled:
+            return
+        is_fallback = accepted and accepted.power_w == connector.allowed_w == connector.fallback_w
+        if not is_fallback and not self.refuses_limits:
+            await self.limit()
+
     async def send_first_limit(self) -> None:
         """Send a new transaction its first limit; retry, because some stations refuse it at first.
 
@@ -642,9 +676,7 @@ class TransactionControl:
             if unsold := connector.guest.transaction or connector.metered_transaction:
                 self._station.unsold.end_unpaid(unsold, connector.number)
         elif connector.session.phase is TransactionPhase.RUNNING:
-            connector.session.limit_fault = (
-                EXCEEDS if self._meter.excess_since_us else connector.session.limit_fault
-            )
+            self.effects.record_forced_stop()
             connector.move(TransactionStep.PAUSE)
             self._station.connection.start_task(self._stop_to_go_on)
 
