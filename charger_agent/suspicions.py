@@ -11,7 +11,6 @@ a second ground or overcurrent fault, it waits for a new cable or for staff.
 
 import contextlib
 import math
-import re
 from collections import Counter
 from collections.abc import Iterator, MutableMapping
 from dataclasses import dataclass, replace
@@ -37,12 +36,6 @@ HIDDEN_CABLE_MAX_S = 900.0
 
 CABLES_NOTE = "suspected_cables"
 """The journal key of the suspicions that belong to cables."""
-
-ELECTRICAL = re.compile(r"\b(ground|earth|rc[dm]|residual|gfci|over.?current)", re.IGNORECASE)
-"""The words with which devices report a ground or overcurrent fault."""
-
-QUOTED_NAME = re.compile(r"(station|outlet) '[^']*'")
-"""A name in such a report, which may be `ground-floor`."""
 
 STOPPED = (
     "its charge was stopped, because it drew more than the site had for it: have the charger"
@@ -206,13 +199,13 @@ class Suspicions:
         )
         self._is_saved = False
 
-    def record_status(self, name: str, fault: str) -> None:
+    def record_status(self, name: str, fault: str, *, is_electrical: bool) -> None:
         """Count the ground and overcurrent faults in a device's reports; empty for no fault."""
         cable = self._cables.get(name)
         if cable is not None and cable.is_faulted:
             cable.is_faulted = bool(fault)
             self._is_saved &= cable.is_faulted
-        elif fault and ELECTRICAL.search(QUOTED_NAME.sub("", fault)):
+        elif is_electrical:
             cable = self._cables.setdefault(name, _CableHistory())
             cable.electrical_faults += 1
             cable.electrical_fault, cable.is_faulted, self._is_saved = fault, True, False

@@ -39,6 +39,7 @@ from charger_agent.drivers import (
     shortest_limit_s,
 )
 from charger_agent.drivers.contract import runs_alone_s
+from charger_agent.drivers.electrical_faults import is_electrical_fault
 from charger_agent.drivers.simulated import SimulatedCharger
 from charger_agent.old_names.trade_members import with_released_members
 from charger_agent.outlet_meter import OutletMeter
@@ -446,7 +447,8 @@ class ChargingSeller(BaseSeller):
 
     async def _record_cable(self, outlet: Outlet, status: ChargerStatus) -> None:
         suspicions, now_us = self.power.suspicions, self._clock.now_us()
-        suspicions.record_status(outlet.name, fault_of(status))
+        is_electrical = is_electrical_fault(self.drivers[outlet.name], status)
+        suspicions.record_status(outlet.name, fault_of(status), is_electrical=is_electrical)
         if status.connection is ConnectionState.FAULTED:
             return  # A fault says nothing about the cable.
         await self._parts.between_bills.see(outlet, status)

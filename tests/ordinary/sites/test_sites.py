@@ -116,6 +116,13 @@ def test_a_charge_outlasts_a_restart_after_which_its_station_boots(habit):
     assert record.traces[1].power_w(150)
 
 
+def test_a_wallbox_that_numbers_its_faults_stays_off_after_a_second_ground_fault():
+    faults = [Trouble("fault", 1, at_s, 20) for at_s in (60, 140)]
+    record = play(site("goe", Stay(1, 0), troubles=faults, for_s=80))
+    assert [record.traces[1].power_w(at_s) for at_s in (130, 240)] == [11_040, 0]
+    assert "the second with this cable" in record.shown[240][1].alert
+
+
 def test_a_dropped_transaction_blocks_no_outlet_after_a_restart():
     waits, restart = Stay(1, 30, pays=False), Trouble("site restart", 1, 70, 10, variant=True)
     plan = site("ocpp16", waits, troubles=[restart], for_s=100, habits=("drops refused start",))

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from charger_agent.drivers import MemoryNotes
+from charger_agent.drivers.electrical_faults import names_electrical_fault
 from charger_agent.suspicions import Suspicions, TroubleKind
 
 
@@ -63,13 +64,14 @@ def test_an_unproven_overload_is_tested_soon_only_once(clock):
     ("faults", "is_blocked"),
     [
         (["GroundFailure", "GroundFailure", "a fault", "GroundFailure"], False),
-        (["GroundFailure", "", "station 'ground-floor' reports overheating"], False),
+        (["GroundFailure", "", "background task failed"], False),
+        (["evse_board_support/MREC2GroundFailure", "", "DC_RCD_TRIPPED"], True),
         (["GroundFailure", "", "a fault", "OverCurrentFailure", ""], True),
     ],
 )
 def test_a_second_electrical_fault_blocks_a_cable(clock, faults, is_blocked):
     suspicions = Suspicions(clock)
     for fault in faults:
-        suspicions.record_status("a", fault)
+        suspicions.record_status("a", fault, is_electrical=names_electrical_fault(fault))
     clock.now_s += 86_400
     assert (suspicions.awaiting_test("a") is TroubleKind.ELECTRICAL) is is_blocked

@@ -130,7 +130,7 @@ class TransactionGap:
     faulted_at_us: int = 0
     """When a fault has ended the transaction; 0 once the fault is over. [µs since 1970]"""
     fault: str = ""
-    """That fault, if only the end message has named it."""
+    """A ground or overcurrent fault that the end message has named."""
     own_stop_at_us: int = 0
     """When the transaction ended because the site has paused it. [µs since 1970]"""
     starts_again: bool = False
