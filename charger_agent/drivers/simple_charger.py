@@ -9,6 +9,7 @@ import inspect
 import io
 import json
 import math
+import socket
 import traceback
 from abc import abstractmethod
 from collections.abc import Awaitable, Callable
@@ -16,7 +17,7 @@ from functools import cache
 from http.client import HTTPException, responses
 from pathlib import Path
 from typing import Any
-from urllib.error import HTTPError
+from urllib.error import HTTPError, URLError
 
 import msgspec
 
@@ -250,8 +251,8 @@ class SimpleCharger(ControlledCharger):
             self.mark_stale()  # It may be restarting.
             self.expect_meter_restart()
             raise DriverSilentError(
-                f"{subject} failed ({str(error) or 'no answer'}): check the wallbox of outlet"
-                f" {self._setup.outlet!r}, its address and the request"
+                f"the wallbox of outlet {self._setup.outlet!r} {_network_problem(error)}: check its"
+                f" power, its network, and the request in {subject}"
             ) from error
         except Exception as error:
             frames = traceback.extract_tb(error.__traceback__)
@@ -270,6 +271,24 @@ class SimpleCharger(ControlledCharger):
                 f" {COARSE_WH}, because a coarser meter is of no use for billing"
             )
         return ""
+
+
+def _network_problem(error: BaseException) -> str:
+    """Return what a failed request shows about a wallbox, as the rest of a sentence."""
+    match error:
+        case HTTPError():
+            return f"answers with HTTP status {error.code}"
+        case URLError(reason=BaseException() as cause):
+            return _network_problem(cause)
+        case TimeoutError():
+            return "does not answer"
+        case ConnectionRefusedError():
+            return "refuses the connection"
+        case socket.gaierror():
+            return "has an unknown host name"
+        case HTTPException():
+            return "sends no complete answer"
+    return f"cannot be reached ({getattr(error, 'strerror', '') or str(error) or 'no answer'})"
 
 
 def _connection_state(reading: ChargerReading) -> ConnectionState:

@@ -65,7 +65,7 @@ async def test_a_missed_stop_is_repeated():
     await box.set_limit(2_300, valid_for_s=60)
     await box.enable(True)
     box.is_online = False
-    with pytest.raises(DriverSilentError):
+    with pytest.raises(DriverSilentError, match="refuses the connection: check its power"):
         await box.enable(False)
 
     box.is_online = True
