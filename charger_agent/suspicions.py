@@ -244,8 +244,13 @@ class Suspicions:
         return self._clock.now_us() / US_PER_S - self._clock.story_s()
 
     async def restore(self, notes: DriverNotes) -> None:
-        """Load the suspicions about cables that an earlier run has saved."""
+        """Load the suspicions about cables that an earlier run has saved.
+
+        Raises:
+            msgspec.DecodeError: The entry is damaged; the next `save` replaces it.
+        """
         if note := (await notes.notes(CABLES_NOTE)).get(CABLES_NOTE):
+            self._is_saved = False
             saved = msgspec.json.decode(note, type=dict[str, _CableHistory])
             self._cables.update(_shifted(saved, -self._epoch_s))
             latest_s = self._clock.story_s() + RETRY_LIMITS_S  # The clock may have been set back.

@@ -21,9 +21,9 @@ from charger_agent.sale.outlet_watch import (
     loss_at_risk,
     unlimited_loss_warning,
 )
-from charger_agent.suspicions import BACK_OFFS_S
+from charger_agent.suspicions import BACK_OFFS_S, CABLES_NOTE
 from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
-from tangleway.runtime import DevicePorts, ManualClock, SystemClock, settle
+from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal, SystemClock, settle
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.patience import beside
 from tests.support.town.shops import charger
@@ -37,7 +37,7 @@ NEEDS = Needs(energy_wh=10_000, power_w_max=22_000)
 class Site:
     """A site of such devices, and its cars."""
 
-    def __init__(self, outlets: int = 1, **changes: Any) -> None:
+    def __init__(self, outlets: int = 1, journal: Any = None, **changes: Any) -> None:
         Wallbox.made = {}
         self.clock = ManualClock()
         driver = f"{__name__}:Wallbox"
@@ -45,7 +45,7 @@ class Site:
         settings = charger(
             outlets=tuple(OutletSettings(name=name, driver=driver) for name in names), **changes
         )
-        ports = DevicePorts(clock=self.clock, random=random.Random(1))
+        ports = DevicePorts(clock=self.clock, random=random.Random(1), journal=journal)
         self.trade = ChargingSeller(settings, ports, account=bytes(32))
         self.devices = Wallbox.made
         self.dialogues = 0
@@ -378,3 +378,11 @@ async def test_the_doctor_says_it(driver: str, name: str, verdict: CheckVerdict,
     assert check.verdict is verdict
     assert text in check.text
     assert (found.has_warned, found.has_failed) == (driver == "Obedient", False)
+
+
+async def test_a_site_sells_although_its_saved_suspicions_are_damaged(log):
+    await (journal := MemoryJournal()).note(CABLES_NOTE, b'{"000": {"overl')
+    site = Site(journal=journal)
+    await site.trade.open()
+    assert isinstance(site.offer(), Terms)
+    assert any("suspicions are damaged" in each["event"] for each in log)
