@@ -123,6 +123,12 @@ def test_a_wallbox_that_numbers_its_faults_stays_off_after_a_second_ground_fault
     assert "the second with this cable" in record.shown[240][1].alert
 
 
+@pytest.mark.parametrize(("driver", "off_s"), [("ocpp16", 10), ("ocpp201", 70), ("keba", 10)])
+def test_a_charge_outlasts_a_restart_during_a_fault(driver, off_s):
+    troubles = Trouble("fault", 1, 70, 80), Trouble("site restart", 1, 100, off_s)
+    played_rightly(site(driver, Stay(1, 0), troubles=troubles, for_s=150))
+
+
 def test_a_dropped_transaction_blocks_no_outlet_after_a_restart():
     waits, restart = Stay(1, 30, pays=False), Trouble("site restart", 1, 70, 10, variant=True)
     plan = site("ocpp16", waits, troubles=[restart], for_s=100, habits=("drops refused start",))
