@@ -1,6 +1,12 @@
 """The charging site's agent: it prices energy, reserves outlets, delivers energy and gets paid.
 
-Read `sale.charging_seller` first: it leads through one charge. The parts are:
+Where to start:
+
+- one charge: `sale.charging_seller` offers an outlet, and `sale.delivery` delivers the energy;
+- each car's share of the power: `power.allocation`;
+- a slow meter, a fault or an ignored limit: `suspicions`.
+
+The modules and packages are:
 
 - `agent` runs a site from its `settings`;
 - `sale` offers an outlet, delivers and meters; `visit` is the state of one sale;

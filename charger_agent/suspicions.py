@@ -7,6 +7,15 @@ of at most five minutes, and at once after a new cable or a reboot.
 Two suspicions belong to the cable, and outlast reboots and restarts of the site. An outlet that has
 ignored its limits needs its whole rating for an hour, because a test could overload the site. After
 a second ground or overcurrent fault, it waits for a new cable or for staff.
+
+The evidence is weighed elsewhere, and a repeated reading never counts:
+
+- A slow meter raises no suspicion; its energy is billed when it arrives. A register is dead only
+  after 150 s in which the car seems to charge: see `OutletReadings.check_meter_counts`, and for
+  OCPP `SessionMeter`.
+- A car that draws too much first gets a lower limit: see `power.outlet_draw`.
+- Silence, a fault or a refused limit pauses a sale: see `sale.outages`.
+- Between sales, `sale.outlet_watch` takes an outlet out of service and back.
 """
 
 import contextlib

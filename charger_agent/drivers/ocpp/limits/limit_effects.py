@@ -123,7 +123,7 @@ class LimitEffects:
     async def check(self) -> None:
         """Check that the station follows its limit; if not, send it again or in another way.
 
-        The site stops a station that goes on taking too much: see `LimitWatch`.
+        The site stops a station that goes on taking too much: see `power.backstop`.
 
         Raises:
             DriverFaultedError: The station goes on delivering while its sale is paused.

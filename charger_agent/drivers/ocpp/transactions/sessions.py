@@ -1,6 +1,6 @@
 """What lasts for one session at a connector, and the table of its transaction's phases.
 
-Each object is replaced when its lifetime ends, so no field is reset by hand.
+Each object is replaced when its lifetime ends, so a reset cannot forget a field.
 """
 
 from dataclasses import dataclass, field
