@@ -82,7 +82,7 @@ def _starved_cars(plan, record):
     at_s, rows = _judged_s(plan), record.shown[_judged_s(plan)]
     paid = [each for each in plan.stays if not each.leaves_s and record.visits[each].has_paid]
     sharing = {each.outlet for each in paid}
-    sharing |= {number for number, each in record.traces.items() if each.power_w(at_s)}
+    sharing |= {number for number, each in record.traces.items() if each.power_w(at_s - 1)}
     unlimited = {each for each in sharing if plan.has(each, "no limits")}
     rest_a = plan.site_a - len(unlimited) * plan.outlet_a
     takes_turns = rest_a < 8 * len(sharing - unlimited)
@@ -185,8 +185,10 @@ def _alerts(plan, record):
             plan.has(outlet, "no limits") or _has_overloaded(plan, record, outlet)
         ):
             yield Failure("alert", outlet, row.alert)
+    unlimited = {f"CP{plan.station_of(it)}" for it in plan.devices if plan.has(it, "no limits")}
     for text in record.other_alerts:
-        yield Failure("alert", 0, text)
+        if text.partition(":")[0] not in unlimited or "limit" not in text:
+            yield Failure("alert", 0, text)
 
 
 def _shown_powers(plan, record):
