@@ -275,13 +275,16 @@ class StationLimits:
             possible.add_limit(limit)
             await possible.save()
 
-    async def send_all_again(self) -> None:
-        """Send the limits of all transactions, since the station may have lost them."""
+    async def send_all_again(self) -> list[Connector]:
+        """Send the limits of all transactions again; return the connectors that refuse them."""
+        refusing = []
         for connector in self._station.connectors.values():
             try:
                 await self.send(connector)
-            except DriverRefusedError as error:  # The station will report if it has ended.
+            except DriverRefusedError as error:
                 self._log.warning("the station refused to set its limit again", reason=str(error))
+                refusing.append(connector)
+        return refusing
 
     async def start_profile(self, connector: Connector, *, wait_s: float) -> ChargingProfile | None:
         """Return the profile for a request to start, and count its limit; None if none is sent.

@@ -1,7 +1,7 @@
 """Ends a sale whose car has left without a stop message, and checks a message that comes later.
 
-A state that rules out a transaction raises the suspicion, and a later sign of that transaction
-cancels it.
+A state that rules out a transaction raises the suspicion, and so does a limit that is refused after
+an outage. A later sign of that transaction cancels it.
 
 The sale is billed by its last meter value. If a late message shows more energy, staff find the rest
 among the energy without a sale. If it shows less, the site refunds the difference.
@@ -70,7 +70,7 @@ class LostStops:
         self._tasks: dict[int, asyncio.Task[None]] = {}
 
     def watch(self, connector: Connector) -> None:
-        """Wait for the stop message of a connector whose state rules out its transaction."""
+        """Wait for the stop message of a connector whose transaction seems to have ended."""
         if connector.transaction is not None:
             self._watched[connector.number] = connector.transaction.id
             self._start_task(connector)
