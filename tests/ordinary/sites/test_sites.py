@@ -96,6 +96,12 @@ def test_a_rising_register_outweighs_a_power_of_0():
     assert len(record.tried_forms) == 1
 
 
+def test_wallboxes_that_report_no_power_share_by_their_registers():
+    plan = site("own", Stay(1, 0), Stay(2, 120), for_s=420, habits=("no power values",))
+    record = played_rightly(plan)
+    assert not any(pauses(record, each) for each in plan.stays)
+
+
 def test_a_lost_stop_releases_the_money_although_the_next_car_is_there():
     stays = Stay(1, 0, leaves_s=170), Stay(1, 190, plugs_first=True, pays=False)
     outage = Trouble("messages lost", 1, 110, 120)

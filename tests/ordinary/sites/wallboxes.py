@@ -80,6 +80,7 @@ class OwnDriver(SimpleCharger):
     async def read(self):
         meter = self._bay().meter
         values = {"power_w": meter.power_w, "energy_wh": int(meter.energy_wh)}
+        values["power_w"] *= "no power values" not in self._bay().device.habits
         return ChargerReading(has_car=meter.is_plugged, fault=meter.fault, **values)
 
     async def set_current(self, amperes):
