@@ -1,7 +1,7 @@
-"""Sources of a real car's data: its charge, whether it is plugged in, and whether it charges.
+"""Sources of a real car's data: its position, its charge, and whether it is plugged in and charges.
 
 A car's data is often old, so each value has its time. `MqttCar` reads any MQTT topics, and knows
-those of evcc and Home Assistant.
+those of evcc and Home Assistant. `GpsdReceiver` gets positions from gpsd.
 """
 
 from tangleway.basics.lazy_package import attach_stub
