@@ -95,6 +95,7 @@ async def test_a_car_that_parks_beside_a_gate_pays_for_nobody(road):
     assert anna.lines == ["Nothing bought at bridge: the barrier sees no car: drive up to it."]
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_position_that_is_no_longer_renewed_buys_nothing(road):
     await road.toll_gate(has_camera=False)

@@ -140,6 +140,7 @@ async def test_the_agent_restarts_while_parked_and_charging(road):
     ) == 1
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_wrong_signal_ends_no_charge(road):
     await road.site()
@@ -172,6 +173,7 @@ async def test_a_charge_ends_at_the_wanted_percent_and_the_next_cable_begins_ano
         await wait(10)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(
     ("settings", "reported"),
@@ -186,6 +188,7 @@ async def test_a_site_that_is_too_dear_or_not_listed_gets_nothing(road, settings
     assert (reported in line, anna.spent) == (True, 0)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_plugged_first", [True, False])
 async def test_a_simulated_car_buys_its_own_cable_or_says_where_to_plug_in(road, is_plugged_first):

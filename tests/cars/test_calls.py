@@ -112,6 +112,7 @@ async def test_an_ordered_charge_goes_on_after_a_crash(road, outlet):
     assert bought.paid == pytest.approx(anna.spent)
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_cancelled_charge_ends_and_is_paid(road):
     await road.site()
@@ -157,6 +158,7 @@ async def test_offers_have_cost_and_distance_and_buy_nothing(road):
     assert anna.spent == 0
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_call_that_makes_no_sense_buys_nothing(road):
     await road.car_park()

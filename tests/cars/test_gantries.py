@@ -40,6 +40,7 @@ def report(car, at_m):
     car.agent.report(latitude=place(at_m)[0], longitude=place(at_m)[1])
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("every_s", [1, 15])
 async def test_each_crossing_is_paid_once_and_only_a_stranger_is_listed(road, every_s):
@@ -70,6 +71,7 @@ async def test_a_gantry_that_is_not_listed_gets_nothing(road):
     assert "it is not listed" in car.lines[0]
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_car_that_starts_and_passes_without_reception_pays_after_a_restart(road):
     gantry, car = await gantry_and_car(road)
@@ -88,6 +90,7 @@ async def test_a_car_that_starts_and_passes_without_reception_pays_after_a_resta
     assert (car.spent, gantry.unpaid) == (TOLL, [])
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_accepted", [True, False])
 async def test_a_crash_and_an_outage_during_the_payment_cost_one_toll(road, is_accepted):
@@ -101,6 +104,7 @@ async def test_a_crash_and_an_outage_during_the_payment_cost_one_toll(road, is_a
     assert (car.spent, gantry.unpaid) == (TOLL, [])
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("price", [0, 1])
 async def test_a_late_payment_has_the_price_of_its_crossing(road, price):
@@ -116,6 +120,7 @@ async def test_a_late_payment_has_the_price_of_its_crossing(road, price):
     assert (car.spent, gantry.unpaid) == (price, [])
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_toll_above_the_owners_limit_waits_until_it_is_raised(road):
     _, car = await gantry_and_car(road, purse={"toll_max": "1"})
@@ -174,6 +179,7 @@ async def test_a_slow_source_needs_a_position_near_the_gantry(road, first_gap_s,
     assert (car.spent, "no positions came for 60 s" in line) == (spent, not spent)
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_long_gap_around_the_gantry_pays_nothing_and_the_owner_is_told(road):
     _, car = await gantry_and_car(road)
@@ -210,6 +216,7 @@ async def test_a_car_gives_up_after_thirty_days(road):
     assert (car.spent, "unpaid for 30 days" in car.lines[-1]) == (0, True)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_undecided", [False, True])
 async def test_a_restored_car_does_not_pay_a_crossing_again(road, is_undecided):
@@ -228,6 +235,7 @@ async def test_a_restored_car_does_not_pay_a_crossing_again(road, is_undecided):
     assert car.spent == TOLL
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_late_toll_has_the_price_and_time_of_its_crossing_after_a_price_change(road):
     gantry, car = await gantry_and_car(road)

@@ -39,6 +39,7 @@ async def pay_from_second_device(road, amount):
     await wallet.pay(shop, int(amount * TOKEN), digest=bytes(32), deadline_us=until_us)
 
 
+@pytest.mark.heavy
 @trip
 async def test_two_gates_open_for_a_known_car_and_collect_in_the_wrong_order(road):
     bridge, _ = await offline_gate(road), await offline_gate(road, "tunnel")
@@ -68,6 +69,7 @@ async def test_two_gates_open_for_a_known_car_and_collect_in_the_wrong_order(roa
     assert (car.spent, stranger.spent) == (7 * TOLL, 0)
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_nearly_empty_card_pays_by_position_and_each_toll_once_after_a_top_up(road):
     await offline_gate(road, gate=road._barrier("bridge", True))
@@ -91,6 +93,7 @@ async def test_a_nearly_empty_card_pays_by_position_and_each_toll_once_after_a_t
     assert (road.earned("bridge"), road.lanes["bridge"].openings) == (5 * TOLL, 5)
 
 
+@pytest.mark.heavy
 @trip
 async def test_expired_tolls_join_the_next_one_even_beyond_toll_max(road):
     await offline_gate(road, within_s=30)
@@ -107,6 +110,7 @@ async def test_expired_tolls_join_the_next_one_even_beyond_toll_max(road):
     assert car.spent == 6 * TOLL
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_toll_whose_number_a_second_device_has_used_is_paid_once(road):
     await offline_gate(road)
@@ -120,6 +124,7 @@ async def test_a_toll_whose_number_a_second_device_has_used_is_paid_once(road):
     assert road.earned("bridge") == 6 * TOLL
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_toll_whose_parents_return_after_a_takeover_is_paid_once(road):
     await offline_gate(road)
@@ -140,6 +145,7 @@ async def test_a_toll_whose_parents_return_after_a_takeover_is_paid_once(road):
     assert car.spent == 4 * TOLL
 
 
+@pytest.mark.heavy
 @trip
 async def test_the_owners_limits_and_other_gates_stay_shut(road):
     await offline_gate(road)
@@ -172,6 +178,7 @@ async def test_a_connected_but_silent_node_counts_as_down_before_a_stranger_sign
     assert road.earned("bridge") == TOLL
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_node_that_answers_but_confirms_nothing_counts_as_down(road):
     await offline_gate(road)
@@ -186,6 +193,7 @@ async def test_a_node_that_answers_but_confirms_nothing_counts_as_down(road):
     assert (car.spent, stranger.spent, await uncollected(road)) == (4 * TOLL, TOLL, [])
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(("is_accepted", "restarts"), [(False, False), (True, False), (True, True)])
 async def test_a_refused_toll_never_opens_the_gate_and_costs_nothing(road, is_accepted, restarts):
@@ -210,6 +218,7 @@ async def test_a_refused_toll_never_opens_the_gate_and_costs_nothing(road, is_ac
     assert (car.spent, road.lanes["bridge"].openings) == (TOLL, 1)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("crashes", [False, True])
 async def test_a_gate_that_needs_the_node_refunds_a_toll_that_is_confirmed_late(road, crashes):
@@ -225,6 +234,7 @@ async def test_a_gate_that_needs_the_node_refunds_a_toll_that_is_confirmed_late(
     assert (car.spent, road.lanes["bridge"].openings) == (0, 0)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("copied", ["trusted", "owed"])
 @pytest.mark.parametrize("is_repaid", [True, False])

@@ -14,6 +14,7 @@ async def report_of(car):
     return report.present()
 
 
+@pytest.mark.heavy
 @trip
 async def test_money_on_hold_makes_no_card_low(road):
     await road.site()
@@ -42,6 +43,7 @@ async def test_a_card_is_low_before_it_is_empty(road):
     assert "less than a day may need" in (await report_of(anna)).faults["card"]
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("is_first", [True, False])
 async def test_a_refusal_is_an_alert_and_a_queue_is_none(road, is_first):
@@ -58,6 +60,7 @@ async def test_a_refusal_is_an_alert_and_a_queue_is_none(road, is_first):
     assert not (await report_of(anna)).faults
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_stations_outage_is_no_alert_once_it_is_over_and_the_car_is_full(road):
     await road.site()

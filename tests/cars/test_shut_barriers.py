@@ -8,6 +8,7 @@ from tests.ordinary.days.plan import CarPlan
 from tests.visits.virtual_time import wait
 
 
+@pytest.mark.heavy
 @trip
 async def test_an_exit_that_was_empty_at_first_is_asked_for_a_second_opening(road):
     await road.car_park(has_camera=False)
@@ -32,6 +33,7 @@ async def test_a_car_that_is_left_behind_with_a_wrong_heading_is_told(road, behi
     assert ["no camera" in each for each in anna.lines[1:]] == [True] * lines
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("source", ["program", "teslamate"])
 @pytest.mark.parametrize(("down_s", "lines"), [(5, 0), (50, 1)])
@@ -45,6 +47,7 @@ async def test_a_restart_is_named_if_the_car_has_come_meanwhile(road, source, do
     assert sum("was not running" in each for each in anna.lines) == lines
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("ahead_s", [[9, 28], [12, 15, 18]])
 async def test_a_car_far_back_in_a_queue_keeps_a_toll_for_itself(road, ahead_s):
@@ -55,6 +58,7 @@ async def test_a_car_far_back_in_a_queue_keeps_a_toll_for_itself(road, ahead_s):
     assert anna.spent <= 2 * TOLL
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_gap_between_two_cars_is_no_empty_lane(road):
     await road.car_park(has_camera=False)
@@ -64,6 +68,7 @@ async def test_a_gap_between_two_cars_is_no_empty_lane(road):
     assert anna.waits_s["exit"] <= 30
 
 
+@pytest.mark.heavy
 @trip
 async def test_a_car_that_stops_just_behind_a_gate_is_not_sent_to_the_staff(road):
     await road.toll_gate(has_camera=False)
@@ -73,6 +78,7 @@ async def test_a_car_that_stops_just_behind_a_gate_is_not_sent_to_the_staff(road
     assert anna.lines == ["Paid 2.50 tokens for the toll at bridge."]
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize(
     ("has_paid", "stops_m", "words"),

@@ -119,6 +119,7 @@ async def test_a_teslas_last_position_finds_the_site(road, event):
     await charged(anna)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("how", ["late report", "prompt report", "own outlet", "call"])
 async def test_only_a_late_report_lets_others_pay_first_and_says_so(road, how):
@@ -143,6 +144,7 @@ async def test_only_a_late_report_lets_others_pay_first_and_says_so(road, how):
     assert (reported(anna, "Waiting up to 150 s"), road.outlet(1).energy_wh) == (waits, 0)
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("moves_s", [0, 15])
 async def test_a_cable_is_moved_from_a_faulty_outlet_between_two_reports(road, moves_s):
@@ -249,6 +251,7 @@ async def test_a_fast_charge_leaves_the_money_for_two_tolls(road, settings, caus
     assert reported(anna, f"has ended early, because {cause}") == 1, anna.lines
 
 
+@pytest.mark.heavy
 @trip
 @pytest.mark.parametrize("has_car_park", [True, False])
 async def test_a_low_card_charges_only_if_no_exit_needs_its_money(road, has_car_park):

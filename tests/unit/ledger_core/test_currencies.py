@@ -62,11 +62,13 @@ def test_other_money_and_doubtful_numbers_are_refused(text):
     assert "token" not in str(refusal.value)
 
 
+@pytest.mark.heavy
 @given(st.integers(0, SUPPLY_MAX))
 def test_what_is_shown_can_be_read(amount):
     assert EURO.parse(EURO.format_sum(amount)) == EURO.round(amount)
 
 
+@pytest.mark.heavy
 @given(st.text("0123456789.,€EURusd -", max_size=12))
 def test_any_text_is_read_or_refused(text):
     try:

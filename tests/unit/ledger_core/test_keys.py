@@ -94,6 +94,7 @@ def test_curve_keys_belong_together() -> None:
     )
 
 
+@pytest.mark.heavy
 def test_a_curve_key_leads_back_to_its_account() -> None:
     for number in range(500):
         account = KeyPair.from_seed(b"%32d" % number).public_key

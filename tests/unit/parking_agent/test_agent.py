@@ -17,8 +17,6 @@ from tests.support.town.shopper import PARK, shopper
 from tests.support.town.shops import TOLL, car_park, gate
 from tests.support.town.town import Town
 
-pytestmark = pytest.mark.heavy
-
 
 async def test_a_car_park_sells(town: Town) -> None:
     """It says how many bays it has; a car inside is billed and let out when it closes."""

@@ -6,8 +6,6 @@ from tangleway.negotiation import UNKNOWN_STAY, Cfp, Needs, Opening, Service
 from tests.support.dialogues.memories import memory_of
 from tests.support.parking.camera_park import ANNA, CameraPark
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.mark.parametrize("where", ["at the entry", "unseen at the exit", "at the exit again"])
 async def test_asking_for_a_price_moves_no_barrier(where):

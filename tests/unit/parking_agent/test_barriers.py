@@ -22,8 +22,6 @@ from tangleway.runtime import Capability, DriverFaultedError, DriverSilentError,
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import car_park
 
-pytestmark = pytest.mark.heavy
-
 LIGHT = BarrierSettings(options={"move_s": 0})
 """A barrier that is open at once."""
 

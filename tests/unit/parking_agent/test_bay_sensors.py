@@ -20,8 +20,6 @@ from tests.support.dialogues.memories import call_of, memory_of
 from tests.support.town.shops import car_park
 from tests.support.town.town import key_of
 
-pytestmark = pytest.mark.heavy
-
 ANNA, BEN = "anna", "ben"
 
 

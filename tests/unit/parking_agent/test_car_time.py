@@ -14,8 +14,6 @@ from tangleway.runtime import DriverSilentError, MemoryJournal
 from tests.support.parking.park_bench import DAY_S, LEAVE_WITHIN_S, Park, SensedPark, leaves_twice
 from tests.unit.parking_agent.lost_tickets import DAY_PRICE, buy, look
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.fixture
 async def park() -> AsyncIterator[SensedPark]:
@@ -214,6 +212,7 @@ async def test_a_car_that_has_left_a_stuck_exit_parks_no_longer_for_free(
     assert park.trade.status["owed"] > 5 * DAY_PRICE
 
 
+@pytest.mark.heavy
 async def test_a_stuck_exit_without_a_working_sensor_gives_only_hours_away(
     park: SensedPark, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -27,8 +27,6 @@ from tangleway.runtime.places.places import START_SLACK_S
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import car_park, gate, tariff
 
-pytestmark = pytest.mark.heavy
-
 BANDS = Tariff(
     elements=(
         Element(kind=ElementKind.FLAT, price=1_400, from_s=1_200, until_s=3_600),

@@ -13,8 +13,6 @@ from parking_agent.car_parks.exit_queue import (
 from parking_agent.car_parks.stays import ParkedCar
 from tests.support.town.shops import HOUR_PRICE, tariff
 
-pytestmark = pytest.mark.heavy
-
 RECORDS = {
     ExitStage.AWAY: {},
     ExitStage.HAS_PASS: {"exit_by_us": 900},

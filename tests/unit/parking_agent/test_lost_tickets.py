@@ -25,8 +25,6 @@ from tests.support.parking.camera_park import ANNA, BEN, UNREAD, CameraPark
 from tests.support.parking.park_bench import DAY_S, LEAVE_WITHIN_S, SensedPark
 from tests.unit.parking_agent.lost_tickets import DAY_PRICE, accept, buy, call
 
-pytestmark = pytest.mark.heavy
-
 
 def price(park: SensedPark) -> int | str:
     """Return the price of a lost ticket, or the refusal."""

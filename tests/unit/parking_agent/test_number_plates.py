@@ -23,8 +23,6 @@ from tests.support.parking.loop_gate import LOOP_GATE
 from tests.support.parking.park_bench import DAY_S
 from tests.support.town.shops import HOUR_PRICE, car_park
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.fixture
 async def park() -> AsyncIterator[CameraPark]:
@@ -243,6 +241,7 @@ async def test_staff_need_not_name_the_car_that_the_camera_sees(park: CameraPark
     assert park.stays == [anna.dialogue]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", [*range(12), 20, 73, 85, 336, 380])
 async def test_all_get_out_whoever_has_paid_for_whom(seed: int) -> None:
     """Stays are mixed up, and plates misread. In the end, staff know of each stay that goes on."""

@@ -23,8 +23,6 @@ from tangleway.runtime import DriverSilentError, ManualClock, MemoryJournal, set
 from tests.support.dialogues.memories import call_of, memory_of
 from tests.support.town.shops import gate
 
-pytestmark = pytest.mark.heavy
-
 NOBODY = 1_000
 """Number of some account on this machine."""
 

@@ -12,8 +12,6 @@ from tests.support.dialogues.memories import agreed, memory_of
 from tests.support.parking.park_bench import SPEED, Park, SensedPark
 from tests.support.town.shops import HOUR_PRICE
 
-pytestmark = pytest.mark.heavy
-
 HOUR_S = 3_600
 
 

@@ -22,8 +22,6 @@ from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.parking.park_bench import NEEDS, SPEED, Park
 from tests.support.town.shops import HOUR_PRICE, tariff
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.fixture
 async def park() -> Park:

@@ -44,8 +44,6 @@ from tests.support.ledger.signing import signed
 from tests.support.town.shops import TOLL, gate as gate_settings, tariff
 from tests.support.town.town import key_of
 
-pytestmark = pytest.mark.heavy
-
 ADA, BOB = b"a" * 16, b"b" * 16
 
 MOVES: dict[str, Callable[[TollGate], TollCrossing]] = {

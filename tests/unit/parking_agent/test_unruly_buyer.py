@@ -17,8 +17,6 @@ from tests.support.dialogues.memories import memory_of
 from tests.support.parking.park_bench import DAY_S, SPEED, SensedPark, books_a_minute
 from tests.support.town.shops import HOUR_PRICE, tariff
 
-pytestmark = pytest.mark.heavy
-
 PASS_S = 150
 """Shorter than usual, because the exit's sensor is polled while a pass lasts. [real s]"""
 
@@ -105,6 +103,7 @@ class UnrulyBuyer:
         self.paid += memory.paid
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(20))
 async def test_no_order_of_requests_makes_time_free(park: SensedPark, seed: int) -> None:
     buyer = UnrulyBuyer(park, await park.enter(), random.Random(seed))
@@ -142,6 +141,7 @@ class UnrulyExit:
             self._faults.undo()
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(8))
 async def test_a_faulty_exit_makes_no_later_time_free(park: SensedPark, seed: int) -> None:
     chance = random.Random(seed)

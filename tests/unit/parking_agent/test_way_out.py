@@ -36,8 +36,6 @@ from tests.support.parking.park_bench import (
 )
 from tests.support.town.shops import HOUR_PRICE
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.fixture
 async def park() -> SensedPark:
@@ -598,6 +596,7 @@ async def test_a_slow_payer_at_the_exit_lowers_no_debt(park: SensedPark) -> None
     assert park.trade.cars[0].excused_us == 0
 
 
+@pytest.mark.heavy
 async def test_short_agreements_do_not_renew_a_pass_for_nothing(park: SensedPark) -> None:
     """Shortly before each pass expires, the car books a minute and asks to leave at once."""
     terms = await park.enter()

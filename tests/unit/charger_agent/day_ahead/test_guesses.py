@@ -64,6 +64,7 @@ def by_domain(areas):
     return f"<Document>{''.join(series(*each) for each in areas.items())}</Document>"
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("layout", [by_key, by_key_and_day, by_object, by_column, by_domain])
 def test_several_areas_are_an_alert_until_one_is_chosen(layout):
     assert "'ee' counts: set prices_series to one of ee, fi, lt" in read(layout(AREAS)).warning

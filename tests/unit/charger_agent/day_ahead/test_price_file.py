@@ -7,6 +7,7 @@ from concurrent.futures import wait
 from pathlib import Path
 
 import openpyxl
+import pytest
 import structlog
 
 from charger_agent.day_ahead.price_file import PriceFile
@@ -47,6 +48,7 @@ async def test_a_file_of_western_windows_is_read_and_each_damage_told(tmp_path: 
     assert [each["event"] for each in reported] == ["cannot read the energy prices"] * 2
 
 
+@pytest.mark.heavy
 async def test_a_workbook_is_read_beside_the_sales(tmp_path: Path) -> None:
     """The prices known before hold until the new ones are read."""
     book = openpyxl.Workbook()

@@ -128,6 +128,7 @@ def test_what_flowed_before_a_pause_is_shown_behind_it() -> None:
     assert shown.take(raw_wh, at_s=at_s + 1) == pytest.approx(raw_wh - 5_000, abs=2)
 
 
+@pytest.mark.heavy
 @given(st.lists(st.tuples(st.floats(0, 200), st.floats(0.1, 60)), max_size=30))
 def test_it_never_falls_nor_outruns(steps: list[tuple[int, float]]) -> None:
     """Whatever a meter does, what is shown is possible and never more than the meter shows."""

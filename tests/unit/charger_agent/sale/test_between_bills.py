@@ -7,8 +7,6 @@ from charger_agent.sale.between_bills import SAVE_S, STOPS_WITHIN_S, UNPLUG_S
 from charger_agent.settings import SunSettings
 from tests.unit.charger_agent.outlet_bench import Bench, billed_wh
 
-pytestmark = pytest.mark.heavy
-
 
 async def charge_and_stop_late(bench: Bench, *, late_s: int) -> None:
     """Charge 1,000 Wh, at a device that goes on for a while after the bill."""

@@ -25,8 +25,6 @@ from tests.support.dialogues.memories import agreed, call_of, counter, memory_of
 from tests.support.town.shops import tariff
 from tests.unit.charger_agent.site_bench import NEEDS, SPEED, TWO, Site
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.fixture
 async def site() -> Site:
@@ -227,6 +225,7 @@ async def test_a_pause_counts_nothing(site: Site) -> None:
     assert used.energy_wh == pytest.approx(22_000 / 60, rel=0.02)
 
 
+@pytest.mark.heavy
 async def test_who_is_put_off_to_cheaper_hours_pays_no_time(site: Site) -> None:
     """The site gains by it, so the hours before cost nothing."""
     terms = await site.charge()

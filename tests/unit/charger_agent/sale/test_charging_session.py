@@ -40,8 +40,6 @@ from tangleway.runtime import DeliveryOverError, DevicePorts, ManualClock, drive
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.town.shops import charger
 
-pytestmark = pytest.mark.heavy
-
 
 def test_seconds_are_served_or_idle() -> None:
     """What the car does while they pass decides."""
@@ -152,6 +150,7 @@ def test_nothing_is_concluded_from_a_silence_before_a_pause() -> None:
     assert meter.energy_wh == 56
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("power_w", [1_400, 7_000, 11_000, 22_000])
 @pytest.mark.parametrize(
     "habit",

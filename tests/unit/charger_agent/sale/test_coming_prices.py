@@ -16,8 +16,6 @@ from tangleway.runtime import DevicePorts, ManualClock
 from tangleway.settings import settings_warnings
 from tests.support.town.shops import charger
 
-pytestmark = pytest.mark.heavy
-
 HOUR_US = 3_600 * 10**6
 NIGHT = {"follows_clock": True, "hours": (HourPrice(from_hour=22, until_hour=6, percent=50),)}
 

@@ -14,8 +14,6 @@ from tangleway.negotiation import DialogueState, ElementKind, StopReason
 from tangleway.runtime import DeliveryOverError
 from tests.unit.charger_agent.outlet_bench import POWER_W, Bench, billed_wh
 
-pytestmark = pytest.mark.heavy
-
 IN_TIME_S = int(PLUG_IN_TIMEOUT_S) - 1
 
 

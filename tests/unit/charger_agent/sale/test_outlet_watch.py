@@ -29,8 +29,6 @@ from tests.support.patience import beside
 from tests.support.town.shops import charger
 from tests.unit.charger_agent.sale.slow_wallbox import Wallbox
 
-pytestmark = pytest.mark.heavy
-
 NEEDS = Needs(energy_wh=10_000, power_w_max=22_000)
 
 
@@ -131,6 +129,7 @@ async def test_a_fault_in_a_session_takes_the_outlet_out_of_service(site: Site) 
     assert isinstance(site.offer(), Terms)
 
 
+@pytest.mark.heavy
 async def test_a_charger_that_gives_nothing_is_not_sold_again_and_again(
     site: Site, log: list[Any]
 ) -> None:
@@ -160,6 +159,7 @@ async def test_a_charger_that_gives_nothing_is_not_sold_again_and_again(
     assert isinstance(site.offer(), Terms)
 
 
+@pytest.mark.heavy
 async def test_an_outlet_that_has_stopped_giving_power_is_tested_again_with_the_same_cable(
     site: Site,
 ) -> None:
@@ -261,6 +261,7 @@ async def test_devices_are_reached_side_by_side(outlets: int) -> None:
     assert await site.lasts(site.trade.open()) == pytest.approx(0.2, abs=0.06)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("outlets", [8, 250])
 async def test_a_reading_waits_for_its_own_device_alone(outlets: int) -> None:
     """Status, meter and limit of its own are three answers, however many cars come and go."""
@@ -380,6 +381,7 @@ async def test_the_doctor_says_it(driver: str, name: str, verdict: CheckVerdict,
     assert (found.has_warned, found.has_failed) == (driver == "Obedient", False)
 
 
+@pytest.mark.heavy
 async def test_a_site_sells_although_its_saved_suspicions_are_damaged(log):
     await (journal := MemoryJournal()).note(CABLES_NOTE, b'{"000": {"overl')
     site = Site(journal=journal)

@@ -26,8 +26,6 @@ from tests.support.town.shops import charger
 from tests.support.town.town import key_of
 from tests.unit.charger_agent.sale.slow_wallbox import Wallbox
 
-pytestmark = pytest.mark.heavy
-
 NOT_PLUGGED_IN = "your car is not plugged in: plug it in, and name the outlet"
 """What a buyer hears whose car is not there."""
 

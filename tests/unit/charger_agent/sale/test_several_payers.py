@@ -16,8 +16,6 @@ from tangleway.runtime.places.access import ACCOUNTS_MAX
 from tests.support.town.town import key_of
 from tests.unit.charger_agent.outlet_bench import Bench, billed_wh
 
-pytestmark = pytest.mark.heavy
-
 ANNA = key_of("anna").public_key
 
 

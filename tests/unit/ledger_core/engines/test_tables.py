@@ -47,6 +47,7 @@ def test_accounts_keep_their_rows() -> None:
     assert accounts.find_one(key(10_000)) == -1
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("together", [1, 7, 300])
 def test_accounts_are_moved_in_small_parts(together: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """However many accounts there are, opening a few never moves more than a few hundred."""

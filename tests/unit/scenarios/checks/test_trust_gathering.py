@@ -64,6 +64,7 @@ def flip(data: Path, position: int) -> None:
         file.execute("UPDATE batch SET records = ? WHERE first = ?", (bytes(content), first))
 
 
+@pytest.mark.heavy
 async def test_sound_store(store: Path) -> None:
     """A store that is right has its root at the final size, and passes the audit."""
     books = audit_store("node", store, policy=POLICY, size=SIZE)

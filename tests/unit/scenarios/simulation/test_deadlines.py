@@ -140,6 +140,7 @@ def test_a_car_that_still_waits_when_the_node_is_back_is_reported(
     assert not is_met(DRIVE, events)
 
 
+@pytest.mark.heavy
 def test_a_car_that_lets_a_charge_wait_for_the_node_is_reported(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -148,6 +149,7 @@ def test_a_car_that_lets_a_charge_wait_for_the_node_is_reported(
     assert not is_met(CHARGE, restart_charging_car)
 
 
+@pytest.mark.heavy
 def test_a_restarted_car_reopens_its_charge_without_the_node() -> None:
     """It skips the comparison of its journal."""
     assert is_met(CHARGE, restart_charging_car)
@@ -159,6 +161,7 @@ async def restart_charging_car(world: World) -> None:
     await restart_without_node(world, "anna")
 
 
+@pytest.mark.heavy
 def test_a_site_with_a_wrong_clock_may_wait_for_the_ledgers_time() -> None:
     """By its own clock, the hold has ended."""
 
@@ -171,6 +174,7 @@ def test_a_site_with_a_wrong_clock_may_wait_for_the_ledgers_time() -> None:
     assert is_met(CHARGE, events)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("is_faulty", [False, True])
 @pytest.mark.parametrize(("first_s", "then_s"), [(50, 50), (0, 3_600), (0, -3_600), (-50, 0)])
 def test_deadlines_follow_the_sessions_time(first_s: int, then_s: int, is_faulty: bool) -> None:

@@ -2,6 +2,7 @@
 
 import math
 
+import pytest
 from hypothesis import given, strategies as st
 
 from tangleway.capacity import CapacityInterval, OperatorLimitState, OperatorRules, OperatorState
@@ -56,6 +57,7 @@ def test_a_limit_without_duration_does_not_expire() -> None:
         assert word.state is state
 
 
+@pytest.mark.heavy
 @given(
     st.lists(
         st.tuples(

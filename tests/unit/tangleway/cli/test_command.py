@@ -103,6 +103,7 @@ def listed(group: Any) -> Iterator[LazyVerb]:
             yield from listed(verb)
 
 
+@pytest.mark.heavy
 def test_each_verb_is_listed_as_its_help_begins() -> None:
     """The sentence in the list is the first one of the verb's own help."""
     found = list(listed(get_command(command.app)))

@@ -115,6 +115,7 @@ async def test_moving() -> None:
             assert table(pilot).table.place == place, key
 
 
+@pytest.mark.heavy
 async def test_a_click_sorts_and_chooses() -> None:
     """A head sorts, again the other way round; a row is chosen."""
     app = app_of(city(), start="agents")
@@ -137,6 +138,7 @@ async def test_holding_still() -> None:
         assert not app.viewer.is_paused
 
 
+@pytest.mark.heavy
 async def test_a_key_clears_evidence() -> None:
     take(model := city(), alarm(2))
     app = app_of(model, start="log")
@@ -146,6 +148,7 @@ async def test_a_key_clears_evidence() -> None:
         assert model.alerts.open == []
 
 
+@pytest.mark.heavy
 async def test_copying_an_id() -> None:
     """The whole name of what is chosen is copied."""
     app = app_of(city(), start="agents")
@@ -171,6 +174,7 @@ def test_the_help_names_what_is_there() -> None:
     assert f"{len(PANES) + 1} " not in screens
 
 
+@pytest.mark.heavy
 async def test_tab_goes_to_the_other_table() -> None:
     """The keyboard reaches alerts as well as the log."""
     take(model := city(), alarm(2))

@@ -64,6 +64,7 @@ async def test_the_real_viewer_takes_over() -> None:
         assert "Rush hour" in picture(app)
 
 
+@pytest.mark.heavy
 async def test_there_may_be_nothing_to_listen_to() -> None:
     """The error of the real viewer ends the dashboard, and is kept for whoever shows it."""
 

@@ -192,6 +192,7 @@ async def test_nothing_old_comes_back() -> None:
         assert "ledger /" not in picture(app)
 
 
+@pytest.mark.heavy
 async def test_turning_to_another_part() -> None:
     """Right and left go round the parts of a page."""
     app = DashboardApp(StillViewer(city()), start="sessions")
@@ -224,6 +225,7 @@ async def test_looking_through_messages() -> None:
         assert table.table.wanted == "ann"
 
 
+@pytest.mark.heavy
 async def test_a_page_is_written_as_its_lines() -> None:
     """What has no rows is a text."""
     app = DashboardApp(StillViewer(city()))

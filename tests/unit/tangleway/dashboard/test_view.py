@@ -150,6 +150,7 @@ async def test_winding(viewer: ReplayViewer) -> None:
         assert viewer.shown.now_us == at(59)
 
 
+@pytest.mark.heavy
 async def test_what_is_live_can_not_be_wound() -> None:
     """It is said that this is no recording."""
     app = DashboardApp(StillViewer(model_of()))

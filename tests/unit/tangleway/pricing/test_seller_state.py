@@ -4,6 +4,7 @@ import datetime as dt
 from collections import Counter, defaultdict, deque
 
 import msgspec
+import pytest
 from hypothesis import given, settings, strategies as st
 
 from tangleway.pricing.seller_state import as_text, pack, unpack
@@ -37,6 +38,7 @@ def test_sets_survive_whatever_their_order():
     assert as_text({0, 8}) == as_text({8} | {0})
 
 
+@pytest.mark.heavy
 @settings(max_examples=40, derandomize=True)
 @given(st.recursive(SCALARS, containers, max_leaves=6))
 def test_values_survive_the_journal(value):

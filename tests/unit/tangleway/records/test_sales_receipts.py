@@ -62,6 +62,7 @@ def test_a_kiosks_old_debt_is_not_the_visitors():
     assert receipt.total == sold().paid - 200_000
 
 
+@pytest.mark.heavy
 @given(st.integers(0, 100), st.integers(0, 100), st.sampled_from([EURO, TOKENS]))
 def test_lines_and_taxes_add_up(paid_percent, refunded_percent, currency):
     paid = sold().paid * paid_percent // 100

@@ -23,6 +23,7 @@ def changed(value: SignedValue, **fields: str) -> SignedValue:
     )
 
 
+@pytest.mark.heavy
 def test_a_genuine_value_is_recognised() -> None:
     """The key belongs to the signature, and the signature to the words."""
     genuine = genuine_value()

@@ -67,6 +67,7 @@ def test_what_drivers_pay_is_never_made_up(price: float | None, currency: str) -
     assert words in replay_page(street)
 
 
+@pytest.mark.heavy
 def test_rows_that_are_left_out_are_told_on_top() -> None:
     """Where they are many."""
     street = played()

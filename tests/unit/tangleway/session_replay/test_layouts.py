@@ -163,6 +163,7 @@ def test_a_file_keeps_max_kw_however_it_is_saved(replay, text):
     assert cells(replay(text), "arrival_h", "departure_h", "kwh", "max_kw") == [(8, 17, 11, 3.7)]
 
 
+@pytest.mark.heavy
 def test_swapped_days_and_months_are_noticed(replay):
     rows = [f"2018-0{day}-05 23:00,2018-0{day + 1}-05 07:00,{9 - day}" for day in (1, 3, 5)]
     with pytest.warns(UserWarning, match="3 sessions last a month.*day and month were swapped"):

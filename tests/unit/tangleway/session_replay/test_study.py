@@ -193,6 +193,7 @@ def test_a_mistake_is_named(rows, more, message):
         tw.replay(rows, **more)
 
 
+@pytest.mark.heavy
 @pytest.mark.filterwarnings("ignore::UserWarning")
 def test_any_value_gives_a_result_or_an_input_error():
     values = [None, "", "x", "-", -1, 0, 9.5, 10**400, np.nan, np.inf, [], [None], {"a": 1}, b"1"]

@@ -41,6 +41,7 @@ def least_cost(street: PlayedPast) -> float:
     return float(found.fun)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(3))
 def test_what_each_way_keeps(seed: int) -> None:
     """Limits hold to the watt, no energy is lost, and who books pays close to the least."""
@@ -70,6 +71,7 @@ def test_who_shares_nothing_is_summed_up() -> None:
         assert one.cost == pytest.approx(other.cost, rel=1e-4)
 
 
+@pytest.mark.heavy
 def test_homes_and_firms_come_first() -> None:
     """Cars share what is left, and what all use together stays below the limit."""
     past, prices = street(3)

@@ -51,6 +51,7 @@ def test_a_name_is_one_word_on_one_line(name: str) -> None:
         msgspec.convert(name, Name)
 
 
+@pytest.mark.heavy
 def test_no_pattern_lets_a_line_break_in() -> None:
     """A dollar sign also matches before one at the end of a text."""
     loose = re.compile(r"""pattern=r?"[^"]*\$\"""")

@@ -255,6 +255,7 @@ def test_prices_without_cents(cell: str) -> None:
     assert read_sessions(text).sessions[0].paid == 12
 
 
+@pytest.mark.heavy
 def test_a_column_that_is_seldom_filled() -> None:
     """Only some drivers pay, and only later ones."""
     free = [f"2018-12-21 10:20,2018-12-21 18:26,{at / 10 + 1},NA\n" for at in range(400)]
@@ -275,6 +276,7 @@ def workbook(*sheets: list[list]) -> bytes:
     return content.getvalue()
 
 
+@pytest.mark.heavy
 def test_workbook() -> None:
     """The largest sheet counts; its cells have types, so nothing can be two things."""
     rows = [
@@ -289,6 +291,7 @@ def test_workbook() -> None:
     assert [each.paid for each in read_sessions(text).sessions] == [12.4, None]
 
 
+@pytest.mark.heavy
 def test_workbook_with_days_and_lengths() -> None:
     """Each in a cell of its own type."""
     rows = [
@@ -299,6 +302,7 @@ def test_workbook_with_days_and_lengths() -> None:
     assert reported(table_text(workbook(rows), name="sessions.xlsx")) == [FIRST, SECOND]
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("content", [b"PK\x03\x04 and more", workbook([["Start"]])[:400]])
 def test_what_is_no_workbook_is_refused(content: bytes) -> None:
     """A packed folder, or half of a workbook."""
@@ -455,6 +459,7 @@ def test_clocks_that_a_standard_or_a_name_tells() -> None:
         assert (found.is_zoned, found.zone) == (is_zoned, zone)
 
 
+@pytest.mark.heavy
 def test_a_sheet_for_each_month() -> None:
     """Sheets that hold the same are read together, and it is said which are left out."""
     names = ["Beginn", "Ende", "Energie (kWh)"]

@@ -56,6 +56,7 @@ def test_round_trip(prefix: str, data: bytes) -> None:
         assert (read, from_symbols(symbols)) == (prefix, data)
 
 
+@pytest.mark.heavy
 @given(st.binary(min_size=32, max_size=32), st.data())
 def test_slips_are_noticed(data: bytes, chance: st.DataObject) -> None:
     """Up to four other characters, or a neighbour's place taken, never pass."""

@@ -73,6 +73,7 @@ def test_unknown_words_are_told_by_number(number: int) -> None:
     assert_no_word_shows(caught.value, "sekret")
 
 
+@pytest.mark.heavy
 @given(st.integers(0, 23), st.sampled_from(["legal", "zoo", "winner", "abandon", "title", "thank"]))
 def test_exchanged_words_are_noticed(place: int, other: str) -> None:
     """A word in the place of another gives a checksum error, or happens to be a wallet as well."""

@@ -31,6 +31,7 @@ def test_a_gate_is_known_with_or_without_its_key(car):
     assert [*met] == [True, True, False, False]
 
 
+@pytest.mark.heavy
 def test_a_car_keeps_no_step_that_is_over(car):
     async def step():
         return {"a result"}

@@ -8,8 +8,6 @@ from tests.support.dialogues.bought import bought
 from tests.support.town.home_car import CarData
 from vehicle_agent.real.requested_energy import CHARGE_AGE_S, RequestedEnergy
 
-pytestmark = pytest.mark.heavy
-
 
 class Battery:
     """A battery of 50 kWh that shall have 80 %."""

@@ -36,6 +36,7 @@ class Watch:
         return sorted(self.model.alerts.present)
 
 
+@pytest.mark.heavy
 def test_a_seller_is_missed_across_restarts_until_it_is_forgotten(tmp_path):
     assert Watch(tmp_path, "a", "b", "c", "d").alerts() == []
     watch = Watch(tmp_path, "d")

@@ -14,8 +14,6 @@ from tests.support.node.street import ANN, BEN, CLEO, NODE_PAIR, id_of, pay, sig
 from tests.support.node.street_server import serving
 from tests.support.patience import PATIENCE_S
 
-pytestmark = pytest.mark.heavy
-
 TOLL = pay(ANN, BEN, amount=250)
 
 

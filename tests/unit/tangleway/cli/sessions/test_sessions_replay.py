@@ -116,6 +116,7 @@ def test_loads_are_called_estimates(files: Path, capsys: pytest.CaptureFixture[s
         assert "what happened" not in text
 
 
+@pytest.mark.heavy
 def test_a_large_loss_is_shown_instead_of_a_saving(files, capsys):
     assert replay(files) == 0
     for text in (" ".join(capsys.readouterr().out.split()), (files / "page.html").read_text()):

@@ -1,5 +1,7 @@
 """Sessions, as both sides tell of them: the ladder of offers, vouchers, ends."""
 
+import pytest
+
 from tangleway.dashboard.drawing.words import price_cell
 from tangleway.dashboard.model import Model, ShownSession, purchase_step_words, stage, take
 from tangleway.dashboard.model.purchase_steps import price_words
@@ -92,6 +94,7 @@ def test_a_long_ladder_forgets_slices_first() -> None:
     assert one.vouchers[-1].number == MOVES_KEPT + 29
 
 
+@pytest.mark.heavy
 def test_the_oldest_end_makes_room() -> None:
     """Sessions are bounded; those under way stay, and what is gone is counted."""
     model = model_of(session(0, "delivering"))

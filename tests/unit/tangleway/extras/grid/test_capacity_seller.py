@@ -10,8 +10,6 @@ from tangleway.runtime import ManualClock
 from tests.support.dialogues.memories import memory_of
 from tests.unit.tangleway.extras.grid.feeder_settings import WHOLE
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.mark.parametrize(
     ("counted_on_w", "is_sold"), [(msgspec.UNSET, True), (10_000, True), (20_000, False)]

@@ -1,5 +1,6 @@
 """A feeder's capacity: it is there once, and those who come late find some."""
 
+import pytest
 from hypothesis import given, strategies as st
 
 from tangleway.extras.grid import Feeder
@@ -37,6 +38,7 @@ REQUESTS = st.lists(
 """Who wants how much from when on, interruptible or not, and which booking is given back then."""
 
 
+@pytest.mark.heavy
 @given(charge_requests=REQUESTS, limit_w=st.integers(0, LIMIT_W))
 def test_capacity_is_sold_once(charge_requests, limit_w: int) -> None:
     """Whatever is booked and given back, all of it was there; a lower limit is shared."""

@@ -27,8 +27,6 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
-pytestmark = pytest.mark.heavy
-
 SECRET = b"s" * 32
 
 
@@ -41,6 +39,7 @@ async def new_card(cards, amount, **details):
     return await cards.named(await cards.issue(amount, **details))
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("seed", range(5))
 async def test_the_sum_holds_after_each_step(journal, seed):
     """Also across restarts; and it says what visitors have paid in and not got back."""

@@ -17,8 +17,6 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import GRANT, LEDGER, STEP_S, Town
 
-pytestmark = pytest.mark.heavy
-
 
 async def test_a_restart_uses_up_no_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
@@ -84,6 +82,7 @@ async def test_a_charge_over_midnight_leaves_the_next_nights_limit(
         assert await ids.payer_of(TAP.token) == (card, 2_000)
 
 
+@pytest.mark.heavy
 async def test_a_restart_before_the_first_energy_uses_up_no_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -122,6 +121,7 @@ async def test_a_charge_counts_for_the_day_on_which_it_began(town: Town) -> None
         assert await ids.payer_of("id") == ("card", 1_000)
 
 
+@pytest.mark.heavy
 async def test_a_dead_site_uses_up_no_daily_limit(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -12,9 +12,8 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.town import Town
 
-pytestmark = pytest.mark.heavy
 
-
+@pytest.mark.heavy
 @pytest.mark.parametrize("is_known", [False, True])
 async def test_a_visitor_reads_the_balance_and_the_price(
     town: Town, tmp_path: Path, *, is_known: bool

@@ -25,8 +25,6 @@ from tests.support.kiosk.visitor_phone import phone_of
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town
 
-pytestmark = pytest.mark.heavy
-
 
 async def test_a_visitor_who_signed_for_a_stay_pays_exactly_that(town: Town) -> None:
     """The exit has opened for the signature; then the kiosk was killed."""
@@ -50,6 +48,7 @@ async def test_a_visitor_who_signed_for_a_stay_pays_exactly_that(town: Town) -> 
             assert sale.stay == ""
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("killed_after", [0, 2, 4, 50, None])
 async def test_a_promise_is_kept_when_the_ledger_is_back(
     town: Town, tmp_path: Path, killed_after: int | None
@@ -99,6 +98,7 @@ async def test_a_promise_is_kept_when_the_ledger_is_back(
             assert await at.kiosk.parked_by(card) is None
 
 
+@pytest.mark.heavy
 async def test_a_promise_is_kept_although_nobody_heard_the_answer(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -122,6 +122,7 @@ async def test_a_promise_is_kept_although_nobody_heard_the_answer(
             assert town.balance("square") - earned == GRANT - await at.cards.balance(card)
 
 
+@pytest.mark.heavy
 async def test_a_car_park_that_refuses_a_promised_payment_locks_no_card(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -164,6 +165,7 @@ async def test_a_car_park_that_refuses_a_promised_payment_locks_no_card(
             assert not await debts.open(DebtKind.PROMISE)
 
 
+@pytest.mark.heavy
 async def test_an_outage_between_two_refusals_ends_no_promise(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -186,6 +188,7 @@ async def test_an_outage_between_two_refusals_ends_no_promise(
                 assert (await ended(at, "leaving")).paid > 0
 
 
+@pytest.mark.heavy
 async def test_a_promise_is_kept_although_the_exit_was_broken(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -207,6 +210,7 @@ async def test_a_promise_is_kept_although_the_exit_was_broken(
             assert shop.trade.status["promised"] == 0
 
 
+@pytest.mark.heavy
 async def test_an_exit_opens_once_more_without_the_ledger(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -234,6 +238,7 @@ async def test_an_exit_opens_once_more_without_the_ledger(
             assert (await ended(at, "leaving")).paid > 0
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("is_back", [True, False])
 async def test_a_promise_from_the_bay_keeps_no_car_inside(town: Town, is_back: bool) -> None:
     """The car comes to the exit too late: its stay has gone on, with the ledger or without it."""

@@ -14,8 +14,6 @@ from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import ENERGY_PRICE, car_park, charger, open_shop, tariff
 from tests.support.town.town import GRANT, Town, key_of
 
-pytestmark = pytest.mark.heavy
-
 
 @pytest.mark.parametrize("is_killed", [False, True])
 async def test_a_refund_reaches_the_visitors_card_once(
@@ -104,6 +102,7 @@ async def test_a_service_without_refunds_leaves_them_to_the_operator(
         assert len([each for each in lines if "pay this refund" in each["event"]]) == 1
 
 
+@pytest.mark.heavy
 async def test_a_refund_that_fails_delays_no_other(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -181,6 +180,7 @@ async def test_a_sites_refund_of_an_unearned_fee_reaches_the_card_once(
         assert 0 < GRANT - await at.cards.balance(card) == town.balance("mill") < 900
 
 
+@pytest.mark.heavy
 async def test_an_unexpected_error_ends_no_refunds(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:

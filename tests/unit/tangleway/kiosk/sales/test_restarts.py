@@ -1,12 +1,8 @@
 """A charge goes on while the kiosk restarts, and its driver can do all that was possible before."""
 
-import pytest
-
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import charger, open_shop
 from tests.support.town.town import Town
-
-pytestmark = pytest.mark.heavy
 
 
 async def test_a_form_that_is_sent_again_shows_the_charge() -> None:

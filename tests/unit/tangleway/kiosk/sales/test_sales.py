@@ -1,12 +1,8 @@
 """Sales are found by their secret number alone."""
 
-import pytest
-
 from tests.support.kiosk.town_kiosk import town_kiosk
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import Town
-
-pytestmark = pytest.mark.heavy
 
 
 async def test_a_part_of_a_number_finds_no_sale(town: Town) -> None:

@@ -2,6 +2,8 @@
 
 import hashlib
 
+import pytest
+
 from tangleway.lab.fakes.meter_signature import (
     BASE,
     KEY_HEAD,
@@ -44,6 +46,7 @@ def test_the_curve_is_the_published_one() -> None:
     assert _add_points(BASE, (BASE[0], P - BASE[1])) is None
 
 
+@pytest.mark.heavy
 def test_a_signature_holds_for_its_message_alone() -> None:
     """Another message, or another meter's key, does not fit."""
     meter, other = MeterKey("CP1"), MeterKey("CP2")

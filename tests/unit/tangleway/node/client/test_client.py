@@ -177,6 +177,7 @@ async def test_a_hold_from_its_opening_to_its_end(tmp_path: Path) -> None:
     assert after == HoldStatus(hold=hold, open=False, closed_by=id_of(ending))
 
 
+@pytest.mark.heavy
 async def test_requests_run_side_by_side(tmp_path: Path) -> None:
     """Many at once share one connection, and each gets its own answer."""
     async with serving(tmp_path) as served, served.client() as client:
@@ -224,6 +225,7 @@ async def test_a_node_that_keeps_silent_is_named() -> None:
     assert asked == [AskInfo(request=1)] * 2, "it was asked again"
 
 
+@pytest.mark.heavy
 async def test_the_client_comes_back_behind_a_restart(tmp_path: Path) -> None:
     """A request that began while the node was away is answered when it is back."""
     async with serving(tmp_path) as served:
@@ -467,6 +469,7 @@ async def test_a_quorum_has_to_be_shown(tmp_path: Path, signer: KeyPair) -> None
                 await client.account(ANN.public_key)
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("asks", ["submit", "account", "receipt"])
 async def test_what_a_disk_took_with_it_is_handed_in_again(tmp_path: Path, asks: str) -> None:
     """The same bytes, payloads included; and no number is given twice."""
@@ -497,6 +500,7 @@ async def test_what_a_disk_took_with_it_is_handed_in_again(tmp_path: Path, asks:
     assert found.payload == payload
 
 
+@pytest.mark.heavy
 async def test_a_node_that_still_has_it_is_paid(tmp_path: Path) -> None:
     """One look is enough for each connection."""
     async with serving(tmp_path) as served, served.client() as client:
@@ -508,6 +512,7 @@ async def test_a_node_that_still_has_it_is_paid(tmp_path: Path) -> None:
             assert answer.verdict is Verdict.ACCEPTED
 
 
+@pytest.mark.heavy
 async def test_a_lost_record_that_the_next_operator_refuses_is_given_up(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

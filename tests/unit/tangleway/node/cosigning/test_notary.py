@@ -91,6 +91,7 @@ async def test_it_signs_when_there_is_news_and_else_by_heartbeat(tmp_path: Path)
         assert sign(bench.notary).size == 2
 
 
+@pytest.mark.heavy
 async def test_an_old_copy_is_told_by_its_own_signature(tmp_path: Path) -> None:
     """Who has signed more records than it has must not go on; nobody else can say so."""
     async with open_notary(tmp_path / "copy") as copy, open_notary(tmp_path / "whole") as whole:

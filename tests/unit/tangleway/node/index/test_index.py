@@ -227,6 +227,7 @@ def test_a_changed_page_is_damage(tmp_path: Path, change: str) -> None:
         list(index.candidates(IndexKind.ID, ids[0].tobytes()))
 
 
+@pytest.mark.heavy
 def test_a_missing_run_is_damage(tmp_path: Path) -> None:
     """Runs that do not follow each other are recognised at the start."""
     records, ids = made_up(3 * RUN_RECORDS)

@@ -115,6 +115,7 @@ async def test_history_is_in_order_and_by_pages(shelves: Shelves) -> None:
     assert history(BEN.public_key[:8] + bytes(24), -1, 100) == []
 
 
+@pytest.mark.heavy
 async def test_history_is_read_from_its_end(shelves: Shelves) -> None:
     """The last transactions before a place, in order, from runs and from what waits for one."""
     count = 2 * RUN_RECORDS + 5

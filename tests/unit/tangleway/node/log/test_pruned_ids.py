@@ -29,6 +29,7 @@ def filled(folder: Path, ids: Bytes, *, sizes: list[int]) -> PrunedIds:
     return known
 
 
+@pytest.mark.heavy
 def test_ids_are_found_after_a_restart(tmp_path: Path) -> None:
     """However many there were in each step; there are few files."""
     chance = random.Random(1)
@@ -78,6 +79,7 @@ def test_a_damaged_file_ends_no_node(tmp_path: Path, damage: str) -> None:
     assert (known.base.size, known.count) == (60, 10)
 
 
+@pytest.mark.heavy
 def test_large_steps_make_several_files(tmp_path: Path) -> None:
     """Each is written in milliseconds, and never joined to one that is larger."""
     ids = some_ids(PART_MAX + 5)

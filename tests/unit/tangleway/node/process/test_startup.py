@@ -17,6 +17,7 @@ def let_look_again() -> Iterator[None]:
     gc.unfreeze()
 
 
+@pytest.mark.heavy
 def test_what_there_is_is_set_aside_and_what_comes_is_looked_at() -> None:
     """Objects from before count as permanent, new circles are found."""
     freeze_objects()

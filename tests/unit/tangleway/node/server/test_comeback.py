@@ -44,6 +44,7 @@ def voucher() -> Records:
     )
 
 
+@pytest.mark.heavy
 async def test_a_voucher_outlives_an_outage_that_outlives_its_hold(tmp_path: Path) -> None:
     """Its payer waits outside until the seller had its turn, and then gets what is left."""
     clock = HandClock()
@@ -64,6 +65,7 @@ async def test_a_voucher_outlives_an_outage_that_outlives_its_hold(tmp_path: Pat
         assert (await submit(node, [later])).verdicts == [Verdict.ACCEPTED]
 
 
+@pytest.mark.heavy
 async def test_sellers_have_their_time_once_they_get_answers(tmp_path: Path) -> None:
     """While validators are asked, clients hear nothing: that is no part of the sellers' seconds."""
     clock, is_latest = HandClock(), False
@@ -309,6 +311,7 @@ async def test_random_outages_cost_no_seller_anything(tmp_path: Path) -> None:
             assert answers == [[Verdict.ACCEPTED]] * 12, f"seed {seed}"
 
 
+@pytest.mark.heavy
 async def test_payloads_that_wait_take_no_more_than_their_room(tmp_path: Path) -> None:
     """Too large ones are refused at once, and others count by their size."""
     async with running(tmp_path, may_serve=lambda: False) as node:

@@ -1,5 +1,7 @@
 """With validators, the node offers only final records as parents."""
 
+import pytest
+
 from ledger_core import Note, Policy, Verdict, cosign, log_key, parse_records, validator_key
 from tangleway.node.protocol import AskCheckpoint, AskTips, Cosign, encode
 from tests.support.node.street import (
@@ -47,6 +49,7 @@ async def test_payments_name_final_records_without_a_quorum_and_after_a_restart(
         assert set(tips(node)) == final
 
 
+@pytest.mark.heavy
 async def test_the_graph_stays_a_tangle(tmp_path):
     """Earlier records get children, instead of all naming the same few."""
     ids, named = [], set()

@@ -126,6 +126,7 @@ async def test_answers_wait_for_the_turn(tmp_path: Path) -> None:
         assert (info.size, node.has_records) == (1, True)
 
 
+@pytest.mark.heavy
 async def test_a_submission_over_several_batches_is_answered_once(tmp_path: Path) -> None:
     """All verdicts come together, in the order of the records."""
     count = 2 * QUANTUM + 3
@@ -153,6 +154,7 @@ async def test_later_records_of_a_submission_stand_on_earlier_ones(tmp_path: Pat
     assert answer.verdicts == [Verdict.ACCEPTED] * 3
 
 
+@pytest.mark.heavy
 async def test_a_flood_of_one_issuer_leaves_the_next_turn_to_another(tmp_path: Path) -> None:
     """Whoever has thousands waiting, another's record is judged in the very next batch."""
     async with running(tmp_path) as node:

@@ -153,6 +153,7 @@ async def test_who_has_gone_gets_nothing() -> None:
         assert len(box) == 0
 
 
+@pytest.mark.heavy
 async def test_it_judges_what_it_is_given(tmp_path: Path) -> None:
     """Records go in, verdicts and positions come out, and are there behind a restart."""
     async with serving(tmp_path) as served, served.client() as client:
@@ -162,6 +163,7 @@ async def test_it_judges_what_it_is_given(tmp_path: Path) -> None:
         assert (await client.info()).size == 4
 
 
+@pytest.mark.heavy
 async def test_a_port_in_use_is_refused_before_anything_is_served(tmp_path: Path) -> None:
     """The second server says so and leaves the first alone."""
     async with serving(tmp_path / "one") as served, served.client() as client:
@@ -171,6 +173,7 @@ async def test_a_port_in_use_is_refused_before_anything_is_served(tmp_path: Path
         assert (await client.info()).size == 1
 
 
+@pytest.mark.heavy
 async def test_a_message_too_large_is_cut_off_and_nothing_happens(tmp_path: Path) -> None:
     """Its sender loses the connection; a little too large still gets a named answer."""
     async with serving(tmp_path) as served, served.client() as client:

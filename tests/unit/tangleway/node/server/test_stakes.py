@@ -109,6 +109,7 @@ async def test_closed_holds_make_room(tmp_path: Path) -> None:
         assert await endpoint.send(second) is Verdict.ACCEPTED
 
 
+@pytest.mark.heavy
 async def test_nobody_uses_up_the_stake_of_another(tmp_path: Path) -> None:
     """Neither forged records nor copies of real ones count."""
     async with metered(tmp_path, open_holds=0) as endpoint:
@@ -124,6 +125,7 @@ async def test_nobody_uses_up_the_stake_of_another(tmp_path: Path) -> None:
         assert await endpoint.send(held(BEN, 2)) is Verdict.BUSY
 
 
+@pytest.mark.heavy
 async def test_payloads_beyond_the_free_ones_need_a_stake(tmp_path: Path) -> None:
     async with metered(tmp_path, payload_bytes_per_day=3_000) as endpoint:
         verdicts = [await endpoint.store(EVE, min(number, 5)) for number in range(ATTEMPTS)]

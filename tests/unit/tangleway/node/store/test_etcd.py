@@ -23,6 +23,7 @@ from tests.integration.whole_site import wait_for
 FIELDS = st.tuples(st.integers(1, 300), st.integers(0, 2**64 - 1) | st.binary(max_size=200))
 
 
+@pytest.mark.heavy
 @given(st.lists(FIELDS, unique_by=lambda field: field[0]))
 def test_fields_are_decoded_as_they_were_encoded(fields):
     assert decode_fields(encode_fields(*fields)) == {number: [value] for number, value in fields}

@@ -176,6 +176,7 @@ async def test_a_store_of_another_validator_is_refused(tmp_path: Path) -> None:
             pass
 
 
+@pytest.mark.heavy
 async def test_a_log_behind_its_signature_is_refused(tmp_path: Path) -> None:
     """A validator whose own log was put back does not sign that size again."""
     async with judging(tmp_path):

@@ -199,6 +199,7 @@ def test_a_flood_is_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
     assert set(found.live(later_us)) == {keys[2].public_key}
 
 
+@pytest.mark.heavy
 def test_a_flood_of_wills_is_bounded() -> None:
     """Wills of agents that never were fill no memory."""
     found = directory(advert())

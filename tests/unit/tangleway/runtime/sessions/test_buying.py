@@ -16,8 +16,6 @@ from tests.support.town.shopper import CHARGE, PARK, Shopper, shopper
 from tests.support.town.shops import Shop, car_park, charger, open_shop, tariff
 from tests.support.town.town import LEDGER, Town, key_of
 
-pytestmark = pytest.mark.heavy
-
 
 async def cancelled(town: Town, anna: Shopper, shop: Shop, service: Service) -> BuyerSession:
     """Return a session whose seller has just withdrawn."""
@@ -178,6 +176,7 @@ async def _never(*_: object) -> None:
     await asyncio.Event().wait()
 
 
+@pytest.mark.heavy
 async def test_progress_ends_with_the_last_word(town: Town) -> None:
     """Whoever follows a session sees its end, however busy it was meanwhile."""
     async with town.playing(), open_shop(town, charger("mill")), shopper(town) as anna:
@@ -192,6 +191,7 @@ async def test_progress_ends_with_the_last_word(town: Town) -> None:
         assert energy_wh == session.memory.bill.usage.energy_wh
 
 
+@pytest.mark.heavy
 async def test_a_seller_that_returns_after_minutes_is_found(town: Town) -> None:
     """After a power cut, a car continues its session however late the charger starts."""
     town.clock._speed = 1.0  # So that the hold outlasts the outage.

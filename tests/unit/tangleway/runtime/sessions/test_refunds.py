@@ -28,8 +28,6 @@ from tests.support.town.shopper import PARK, shopper
 from tests.support.town.shops import car_park, open_shop
 from tests.support.town.town import GRANT, Town, key_of
 
-pytestmark = pytest.mark.heavy
-
 WITHIN_S = 10.0
 
 

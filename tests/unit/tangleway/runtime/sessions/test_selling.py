@@ -46,8 +46,6 @@ from tests.support.town.shopper import CHARGE, Shopper, shopper
 from tests.support.town.shops import Shop, charger, gate, open_shop, tariff
 from tests.support.town.town import Town, key_of
 
-pytestmark = pytest.mark.heavy
-
 STRANGER = KeyPair.from_seed(bytes([77] * 32))
 
 
@@ -146,6 +144,7 @@ async def test_one_buyer_can_not_fill_the_desk(town: Town) -> None:
         await (await anna.agree(Service.CHARGE, CHARGE)).withdraw("it was only a test")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize("calls_each", [20, 2, 1])
 async def test_a_flood_of_calls_silences_nobody(
     town: Town, monkeypatch: pytest.MonkeyPatch, calls_each: int
@@ -320,6 +319,7 @@ async def test_a_device_that_does_not_start_costs_nothing(town: Town) -> None:
     await town.check_books("anna", "mill")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("failures", "reason"),
     [
@@ -385,6 +385,7 @@ async def test_a_lost_receipt_is_said_again(town: Town) -> None:
         )
 
 
+@pytest.mark.heavy
 async def test_a_buyer_may_sign_late(town: Town, monkeypatch: pytest.MonkeyPatch) -> None:
     """While a voucher is missing, nothing more is delivered than a slice; then it goes on."""
     signing = BuyerSession._sign_voucher

@@ -25,8 +25,6 @@ from tests.support.town.shopper import CHARGE, PARK, Shopper, shopper
 from tests.support.town.shops import Shop, car_park, charger, gate, open_shop
 from tests.support.town.town import GRANT, Town
 
-pytestmark = pytest.mark.heavy
-
 TWO = (OutletSettings(name="left"), OutletSettings(name="right"))
 
 
@@ -102,6 +100,7 @@ async def serves(town: Town, anna: Shopper, shop: Shop) -> None:
     assert all(each.fault for each in shop.trade.site.outlets.values() if each.state == "faulted")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("call", "fault"),
     one_in(
@@ -144,6 +143,7 @@ async def test_a_device_that_fails_ends_its_own_session_alone(
     await town.check_books("anna", "berta", "mill")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("call", "fault"),
     one_in(
@@ -175,6 +175,7 @@ async def test_a_driver_that_fails_ends_its_own_session_alone(
     await town.check_books("anna", "berta", "mill")
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     "answer",
     [
@@ -198,6 +199,7 @@ async def test_registers_that_are_no_numbers_are_not_believed(town: Town, answer
     await town.check_books("anna", "mill")
 
 
+@pytest.mark.heavy
 async def test_a_driver_that_ignores_its_cancellation_is_left_behind(town: Town) -> None:
     """It holds up its own session for as long as a device may take, and no longer."""
     ended = asyncio.Event()
@@ -278,6 +280,7 @@ async def test_a_mistake_that_never_goes_away_still_brings_the_money(
     assert not [hold for hold in town.ledger.holds.values() if hold.open]
 
 
+@pytest.mark.heavy
 async def test_a_receipt_that_fails_keeps_no_other_from_being_kept(
     town: Town, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -320,6 +323,7 @@ async def test_a_journal_that_is_damaged_ends_the_seller(town: Town) -> None:
             await shop.serving
 
 
+@pytest.mark.heavy
 @pytest.mark.parametrize(
     ("call", "fault"),
     each_with_some(["arrived", "deliver", "read", "end", "free"], "an end of its own"),

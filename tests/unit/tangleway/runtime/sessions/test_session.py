@@ -42,8 +42,6 @@ from tests.support.town.shops import charger
 from tests.support.town.town import LEDGER, Town, key_of
 from tests.unit.tangleway.runtime.recorded_session import Recorder, call
 
-pytestmark = pytest.mark.heavy
-
 SELLER = key_of("mill")
 
 

@@ -30,8 +30,6 @@ from vehicle_agent.simulated.market.bargaining import Bargaining
 from vehicle_agent.simulated.market.patience import ROUNDS_MAX, SEEK_AGAIN_MAX_S, SEEK_BUSY_MAX_S
 from vehicle_agent.simulated.market.request import PurchaseRequest
 
-pytestmark = pytest.mark.heavy
-
 NOBODY: frozenset[bytes] = frozenset()
 
 CHARGE = PurchaseRequest(
@@ -166,6 +164,7 @@ async def test_goes_without_after_its_rounds(town: Town, within_m: float, budget
     await town.check_books("anna", "mill")
 
 
+@pytest.mark.heavy
 async def test_waits_for_its_charger_though_a_dearer_one_is_online(town: Town) -> None:
     """The site at which it charged comes back after the quick rounds."""
     task = replace(CHARGE, waits_until_s=math.inf)
@@ -241,6 +240,7 @@ async def test_others_are_not_asked(town: Town) -> None:
     assert await town.entries("port") == []
 
 
+@pytest.mark.heavy
 async def test_sellers_that_do_not_answer_are_asked_ever_more_rarely(town: Town) -> None:
     """Otherwise the requests of many cars would keep overloaded sellers overloaded."""
     async with (

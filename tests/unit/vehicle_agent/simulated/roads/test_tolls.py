@@ -16,8 +16,6 @@ from vehicle_agent.simulated.car import Car
 from vehicle_agent.simulated.roads.road import RouteCrossing
 from vehicle_agent.simulated.roads.tolls import Tolls
 
-pytestmark = pytest.mark.heavy
-
 REACHES_S = 3_000 / (50 / 3.6)
 """When a car that sets off at once is at the gate. [simulated s]"""
 
