@@ -1,26 +1,18 @@
-"""Agents for car parks and toll gates: they sell access, and open the barrier after payment.
+"""Agents for car parks and toll gates.
 
-The three agent packages have the same structure. This one contains two agents, because both sell
-access through a barrier:
+For a car park, start with `parking_seller`: it lists the steps of a sale, and passes each to a
+module in `car_parks`. There, `stays` has the record of a parked car, `billing` computes its debt,
+and `way_out` decides when the exit opens. `agent` runs the seller.
 
-- *the devices*: `CarPark`, `Bay`, `Stay` (which car is where, and for how long); `TollGate` (cars
-  detected, admitted and refused); `Barrier` (a simulated barrier);
-- *cars inside*: `AntiPassback`, which applies one of the rules in `Passback`;
-- *stays*: `ParkedCar`, the payments and debts of each car inside, saved over restarts;
-- *policies*: `ParkingPricing` with `parking_tariff`, `stay_limits`; `TollPricing` with
-  `toll_tariff`, `toll_limits`; pure functions;
-- *drivers*: `parking_agent.drivers`: one interface, a simulated barrier, drivers for real ones, and
-  vehicle sensors (`VehiclePresence` stores a sensor's messages);
-- *operators*: an `OperatorCommand` for a running site, its `Reply`, and the socket that receives
-  commands (`operator_socket_path`);
-- *settings*: `ParkingSettings`, `TollSettings`;
-- *agents*: `parking_agent.agent` for car parks, with the decisions during a sale in
-  `parking_agent.parking_seller`, and `parking_agent.toll` for toll gates.
+A parked car's bill ends when its driver pays to leave (`car_parks.sale_ends`), when a camera or its
+bay's sensor sees it leave, or when staff confirm that it is gone (both `car_parks.departures`). A
+mere count of cars ends no bill (`car_parks.staff_list`).
 
-The folders `car_parks`, `gates` and `gantries` have what only one kind of seller needs.
+For tolls, start with `toll`. It runs `gates.toll_seller` for a gate with a barrier, or
+`gantries.gantry` for one without.
 
-Only the agents wait, send messages and save data. Everything else gets its input, even the time, as
-arguments.
+The other modules are shared: prices (`policy`), `settings`, the staff's commands
+(`operator_console`), and the devices (`barriers`, `cameras` and `drivers`).
 """
 
 from parking_agent.old_names.moved_modules import MOVED_MODULES

@@ -69,9 +69,8 @@ class BarrierRequests:
             self._departures.way_out.let_out_soon(parked)
             return Opening.EXIT
         if call.stay == b"" and parked.exit_by_us and not parked.openings:
-            self._departures.way_out.let_out_soon(
-                parked
-            )  # A `leave` step, which may also keep a promise.
+            # A `leave` step, which may also keep a promise.
+            self._departures.way_out.let_out_soon(parked)
         else:  # It may have a pass for a promise.
             self._departures.way_out.note_insisting(parked)
         return None

@@ -611,7 +611,7 @@ class StayBook:
 
     @property
     def presumed_gone(self) -> list[ParkedCar]:
-        """The cars whose stays have ended only by the count of the cars at the exit."""
+        """The cars whose stays have ended by a guess, and that may still be inside."""
         return [each for each in self._cars.values() if each.is_presumed_gone]
 
     @property

@@ -142,13 +142,13 @@ class ChargeRequest(NamedTuple):
 
 
 @runtime_checkable
-class WishingPayments(Payments, Protocol):
+class ChargeRequestPayments(Payments, Protocol):
     """A payment service whose payers can have the same charge request for all their charges."""
 
     time_zone: str
     """The zone of the charge requests at sites that name none; empty for the machine's."""
 
-    def wish_of(self, payer: str) -> ChargeRequest | None:
+    def charge_request_of(self, payer: str) -> ChargeRequest | None:
         """Return a payer's charge request; None to charge at once."""
 
 

@@ -108,8 +108,8 @@ class OnAccountPayments:
         member = self._member(payer)
         return "" if member is None else self.group_named(member.group) or member.group
 
-    def wish_of(self, payer: str) -> ChargeRequest | None:
-        """See `WishingPayments`."""
+    def charge_request_of(self, payer: str) -> ChargeRequest | None:
+        """See `ChargeRequestPayments`."""
         if not payer.startswith(MEMBER_PAYER):
             return None
         return self.members.content().charge_requests.get(payer.removeprefix(MEMBER_PAYER))
