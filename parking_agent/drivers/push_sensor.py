@@ -219,6 +219,7 @@ class PushSensor(BrokerDevice, ABC):
             if sent_us is not None:
                 self._log_once(
                     "a vehicle sensor's clock is wrong; using the time of arrival",
+                    kind="clock",
                     reason=f"it is wrong by {(sent_us - now_us) / US_PER_S:.0f} s",
                     value=message.payload,
                 )
@@ -259,13 +260,14 @@ class PushSensor(BrokerDevice, ABC):
     def _log_ignored(self, message: DeviceMessage, reason: str) -> None:
         """Log once why a message of the sensor is ignored."""
         self._log_once(
-            "ignoring a message of a vehicle sensor", reason=reason, value=message.payload
+            "ignoring a message of a vehicle sensor",
+            kind=reason,
+            reason=reason,
+            value=message.payload,
         )
 
-    def _log_once(self, what: str, *, reason: str, value: bytes) -> None:
+    def _log_once(self, what: str, *, kind: str, reason: str, value: bytes) -> None:
         """Log what is wrong with a message. Each kind of problem is logged only once."""
-        # Each reason for ignoring is a kind. A wrong clock is one kind, though its reason varies.
-        kind = f"{what}: {reason}" if what.startswith("ignoring") else what
         if kind in self._logged:
             return
         self._logged.add(kind)
