@@ -39,8 +39,6 @@ class Departures:
         self._barriers = barriers
         self.way_out = WayOut(self._exit_ports(), barriers.exit_barrier, barriers.rules)
         self._started_us = site.now_us()
-        self._empty_since_us: dict[str, int] = {}
-        """The bays whose cars have just gone, until `BAY_LEFT_S` has passed."""
 
     def _exit_ports(self) -> ExitPorts:
         return ExitPorts(
@@ -110,14 +108,22 @@ class Departures:
             await self.note_unknown_exit(None, is_paid=True)
 
     async def record_occupancy(self, name: str, has_car: bool) -> None:
-        """Record what the sensor of a bay sees."""
+        """Record what the sensor of a bay sees.
+
+        A car has left unless it is seen again within `BAY_LEFT_S`, even if the agent or the sensor
+        fails meanwhile.
+        """
         bay, now_us = self._site.car_park.bays[name], self._site.now_us()
-        if has_car:
-            self._empty_since_us.pop(name, None)
-        elif self._site.access.has_car(name):
-            self._empty_since_us[name] = now_us
-        elif now_us >= self._empty_since_us.get(name, now_us) + BAY_LEFT_S * US_PER_S:
-            await self._note_bay_left(bay, self._empty_since_us.pop(name))
+        emptied_us = self._site.stays.site.emptied_us
+        if name in emptied_us:
+            if has_left := now_us >= emptied_us[name] + BAY_LEFT_S * US_PER_S:
+                await self._note_bay_left(bay, emptied_us[name])
+            if has_left or has_car:
+                del emptied_us[name]
+                await self._site.save_all()
+        elif not has_car and self._site.access.has_car(name):
+            emptied_us[name] = now_us
+            await self._site.save_all()
 
         await self._site.access.see(bay, has_car=has_car)
         self._site.access.keep_briefly(bay)
