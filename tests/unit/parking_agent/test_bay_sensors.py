@@ -205,6 +205,15 @@ async def test_the_bill_ends_when_the_sensor_sees_the_car_leave(street: Street) 
     assert memory.paid + rest == pytest.approx(terms.tariff.cost(Usage(time_s=314)), abs=2)
 
 
+async def test_the_bill_ends_although_the_sensor_fails_until_the_next_car(street: Street) -> None:
+    _, terms = await parked_for(street, 60)
+    await street.stand("bay-1", has_car=False)
+    await street.stand("bay-1", has_car=None)
+    await street.clock.advance(60)
+    await street.stand("bay-1")
+    assert (await street.trade.read(terms)).time_s == pytest.approx(60, abs=1)
+
+
 async def test_a_car_that_drives_from_its_bay_to_the_exit_pays_once(street: Street) -> None:
     memory, terms = await parked_for(street, 60)
     await street.stand("bay-1", has_car=False)
