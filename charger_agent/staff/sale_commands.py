@@ -11,7 +11,12 @@ from charger_agent.staff.outlet_states import cost_so_far, delivered_wh, outlet_
 from charger_agent.staff.running_site import RunningSite
 from charger_agent.staff.wording import kwh_text
 from ledger_core import RefusedError, TanglewayError, UnavailableError, format_sum
-from tangleway.basics.staff_link import KioskPurchase, StartFreeCharge, StopPurchases
+from tangleway.basics.staff_link import (
+    DismissShortfalls,
+    KioskPurchase,
+    StartFreeCharge,
+    StopPurchases,
+)
 from tangleway.negotiation import DialogueState, unearned
 from tangleway.records import RECEIPT_NUMBER_DIGITS
 from tangleway.runtime import DriverRefusedError, PlaceState
@@ -140,7 +145,19 @@ async def resume(site: RunningSite, command: SiteCommand) -> SiteReply:
         await _wait_until(site, lambda: not outlet.fault, timeout_s=STATUS_TIMEOUT_S)
     if outlet.fault and not _is_refusal(answer):
         state += f", but out of service: {outlet.fault}"
-    return _availability_reply(outlet.name, state, answer)
+    reply = _availability_reply(outlet.name, state, answer)
+    if await _dismiss_shortfalls(site, outlet.name):
+        return replace(reply, text=f"{reply.text}; its shortfalls are dismissed")
+    return reply
+
+
+async def _dismiss_shortfalls(site: RunningSite, name: str) -> bool:
+    """End the kiosk's alerts about an outlet's shortfalls; return whether there were any."""
+    if site.kiosk.report.alerts:
+        with contextlib.suppress(TanglewayError):
+            request = DismissShortfalls(seller=site.settings.name, outlet=name)
+            return bool((await site.kiosk.ask(request)).purchases)
+    return False
 
 
 def _is_refusal(answer: str | None) -> bool:

@@ -38,6 +38,12 @@ class StopPurchases(_Request, frozen=True, kw_only=True, tag="stop"):
     outlet: str
 
 
+class DismissShortfalls(_Request, frozen=True, kw_only=True, tag="dismiss"):
+    """A request to end the alerts about an outlet's charges that were not paid in full."""
+
+    outlet: str
+
+
 class CheckPlace(_Request, frozen=True, kw_only=True, tag="place"):
     """A request that is refused if the seller says that it has no such outlet or bay."""
 
@@ -53,7 +59,9 @@ class UnsoldCables(_Request, frozen=True, kw_only=True, tag="cables"):
     """How long each cable has been in, by outlet. [real s]"""
 
 
-StaffRequest = CheckPlace | AskForReport | StartFreeCharge | StopPurchases | UnsoldCables
+StaffRequest = (
+    CheckPlace | AskForReport | StartFreeCharge | StopPurchases | DismissShortfalls | UnsoldCables
+)
 
 
 class KioskPurchase(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -101,7 +109,7 @@ class KioskReport(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     time_zone: str = ""
     """The time zone of its receipts; empty for the machine's."""
     purchases: tuple[KioskPurchase, ...] = ()
-    """All purchases for a report; otherwise those that were started or stopped."""
+    """All purchases for a report; otherwise those that the request has changed."""
     unknown_badges: tuple[SeenBadge, ...] = ()
     member_problems: tuple[str, ...] = ()
     """A sentence for each row of the members' file that cannot be used."""

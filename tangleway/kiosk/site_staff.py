@@ -18,6 +18,7 @@ from tangleway.basics.staff_link import (
     FREE_GROUP,
     AskForReport,
     CheckPlace,
+    DismissShortfalls,
     KioskPurchase,
     KioskReport,
     SeenBadge,
@@ -35,7 +36,7 @@ from tangleway.kiosk.members.on_account import FREE_PAYER, OnAccountPayments
 from tangleway.kiosk.members.own_outlets import OwnOutlets
 from tangleway.kiosk.reasons import Reason, reason_of
 from tangleway.kiosk.rfid.linked_ids import LinkedIds
-from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, VisitorSale
+from tangleway.kiosk.sales.saved_sales import MEMBER_PAYER, SaleStage, VisitorSale
 from tangleway.kiosk.settings import KioskSettings
 from tangleway.negotiation import Service
 from tangleway.records import RecordSettings
@@ -145,6 +146,8 @@ class SiteStaffDesk:
             return KioskReport(purchases=(await self._start_free(request),))
         if isinstance(request, CheckPlace):
             return await self._check_place(request)
+        if isinstance(request, DismissShortfalls):
+            return KioskReport(purchases=await self._dismiss_shortfalls(request))
         return KioskReport(purchases=self._stop(request))
 
     async def _check_place(self, request: CheckPlace) -> KioskReport:
@@ -181,6 +184,16 @@ class SiteStaffDesk:
         for live in stopped:
             live.stop(Reason.ENDED)
         return tuple(self._purchase(each.sale) for each in stopped)
+
+    async def _dismiss_shortfalls(self, request: DismissShortfalls) -> tuple[KioskPurchase, ...]:
+        sales = [
+            each
+            for each in _sales_with_shortfall(self._kiosk, request.seller)
+            if each.quote.place == request.outlet and each.stage is SaleStage.ENDED
+        ]
+        for sale in sales:
+            await self._kiosk.dismiss_shortfall(sale)
+        return tuple(map(self._purchase, sales))
 
     # Reports.
 
@@ -296,16 +309,22 @@ class SiteStaffDesk:
 
 def shortfalls_of(kiosk: Kiosk, seller: str) -> dict[str, str]:
     """Return an alert for each recent charge whose payer has not paid the whole bill."""
-    since_us, alerts = kiosk.now_us() - SHORTFALL_SHOWN_US, dict[str, str]()
+    return {
+        f"shortfall {sale.dialogue[:8]}": (
+            f"{_payer_text(sale)} has paid {format_money(sale.shortfall)} less than the bill at"
+            f" outlet {sale.quote.place} after an outage, and the kiosk's account has paid that:"
+            f" dismiss this with tangleway site resume {sale.quote.place}"
+        )
+        for sale in islice(_sales_with_shortfall(kiosk, seller), PROBLEMS_REPORTED_MAX)
+    }
+
+
+def _sales_with_shortfall(kiosk: Kiosk, seller: str) -> Iterator[VisitorSale]:
+    since_us = kiosk.now_us() - SHORTFALL_SHOWN_US
     for sale in islice(kiosk.sales.latest_first(), SALES_SEARCHED_MAX):
         is_recent = sale.quote.seller == seller and sale.ended_us >= since_us
-        if is_recent and sale.rounded(sale.shortfall):
-            alerts[f"shortfall {sale.dialogue[:8]}"] = (
-                f"{_payer_text(sale)} has paid {format_money(sale.shortfall)} less than the"
-                f" bill at outlet {sale.quote.place}, where the car charged on during an"
-                " outage: the kiosk's account has paid that"
-            )
-    return dict(islice(alerts.items(), PROBLEMS_REPORTED_MAX))
+        if is_recent and sale.rounded(sale.shortfall) and not sale.is_shortfall_dismissed:
+            yield sale
 
 
 def _payer_text(sale: VisitorSale) -> str:

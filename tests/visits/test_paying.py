@@ -2,8 +2,12 @@
 
 import pytest
 
+from charger_agent.staff import SiteCommand
+from charger_agent.staff.running_site import RunningSite
+from charger_agent.staff.sale_commands import resume
 from ledger_core import TOKEN
 from tangleway.kiosk.sales.buying import VisitorPurchases
+from tangleway.runtime import EarlyPorts, SqlJournal
 from tests.visits.stage import visit
 from tests.visits.virtual_time import MINUTE, now, rest, wait
 
@@ -247,3 +251,23 @@ async def test_a_stop_during_an_outage_pays_the_energy_until_then(site):
     assert not driver.outlet.power_w
     driver.unplug()
     await driver.check_price(due, tolerance=0.04)
+    await check_that_staff_can_dismiss_the_shortfall(site)
+
+
+async def check_that_staff_can_dismiss_the_shortfall(site):
+    runtime, journal = site.agent._runtime, await SqlJournal.open(site.folder / "staff.db")
+    site.stack.push_async_callback(journal.close)
+    ports = {"clock": site.clock, "random": runtime.random, "log": runtime.log, "journal": journal}
+    staff = RunningSite(runtime.settings, EarlyPorts(runtime.key_pair, **ports), site.agent.trade)
+    outlet = runtime.settings.outlets[0].name
+    await staff.events.open()
+    await staff.closures.load()
+    await staff.kiosk.refresh()
+    (alert,) = staff.kiosk.report.alerts.values()
+    assert alert.endswith(f"tangleway site resume {outlet}")
+
+    reply = await resume(staff, SiteCommand(verb="resume", target=outlet))
+    assert reply.text.endswith("its shortfalls are dismissed")
+    await site.restart_kiosk()
+    await staff.kiosk.refresh()
+    assert not staff.kiosk.report.alerts
