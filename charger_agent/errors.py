@@ -3,6 +3,8 @@
 ```
 UnavailableError (ledger_core)
 └── DriverError (tangleway.runtime)
+    ├── DriverSilentError (tangleway.runtime)
+    │   └── StationAwaitedError it has not connected and reported its state yet
     └── DriverImplausibleError  its meter value is implausible
 RefusedError (ledger_core)
 ├── CallRefusedError           a device's request does not follow its protocol
@@ -19,6 +21,10 @@ from tangleway.runtime import (
     DriverSilentError as DriverSilentError,
     UnknownDriverError as UnknownDriverError,
 )
+
+
+class StationAwaitedError(DriverSilentError):
+    """A station has not connected, or not reported its state yet, as at each start of a site."""
 
 
 class DriverImplausibleError(DriverError):

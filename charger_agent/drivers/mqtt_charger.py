@@ -62,7 +62,8 @@ class MqttCharger(MqttDevice):
     def __init__(self, setup: DriverSetup, *, broker: str) -> None:
         super().__init__(setup, broker=broker)
         self._overridden_since_s: float | None = None
-        self._block_reason, self._blocked_until_s = "", 0.0
+        self._blocked_by: ExternalOverride | None = None
+        self._blocked_until_s = 0.0
 
     @property
     def unconfirmed_w(self) -> int:
@@ -70,7 +71,7 @@ class MqttCharger(MqttDevice):
 
         This happens if somebody has started charging with a card, for example.
         """
-        is_unsold = self._block_reason and self._connection_state() is ConnectionState.CHARGING
+        is_unsold = self._blocked_by and self._connection_state() is ConnectionState.CHARGING
         return self._setup.power_w_max if is_unsold else 0
 
     async def open(self) -> None:
@@ -81,7 +82,7 @@ class MqttCharger(MqttDevice):
         """
         self._forget_sale()
         self._overridden_since_s = None
-        self._block_reason = ""
+        self._blocked_by = None
         await self._connect()
 
     async def status(self) -> ChargerStatus:
@@ -131,7 +132,7 @@ class MqttCharger(MqttDevice):
     def end_sale_of_car(self) -> None:
         """End the sale of the car that has left, because the next car has bought nothing yet."""
         self.expect_meter_restart()
-        self._block_reason = ""
+        self._blocked_by = None
         self._overridden_since_s = None
         self.record_delivery_end(StopReason.CABLE)
         if self._has_powered_car:  # also while its power was paused
@@ -206,7 +207,7 @@ class MqttCharger(MqttDevice):
 
     def _sale_obstacle(self) -> str:
         """Return why this charger cannot sell power now; an empty text if it can."""
-        return self._fault() or self._block_reason
+        return self._fault() or (self._blocked_by.reason if self._blocked_by else "")
 
     async def _check_works(self) -> None:
         if fault := self._fault():
@@ -235,7 +236,7 @@ class MqttCharger(MqttDevice):
         if override is None:
             self._overridden_since_s = None
             if now_s >= self._blocked_until_s:
-                self._block_reason = ""
+                self._blocked_by = None
             return False
 
         since_s = now_s if self._overridden_since_s is None else self._overridden_since_s
@@ -245,9 +246,9 @@ class MqttCharger(MqttDevice):
 
     async def _stop_selling(self, override: ExternalOverride) -> None:
         """End sales at this outlet for now, and ensure that no unpaid power flows later."""
-        if override.reason != self._block_reason:
+        if override != self._blocked_by:
             self._setup.log.warning("a charger ignores its command", reason=override.reason)
-        self._block_reason = override.reason
+        self._blocked_by = override
         wait_s = 0.0 if override.by_hand else BLOCKED_S * self._setup.clock.speed
         self._blocked_until_s = self._now_s() + wait_s
         if self._enabled:

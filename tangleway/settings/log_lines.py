@@ -17,7 +17,7 @@ if TYPE_CHECKING:  # --help needs no log
 FAILED = "failed"
 """The log event of a process that cannot continue. Only its reason is shown on a terminal."""
 
-FOR_PROGRAMS = ("role", "figures")
+FOR_PROGRAMS = ("role", "figures", "is_awaited")
 """Fields that are left out on a terminal."""
 
 SUMS = ("amount", "lost", "owed")

@@ -13,9 +13,6 @@ READ_SIZE_MAX = 1 << 20
 CONNECTED = "the station is here"
 """The only event that is passed on although it is no warning."""
 
-STARTING = ("is not connected: set its CSMS address", "has not reported the state of its connector")
-"""Parts of the warnings that each outlet gets at each start, until its station has connected."""
-
 
 class PartLog:
     """The log file of one part, from its present end on."""
@@ -45,6 +42,7 @@ class PartLog:
 
 
 def _is_news(event: dict[str, object]) -> bool:
-    if event.get("event") == FAILED or any(each in str(event.get("reason")) for each in STARTING):
+    # At each start, each outlet gets a warning while its station is awaited.
+    if event.get("event") == FAILED or event.get("is_awaited"):
         return False
     return event.get("level") in {"warning", "error", "critical"} or event.get("event") == CONNECTED

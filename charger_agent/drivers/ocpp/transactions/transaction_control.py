@@ -32,7 +32,7 @@ from charger_agent.drivers.ocpp.meter.value_times import SILENT_S
 from charger_agent.drivers.ocpp.station import Station
 from charger_agent.drivers.ocpp.transactions.sessions import TransactionPhase, TransactionStep
 from charger_agent.drivers.plausibility import metered_w_max
-from charger_agent.errors import DriverImplausibleError, StartRefusedError
+from charger_agent.errors import DriverImplausibleError, StartRefusedError, StationAwaitedError
 from ledger_core.units import S_PER_HOUR, US_PER_S
 from tangleway.negotiation import StopReason
 from tangleway.runtime import (
@@ -802,7 +802,7 @@ class TransactionControl:
             raise DriverSilentError(
                 f"station {station.identity!r} is offline: check its power and network"
             )
-        raise DriverSilentError(
+        raise StationAwaitedError(
             f"station {station.identity!r} is not connected: set its CSMS address to"
             f" {self._url}{station.identity}"
         )
