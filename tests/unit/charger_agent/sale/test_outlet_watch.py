@@ -14,6 +14,7 @@ from structlog.testing import capture_logs
 from charger_agent import ChargerSettings, CheckVerdict, DriverSilentError, OutletSettings, check_up
 from charger_agent.drivers import ConnectionState, FailSafe, LimitExpiry, shortest_limit_s
 from charger_agent.drivers.simulated import SimulatedCharger
+from charger_agent.errors import StationAwaitedError
 from charger_agent.sale.charging_seller import ChargingSeller
 from charger_agent.sale.outlet_watch import (
     WATCH_S,
@@ -24,6 +25,8 @@ from charger_agent.sale.outlet_watch import (
 from charger_agent.suspicions import BACK_OFFS_S, CABLES_NOTE
 from tangleway.negotiation import DialogueState, Needs, Service, State, StopReason, Terms
 from tangleway.runtime import DevicePorts, ManualClock, MemoryJournal, SystemClock, settle
+from tangleway.settings.log_lines import for_programs
+from tangleway.supervision.part_logs import PartLog
 from tests.support.dialogues.memories import agreed, call_of, memory_of
 from tests.support.patience import beside
 from tests.support.town.shops import charger
@@ -388,3 +391,18 @@ async def test_a_site_sells_although_its_saved_suspicions_are_damaged(log):
     await site.trade.open()
     assert isinstance(site.offer(), Terms)
     assert any("suspicions are damaged" in each["event"] for each in log)
+
+
+@pytest.mark.parametrize(("error", "shown"), [(StationAwaitedError, 0), (DriverSilentError, 1)])
+async def test_the_runner_shows_no_warning_of_an_awaited_station(site, log, tmp_path, error, shown):
+    async def status():
+        raise error("no status")
+
+    file = tmp_path / "charger.log"
+    runners_view = PartLog("charger", file)
+    site.devices["000"].status = status
+    await site.clock.advance(2 * WATCH_S)
+
+    [warning] = [each for each in log if each["event"] == "an outlet is out of service"]
+    file.write_text(for_programs(None, "", warning | {"level": warning["log_level"]}) + "\n")
+    assert len(list(runners_view.new_warnings())) == shown
