@@ -22,6 +22,7 @@ USUAL_FORM = ("TxProfile", 7, "Absolute")
 """One level below the emulator's highest, as the manual says."""
 
 OUTAGES = ("link down", "messages lost", "reboot", "site restart")
+KNOWS_NO_CARS = {"own", "alfen"}
 OF_LIMITS = ("limits refused", "limits ignored")
 
 
@@ -118,7 +119,7 @@ def _may_end(plan, stay):
 
     # An own driver knows no refusals: an error means that its wallbox is offline.
     unreachable = (*OUTAGES, *(("limits refused", "starts refused") * (plan.driver == "own")))
-    knows_no_cars = plan.driver in {"own", "alfen"}
+    knows_no_cars = plan.driver in KNOWS_NO_CARS
     return (knows_no_cars and lasted(12, *unreachable)) or lasted(900, "reboot", "fault")
 
 
@@ -168,9 +169,11 @@ def _bills(plan, record):
 
 def _is_swapped(plan, stay):
     """Return whether the next car came while a reboot or fault hid the cable."""
-    return plan.is_ocpp and any(
+    # Other wallboxes recognise a car by its energy, or end the charge after a reboot.
+    hiding = ("reboot", "fault") if plan.is_ocpp else ("fault",)
+    return (plan.is_ocpp or plan.driver in KNOWS_NO_CARS) and any(
         each.at_s <= stay.leaves_s < other.comes_s <= each.ends_s
-        for each in plan.troubles_at(stay.outlet, "reboot", "fault")
+        for each in plan.troubles_at(stay.outlet, *hiding)
         for other in plan.stays
         if stay.leaves_s and other.outlet == stay.outlet
     )
