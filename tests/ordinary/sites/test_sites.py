@@ -36,7 +36,7 @@ def alerts(record):
     return {row.alert for rows in record.shown.values() for row in rows.values()} - {""}
 
 
-@pytest.mark.seeds(0, 4, 160033, 160052)
+@pytest.mark.seeds(0, 4, 160033, 160052, 160109, 160116)
 def test_a_generated_site_recovers(seed):
     played_rightly(generated_plan(seed))
 
