@@ -153,6 +153,7 @@ async def restore_town(machines, number, backup, *, store=""):
 
     said = await do("", *(store if word == "URL" else word for word in shlex.split(command)))
     assert "later payments may be missing" in said
+    assert "old folder away first" in said
     shutil.rmtree(machines.folder(number))
     for each, folder in enumerate(re.findall(r"copy (\S+) to .* ledger run", said), 1):
         shutil.move(folder, machines.folder(each))

@@ -25,7 +25,7 @@ from tangleway.cli.ledger.machines.folders import (
     read_hosts,
     write_machines,
 )
-from tangleway.cli.ledger.machines.machine import Host, member_name
+from tangleway.cli.ledger.machines.machine import Host, is_machine, member_name
 from tangleway.cli.ledger.new import (
     GENESIS,
     create_folder_atomically,
@@ -140,6 +140,8 @@ def new(
             raise SettingsError("--from keeps the currency and the validators: leave those out")
         _convert(source, place, name, machines=machines, store=store, broker=broker, newer=newer)
         say(f"created {place}, which replaces {source}")
+        if is_machine(source):
+            say("move each machine's old folder away first: a copy on top of it does not start")
         made_here = []
 
     _say_next_steps(place, machines if _has_machines(machines, store) else (), made_here)
