@@ -105,6 +105,8 @@ class Scenario:
         self.kiosk = Program(town, lambda: town_kiosk(town, "mill", "square"))
         self.delivered_wh = Counter[str]()
         """What each outlet has given until the site's latest end."""
+        self.lost_registers = Counter[str]()
+        """How often each outlet's meter has lost its count: it is simulated inside the site."""
         self.failures: list[tuple[str, float, float]] = []
         """What has failed, from when and until when. [s]"""
         self._is_cut = False
@@ -117,7 +119,8 @@ class Scenario:
             try:
                 yield shop
             finally:
-                self.delivered_wh.update(_delivered_wh(shop))
+                self.delivered_wh.update(given := _delivered_wh(shop))
+                self.lost_registers.update(name for name, wh in given.items() if wh)
 
     async def energy_wh(self, outlet: str) -> int:
         """Return what the car at an outlet has really got."""
