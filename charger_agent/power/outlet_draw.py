@@ -7,7 +7,8 @@ only when a meter value agrees.
 An outlet *exceeds* its limit if its load stays above it although its car has had time to follow.
 The first answer is a lower limit in the device, a *trim*: some cars draw more than is offered. If
 a new reading still shows the excess much later, the outlet is an *offender*, which is stopped when
-it does harm: see `backstop`. A reading that only repeats the one before proves nothing.
+it does harm: see `backstop`. A reading that only repeats the one before proves nothing, but an
+overload of the site is stopped after `OVERLOAD_S` even without a new one.
 """
 
 import math
@@ -84,7 +85,7 @@ class OutletDraw:
     def add(self, value: OutletLoad, limit_w: int | None) -> bool:
         """Compare a value with its limit, None if off; return whether an excess begins or ends."""
         self.record_limit(limit_w or 0)
-        if is_new := value[1:] != self.value[1:]:
+        if is_new := value[1:] != self.value[1:]:  # all fields but the time
             self._new_at_s = self._clock.story_s()
         self.value, self.is_on, self._load_w = value, limit_w is not None, self._load_of(value)
 

@@ -1,4 +1,7 @@
-"""The meter of a parking sale: the time that one dialogue bills."""
+"""The meter of a parking sale: the time that one dialogue bills.
+
+A stay can have several sales in turn, each with its own dialogue, agreement and bill.
+"""
 
 import asyncio
 
@@ -81,7 +84,11 @@ class TimeMeter:
             await self._site.save(parked)
 
     async def end(self, terms: Terms, why: StopReason | None = None) -> Reading:
-        """Return the final count of the car's time; a car that leaves is now at the exit."""
+        """Return the final count of the car's time.
+
+        A car that asks to leave is at the exit, and pays until now. Any other pays at most until
+        it was seen leaving (`ParkedCar.bill_ends_us`).
+        """
         visit, until_s = self._visit_of(terms), self._site.clock.story_s()
         if visit.is_late_payment:
             return self._reading(visit, at_s=until_s)

@@ -1,7 +1,7 @@
 """Negotiates with the sellers near a car, until one of them confirms an agreement.
 
 This happens in *rounds*. In each, the car asks several sellers at once, compares their offers,
-makes one counter-offer to the best seller, and accepts the best offer within its budget. Between
+may ask the best seller for a discount, and accepts the best offer within its budget. Between
 rounds it pauses, or waits until a full seller calls it from the waiting list.
 """
 

@@ -150,7 +150,7 @@ class OfferRound:
             favourite.terms.tariff,
             self._policy,
             msgspec.structs.replace(conditions, budget=budget),
-            counters_made=0,
+            counters_made=0,  # A round asks for a discount only once.
         )
         if tariff is None or not favourite.memory.service.on_hold:  # a gate's price is fixed
             offers[favourite] = offer

@@ -94,7 +94,7 @@ class BuyingPolicy(msgspec.Struct, frozen=True, kw_only=True):
     km_value: int = 0
     """The value of a kilometre of detour. [base units/km]"""
     discount_percent: int = 0
-    """The discount that counter-offers ask for; 0 for no counter-offers. [%]"""
+    """The discount that counter-offers ask for; 0 for none. [%]"""
 
     def __post_init__(self) -> None:
         if min(self.price_weight, self.hour_value, self.km_value) < 0:
