@@ -41,6 +41,10 @@ def transaction_list(pane: Pane, *, id: str) -> LiveTable:  # noqa: A002 (Textua
 def _status_columns(pane: Pane) -> tuple[Column[Tx], ...]:
     """Return the columns with time, id and stage."""
 
+    def age_of(tx: Tx) -> str:
+        accepted_us = tx.at_us - pane.model.ledger.skew_s * 1e6 if tx.at_us else tx.heard_us
+        return age((pane.model.now_us - min(accepted_us, tx.heard_us)) / 1e6)
+
     def standing(tx: Tx) -> str:
         now = pane.model.tangle.standing(tx)
         return f"{pane.signs.of(STANDINGS[now])} {now}"
@@ -52,7 +56,7 @@ def _status_columns(pane: Pane) -> tuple[Column[Tx], ...]:
         Column[Tx](
             name="age",
             width=5,
-            text=lambda tx: age((pane.model.now_us - tx.heard_us) / 1e6),
+            text=age_of,
             key=lambda tx: (tx.heard_us, tx.position),
             right=True,
         ),
