@@ -230,10 +230,17 @@ class CardStarts:
             return
         self._accepted_until_us.pop(transaction.token.casefold(), None)
         if connector.is_awaited:  # A sale has just asked for a start here.
-            connector.set_started(transaction, start_wh)
+            self._set_started(connector, transaction, start_wh)
             return
         held = self._held[connector.number] = _HeldStart(transaction, start_wh)
         self._station.connection.start_task(partial(self._sell, connector, held, is_car=is_car))
+
+    def _set_started(
+        self, connector: Connector, transaction: StationTransaction, start_wh: float | None
+    ) -> None:
+        """Begin to count, with a date by which values from a queue are recognised."""
+        now_us = self._station.connection.station_clock.now_us
+        connector.set_started(transaction, start_wh, dated_us=now_us - US_PER_S)  # Dates round.
 
     async def _sell(self, connector: Connector, held: _HeldStart, *, is_car: bool) -> None:
         """Wait for the sale of a held transaction; end the transaction if none comes."""
@@ -265,7 +272,7 @@ class CardStarts:
             return False
 
         if await self._station.is_running(held.transaction.id):
-            connector.set_started(held.transaction, held.start_wh)
+            self._set_started(connector, held.transaction, held.start_wh)
         elif held.has_ended_at_zero and connector.has_cable:
             return False
         else:
