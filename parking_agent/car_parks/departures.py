@@ -11,6 +11,7 @@ from parking_agent.car_parks.billing import StayBilling
 from parking_agent.car_parks.parking_site import ParkingSite
 from parking_agent.car_parks.site_barriers import SiteBarriers
 from parking_agent.car_parks.stays import LostTicket, ParkedCar, Passback
+from parking_agent.car_parks.way_in import STRANGER_S
 from parking_agent.car_parks.way_out import ExitPorts, WayOut
 from parking_agent.plates import Plate
 
@@ -288,6 +289,11 @@ class Departures:
     async def tidy_departures(self) -> None:
         """Forget the plates of cars that have left, and old lines of the list for staff."""
         self._site.staff_list.forget_old(self._site.now_us())
+        plates = self._site.stays.site.stranger_plates
+        for at_us in [at for at in plates if self._site.now_us() > at + STRANGER_S * US_PER_S]:
+            plates.pop(at_us, None)
+            await self._site.save_all()
+
         for parked in self._site.stays.departed_with_traces:
             kept_until_us = (parked.said_left_us or 0) + SAID_LEFT_KEPT_S * US_PER_S
             if self._site.now_us() > kept_until_us and not self.way_out.has_just_left(parked):

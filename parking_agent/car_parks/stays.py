@@ -501,6 +501,8 @@ class SiteRecord(msgspec.Struct, kw_only=True):
     strangers_us: list[int] = []
     """When each car was noticed that has entered on another's payment and has no stay yet, the
     earliest first. [µs since 1970]"""
+    stranger_plates: dict[int, Plate] = {}
+    """The plates that the entry has read of these cars, by the same times."""
     emptied_us: dict[str, int] = {}
     """Since when each bay is empty whose car may only be moving, by name. [µs since 1970]"""
     paid_twice: dict[bytes, int] = {}

@@ -3,8 +3,8 @@
 The entry opens for the car in front, whoever has paid, and the stay gets that car's plate. If the
 second driver in a queue pays first, that driver asks for a *second opening*. The stay then belongs
 to the second car, and the first one is a *stranger*: it is inside without a stay. Its driver can
-still buy one, although the entry's sensor no longer detects the car. Otherwise it is listed for
-staff, and leaves with a lost ticket.
+still buy one, although the entry's sensor no longer detects the car. That stay gets the plate
+which the entry has read. Otherwise the car is listed for staff, and leaves with a lost ticket.
 """
 
 from collections.abc import Awaitable, Callable, Iterable
@@ -111,7 +111,9 @@ class WayIn:
         from_us = self._now_us() - STRANGER_S * US_PER_S
         for at_us in self._stays.site.strangers_us:
             if at_us >= from_us and all(each.stranger_us != at_us for each in others()):
-                return Arrival(stranger_us=at_us)
+                plate = self._stays.site.stranger_plates.get(at_us)
+                has_stay = any(each.may_be_inside for each in self._stays.with_plate(plate))
+                return Arrival(stranger_us=at_us, plate=None if has_stay else plate)
         self._undetected_cars += 1
         raise PassbackError(
             CodedReason(
@@ -166,7 +168,9 @@ class WayIn:
         if plate is not None and plate == parked.plate:  # The same car was too slow.
             return False
 
-        self._stays.site.strangers_us.append(self._now_us())
+        self._stays.site.strangers_us.append(now_us := self._now_us())
+        if parked.plate is not None:
+            self._stays.site.stranger_plates[now_us] = parked.plate
         self._ports.log.warning(
             "the entry opens again: a car may be inside without a parking session"
         )
